@@ -294,6 +294,68 @@ export const ClusterFormationSpec = z.strictObject({
 });
 export type ClusterFormationSpec = z.infer<typeof ClusterFormationSpec>;
 
+export const ClusterGrowthSpec = z.strictObject({
+  name: Name,
+  cluster: Name.describe('metadata.name of the Cluster document, which declares the new nodes too.'),
+  add: z
+    .array(NodeName)
+    .default([])
+    .describe('Nodes without data that become members, one after the other. Default: none.'),
+  rebuild: z
+    .array(NodeName)
+    .default([])
+    .describe('Replicas that are made anew, before any is added; their data is set aside. Default: none.'),
+  synchronous: z
+    .boolean()
+    .optional()
+    .describe(
+      'Where commits wait for no replica so far: whether they wait for one as soon as there are two. Default: true for a single node, else false.',
+    ),
+  maxRate: Size.optional().describe(
+    'How much a copy may read from the primary in a second. Default: no limit.',
+  ),
+  catchUp: Duration.default(3_600_000).describe(
+    'From the start of a new node until it has caught up. Default 1h.',
+  ),
+  learnerLag: learnerLag.describe(
+    "How far behind a learner may be when it gets its vote, in the log's own unit. Default 100.",
+  ),
+  ...runFields,
+});
+export type ClusterGrowthSpec = z.infer<typeof ClusterGrowthSpec>;
+
+const WantedStorage = z.strictObject({
+  directory: z
+    .string()
+    .regex(
+      /^(\/(?!\.\.?(\/|$))([A-Za-z0-9._@+-]|\{node\})+)+$/,
+      'an absolute path of letters, digits and . _ @ + -, without a "/" at its end',
+    )
+    .optional()
+    .describe(
+      "Where the data is to lie, on each node's machine; {node} stands for its id. Default: where it lies.",
+    ),
+  checksums: z.boolean().optional().describe('Whether the pages have checksums. Default: as they are.'),
+  engine: Name.optional().describe('Of a service of your own: the kind of storage, as its adapter calls it.'),
+});
+export type WantedStorage = z.infer<typeof WantedStorage>;
+
+export const StorageChangeSpec = z.strictObject({
+  name: Name,
+  cluster: Name.describe('metadata.name of the Cluster document.'),
+  to: WantedStorage.describe('The storage that the nodes are to have.'),
+  nodes: z.array(NodeName).min(1).optional().describe('The nodes that change. Default: all.'),
+  feedFor: Duration.default(60_000).describe(
+    'How long both storages of a node are fed before they are compared again. Default 1m.',
+  ),
+  acceptance: z
+    .boolean()
+    .default(true)
+    .describe('Wait for an approval before the old storage is removed: it is the way back. Default true.'),
+  ...runFields,
+});
+export type StorageChangeSpec = z.infer<typeof StorageChangeSpec>;
+
 export const PipelineSpec = z.strictObject({
   name: Name,
   cluster: Name.describe('metadata.name of the Cluster document.'),

@@ -15,9 +15,11 @@ import type {
   WaitingWriter,
 } from '../view.js';
 import type { EffectContext, SecretResolver } from './context.js';
+import type { GrowthFacet } from './growth.js';
 import type { DataMode, Host, LaunchSpec } from './host.js';
 import type { MigrationFacet } from './migration.js';
 import type { ProbeFacet } from './probe.js';
+import type { StorageFacet } from './storage.js';
 
 /** One data system, in facets: what it lacks, the planner refuses. */
 export interface DataSystem {
@@ -69,6 +71,8 @@ export interface DataSystem {
   readonly membership?: MembershipFacet;
   readonly formation?: FormationFacet;
   readonly migration?: MigrationFacet;
+  readonly growth?: GrowthFacet;
+  readonly storage?: StorageFacet;
 }
 
 /** What a run is going to do, for a rehearsal of it. */
