@@ -1,0 +1,124 @@
+import { createHash } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
+import {
+  type EffectContext,
+  type Host,
+  messageOf,
+  type NodeSpec,
+  RollgateError,
+} from '../../../core/index.js';
+import { program } from '../../../machines/program.js';
+
+const control = program(import.meta.url, './job.sh');
+
+/** For a POSIX shell on the machine of a node, as the node's user. */
+export interface Script {
+  readonly script: string;
+  /** `$1`, `$2` ... Every user of the machine can read them: a secret belongs in `env`. */
+  readonly args: readonly string[];
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+/**
+ * A script that may take days. It works in `/`, and may be run again after it has ended or was cut off. A server that it starts
+ * in a session of its own, as pg_ctl does, is not ended with it and must not get its lock: `8>&-`.
+ */
+export interface Job extends Script {
+  /** Absolute, and for nothing else: it is there as long as the job, in a directory that is. One job runs there at a time. */
+  readonly directory: string;
+}
+
+type Ended = Awaited<ReturnType<Host['runTool']>>;
+
+/** Run a short script to its end. @throws HOST_UNKNOWN */
+export const runScript = (
+  host: Host,
+  node: NodeSpec,
+  {
+    script,
+    args,
+    env = {},
+    input = '',
+    timeoutMs = 40_000,
+  }: Script & { readonly input?: string; readonly timeoutMs?: number },
+  ctx: EffectContext,
+): Promise<Ended> =>
+  host.runTool(
+    node,
+    { artifact: '/bin', executable: 'sh', args: ['-c', script, 'rollgate', ...args], env, input, timeoutMs },
+    ctx,
+  );
+
+/**
+ * Run a job to its end. It outlasts the worker: the next attempt of the run waits for it, or takes what has come of it. One with
+ * another script or other arguments, or of another run, is ended first. It is ended when the run cancels the effect.
+ * @returns its exit code, its output, and the end of its errors
+ * @throws EFFECT_OVERTAKEN; HOST_UNKNOWN, also when it has vanished, as with a restart of the machine
+ */
+export async function runJob(host: Host, node: NodeSpec, job: Job, ctx: EffectContext): Promise<Ended> {
+  const { directory, script, args, env } = job;
+  const which = createHash('sha256')
+    .update(JSON.stringify([ctx.runId, script, args]))
+    .digest('hex');
+  const begin = () => ask(host, node, ['begin', directory, which, script, ...args], ctx, env);
+  try {
+    await host.claim(node, ctx);
+    let seen = await begin();
+    if (seen.state === 'other') {
+      await endJob(host, node, directory, ctx);
+      seen = await begin();
+    }
+    for (let pauseMs = 50; seen.state === 'runs'; pauseMs = Math.min(2000, pauseMs * 1.3)) {
+      ctx.heartbeat({ node: node.id, job: directory });
+      await delay(pauseMs, undefined, { signal: ctx.signal });
+      seen = await ask(host, node, ['look', directory, which], ctx);
+    }
+    await endJob(host, node, directory, ctx);
+    if (/^\d+$/.test(seen.state))
+      return { code: Number(seen.state), stdout: seen.stdout, stderr: seen.stderr };
+    throw new RollgateError(
+      'HOST_UNKNOWN',
+      `node ${node.id}: the job in ${directory} has ended without an exit code`,
+      'Look whether its machine was restarted, or its disk is full. A retry begins the job anew.',
+    );
+  } catch (error) {
+    if (isCalledOff(ctx))
+      await endJob(host, node, directory, { ...ctx, signal: new AbortController().signal });
+    ctx.signal.throwIfAborted();
+    throw error;
+  }
+}
+
+/** End whichever job runs there, with its processes, and forget it. Idempotent. @throws EFFECT_OVERTAKEN, HOST_UNKNOWN */
+export async function endJob(
+  host: Host,
+  node: NodeSpec,
+  directory: string,
+  ctx: EffectContext,
+): Promise<void> {
+  await host.claim(node, ctx);
+  await ask(host, node, ['end', directory, ''], ctx);
+}
+
+/** Temporal's reasons for ending an attempt that another one follows: `CancelReason` of @temporalio/worker. */
+const handedOn = ['WORKER_SHUTDOWN', 'TIMED_OUT', 'NOT_FOUND', 'PAUSED', 'RESET'];
+
+const isCalledOff = ({ signal }: EffectContext): boolean =>
+  signal.aborted && !handedOn.includes(messageOf(signal.reason));
+
+async function ask(
+  host: Host,
+  node: NodeSpec,
+  args: readonly [verb: string, directory: string, ...string[]],
+  ctx: EffectContext,
+  env: Script['env'] = {},
+) {
+  const { code, stdout, stderr } = await runScript(host, node, { script: control, args, env }, ctx);
+  const end = stdout.indexOf('\n');
+  if (code === 0) return { state: stdout.slice(0, end), stdout: stdout.slice(end + 1), stderr };
+  throw new RollgateError(
+    'HOST_UNKNOWN',
+    `node ${node.id}: "${args[0]}" of the job in ${args[1]} failed with exit code ${code}: ${stderr.trim()}`,
+    'The user of the node must be able to make that directory, and to run flock and setsid. Then retry.',
+  );
+}

@@ -1,0 +1,80 @@
+import { existsSync, mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import type { EffectContext, NodeSpec } from '../../../../core/index.js';
+import { createInstalledHost } from '../../../../platforms/installed/host.js';
+import { createLocalHost } from '../../../../platforms/local/host.js';
+import { processFacts } from '../../../../platforms/local/running-process.js';
+import { endJob, type Job, runJob } from '../../../../systems/postgres/server/job.js';
+import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { installedNode } from '../../../support/machines/installed-node.js';
+
+const attempt = (token: number, signal = new AbortController().signal): EffectContext => ({
+  ...{ signal, token, runId: 'r' },
+  heartbeat: () => undefined,
+});
+
+describe.each(['local', 'installed'])('R-SAGA-1: a job on a host of kind %s', (kind) => {
+  const host = kind === 'local' ? createLocalHost() : createInstalledHost();
+  let desk: Desk;
+  let node: NodeSpec;
+  let job: Job;
+  beforeEach(() => {
+    desk = createDesk();
+    const { directory } = desk;
+    mkdirSync(join(directory, 'data'));
+    node = installedNode(desk, 'data', 'unit');
+    if (kind === 'local') node = { ...node, host: { kind, directory } };
+    desk.write('begun', '');
+    job = {
+      ...{ directory: join(directory, 'job'), args: [directory], env: { WORD: 'said' } },
+      script:
+        'echo $$ >>"$1/begun"; until [ -e "$1/go" ]; do sleep 0.05; done; echo $WORD; printf bad >&2; exit 3',
+    };
+  });
+  afterEach(async () => {
+    await endJob(host, node, job.directory, attempt(9));
+    desk.remove();
+  });
+
+  const begun = (): number[] => desk.read('begun').split('\n').slice(0, -1).map(Number);
+  const untilBegun = () => expect.poll(begun, { timeout: 20_000 }).toHaveLength(1);
+  const lives = async () => (await processFacts(Number(begun()[0]))) !== undefined;
+  async function leave(reason: string): Promise<void> {
+    const first = new AbortController();
+    const running = runJob(host, node, job, attempt(1, first.signal));
+    await untilBegun();
+    first.abort(new Error(reason));
+    await expect(running).rejects.toThrow(reason);
+  }
+
+  it('outlasts its worker, and the next attempt gets what comes of it', async () => {
+    await leave('WORKER_SHUTDOWN');
+    const next = { ...attempt(2), heartbeat: () => void desk.write('go', '') };
+    expect(await runJob(host, node, job, next)).toEqual({ code: 3, stdout: 'said\n', stderr: 'bad' });
+    expect(begun()).toHaveLength(1);
+    expect(existsSync(job.directory)).toBe(false);
+  });
+
+  it('ends when the run cancels it', async () => {
+    await leave('CANCELLED');
+    expect(await lives()).toBe(false);
+    expect(existsSync(job.directory)).toBe(false);
+  });
+
+  it('is ended before another one begins, but not by a worker that is late', async () => {
+    await leave('TIMED_OUT');
+    await expect(endJob(host, node, job.directory, attempt(0))).rejects.toMatchObject({
+      code: 'EFFECT_OVERTAKEN',
+    });
+    expect(await lives()).toBe(true);
+    expect(await runJob(host, node, { ...job, script: 'true' }, attempt(2))).toMatchObject({ code: 0 });
+    expect(await lives()).toBe(false);
+  });
+
+  it('that is killed has not ended well', async () => {
+    await expect(runJob(host, node, { ...job, script: 'kill -9 0' }, attempt(1))).rejects.toThrow(
+      'without an exit code',
+    );
+  });
+});
