@@ -46,6 +46,7 @@ export function createFormationReading(deps: ActivityDependencies) {
         view: await look(input, ctx),
         artifacts: pinned.reports,
         rehearsed: rehearsed.flat(),
+        startsAsBefore: cluster.nodes.find((node) => deps.host(node).startsAsBefore)?.id,
         capabilities: {
           formation: system.formation !== undefined && system.membership !== undefined,
           switchover: system.switchover?.kind,

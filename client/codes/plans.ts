@@ -107,8 +107,8 @@ export const ofPlans: Codes = {
     help: 'Use `strategy: in-place`.',
   },
   FORMATION_UNSUPPORTED: {
-    means: 'rollgate cannot make a cluster of a single node of this system.',
-    help: 'Use the tools of the system, for PostgreSQL `pg_basebackup`.',
+    means: 'Formations are for etcd on hosts of kind `local`.',
+    help: 'Add nodes to the single one while it runs: `rollgate grow`.',
   },
   SWITCHOVER_UNSUPPORTED: {
     means: 'The primary of this system cannot be moved.',

@@ -94,8 +94,8 @@ export const ofRuns: Readonly<Record<ErrorCode, Explained>> = {
   },
   HOST_PREPARING: {
     means:
-      'The data directory is being made the seed of a cluster, and must not be started as a single node.',
-    help: 'Type the command in the message, or `rollgate form rollback`.',
+      'The data directory is being made that of a member, by a formation or a growth, and must not be started before it is whole.',
+    help: 'Type the command in the message, or roll the run back; a formation by `rollgate form rollback`.',
     see: 'docs/systems/etcd-from-single-node.md',
   },
   HOST_UNKNOWN: {

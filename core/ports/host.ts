@@ -271,9 +271,17 @@ export interface Host {
   makeDataDirectory(node: NodeSpec, ctx: EffectContext): Promise<void>;
   /**
    * Rename the data directory of a stopped node to `<dataDir>.<suffix>`, where nothing may be yet; nothing is
-   * removed. Idempotent: an absent data directory is fine. @returns where it is now
+   * removed. Idempotent: an absent data directory is fine. One that cannot be renamed, such as a mount point, is left empty instead.
+   * @param stays a file that keeps the node's service from starting there; a host that `startsAsBefore` leaves it in place
+   * @returns where it is now
    */
-  moveDataAside(node: NodeSpec, suffix: string, launch: LaunchSpec, ctx: EffectContext): Promise<string>;
+  moveDataAside(
+    node: NodeSpec,
+    suffix: string,
+    launch: LaunchSpec,
+    ctx: EffectContext,
+    stays?: string,
+  ): Promise<string>;
   /** Rename the data directory of `from` to that of `to`, where none may be. Idempotent: fine when it is there already. */
   adoptData(from: NodeSpec, to: NodeSpec, ctx: EffectContext): Promise<void>;
   /** Remove the whole directory of a scratch node. @throws HOST_PATH_REFUSED for any other node */

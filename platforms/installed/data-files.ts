@@ -20,6 +20,7 @@ export function besides({ dataDir, record }: Pick<Machine, 'dataDir' | 'record'>
   return {
     token: `${path}.rollgate-token`,
     journal: `${path}.rollgate-journal`,
+    mode: `${path}.rollgate-mode.json`,
     holder: `${path}.rollgate-run`,
     /** What is stopped on the machine for the time of a run. */
     timers: `${path}.rollgate-timers`,
@@ -27,7 +28,7 @@ export function besides({ dataDir, record }: Pick<Machine, 'dataDir' | 'record'>
 }
 
 /** For `printf %b`, which every shell has built in: text of any length and content. */
-const escaped = (content: string | Buffer): string =>
+export const escaped = (content: string | Buffer): string =>
   [...Buffer.from(content)]
     .map((byte) =>
       /[A-Za-z0-9 _./:,={}"-]/.test(String.fromCharCode(byte))
@@ -38,7 +39,8 @@ const escaped = (content: string | Buffer): string =>
 
 const claim = program(import.meta.url, './claim.sh');
 const changing = program(import.meta.url, './change.sh');
-const writeFile = program(import.meta.url, './write-file.sh');
+export const removeFile = 'file=$1/$2; rm -f "$file" && sync "${file%/*}" && note "$line"';
+export const writeFile = program(import.meta.url, './write-file.sh');
 const link = program(import.meta.url, './link-holder.sh');
 
 /** What stands before a script of whoever logs in that changes something; its arguments are {@link loginClaims}. */
@@ -68,12 +70,14 @@ function mustChange(machine: Machine, what: string, ctx: EffectContext, answer: 
 interface Change {
   readonly action: string;
   readonly detail: Readonly<Record<string, string | number | null>>;
+  /** What exit codes of the script mean. */
+  readonly refusals?: Readonly<Record<number, RollgateError>>;
 }
 
 /** Change something with the node's data: `$1` to `$n` are `args`, `$line` is for `note`. */
 export async function change(
   machine: Machine,
-  { action, detail }: Change,
+  { action, detail, refusals }: Change,
   script: string,
   args: readonly string[],
   ctx: EffectContext,
@@ -81,6 +85,8 @@ export async function change(
   const line = escaped(JSON.stringify({ at: new Date().toISOString(), runId: ctx.runId, action, detail }));
   const words = [...claimArguments(machine, ctx), besides(machine).journal, line, ...args];
   const answer = await machine.asOwner(`${changing}\n${script}`, words, ctx);
+  const refusal = refusals?.[answer.code];
+  if (refusal) throw refusal;
   mustChange(machine, action, ctx, answer);
 }
 
@@ -121,8 +127,7 @@ export async function writeDataFile(
 
 export async function removeDataFile(machine: Machine, path: string, ctx: EffectContext): Promise<void> {
   if ((await readDataFile(machine, path, ctx)) === undefined) return;
-  const script = 'file=$1/$2; rm -f "$file" && sync "${file%/*}" && note "$line"';
-  await change(machine, { action: 'remove', detail: { path } }, script, [machine.dataDir, path], ctx);
+  await change(machine, { action: 'remove', detail: { path } }, removeFile, [machine.dataDir, path], ctx);
 }
 
 function requirePlain({ node, dataDir }: Machine, path: string): void {
@@ -137,7 +142,7 @@ function requirePlain({ node, dataDir }: Machine, path: string): void {
 
 /** The file that says which run works on the data; `undefined`: none does. */
 export async function readHolder(machine: Machine, ctx: EffectContext): Promise<string | undefined> {
-  const script = `[ -d "\${2%/*}" ] || exit ${noDirectory}; [ -e "$1" ] || exit ${absent}; cat "$1"`;
+  const script = `cd "\${2%/*}/" || exit 1; [ -e "$1" ] || exit ${absent}; cat "$1"`;
   const answer = await machine.asOwner(script, [besides(machine).holder, machine.dataDir], ctx);
   if (answer.code === absent) return undefined;
   return must(machine, 'to read which run works on its data', answer).stdout.toString('utf8');

@@ -1,5 +1,5 @@
 import { tmpdir, userInfo } from 'node:os';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import {
   type EffectContext,
   type Host,
@@ -16,6 +16,7 @@ import type { RunScript } from '../../machines/scripts.js';
 import { ConnectionLost } from '../../machines/shell.js';
 import { dataHeld, parseHolder } from '../local/holder.js';
 import { rootCommands } from './access.js';
+import { makeDataDirectory, moveDataAside, recordInside } from './data-directory.js';
 import {
   claimNode,
   holderPath,
@@ -27,6 +28,7 @@ import {
   writeDataFile,
 } from './data-files.js';
 import { createMachines, type Machine } from './machine.js';
+import { changeMode, readMode } from './mode.js';
 import { holdRestarts, releaseRestarts, restartObstacles } from './restarts.js';
 import { placeNow } from './package/file.js';
 import { heldObstacles } from './package/held.js';
@@ -159,8 +161,7 @@ export function createInstalledHost({
     async dataFacts(node, ctx, below = '') {
       const machine = machineOf(node);
       const path = below === '' ? machine.dataDir : `${machine.dataDir}/${below}`;
-      const own = machine.record === undefined ? '' : basename(machine.record);
-      const answer = await machine.asOwner(facts, [path, own], ctx, 600_000);
+      const answer = await machine.asOwner(facts, [path, recordInside(machine)], ctx, 600_000);
       if (answer.code === 44) return undefined;
       const [bytes, freeBytes, entries] = must(machine, `to measure ${path}`, answer)
         .stdout.toString()
@@ -171,14 +172,15 @@ export function createInstalledHost({
       return { path, bytes, freeBytes, empty: entries === 0 };
     },
 
-    readMode: () => Promise.resolve(undefined),
-    writeMode: notYet,
+    readMode: (node, ctx) => look(() => readMode(machineOf(node), ctx)),
+    writeMode: (node, record, ctx) => changeMode(machineOf(node), record, ctx),
     scratchNode: (node, name) => scratchNode(scratch, node, name),
     programsFor: (node, version, artifact, copy, ctx) =>
       fetchPrograms(machineOf(node), version, artifact, copy, ctx),
     copyData: notYet,
-    makeDataDirectory: notYet,
-    moveDataAside: notYet,
+    makeDataDirectory: (node, ctx) => makeDataDirectory(machineOf(node), ctx),
+    moveDataAside: (node, suffix, launch, ctx, stays) =>
+      moveDataAside(machineOf(node), { suffix, stays }, launch, ctx),
     adoptData: notYet,
     removeScratch: notYet,
     setErrand: (node, errand, ctx) => withErrands(machineOf(node), ctx, (run) => setErrand(run, errand, ctx)),
@@ -233,6 +235,6 @@ const notYet = (node: NodeSpec): Promise<never> => Promise.reject(unsupported(no
 const unsupported = (node: NodeSpec): RollgateError =>
   new RollgateError(
     'SPEC_INVALID',
-    `node ${node.id}: formations and upgrades by new members work on the data directory itself, which they do on hosts of kind "local" alone`,
-    'Use a rolling upgrade, or hosts of kind "local".',
+    `node ${node.id}: formations work on copies of the data directory, which they do on hosts of kind "local" alone`,
+    'Add nodes to it while it runs: rollgate grow.',
   );

@@ -1,7 +1,7 @@
 import { constants } from 'node:fs';
 import { lstat, mkdir, open, readdir, realpath, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { EffectContext, LaunchSpec } from '../../core/index.js';
+import type { EffectContext, LaunchSpec, RollgateError } from '../../core/index.js';
 import { flushDirectory, unlessAbsent } from './durable-file.js';
 import { appendToJournal } from './journal.js';
 import { lastStep } from './last-step.js';
@@ -82,6 +82,23 @@ export async function moveDataAside(
   launch: LaunchSpec,
   ctx: EffectContext,
 ): Promise<string> {
+  requireSuffix(layout, suffix);
+  const target = `${layout.dataDir}.${suffix}`;
+  await realpath(layout.scratchOf ?? dirname(layout.dataDir));
+  if (!(await unlessAbsent(() => lstat(layout.dataDir)))) return target;
+  await requireStopped(layout, launch, 'its data is to be moved aside');
+  if (await unlessAbsent(() => lstat(target))) throw placeTaken(layout, target);
+  await lastStep(layout, ctx).move(layout.dataDir, target);
+  await flushDirectory(dirname(target));
+  await lstat(target);
+  await appendToJournal(layout, ctx, now, { action: 'move-data-aside', detail: { to: target } });
+  return target;
+}
+
+type Place = Pick<Layout, 'node' | 'dataDir'>;
+
+/** @throws HOST_PATH_REFUSED */
+export function requireSuffix(layout: Place, suffix: string): void {
   // Names that begin with `rollgate-` are those of copies that are not complete, which are removed.
   if (!/^[A-Za-z0-9][A-Za-z0-9.-]{0,99}$/.test(suffix) || suffix.startsWith('rollgate-')) {
     throw pathRefused(
@@ -90,20 +107,11 @@ export async function moveDataAside(
       'use letters, digits, "-" and ".", not beginning with "rollgate-"',
     );
   }
-  const target = `${layout.dataDir}.${suffix}`;
-  await realpath(layout.scratchOf ?? dirname(layout.dataDir));
-  if (!(await unlessAbsent(() => lstat(layout.dataDir)))) return target;
-  await requireStopped(layout, launch, 'its data is to be moved aside');
-  if (await unlessAbsent(() => lstat(target))) {
-    throw pathRefused(
-      layout.node,
-      `${layout.dataDir} is to be moved to ${target}, where there is something already`,
-      `find out what ${target} is, and move or remove it by hand`,
-    );
-  }
-  await lastStep(layout, ctx).move(layout.dataDir, target);
-  await flushDirectory(dirname(target));
-  await lstat(target);
-  await appendToJournal(layout, ctx, now, { action: 'move-data-aside', detail: { to: target } });
-  return target;
 }
+
+export const placeTaken = (layout: Place, target: string): RollgateError =>
+  pathRefused(
+    layout.node,
+    `${layout.dataDir} is to be moved to ${target}, where there is something already`,
+    `find out what ${target} is, and move or remove it by hand`,
+  );

@@ -22,6 +22,8 @@ export interface FormationPlanInput {
   readonly artifacts: readonly ArtifactReport[];
   /** What would fail of the effects on the hosts. */
   readonly rehearsed?: readonly Obstacle[];
+  /** A node whose host does not start it as a formation says. */
+  readonly startsAsBefore?: NodeId | undefined;
   readonly capabilities: Capabilities & { readonly formation: boolean };
   readonly rules: VersionRules;
   /** ISO 8601. */
@@ -38,7 +40,17 @@ export function refusalsOfFormation(input: FormationPlanInput, steps: readonly P
       {
         code: 'FORMATION_UNSUPPORTED',
         message: `${input.cluster.system} forms no cluster from a standalone`,
-        remedy: 'Use the tools of the system.',
+        remedy: 'Add nodes to it while it runs: rollgate grow.',
+      },
+    ];
+  }
+  if (input.startsAsBefore !== undefined) {
+    return [
+      {
+        code: 'FORMATION_UNSUPPORTED',
+        node: input.startsAsBefore,
+        message: `${input.startsAsBefore} is started by a service of its own; a formation needs hosts of kind "local"`,
+        remedy: 'Add nodes to the single one while it runs: rollgate grow.',
       },
     ];
   }

@@ -8,8 +8,10 @@ import {
 } from '../../../core/index.js';
 import { program } from '../../../machines/program.js';
 import type { Answer } from '../../../machines/shell.js';
+import { requireStartable } from '../../mode-file.js';
 import { asOwnerClaims, change, journalPath, loginClaims, requireLatest } from '../data-files.js';
 import type { Machine } from '../machine.js';
+import { readMode } from '../mode.js';
 import { isStarting, serviceObstacles } from '../runs-node.js';
 import { must, unknownHost } from '../unknown.js';
 import type { Script } from './service.js';
@@ -36,7 +38,22 @@ async function locate(machine: Machine, launch: LaunchSpec, ctx: EffectContext):
     pidFile === undefined
       ? await machine.asLogin(`pid=$(${process.text}) || exit 1\n${describeProcess}`, process.args, ctx)
       : await machine.asOwner(byPidFile, [machine.dataDir, pidFile], ctx);
+  if (pidFile !== undefined && answer.code === 44) {
+    await requireIdle(machine, launch, ctx);
+    return undefined;
+  }
   return processIn(machine, launch, keyed(must(machine, 'to look for its process', answer).stdout));
+}
+
+/** No file tells of a node without a directory, so its service must: the cluster file may name the wrong one. */
+async function requireIdle(machine: Machine, { supervisor }: LaunchSpec, ctx: EffectContext): Promise<void> {
+  const { process, name } = machine.runs;
+  const answer = await machine.asLogin(process.text, process.args, ctx);
+  if (Number(must(machine, `to ask ${name} for its process`, answer).stdout.toString('utf8')) === 0) return;
+  // A supervisor runs before it has made the directory of a node that joins.
+  const mode = supervisor && (await readMode(machine, ctx))?.mode;
+  if (mode === 'preparing' || mode === 'seeded') return;
+  throw unknownHost(machine.node, `there is no directory ${machine.dataDir}, though ${name} runs`);
 }
 
 function processIn(
@@ -248,6 +265,7 @@ async function hasProcess({ runs, asLogin }: Machine, ctx: EffectContext): Promi
 /** Returns when the process lives. */
 export async function startNode(machine: Machine, launch: LaunchSpec, ctx: EffectContext): Promise<void> {
   if (await locate(machine, launch, ctx)) return requireOwnService(machine, launch, ctx);
+  requireStartable(machine, await readMode(machine, ctx));
   const { runs } = machine;
   let begun = await asLatest(machine, runs.start, ctx, startMs);
   const deadline = performance.now() + startMs;

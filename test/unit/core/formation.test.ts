@@ -276,7 +276,16 @@ describe('R-PLAN-2: a formation is refused by name, with a remedy, and nothing i
       {
         change: { capabilities: { formation: false, switchover: 'transfer', probe: true, backup: true } },
         says: 'sample forms no cluster from a standalone',
-        remedy: 'tools of the system',
+        remedy: 'rollgate grow',
+      },
+    ],
+    [
+      'FORMATION_UNSUPPORTED',
+      {
+        change: { startsAsBefore: 'n-1' },
+        node: 'n-1',
+        says: 'a service of its own',
+        remedy: 'rollgate grow',
       },
     ],
     [
