@@ -102,8 +102,9 @@ export const ofEtcd: Codes = {
   STAGE_TOO_EARLY: { means: 'The stage needs an earlier one.', help: 'Take the stage in the message first.' },
   NO_MEMBER_LEFT: { means: 'Every member would be removed.', help: 'Leave one out of `remove`.' },
   TOO_FEW_MEMBERS: {
-    means: 'A member would be removed of two, and each of them is needed for a write.',
-    help: 'Expand to three members or more first.',
+    means:
+      'A member would be removed of two, or a growth would end with two: each of them is needed for a write.',
+    help: 'Go to three members or more.',
   },
   SEED_UNKNOWN: {
     means:

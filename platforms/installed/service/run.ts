@@ -148,7 +148,7 @@ export async function stopNode(
   ctx: EffectContext,
 ): Promise<void> {
   const deadline = performance.now() + timeoutMs;
-  const target = await locate(machine, launch, ctx);
+  const target = (await locate(machine, launch, ctx)) ?? (await endRestarts(machine, launch, timeoutMs, ctx));
   if (!target) return;
   const { runs } = machine;
   const detail = { signal: launch.stopSignal, pid: target.pid, process: target.token };
@@ -210,6 +210,21 @@ export async function stopNode(
     }
     await sleep(pollMs, undefined, { signal: ctx.signal });
   }
+}
+
+/** A node that ends at each start has no process most of the time. @returns the one that its service has started meanwhile */
+async function endRestarts(
+  machine: Machine,
+  launch: LaunchSpec,
+  timeoutMs: number,
+  ctx: EffectContext,
+): Promise<Found | undefined> {
+  // Only where the process of the service is the node itself.
+  if (launch.pidFile !== undefined || launch.supervisor !== undefined) return undefined;
+  const { comesBack, stop } = machine.runs;
+  if ((await machine.asLogin(comesBack.text, comesBack.args, ctx)).code !== 0) return undefined;
+  must(machine, 'to stop its service', await asLatest(machine, stop, ctx, timeoutMs));
+  return locate(machine, launch, ctx);
 }
 
 function stillRuns(

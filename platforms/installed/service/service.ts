@@ -22,6 +22,8 @@ export interface Service {
   readonly comesWithin: number;
   /** Ends well where the service would start a node again that has ended by itself. */
   readonly restarts: Script;
+  /** Ends well where it is about to do so, or has just done so. */
+  readonly comesBack: Script;
   readonly stop: Script;
   /** Whether `stop` alone ends the process; else it only keeps the service from starting it again. */
   readonly stopEnds: boolean;
@@ -49,6 +51,9 @@ function systemd(unit: string): Service {
     // Without a job systemd is done with it.
     isStarting: script(`systemctl show -p Job -p SubState --value "$1" | grep -qE '^([1-9][0-9]*|start.*)$'`),
     restarts: script('[ "$(systemctl show -p Restart --value "$1")" != no ]'),
+    comesBack: script(
+      `systemctl show -p ActiveState --value "$1" | grep -qxE 'activating|active|deactivating'`,
+    ),
     // A unit that is masked would have lost the command that stops it well.
     stop: script('as_root systemctl stop --no-block "$1"'),
     stopEnds: false,
@@ -67,6 +72,7 @@ function ownCommands({ start, stop, status }: Extract<ServiceSettings, { kind: '
     // A shell that puts it into the background has not become it yet.
     comesWithin: 5000,
     restarts: { text: 'true', args: [] },
+    comesBack: never,
     stop: run(stop),
     stopEnds: true,
     words: { text: 'echo "(see what it writes itself)"', args: [] },

@@ -103,3 +103,14 @@ test('R-FORM-5: a mount point keeps its record, and a move that was cut off goes
   expect(await host.dataFacts(node, ctx())).toMatchObject({ empty: true });
   expect(await host.readMode(node, ctx())).toEqual(preparing);
 });
+
+test('R-FORM-5: a unit that is between two restarts is stopped, so that it does not start on what is left', async () => {
+  desk.login(String(node.host['user']), 0);
+  const bare: LaunchSpec = { executable: 'sleep', args: [], env: {}, stopSignal: 'SIGTERM' };
+  const stop = () => host.stop(node, bare, { timeoutMs: 5000, pollMs: 10 }, ctx());
+  await stop();
+  expect(desk.calls('systemctl').join()).not.toContain('stop');
+  desk.stand('systemctl', 'case "$*" in *ActiveState*) echo activating ;; *) echo 0 ;; esac');
+  await stop();
+  expect(desk.calls('systemctl').join()).toContain('stop --no-block db');
+});

@@ -1,0 +1,230 @@
+import {
+  type ClusterSpec,
+  type ClusterView,
+  type DataSystem,
+  type EffectContext,
+  findNode,
+  type Host,
+  type Member,
+  type MembershipFacet,
+  type NodeId,
+  nodeSpec,
+  type NodeSpec,
+  type Obstacle,
+  RollgateError,
+  valueOf,
+} from '../core/index.js';
+import type { GrowthFacet, GrowthProspect, WantedGrowth } from '../core/ports/growth.js';
+
+interface Dependencies extends Pick<DataSystem, 'observe' | 'launch'> {
+  readonly host: (node: NodeSpec) => Host;
+  /** What a system does besides in an effect, it does in these calls. */
+  readonly membership: MembershipFacet;
+  /** What the system tries besides; asked when the list is known. `view` is of the members and of those that are made anew. */
+  readonly inspect?: (
+    cluster: ClusterSpec,
+    wanted: WantedGrowth,
+    seen: Seen,
+    ctx: EffectContext,
+  ) => Promise<Partial<Pick<GrowthProspect, 'obstacles' | 'notes' | 'cures' | 'effects'>>>;
+  /** A file that keeps the node's service from starting. It stays when the data goes, unless the node leaves for good. */
+  readonly bar?: string;
+}
+
+export interface Seen {
+  readonly listed: readonly Member[];
+  readonly view: ClusterView;
+}
+
+/** With fewer, each is needed for a write, and none could be restarted. */
+const fewestVoters = 3;
+const pollMs = 100;
+
+/**
+ * Growth of a system that has a list of members and sends its data to a new one by itself. A node joins as a learner. One that is made
+ * anew leaves the list first: a member that came back without its data would have forgotten what it has confirmed.
+ */
+export function growthByMembership(deps: Dependencies): GrowthFacet {
+  const { membership, host, launch, bar } = deps;
+  return {
+    inspect: (cluster, wanted, ctx) => inspect(deps, cluster, wanted, ctx),
+    async retire(cluster, { node }, { suffix, forGood, stopMs }, ctx) {
+      requireSpare(await look(deps, cluster, ctx), node);
+      const spec = nodeSpec(cluster, node);
+      const limits = { timeoutMs: stopMs, pollMs };
+      await membership.removeMember(cluster, node, limits, ctx);
+      await host(spec).stop(spec, launch(cluster, node), limits, ctx);
+      const kept = await setAside(deps, cluster, spec, suffix, ctx);
+      if (forGood && bar !== undefined && (await host(spec).dataFacts(spec, ctx)))
+        await host(spec).removeFile(spec, bar, ctx);
+      return kept === undefined ? {} : { kept };
+    },
+    async fill(cluster, { node }, ctx) {
+      const spec = nodeSpec(cluster, node);
+      await host(spec).makeDataDirectory(spec, ctx);
+      await membership.addLearner(cluster, node, ctx);
+    },
+    start: (cluster, { node }, ctx) => membership.startMember(cluster, node, ctx),
+    admit: (cluster, { node }, ctx) => membership.promoteLearner(cluster, node, ctx),
+  };
+}
+
+const look = async (deps: Dependencies, cluster: ClusterSpec, ctx: EffectContext): Promise<Seen> => ({
+  listed: await deps.membership.members(cluster, ctx),
+  view: await deps.observe(cluster, ctx),
+});
+
+export function serves({ view }: Seen, node: NodeId | undefined): boolean {
+  const found = node === undefined ? undefined : findNode(view, node);
+  return found !== undefined && valueOf(found.serving) === true;
+}
+
+/** Why the voters that are left could not write; `undefined`: they could. */
+function whyNeeded(seen: Seen, node: NodeId): string | undefined {
+  const voters = seen.listed.filter((m) => m.role === 'voter');
+  const others = voters.filter((m) => m.node !== node);
+  if (others.length === voters.length) return undefined;
+  const needed = Math.floor(others.length / 2) + 1;
+  const serving = others.filter((m) => serves(seen, m.node)).length;
+  if (serving >= needed) return undefined;
+  return `without ${node} a write needs ${needed} of ${others.length} voters, and ${serving} of them serve`;
+}
+
+const bringBack = 'Bring the other voters back, or make those that are down anew first.';
+
+/** @throws PRIMARY_MOVED, GATE_HELD */
+function requireSpare(seen: Seen, node: NodeId): void {
+  if (seen.view.groups.some((g) => g.primaries.includes(node))) {
+    throw new RollgateError(
+      'PRIMARY_MOVED',
+      `${node} is the primary, and is not taken out of its cluster`,
+      'Move the primary to another node, then retry.',
+    );
+  }
+  const why = whyNeeded(seen, node);
+  if (why !== undefined) throw new RollgateError('GATE_HELD', why, bringBack);
+}
+
+/** How often one run may set the data of a node aside, as it begins with it anew. */
+const mostKept = 20;
+
+/** @returns where the data is, also when an earlier attempt has moved it; `undefined`: there was none */
+async function setAside(
+  { host, launch, bar }: Dependencies,
+  cluster: ClusterSpec,
+  spec: NodeSpec,
+  suffix: string,
+  ctx: EffectContext,
+): Promise<string | undefined> {
+  const at = host(spec);
+  // Where contents are moved, an empty directory may be the last but one step of that.
+  if (!at.startsAsBefore && (await at.dataFacts(spec, ctx))?.empty === true) return undefined;
+  for (let n = 1; ; n++) {
+    try {
+      const to = await at.moveDataAside(
+        spec,
+        n === 1 ? suffix : `${n}.${suffix}`,
+        launch(cluster, spec.id),
+        ctx,
+        bar,
+      );
+      const exists = {
+        artifact: '/bin',
+        executable: 'sh',
+        args: ['-c', '[ -e "$0" ]', to],
+        timeoutMs: 10_000,
+      };
+      return (await at.runTool(spec, exists, ctx)).code === 0 ? to : undefined;
+    } catch (error) {
+      const isTaken = error instanceof RollgateError && error.code === 'HOST_PATH_REFUSED';
+      if (!isTaken || n === mostKept) throw error;
+    }
+  }
+}
+
+async function inspect(
+  deps: Dependencies,
+  cluster: ClusterSpec,
+  wanted: WantedGrowth,
+  ctx: EffectContext,
+): Promise<GrowthProspect> {
+  const prospect: GrowthProspect = {
+    ...{
+      joinsAs: 'learner',
+      before: {},
+      cures: [],
+      obstacles: tooFew(cluster),
+      notes: notesOf(cluster, wanted),
+    },
+    effects: {
+      fill: ['enters it into the member list as a learner, which has no vote'],
+      admit: ['gives it its vote'],
+    },
+  };
+  let seen: Seen;
+  try {
+    const nodes = cluster.nodes.filter(({ id }) => !wanted.add.includes(id) || wanted.begun.includes(id));
+    seen = await look(deps, { ...cluster, nodes }, ctx);
+  } catch (error) {
+    ctx.signal.throwIfAborted();
+    if (!(error instanceof RollgateError)) throw error;
+    const { message, remedy } = error;
+    return { ...prospect, obstacles: [...prospect.obstacles, { code: 'MEMBERS_UNKNOWN', message, remedy }] };
+  }
+  const own = await deps.inspect?.(cluster, wanted, seen, ctx);
+  return {
+    ...{ ...prospect, ...own },
+    obstacles: [...prospect.obstacles, ...listObstacles(wanted, seen), ...(own?.obstacles ?? [])],
+    notes: [...prospect.notes, ...(own?.notes ?? [])],
+  };
+}
+
+function tooFew({ nodes }: ClusterSpec): Obstacle[] {
+  if (nodes.length >= fewestVoters) return [];
+  return [
+    {
+      code: 'TOO_FEW_MEMBERS',
+      message: `the cluster would have ${nodes.length} voters: each is needed for a write, so that none could be restarted`,
+      remedy: `Declare ${fewestVoters} nodes or more in the cluster file, and add them in one run.`,
+    },
+  ];
+}
+
+function notesOf({ nodes }: ClusterSpec, { members, rebuild, maxRate, synchronous }: WantedGrowth): string[] {
+  const notes: string[] = [];
+  if (members.length + Math.max(0, rebuild.length - 1) < fewestVoters)
+    notes.push(
+      'on the way there are two voters, and both are needed: if one fails then, nothing is written until it is back',
+    );
+  if (nodes.length > fewestVoters && nodes.length % 2 === 0)
+    notes.push(`${nodes.length} voters outlast no more failures than ${nodes.length - 1}`);
+  if (maxRate !== undefined)
+    notes.push('maxRate has no effect: the system sends its data to a new member by itself');
+  if (synchronous === false)
+    notes.push('synchronous has no effect: a write always waits for more than half of the voters');
+  return notes;
+}
+
+function listObstacles({ members, rebuild }: WantedGrowth, seen: Seen): Obstacle[] {
+  const found: Obstacle[] = [];
+  for (const { id, node, role } of seen.listed) {
+    if (node === undefined) {
+      found.push({
+        code: 'FOREIGN_MEMBER',
+        message: `the member list has a ${role} (${id}) that is none of the nodes that stay or are made anew`,
+        remedy:
+          'Declare it in the cluster file, or remove it. A node that is in the list already is not added: name it under rebuild.',
+      });
+    } else if (role === 'learner' && members.includes(node)) {
+      found.push({
+        ...{ code: 'LEARNER_LEFT_OVER', node },
+        message: `${node} is a learner, and nodes join one at a time`,
+        remedy: 'Give it its vote, or name it first under rebuild.',
+      });
+    }
+  }
+  // Those that follow find more voters that serve, never fewer.
+  const [first] = rebuild;
+  const message = first === undefined ? undefined : whyNeeded(seen, first);
+  return message === undefined ? found : [...found, { code: 'NO_QUORUM', message, remedy: bringBack }];
+}
