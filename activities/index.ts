@@ -2,8 +2,10 @@ import type { Activities } from '../core/index.js';
 import { createChangingActivities } from './changing.js';
 import type { ActivityDependencies } from './effect.js';
 import { createFormationChanging, createFormationReading } from './formation.js';
+import { createGrowthActivities } from './growth.js';
 import { createMigrationChanging, createMigrationReading } from './migration.js';
 import { createReadingActivities } from './reading.js';
+import { createStorageActivities } from './storage.js';
 
 export { type ActivityDependencies, effectInProgress } from './effect.js';
 
@@ -12,6 +14,8 @@ export const createActivities = (deps: ActivityDependencies): Activities => ({
   ...createChangingActivities(deps),
   ...createFormationReading(deps),
   ...createFormationChanging(deps),
+  ...createGrowthActivities(deps),
+  ...createStorageActivities(deps),
   ...createMigrationReading(deps),
   ...createMigrationChanging(deps),
 });

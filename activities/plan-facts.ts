@@ -71,7 +71,7 @@ export async function factsOf(
 }
 
 /** What the hosts have of these versions, and whose runs they know of. */
-async function hostsOf(
+export async function hostsOf(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
   versions: readonly string[] | undefined,

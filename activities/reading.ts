@@ -1,4 +1,5 @@
 import { Context } from '@temporalio/activity';
+import { RollgateError } from '../core/errors.js';
 import { type ArtifactReport, type GateVerdict, nodeSpec } from '../core/index.js';
 import { awaitGates } from './await-gates.js';
 import { type ActivityDependencies, looking, needed } from './effect.js';
@@ -41,6 +42,19 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
       const of = { nodes: [node.id], versions: [input.version] };
       await requireRehearsed(deps, input.cluster, effectsOnNode, of, ctx);
       return artifactVerdict(report, artifact?.sha256);
+    },
+
+    rehearseRestart: async ({ cluster, node, version }, ctx) => {
+      const spec = nodeSpec(cluster, node);
+      const installed = await deps.host(spec).installed(spec, ctx);
+      if (installed !== version) {
+        throw new RollgateError(
+          'REHEARSAL_FAILED',
+          `${node} runs ${version}, and would start on ${installed ?? 'nothing'}, which its host has installed`,
+          `Nothing was changed. Install ${version} there, then retry.`,
+        );
+      }
+      await requireRehearsed(deps, cluster, effectsOnNode, { nodes: [node], versions: [] }, ctx);
     },
 
     readRouting: (input, ctx) =>

@@ -55,6 +55,7 @@ type Way = keyof typeof ways;
 export type Rehearsals<A> = { readonly [K in keyof A]: readonly [Way, ...Way[]] | { readonly none: string } };
 
 const looksFirst = { none: 'the plan of a migration is made from an inspection of both sides' };
+const inspects = { none: 'its facet tries it by `inspect`, for the plan and before each node' };
 const undoes = { none: 'it takes back what another effect has done by the same way' };
 
 export type RehearsedActivities = ChangingActivities & MigrationChangingActivities;
@@ -94,6 +95,19 @@ const rehearsals: Rehearsals<RehearsedActivities> = {
   changeLevel: ['system'],
   saveBackup: ['backup'],
   writeReport: { none: 'it is written again until it is there, and the run does not depend on it' },
+  clearNode: inspects,
+  fillNode: inspects,
+  startJoiner: inspects,
+  admitNode: inspects,
+  withdrawNode: undoes,
+  noteProven: inspects,
+  exportStorage: inspects,
+  makeStorage: inspects,
+  compareStorage: inspects,
+  feedStorage: inspects,
+  cutOverStorage: inspects,
+  dropStorage: undoes,
+
   prepareMigration: looksFirst,
   exportSource: looksFirst,
   createSchema: looksFirst,
@@ -172,8 +186,16 @@ export async function requireRehearsed(
   of: Planned,
   ctx: EffectContext,
 ): Promise<void> {
+  await requireNone(() => rehearse(deps, cluster, of, waysOf(effects), ctx), ctx);
+}
+
+/** @throws REHEARSAL_FAILED, or the code of what would fail */
+export async function requireNone(
+  tried: () => Promise<readonly Obstacle[]>,
+  ctx: EffectContext,
+): Promise<void> {
   const look = async (): Promise<readonly Obstacle[]> => {
-    const found = await rehearse(deps, cluster, of, waysOf(effects), ctx);
+    const found = await tried();
     // The gates of the step know who is there; what is tried here was tried before the run, too.
     return found.filter((o) => o.acceptAs === undefined && !isNotTried(o));
   };

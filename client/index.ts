@@ -3,9 +3,11 @@ export { createRollgateClient, type RollgateClient, type RollgateClientOptions }
 export type {
   StartDrainInput,
   StartFormationInput,
+  StartGrowthInput,
   StartInput,
   StartMigrationInput,
   StartPipelineInput,
+  StartStorageChangeInput,
   StartSwitchInput,
 } from './run-start.js';
 export type { RejoinOptions } from './drain.js';
@@ -16,8 +18,10 @@ export type { Check } from './diagnose.js';
 export type { WorkerSeen } from './session.js';
 export {
   checkFormation,
+  checkGrowth,
   checkMigration,
   checkPipeline,
+  checkStorageChange,
   checkSwitch,
   checkTarget,
   loadSpecs,
@@ -40,8 +44,10 @@ export { loadPlugins, type Plugins } from '../worker/plugins.js';
 export { connectTemporal, type TemporalConnection } from '../worker/connection.js';
 export {
   ClusterFormationSpec,
+  ClusterGrowthSpec,
   ClusterSpec,
   PipelineSpec,
+  StorageChangeSpec,
   StorageMigrationSpec,
   RollingUpgradeSpec,
   VersionSwitchSpec,

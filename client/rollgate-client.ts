@@ -33,10 +33,12 @@ import {
   type RunStart,
   type StartDrainInput,
   type StartFormationInput,
+  type StartGrowthInput,
   type StartInput,
   type StartMigrationInput,
   type StartPipelineInput,
   startRun,
+  type StartStorageChangeInput,
   type StartSwitchInput,
 } from './run-start.js';
 import { createSessionSource, type WorkerSeen, workersOf } from './session.js';
@@ -97,6 +99,22 @@ export interface RollgateClient {
    * @throws RollgateError as {@link RollgateClient.start}
    */
   startFormation(input: StartFormationInput): Promise<RunHandle>;
+  /** What a growth would do; read-only, as {@link RollgateClient.plan}. */
+  planGrowth(input: StartGrowthInput): Promise<Plan>;
+  /**
+   * Add nodes to a running cluster, or make replicas anew. It goes on from what an earlier run has left.
+   *
+   * @throws RollgateError as {@link RollgateClient.start}
+   */
+  startGrowth(input: StartGrowthInput): Promise<RunHandle>;
+  /** What a change of storage would do; read-only, as {@link RollgateClient.plan}. */
+  planStorageChange(input: StartStorageChangeInput): Promise<Plan>;
+  /**
+   * Let the nodes of a running cluster change their storage, one at a time.
+   *
+   * @throws RollgateError as {@link RollgateClient.start}
+   */
+  startStorageChange(input: StartStorageChangeInput): Promise<RunHandle>;
   /** The plans of all stages of a pipeline; read-only, as {@link RollgateClient.plan}. */
   planPipeline(input: StartPipelineInput): Promise<PipelinePlan>;
   /**
@@ -229,6 +247,10 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
     startFormation: (input) => begin(announced(input)),
     startPipeline: (input) => begin(pipelineRun(input)),
     startMigration: (input) => begin(announced(input)),
+    startGrowth: (input) => begin(announced(input)),
+    startStorageChange: (input) => begin(announced(input)),
+    planGrowth: (input) => ask<Plan>('planGrowth', 'plan the growth', input),
+    planStorageChange: (input) => ask<Plan>('planStorageChange', 'plan the change of storage', input),
 
     planSwitch: (input) =>
       ask<Plan>(

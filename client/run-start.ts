@@ -19,7 +19,9 @@ import {
   workflowIdOf,
   workflowTypes,
 } from '../core/index.js';
+import type { GrowthRunSpec } from '../core/kinds/cluster-growth/run.js';
 import { kindOfSpec } from '../core/kinds/registry.js';
+import type { StorageRunSpec } from '../core/kinds/storage-change/run.js';
 import { attributeKeys } from './run-list.js';
 import { requireWorker, type Session } from './session.js';
 import { asRollgateError, lacksSearchAttribute } from './temporal-errors.js';
@@ -63,6 +65,10 @@ export function announced(input: RunSpec & InputOfEvery & { readonly rollback?: 
   const { target, aim, memo } = start(input, input.rollback);
   return { type, cluster, target, summary: `${cluster.name}: ${cluster.system} ${aim}`, memo, input };
 }
+
+export interface StartGrowthInput extends GrowthRunSpec, Expecting {}
+
+export interface StartStorageChangeInput extends StorageRunSpec, Expecting {}
 
 export interface StartSwitchInput extends SwitchRunSpec, Expecting {}
 

@@ -221,6 +221,12 @@ export const RollingUpgradeSpec = z.strictObject({
     .describe(
       'The target may be an older release of the same series: the way back after an upgrade that has completed. Default false.',
     ),
+  restart: z
+    .boolean()
+    .optional()
+    .describe(
+      'At the end every node is restarted once more from what lies on its disk, which takes a further switchover. Default false.',
+    ),
   strategy: z
     .enum(['in-place', 'by-membership'])
     .default('in-place')
@@ -479,6 +485,8 @@ export const kinds = {
   RollingUpgrade: RollingUpgradeSpec,
   VersionSwitch: VersionSwitchSpec,
   ClusterFormation: ClusterFormationSpec,
+  ClusterGrowth: ClusterGrowthSpec,
+  StorageChange: StorageChangeSpec,
   StorageMigration: StorageMigrationSpec,
   Pipeline: PipelineSpec,
 } as const;
@@ -491,3 +499,9 @@ export function nodeSpec(cluster: ClusterSpec, id: string): NodeSpec {
   if (!node) throw new RangeError(`cluster ${cluster.name} has no node ${id}`);
   return node;
 }
+
+/** The cluster with these of its nodes. */
+export const withOnly = (cluster: ClusterSpec, ids: readonly string[]): ClusterSpec => ({
+  ...cluster,
+  nodes: cluster.nodes.filter((n) => ids.includes(n.id)),
+});

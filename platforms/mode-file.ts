@@ -8,6 +8,7 @@ const ModeFile = z.strictObject({
   at: z.iso.datetime({ offset: true }),
   resumeHint: z.string(),
   wasRunning: z.boolean().optional(),
+  kept: z.string().optional(),
 }) satisfies z.ZodType<ModeRecord>;
 
 /** Where the mode of a node's data is written down, on whichever kind of host. */
@@ -60,4 +61,5 @@ export const isSameMode = (a: ModeRecord, b: ModeRecord): boolean =>
   a.checkpoint === b.checkpoint &&
   a.runId === b.runId &&
   a.resumeHint === b.resumeHint &&
-  a.wasRunning === b.wasRunning;
+  a.wasRunning === b.wasRunning &&
+  a.kept === b.kept;

@@ -1,8 +1,10 @@
 import { clusterFormation as form } from './cluster-formation/cluster-formation.js';
+import { clusterGrowth as grow } from './cluster-growth/cluster-growth.js';
 import { toTheEnd } from './engine/to-the-end.js';
 import { nodeDrain as drain } from './node-drain/node-drain.js';
 import { pipeline as runStages } from './pipeline.js';
 import { rollingUpgrade as upgrade } from './rolling-upgrade/rolling-upgrade.js';
+import { storageChange as changeStorage } from './storage-change/storage-change.js';
 import { storageMigration as migrate } from './storage-migration/storage-migration.js';
 import { versionSwitch as switchLevel } from './version-switch/version-switch.js';
 
@@ -12,16 +14,20 @@ export {
   inspectCluster,
   inspectFormation,
   planFormation,
+  planGrowth,
   planMigration,
   planPipeline,
   planRollingUpgrade,
+  planStorageChange,
   planVersionSwitch,
 } from './plan.js';
 export { discardMigration, validateMigration } from './storage-migration/procedure.js';
 
 export const clusterFormation = toTheEnd(form);
+export const clusterGrowth = toTheEnd(grow);
 export const nodeDrain = toTheEnd(drain);
 export const pipeline = toTheEnd(runStages);
 export const rollingUpgrade = toTheEnd(upgrade);
+export const storageChange = toTheEnd(changeStorage);
 export const storageMigration = toTheEnd(migrate);
 export const versionSwitch = toTheEnd(switchLevel);

@@ -1,6 +1,8 @@
 import { workflowInfo } from '@temporalio/workflow';
 import type { FormationInput } from '../core/kinds/cluster-formation/run.js';
+import type { GrowthInput } from '../core/kinds/cluster-growth/run.js';
 import type { RunInput } from '../core/kinds/rolling-upgrade/run.js';
+import type { StorageInput } from '../core/kinds/storage-change/run.js';
 import type { MigrationInput } from '../core/kinds/storage-migration/run.js';
 import type { SwitchInput } from '../core/kinds/version-switch/run.js';
 import type { PipelineInput } from '../core/pipeline/state.js';
@@ -21,6 +23,12 @@ export const planVersionSwitch = ({ cluster, versionSwitch }: SwitchInput) =>
 
 export const planFormation = ({ cluster, formation, stages }: FormationInput) =>
   act('makeFormationPlan', `plan ${cluster.name}`, { cluster, formation, stages, ...ofThisRun() });
+
+export const planGrowth = ({ cluster, growth }: GrowthInput) =>
+  act('makeGrowthPlan', `plan ${cluster.name}`, { cluster, growth, ...ofThisRun() });
+
+export const planStorageChange = ({ cluster, storageChange }: StorageInput) =>
+  act('makeStoragePlan', `plan ${cluster.name}`, { cluster, storageChange, ...ofThisRun() });
 
 export const planPipeline = ({ cluster, stages }: PipelineInput) =>
   act('makePipelinePlan', `plan ${cluster.name}`, { cluster, stages, ...ofThisRun() });

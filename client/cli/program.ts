@@ -9,6 +9,7 @@ import { drainCommand, rejoinCommand } from './commands/drain.js';
 import { digestCommand, schemaCommand, validateCommand } from './commands/files.js';
 import { explainCommand } from './commands/explain.js';
 import { formCommand } from './commands/form.js';
+import { changeStorageCommand, growCommand } from './commands/grow.js';
 import { hostAccessCommand } from './commands/host-access.js';
 import { listCommand, reportCommand, statusCommand, watchCommand } from './commands/runs.js';
 import { migrateCommand, planCommand, startCommand } from './commands/start.js';
@@ -85,7 +86,13 @@ export function buildProgram(context: CliContext): { program: Command; cli: Cli 
       explainCommand(cli),
     ],
     'Steer a run:': plainControls.map((action) => controlCommand(cli, action)),
-    'Nodes and members:': [drainCommand(cli), rejoinCommand(cli), formCommand(cli)],
+    'Nodes and members:': [
+      growCommand(cli),
+      changeStorageCommand(cli),
+      drainCommand(cli),
+      rejoinCommand(cli),
+      formCommand(cli),
+    ],
     'Major version upgrades:': [validateCommand(cli), migrateCommand(cli)],
     'Services of your own:': [adapterCommand(cli)],
   };

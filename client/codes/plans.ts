@@ -30,8 +30,26 @@ export const ofPlans: Codes = {
   },
   SINGLE_NODE: {
     means: 'No other node could take over.',
-    help: 'Add a replica. For etcd: make a cluster of the single node.',
-    see: 'docs/systems/etcd-from-single-node.md',
+    help: 'Add two nodes: `rollgate grow`.',
+    see: 'docs/grow.md',
+  },
+  GROWTH_UNSUPPORTED: {
+    means: 'The system, or its adapter, cannot add a node.',
+    help: 'Give the adapter what the message names, or add the node by the tools of the system.',
+    see: 'docs/grow.md',
+  },
+  JOINER_LEADS: {
+    means: 'A node that is to be made anew takes writes.',
+    help: 'Name replicas only. Move the primary first; stop a server that nobody needs.',
+  },
+  STORAGE_UNSUPPORTED: {
+    means: 'The system, or its adapter, lacks a step of a change of storage. None of them is left out.',
+    help: 'Give the adapter what the message names, or let each node be made anew on the other storage.',
+    see: 'docs/change-storage.md',
+  },
+  VERSIONS_MIXED: {
+    means: 'The nodes run several versions, and the run would move the primary between them.',
+    help: 'Bring all nodes to one version first: `rollgate upgrade`.',
   },
   NO_SUCCESSOR: {
     means: 'All other nodes stand aside: they are delayed, follow another replica, or must not be promoted.',

@@ -266,6 +266,11 @@ export const ofRuns: Readonly<Record<ErrorCode, Explained>> = {
       'Two copies that should be equal are not, or could not be compared ("inconclusive"). The message names nodes or tables, the report rows and columns.',
     help: 'Find out which copy is right before anything else is done. Where definitions differ, bring both sides into line. Where it was inconclusive, `rollgate retry`.',
   },
+  WIRE_CHANGED: {
+    means: 'On its new storage a node says something else to its peers than before.',
+    help: 'Roll back: nodes that have not changed may not understand it.',
+    see: 'docs/change-storage.md',
+  },
   MIGRATION_RESTART: {
     means:
       'The source has restarted or failed over while it was copied, for the third time; or a stream has no slot to go on from.',

@@ -2,10 +2,12 @@ import { RollgateError } from '../../core/index.js';
 import type { StageSpec } from '../../core/pipeline/state.js';
 import type {
   ClusterFormationSpec,
+  ClusterGrowthSpec,
   ClusterSpec,
   Kind,
   PipelineSpec,
   RollingUpgradeSpec,
+  StorageChangeSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
 } from '../../core/spec.js';
@@ -36,7 +38,7 @@ function choose<D extends { readonly cluster: string }>(
         )
       : new RollgateError(
           'USAGE',
-          `the files hold ${names.length} ${kind}${kind.endsWith('h') ? 'es' : 's'}: ${names.join(', ')}`,
+          `the files hold ${names.length} ${kind}${kind.endsWith('ch') ? 'es' : 's'}: ${names.join(', ')}`,
           `name the one to run with ${option}`,
         );
   }
@@ -147,4 +149,28 @@ export function checkTarget(
     specs.formations.size === 0 ? '' : '; the ClusterFormation in the files is run by rollgate form';
   const { cluster, document } = choose(specs, 'RollingUpgrade', specs.upgrades, name, other);
   return { cluster, upgrade: document };
+}
+
+/**
+ * The growth to run, with its cluster: the one of this name, or the only one there is.
+ * @throws USAGE naming those there are
+ */
+export function checkGrowth(
+  specs: Specs,
+  name?: string,
+): { cluster: ClusterSpec; growth: ClusterGrowthSpec } {
+  const { cluster, document } = choose(specs, 'ClusterGrowth', specs.growths, name);
+  return { cluster, growth: document };
+}
+
+/**
+ * The change of storage to run, with its cluster: the one of this name, or the only one there is.
+ * @throws USAGE naming those there are
+ */
+export function checkStorageChange(
+  specs: Specs,
+  name?: string,
+): { cluster: ClusterSpec; storageChange: StorageChangeSpec } {
+  const { cluster, document } = choose(specs, 'StorageChange', specs.storageChanges, name);
+  return { cluster, storageChange: document };
 }

@@ -1,11 +1,13 @@
 import type { z, ZodType } from 'zod';
 import {
   type ClusterFormationSpec,
+  type ClusterGrowthSpec,
   type ClusterSpec,
   type Kind,
   kinds,
   type PipelineSpec,
   type RollingUpgradeSpec,
+  type StorageChangeSpec,
   type StorageMigrationSpec,
   type VersionSwitchSpec,
 } from '../../core/spec.js';
@@ -19,6 +21,7 @@ import {
   strayStages,
 } from './cross-checks.js';
 import type { SourceDocument } from './document-schemas.js';
+import { growthMistakes, listedIn, placed, storageMistakes } from './node-lists.js';
 import type { SpecProblem } from './spec-error.js';
 
 /** Everything that a set of files says, by `metadata.name`. */
@@ -27,6 +30,8 @@ export interface Specs {
   readonly upgrades: Map<string, RollingUpgradeSpec>;
   readonly switches: Map<string, VersionSwitchSpec>;
   readonly formations: Map<string, ClusterFormationSpec>;
+  readonly growths: Map<string, ClusterGrowthSpec>;
+  readonly storageChanges: Map<string, StorageChangeSpec>;
   readonly migrations: Map<string, StorageMigrationSpec>;
   readonly pipelines: Map<string, PipelineSpec>;
 }
@@ -66,6 +71,18 @@ const table: { readonly [K in Kind]: DocumentKind<z.infer<(typeof kinds)[K]>> } 
     ...{ option: '--formation', example: 'etcd/formation.yaml' },
     check: contradictionsIn,
     fit: misfitsOf,
+  },
+  ClusterGrowth: {
+    ...{ schema: kinds.ClusterGrowth, kept: 'growths', clusters: ['cluster'] },
+    ...{ option: '--growth', example: 'postgres/growth.yaml' },
+    check: (document, growth) => placed(document, growthMistakes(growth)),
+    fit: (document, { add, rebuild }, cluster) => strangersIn(document, listedIn({ add, rebuild }), cluster),
+  },
+  StorageChange: {
+    ...{ schema: kinds.StorageChange, kept: 'storageChanges', clusters: ['cluster'] },
+    ...{ option: '--storage-change', example: 'postgres/storage-change.yaml' },
+    check: (document, change) => placed(document, storageMistakes(change)),
+    fit: (document, { nodes = [] }, cluster) => strangersIn(document, listedIn({ nodes }), cluster),
   },
   StorageMigration: {
     ...{ schema: kinds.StorageMigration, kept: 'migrations', clusters: ['source', 'destination'] },

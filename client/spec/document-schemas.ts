@@ -4,12 +4,14 @@ import { z, type ZodType } from 'zod';
 import {
   apiVersion,
   ClusterFormationSpec,
+  ClusterGrowthSpec,
   ClusterSpec,
   type Kind,
   Name,
   NodeSpec,
   PipelineSpec,
   RollingUpgradeSpec,
+  StorageChangeSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
 } from '../../core/spec.js';
@@ -85,6 +87,16 @@ const runSchemas = {
     'ClusterFormation',
     'Make a cluster of a standalone that has data in it, and change who its members are.',
     ClusterFormationSpec.omit({ name: true }),
+  ),
+  ClusterGrowth: documentOf(
+    'ClusterGrowth',
+    'Add nodes to a running cluster, or make replicas of it anew.',
+    ClusterGrowthSpec.omit({ name: true }),
+  ),
+  StorageChange: documentOf(
+    'StorageChange',
+    'Let the nodes of a running cluster change their storage, one at a time.',
+    StorageChangeSpec.omit({ name: true }),
   ),
   StorageMigration: documentOf(
     'StorageMigration',

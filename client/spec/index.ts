@@ -1,8 +1,10 @@
 export {
   checkCluster,
   checkFormation,
+  checkGrowth,
   checkMigration,
   checkPipeline,
+  checkStorageChange,
   checkSwitch,
   checkTarget,
 } from './choose.js';

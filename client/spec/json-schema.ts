@@ -21,6 +21,8 @@ export function jsonSchema(kind?: Kind, plugins: Plugins = noPlugins): JsonSchem
           schemas.RollingUpgrade,
           schemas.VersionSwitch,
           schemas.ClusterFormation,
+          schemas.ClusterGrowth,
+          schemas.StorageChange,
           schemas.StorageMigration,
           schemas.Pipeline,
         ])

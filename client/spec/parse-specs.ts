@@ -31,6 +31,8 @@ function collectSpecs(
     clusters: new Map(),
     upgrades: new Map(),
     switches: new Map(),
+    growths: new Map(),
+    storageChanges: new Map(),
     formations: new Map(),
     migrations: new Map(),
     pipelines: new Map(),

@@ -102,6 +102,8 @@ export type GateName =
   | 'backup-verified'
   | 'copies-identical'
   | 'seed-verified'
+  | 'storage-equal'
+  | 'wire-unchanged'
   | 'copies-equal'
   | 'definitions-equal'
   | 'approval';

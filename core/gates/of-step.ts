@@ -307,6 +307,45 @@ export const joinGates = (
     canary: 'canary-replicated',
   }) satisfies StepGates;
 
+/** One node is taken out and brought back as it is. Only the names of these gates count: the step asks `replaceGates`. */
+export function restartGates(
+  node: NodeId,
+  group: GroupId,
+  limits: Limits & Pick<RunSettings, 'soak'>,
+): StepGates {
+  const step = { node, group, to: '', versions: [], level: undefined, since: '' };
+  return { ...replaceGates(step, limits), artifact: [] };
+}
+
+/** A node comes into a running cluster (R-FORM 5). Nothing stops, so the redundancy of the members is not asked. */
+export const growthGates = (
+  { node, group, to, joinsAs }: { node: NodeId; group: GroupId; to: string; joinsAs: 'learner' | 'replica' },
+  { learnerLag, soak }: { learnerLag: number; soak: number },
+) =>
+  ({
+    before: wellGates(group),
+    learning: [
+      joinsAs === 'learner'
+        ? { gate: 'learner-caught-up', node, maxLag: learnerLag }
+        : { gate: 'caught-up', node },
+    ],
+    ...rejoinGates({ node, to, soak }),
+  }) satisfies StepGates;
+
+/** One node changes its storage (R-MIG 6). */
+export const storageGates = (
+  node: NodeId,
+  group: GroupId,
+  limits: Limits & { soak: number; feedFor: number },
+) =>
+  ({
+    ...restartGates(node, group, limits),
+    compared: 'storage-equal',
+    fed: [{ gate: 'soak-held', node, forMs: limits.feedFor }],
+    again: [...wellGates(group), ...leaveGates(node, limits), { gate: 'lag-zero', node }],
+    wire: 'wire-unchanged',
+  }) satisfies StepGates;
+
 /** The gates before a member is removed. */
 export const leaveGates = (node: NodeId, { accept, maxLag }: Limits): Gate[] => [
   { gate: 'quorum-without-node', node, acceptedWindows: accept },

@@ -1,7 +1,9 @@
 import { clusterFormation } from './cluster-formation/kind.js';
+import { clusterGrowth } from './cluster-growth/kind.js';
 import type { RunKind } from './kind.js';
 import { nodeDrain } from './node-drain/kind.js';
 import { rollingUpgrade } from './rolling-upgrade/kind.js';
+import { storageChange } from './storage-change/kind.js';
 import { storageMigration } from './storage-migration/kind.js';
 import { versionSwitch } from './version-switch/kind.js';
 
@@ -12,6 +14,8 @@ export const runKinds = {
   ClusterFormation: clusterFormation,
   StorageMigration: storageMigration,
   NodeDrain: nodeDrain,
+  ClusterGrowth: clusterGrowth,
+  StorageChange: storageChange,
 } as const;
 
 type StateOf<K> = K extends RunKind<infer S> ? S : never;

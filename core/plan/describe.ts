@@ -68,6 +68,7 @@ const prices: Record<Reversibility, string> = {
   free: 'nothing to undo',
   're-roll': 'undone by rolling back to the former version',
   'cut-back': 'undone by switching back to the copy kept current',
+  'take-out': 'undone by taking the node out again',
   restore: 'undone only from a backup',
   none: 'cannot be undone',
 };

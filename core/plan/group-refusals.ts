@@ -43,7 +43,8 @@ function takeOverRefusals(group: GroupView): Refusal[] {
       code: 'SINGLE_NODE',
       node: group.nodes[0]?.id,
       message: `group ${group.id} has only ${ids || 'no node'}: no other node could take over`,
-      remedy: 'Stand up a replica first, then plan again.',
+      remedy:
+        'Stand up replicas first: write them into the cluster file, then rollgate grow FILE --add NODE NODE',
     },
   ];
 }

@@ -10,6 +10,7 @@ export interface WantedChange extends RunSettings {
   readonly to: string;
   readonly switch: RollingUpgradeSpec['switch'];
   readonly downgrade?: RollingUpgradeSpec['downgrade'];
+  readonly restart?: RollingUpgradeSpec['restart'];
   /** Default: `in-place`. */
   readonly strategy?: RollingUpgradeSpec['strategy'];
   /** Default: `by-rollgate`. */

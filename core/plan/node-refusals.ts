@@ -156,7 +156,7 @@ export const installedOfPrimary = (input: PlanInput, changes: readonly PlanNode[
     : [];
 
 /** A switchover that is taken back starts the old primary again: with what its host has installed. */
-function installedRefusal({ installed }: PlanInput, node: PlanNode): Refusal[] {
+export function installedRefusal({ installed }: PlanInput, node: PlanNode): Refusal[] {
   const record = installed[node.id];
   if (record && valueOf(record) === node.from) return [];
   const seen =

@@ -1,12 +1,14 @@
+import type { GrowthProspect } from '../ports/growth.js';
 import type { ClusterSpec, FormationStage } from '../spec.js';
 import type { Aside, GroupId, NodeId } from '../view.js';
 import type { Capabilities } from './capabilities.js';
 
 /**
  * What it costs to undo a step: `free` nothing was changed for clients; `re-roll` the same procedure to the
- * former version; `cut-back` switch back to a copy kept current; `restore` from a backup; `none` not at all.
+ * former version; `cut-back` switch back to a copy kept current; `take-out` a new node leaves again;
+ * `restore` from a backup; `none` not at all.
  */
-export type Reversibility = 'free' | 're-roll' | 'cut-back' | 'restore' | 'none';
+export type Reversibility = 'free' | 're-roll' | 'cut-back' | 'take-out' | 'restore' | 'none';
 
 export type StepId = string;
 
@@ -32,7 +34,8 @@ export type StepAction =
   | { readonly kind: 'switch'; readonly how: 'by-command'; readonly from: string; readonly to: string }
   | { readonly kind: 'form'; readonly stage: FormationStage; readonly node: NodeId }
   | { readonly kind: 'migrate'; readonly step: StepId }
-  | { readonly kind: 'drain' | 'rejoin'; readonly node: NodeId }
+  | { readonly kind: 'drain' | 'rejoin' | 'join' | 'change' | 'restart' | 'return'; readonly node: NodeId }
+  | { readonly kind: 'accept' }
   | { readonly kind: 'finish' };
 
 /**
@@ -70,6 +73,10 @@ export interface PlanNode {
   readonly to: string;
   /** The feature level that the node is on, in the plan of a version switch. */
   readonly level?: string;
+  /** In the plan of a growth. */
+  readonly joins?: 'add' | 'rebuild' | 'no';
+  /** What the node serves from, in the plan of a change of storage. */
+  readonly storage?: string;
   /** Absent: it is a replica like others, or the primary. */
   readonly aside?: Aside;
 }
@@ -98,6 +105,10 @@ export interface Plan {
   readonly understands?: Readonly<Record<string, readonly string[]>>;
   /** Artifacts of the cluster, with the digests that the hosts have where the file declares none. */
   readonly artifacts?: ClusterSpec['artifacts'];
+  /** What the system has said for a growth, and the nodes that have not the version of the cluster yet. */
+  readonly growth?: Pick<GrowthProspect, 'joinsAs' | 'before'> & { readonly install: readonly NodeId[] };
+  /** Of a change of storage. `halfway`: nodes whose cutover was cut off. */
+  readonly storage?: { readonly stopsNode: boolean; readonly halfway: readonly NodeId[] };
   /** The first step that cannot be undone or, in a formation, only from a backup; absent: there is none. */
   readonly pointOfNoReturn?: StepId;
   /** ISO 8601. */

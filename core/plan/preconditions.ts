@@ -1,6 +1,6 @@
 import { findNode } from '../view.js';
 import { groupRefusals, versionRefusals } from './group-refusals.js';
-import { isByCaller, type PlanInput } from './input.js';
+import { isByCaller, type PlanInput, planNodes } from './input.js';
 import { installedOfPrimary, nodeRefusals, unreachableRefusal, versionsOnHosts } from './node-refusals.js';
 import type { PlanNode, PlanStep, Refusal } from './plan.js';
 import { obstacleRefusals, probeRefusals, unknownStepRefusals } from './refusals.js';
@@ -14,7 +14,8 @@ export function refusalsOf(
 ): readonly Refusal[] {
   return [
     ...membershipRefusals(input),
-    ...stateRefusals(input, changes),
+    // Nodes that are on the target are taken down too, where all are restarted.
+    ...stateRefusals(input, input.change.restart === true ? planNodes(input) : changes),
     ...versionRefusals(input, changes),
     ...(isByCaller(input.change) ? installedOfPrimary : versionsOnHosts)(input, changes),
     ...notUnderstoodRefusals(input, changes),

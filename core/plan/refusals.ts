@@ -1,3 +1,4 @@
+import type { ClusterSpec } from '../spec.js';
 import { isNotTried, type NodeId, type Observed, type Obstacle, valueOf } from '../view.js';
 import { orAccept } from './input.js';
 import type { ArtifactReport, Refusal } from './plan.js';
@@ -124,4 +125,13 @@ export const unknownStepRefusals = (before: readonly string[], known: ReadonlySe
       code: 'UNKNOWN_STEP',
       message: `approvals.before names ${name}, which is no step of this plan`,
       remedy: `Use some of ${[...known].join(', ')}; or leave it out.`,
+    }));
+
+/** Names that a command gives, and the cluster file has not. */
+export const unknownNodeRefusals = ({ name, nodes }: ClusterSpec, named: readonly NodeId[]): Refusal[] =>
+  named
+    .filter((node) => !nodes.some((n) => n.id === node))
+    .map((node) => ({
+      ...{ code: 'UNKNOWN_NODE', node, message: `${node} is no node of ${name}` },
+      remedy: `Name one of ${nodes.map((n) => n.id).join(', ')}.`,
     }));

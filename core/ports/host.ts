@@ -75,6 +75,8 @@ export interface ModeRecord {
   readonly resumeHint: string;
   /** Whether the standalone ran when it became `preparing`: a rollback, of whichever run, leaves it so. */
   readonly wasRunning?: boolean;
+  /** Of a node that is made anew: where its former data is. */
+  readonly kept?: string;
 }
 
 /** The run that works on the data of a node, whatever name its cluster file gives to the cluster. */

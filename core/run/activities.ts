@@ -34,6 +34,7 @@ import type {
 import type { Move } from '../switchover/next-step.js';
 import type { BorrowRequest, ClusterView, GroupId, NodeId, Observed, Obstacle, Position } from '../view.js';
 import type { BorrowedSetting, WriteLedger } from './ledger.js';
+import type { NodeChangingActivities, NodeReadingActivities } from './node-activities.js';
 import type { Stall } from './state.js';
 
 /** Every activity gets the cluster and the run it works for; nothing else is shared. */
@@ -82,7 +83,7 @@ export type WatchedWriters =
   | { readonly kind: 'unwatched' };
 
 /** Activities that change nothing. */
-export interface ReadingActivities {
+export interface ReadingActivities extends NodeReadingActivities {
   /** `hosts`: with what the hosts of the nodes, its router and those who depend on it say against a run. */
   observeCluster(input: Target & { readonly hosts?: true }): Promise<ClusterView>;
   makePlan(input: Target & { upgrade: RollingUpgradeSpec }): Promise<Plan>;
@@ -127,7 +128,7 @@ export interface ReadingActivities {
  * Activities that change something: each observes first, acts only if needed and verifies after.
  * A test looks whether every one of {@link changingActivities} is in a crash scenario.
  */
-export interface ChangingActivities {
+export interface ChangingActivities extends NodeChangingActivities {
   /** No run of another cluster name works on the same data from here on. */
   holdData(input: Target): Promise<void>;
   releaseData(input: Target): Promise<void>;
@@ -277,6 +278,18 @@ export const changingActivities = Object.keys({
   changeLevel: true,
   saveBackup: true,
   writeReport: true,
+  clearNode: true,
+  fillNode: true,
+  startJoiner: true,
+  admitNode: true,
+  withdrawNode: true,
+  noteProven: true,
+  exportStorage: true,
+  makeStorage: true,
+  compareStorage: true,
+  feedStorage: true,
+  cutOverStorage: true,
+  dropStorage: true,
 } satisfies Record<keyof ChangingActivities, true>) as (keyof ChangingActivities)[];
 
 export interface PairTarget {

@@ -10,6 +10,12 @@ export type MigrationCompensation =
   | { readonly id: string; readonly kind: 'unfence-side'; readonly direction: Direction }
   | { readonly id: string; readonly kind: 'release-cut'; readonly name: string };
 
+/** What the kind of run takes back that has recorded it. */
+export type KindCompensation =
+  | MigrationCompensation
+  /** A node that has begun to join; a new storage that has not served. */
+  | { readonly id: string; readonly kind: 'withdraw-node' | 'drop-storage'; readonly node: NodeId };
+
 /** One entry of the compensation stack: data, so that it survives continue-as-new. */
 export type Compensation =
   /** A learner that has no vote yet is taken out of the member list again. */
@@ -19,7 +25,7 @@ export type Compensation =
   | { readonly id: string; readonly kind: 'restore-level'; readonly level: string }
   | { readonly id: string; readonly kind: 'restore-routing'; readonly node: NodeId }
   | { readonly id: string; readonly kind: 'give-back'; readonly borrowed: BorrowedSetting }
-  | MigrationCompensation
+  | KindCompensation
   | { readonly id: string; readonly kind: 'stop-probe' }
   | { readonly id: string; readonly kind: 'drop-scratch' }
   | { readonly id: string; readonly kind: 'release-data' };

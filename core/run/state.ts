@@ -11,8 +11,23 @@ import type { Compensation } from './compensation.js';
 import type { BorrowedSetting, WriteLedger } from './ledger.js';
 import type { RunFailure, RunStatus } from './status.js';
 
-export type NodeStatus =
-  'pending' | 'draining' | 'drained' | 'upgrading' | 'rejoining' | 'complete' | 'failed';
+/**
+ * In place of `upgrading`, where the version stays: `joining`, it gets its data; `copying`, it runs while its new storage is made;
+ * `restarting`, it is down.
+ */
+export const nodeStatuses = [
+  'pending',
+  'draining',
+  'drained',
+  'upgrading',
+  'joining',
+  'copying',
+  'restarting',
+  'rejoining',
+  'complete',
+  'failed',
+] as const;
+export type NodeStatus = (typeof nodeStatuses)[number];
 
 export interface NodeProgress {
   readonly id: NodeId;
@@ -35,6 +50,12 @@ export interface NodeProgress {
   endedAt?: string;
   /** Since when it is out of service for its caller, who upgrades, repairs or reboots it; ISO 8601. */
   withCaller?: string;
+  /** When it came up from what lies on its disk, in the proof at the end; ISO 8601. */
+  restartedAt?: string;
+  /** Where a growth has set its data aside. */
+  kept?: string;
+  /** What it serves from, in a change of storage. */
+  storage?: string;
 }
 
 export interface SwitchoverRecord {

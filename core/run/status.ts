@@ -21,6 +21,8 @@ export type Work =
   | 'rolling'
   | 'switching'
   | 'forming'
+  | 'growing'
+  | 'changing-storage'
   | 'migrating'
   | 'draining'
   | 'rejoining'

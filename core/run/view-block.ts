@@ -16,3 +16,7 @@ export type ViewBlock =
     };
 
 export const line = (text: string, tone: Tone = 'plain'): ViewLine => ({ text, tone });
+
+const nodeTones: Readonly<Record<string, Tone>> = { pending: 'plain', complete: 'good', failed: 'bad' };
+
+export const toneOfNode = (status: string): Tone => nodeTones[status] ?? 'busy';

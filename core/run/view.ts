@@ -5,7 +5,7 @@ import { chapterName, stageText, undoAcrossStages } from '../pipeline/next-stage
 import type { NodeStatus, Stall, SwitchoverRecord, SwitchRecord } from './state.js';
 import { drainedIn, endedAtOf, failedWith, isToPause, outcomeOf, phaseOf, waitsFor } from './status.js';
 import { describeUndo } from './undo.js';
-import { line, type Tone, type ViewBlock, type ViewLine } from './view-block.js';
+import { line, type Tone, toneOfNode, type ViewBlock, type ViewLine } from './view-block.js';
 
 /**
  * A run as people see it: in the Temporal UI, and from `status` and `watch`. What matters most comes first.
@@ -129,15 +129,12 @@ const progressOf: Readonly<Record<NodeStatus, number>> = {
   draining: 1,
   drained: 2,
   upgrading: 3,
+  joining: 3,
+  copying: 3,
+  restarting: 3,
   rejoining: 4,
   complete: 5,
   failed: 0,
-};
-
-const nodeTones: Readonly<Partial<Record<NodeStatus, Tone>>> = {
-  pending: 'plain',
-  complete: 'good',
-  failed: 'bad',
 };
 
 function nodes(state: RunState): ViewBlock {
@@ -148,7 +145,7 @@ function nodes(state: RunState): ViewBlock {
     kind: 'table',
     head: ['node', 'status', 'role', 'version', 'target', 'lag', 'progress'],
     rows: state.nodes.map((n) => ({
-      tone: nodeTones[n.status] ?? 'busy',
+      tone: toneOfNode(n.status),
       cells: [
         n.id,
         n.status,

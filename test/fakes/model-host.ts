@@ -1,4 +1,5 @@
 import { RollgateError, type Host } from '../../core/index.js';
+import { canStart } from './model-disks.js';
 import { diesOnItsData } from './model-levels.js';
 import { refuseIfPreparing, statusOf } from './model-members.js';
 import type { Model, ModelNode } from './model.js';
@@ -51,7 +52,7 @@ export function modelHost(model: Model): Host {
       const n = at(node);
       if (n.running) return;
       refuseIfPreparing(model, node.id);
-      if (model.dyingVersions.has(n.installed)) {
+      if (model.dyingVersions.has(n.installed) || !canStart(model, n.id)) {
         throw new RollgateError('HOST_START_FAILED', `${node.id} died: no such library`, 'See its log.');
       }
       if (diesOnItsData(n)) {
@@ -82,7 +83,7 @@ export function modelHost(model: Model): Host {
     scratchNode: (node, name) => ({ ...node, id: `${node.id}-${name}` }),
     dataFacts: (node) =>
       Promise.resolve(
-        model.members?.data.has(node.id) === true
+        (model.members?.data.has(node.id) ?? !model.disks.empty.has(node.id))
           ? { path: `/data/${node.id}`, bytes: 1000, freeBytes: 1_000_000, empty: false }
           : undefined,
       ),

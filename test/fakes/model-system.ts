@@ -8,6 +8,7 @@ import {
   RollgateError,
   type VersionRules,
 } from '../../core/index.js';
+import { growthOf, storageOf } from './model-disks.js';
 import { byCommand, commandFacet, levelFacets } from './model-levels.js';
 import { memberFacets } from './model-members.js';
 import type { Model, ModelNode } from './model.js';
@@ -68,6 +69,7 @@ export function modelSystem(model: Model): DataSystem {
     ...(model.levels ? levelFacets(model, model.levels) : { switchover: fencing(model) }),
     ...(model.command ? commandFacet(model, model.command) : {}),
     ...(model.copies ? copyFacets(model) : {}),
+    ...(model.disks.areFixed ? {} : { growth: growthOf(model), storage: storageOf(model) }),
     ...(model.members ? memberFacets(model, model.members) : {}),
     probe: {
       connect: () => {
@@ -112,12 +114,14 @@ const endOf = ({ log }: ModelNode): Position => ({
 function fencing(model: Model): FencedSwitchover {
   return {
     kind: 'fence',
-    look: () =>
+    look: ({ nodes }) =>
       Promise.resolve(
-        model.nodes.map((n) => {
-          model.claim(n.id);
-          return standingOf(model, n);
-        }),
+        model.nodes
+          .filter((n) => nodes.some(({ id }) => id === n.id))
+          .map((n) => {
+            model.claim(n.id);
+            return standingOf(model, n);
+          }),
       ),
     prepare: () => Promise.resolve(),
     rehearse: (_cluster, heirs) => Promise.resolve(model.rehearsal(heirs)),

@@ -24,6 +24,7 @@ import {
   type WriteLedger,
 } from '../../core/index.js';
 import { ClusterSpec as ClusterSchema } from '../../core/spec.js';
+import { newDisks } from './model-disks.js';
 import { modelHost } from './model-host.js';
 import {
   followLevel,
@@ -115,6 +116,7 @@ export class Model {
   copies: Pick<GateVerdict, 'verdict' | 'observed'> | undefined;
   linearizability: Linearizability | undefined;
   readonly modes = new Map<string, ModeRecord>();
+  readonly disks = newDisks();
   /** `routing` of its cluster file. */
   routing: { readonly kind: string } = { kind: 'none' };
   /** Who writes and waits; `undefined`: nobody looks. */

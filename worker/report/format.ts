@@ -141,3 +141,14 @@ export function switchStage(s: Summary['switches'][number]): 'reached' | 'cleare
 
 /** Where a span falls that no step overlaps. */
 export const betweenSteps = 'between steps';
+
+/** What is to be said of a node beside its status. */
+export const formatRemarks = ({ reason, storage, restartedAt, kept }: Summary['nodes'][number]): string =>
+  [
+    reason,
+    storage && `storage: ${storage}`,
+    restartedAt && 'restarted from its disk',
+    kept && `former data kept at ${kept}`,
+  ]
+    .filter((remark) => remark !== undefined)
+    .join('; ');

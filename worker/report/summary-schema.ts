@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { migrationPhases, reverseAsynchronous } from '../../core/index.js';
+import { nodeStatuses } from '../../core/run/state.js';
 
 /** ISO 8601 in UTC. */
 export const Time = z.iso.datetime();
@@ -165,7 +166,7 @@ const Migration = z.strictObject({
  * ISO 8601 in UTC, durations are milliseconds. A field that could not be learned is absent or `null`, never 0.
  */
 const Verdict = z.enum(['pass', 'hold', 'unknown']);
-const Reversibility = z.enum(['free', 're-roll', 'cut-back', 'restore', 'none']);
+const Reversibility = z.enum(['free', 're-roll', 'cut-back', 'take-out', 'restore', 'none']);
 
 const Run = z.strictObject({
   id: z.string(),
@@ -225,7 +226,12 @@ const Node = z.strictObject({
   version: z.string().optional().describe('The version it last reported itself.'),
   level: z.string().optional().describe('The feature level it last reported itself; absent: it has none.'),
   lag: z.number().optional().describe('As last observed, in the unit of positions.'),
-  status: z.enum(['pending', 'draining', 'drained', 'upgrading', 'rejoining', 'complete', 'failed']),
+  status: z.enum(nodeStatuses),
+  restartedAt: Time.optional().describe(
+    'When it came up from what lies on its disk, in the proof at the end.',
+  ),
+  kept: z.string().optional().describe('Where a growth has set its data aside.'),
+  storage: z.string().optional().describe('What it serves from, in a change of storage.'),
   reason: z.string().optional(),
   swappedAt: Time.optional().describe('When its software was first touched; absent: it runs what it ran.'),
   startedAt: Time.optional(),

@@ -8,6 +8,7 @@ import {
   formatLevels,
   formatLinearizability,
   formatMs,
+  formatRemarks,
   formatRole,
   formatSpan,
   formatTime,
@@ -175,7 +176,7 @@ function nodes(summary: Summary): string[] {
     formatVersions(n, summary.direction),
     n.status,
     n.startedAt === undefined ? '' : formatMs(msBetween(n.startedAt, n.endedAt ?? summary.asOf)),
-    n.reason ?? '',
+    formatRemarks(n),
   ]);
   return aligned([['node', 'role', 'version', 'status', 'took', ''], ...rows]);
 }

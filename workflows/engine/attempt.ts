@@ -1,5 +1,6 @@
 import type { RunState } from '../../core/kinds/registry.js';
 import type { PlanStep } from '../../core/plan/plan.js';
+import type { NodeStatus } from '../../core/run/state.js';
 import { failedWith } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
 import { failureOf, Interrupted, now, Overtaken } from './failure.js';
@@ -63,6 +64,15 @@ function resultOf(error: unknown): RunState['steps'][number]['result'] {
   return error instanceof Interrupted ? 'interrupted' : 'failed';
 }
 
+/** A node that cannot be put back as it was. */
+const down: readonly (NodeStatus | undefined)[] = [
+  'upgrading',
+  'joining',
+  'restarting',
+  'rejoining',
+  'failed',
+];
+
 async function afterFailure(
   run: Run,
   error: unknown,
@@ -82,11 +92,11 @@ async function afterFailure(
     addEvent(run, 'failure', `${failure.code}: ${failure.message}`, failure.node);
     return 'done';
   }
-  const stopped =
-    withCaller !== undefined || status === 'upgrading' || status === 'rejoining' || status === 'failed';
+  const stopped = withCaller !== undefined || down.includes(status);
   const putBack = async (): Promise<void> => {
     await compensate(run, at.stack);
-    if (status === 'draining' || status === 'drained') setStatus(run, at.node ?? '', 'pending');
+    if (status === 'draining' || status === 'drained' || status === 'copying')
+      setStatus(run, at.node ?? '', 'pending');
   };
   const overtaken = overtakenBy(run, error);
   if (overtaken !== undefined) {

@@ -1,5 +1,6 @@
 import type { MembersView } from '../../core/run/activities.js';
 import type { Ending, Work } from '../../core/run/status.js';
+import { withOnly } from '../../core/spec.js';
 import { type NodeId, valueOf } from '../../core/view.js';
 import { type Answer, turn } from './attempt.js';
 import { Interrupted } from './failure.js';
@@ -46,10 +47,7 @@ export function focus(run: Run, nodes: readonly NodeId[] | undefined): void {
   const { cluster } = run.state.spec;
   run.target = {
     ...run.target,
-    cluster:
-      nodes === undefined
-        ? cluster
-        : { ...cluster, nodes: cluster.nodes.filter((n) => nodes.includes(n.id)) },
+    cluster: nodes === undefined ? cluster : withOnly(cluster, nodes),
   };
 }
 

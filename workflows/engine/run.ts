@@ -1,7 +1,7 @@
 import { CancellationScope, isCancellation, workflowInfo } from '@temporalio/workflow';
 import { nameOfKind, type RunState } from '../../core/kinds/registry.js';
 import type { Target } from '../../core/run/activities.js';
-import type { MigrationCompensation } from '../../core/run/compensation.js';
+import type { KindCompensation } from '../../core/run/compensation.js';
 import { documentOf } from '../../core/run/documents.js';
 import type { InputOfEvery } from '../../core/run/input.js';
 import type { RunRecord } from '../../core/run/state.js';
@@ -35,7 +35,7 @@ export interface Procedure<S extends RunState = RunState> {
   /** Bring back, at every end, what was stopped. */
   bringBack?(run: Run<S>): Promise<void>;
   /** Take back what only this kind of run does. */
-  undo?(run: Run<S>, compensation: MigrationCompensation): Promise<void>;
+  undo?(run: Run<S>, compensation: KindCompensation): Promise<void>;
   /** The cluster of a node, where it is not the run's own. */
   clusterOf?(run: Run<S>, node: NodeId | undefined): ClusterSpec | undefined;
   /** The cluster that takes the writes, where it is not the run's own. */

@@ -205,6 +205,8 @@ async function undo(run: Run, compensation: Compensation): Promise<void> {
     case 'stop-stream':
     case 'unfence-side':
     case 'release-cut':
+    case 'withdraw-node':
+    case 'drop-storage':
       return run.procedure.undo?.(run, compensation);
   }
 }
@@ -232,5 +234,8 @@ function byHand(compensation: Compensation): string {
     case 'unfence-side':
     case 'release-cut':
       return 'rollgate migrate discard, once the cause is gone';
+    case 'withdraw-node':
+    case 'drop-storage':
+      return `start the same run again once the cause is gone: it finds what was begun on ${compensation.node}`;
   }
 }

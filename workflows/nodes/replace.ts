@@ -43,12 +43,20 @@ const answers = (view: ClusterView, node: NodeId): boolean =>
 const isOn = (view: ClusterView, node: NodeId, version: string): boolean =>
   valueOf(findNode(view, node)?.version ?? unknown('not observed')) === version;
 
-/** Take a node out of client routing, and wait until nothing is in flight and its lag is 0. */
-export async function takeOut(run: Run, step: Replace, view: ClusterView): Promise<ClusterView> {
+/**
+ * Take a node out of client routing, and wait until nothing is in flight and its lag is 0.
+ * @param rehearse tries what will be done to it, where that is not to install software
+ */
+export async function takeOut(
+  run: Run,
+  step: Replace,
+  view: ClusterView,
+  rehearse?: () => Promise<void>,
+): Promise<ClusterView> {
   const { settings } = run;
   const { node, to } = step;
   const seen = await passGates(run, {
-    what: `before ${node} is replaced`,
+    what: `before ${node} is ${rehearse ? 'taken out' : 'replaced'}`,
     timeoutMs: settings.timeouts.gate,
     node,
     gates: gatesOf(run, step).before,
@@ -56,7 +64,8 @@ export async function takeOut(run: Run, step: Replace, view: ClusterView): Promi
   if (seen?.groups.some((g) => g.primaries.includes(node))) {
     throw new Overtaken(`${node} has become the primary`);
   }
-  if (!isByCaller(run)) await verifyArtifact(run, node, to);
+  if (rehearse) await rehearse();
+  else if (!isByCaller(run)) await verifyArtifact(run, node, to);
 
   const window = findNode(seen ?? view, node)?.stop;
   if (window?.verdict === 'hold' && window.window) await borrowSettings(run, window.window.borrow);
@@ -157,13 +166,22 @@ export const allowedVersions = (run: Run): string[] => [
 ];
 
 async function swap(run: Run, step: Replace): Promise<void> {
-  const { settings } = run;
   const { node, to } = step;
   setStatus(run, node, 'upgrading');
-  const { accept, timeouts, poll } = settings;
-  const stop = { accept, timeoutMs: timeouts.stop, pollMs: poll };
-  await act('stopNode', `stop ${node}`, { ...run.target, node, ...stop });
+  await stop(run, node);
   await act('installArtifact', `install ${to} on ${node}`, { ...run.target, node, version: to });
+  await startAgain(run, step);
+}
+
+export function stop({ settings, target }: Run, node: NodeId): Promise<void> {
+  const { accept, timeouts, poll } = settings;
+  return act('stopNode', `stop ${node}`, { ...target, node, accept, timeoutMs: timeouts.stop, pollMs: poll });
+}
+
+/** As a replica; a node that runs is left alone. Returns when it serves. */
+export async function startAgain(run: Run, step: Replace): Promise<void> {
+  const { settings } = run;
+  const { node, to } = step;
   const upstream = asidesIn(run)[node]?.follows;
   await act('startNode', `start ${node} on ${to}`, {
     ...{ ...run.target, node, replica: true },
@@ -203,7 +221,7 @@ export async function rejoin(run: Run, step: Replace): Promise<void> {
  * The node catches up with the primary, which may have moved since the node was taken out, and shows a row
  * written there. A node that has become the primary itself has nobody to receive from.
  */
-async function catchUp(run: Run, step: Replace): Promise<void> {
+export async function catchUp(run: Run, step: Replace): Promise<void> {
   const { node, group } = step;
   const { timeouts, poll } = run.settings;
   for (;;) {

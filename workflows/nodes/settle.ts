@@ -3,13 +3,15 @@ import type { RunState } from '../../core/kinds/registry.js';
 import { outOfService as outOfServiceStatuses } from '../../core/kinds/rolling-upgrade/next-step.js';
 import { seesToPrimary } from '../../core/plan/capabilities.js';
 import type { Plan } from '../../core/plan/plan.js';
-import type { GroupId, NodeId } from '../../core/view.js';
+import { type ClusterView, type GroupId, type NodeId, type NodeView, valueOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';
 import { passGates } from '../engine/gates.js';
 import { holdData } from '../engine/prepare.js';
-import { addEvent } from '../engine/record.js';
+import { addEvent, progressOf, remember, setStatus } from '../engine/record.js';
 import { type Run, shielded } from '../engine/run.js';
-import { settlePrimary } from './switchover.js';
+import { settle } from '../engine/saga.js';
+import { asidesIn } from './replace.js';
+import { confirmSwitchover, settlePrimary } from './switchover.js';
 
 /** Writes come first: whatever has happened, each group has its primary, and what was stopped for it is back. */
 export async function settleGroups(run: Run, leave = outOfService(run.state)): Promise<void> {
@@ -29,7 +31,7 @@ export async function goOn(run: Run, seen: Plan, groups: readonly GroupId[]): Pr
   run.state.plan = seen;
   addEvent(run, 'step', seen.refusals.map((r) => r.message).join('; '));
   await holdData(run);
-  const { nodes } = run.state.spec.cluster;
+  const { nodes } = run.target.cluster;
   for (const group of groups) {
     const { did, primary = '' } = await shielded(run, () => settlePrimary(run, group));
     // Whoever stops a replica takes it out of client routing first.
@@ -43,4 +45,39 @@ export async function goOn(run: Run, seen: Plan, groups: readonly GroupId[]): Pr
       gates: wholeGates({ group, primary, replicas }, run.settings),
     });
   }
+}
+
+/** The look with which a turn begins, after what cannot wait has been put right. */
+export async function observeSettled(run: Run): Promise<ClusterView> {
+  await settleGroups(run);
+  await confirmSwitchover(run);
+  const view = await act('observeCluster', 'observe the cluster', run.target);
+  remember(run, view);
+  await releasePromoted(run, view);
+  return view;
+}
+
+/** A node that was out of service, and that somebody has promoted since, gets its clients back. */
+async function releasePromoted(run: Run, view: ClusterView): Promise<void> {
+  for (const node of outOfService(run.state)) {
+    const isPrimary = view.groups.some((g) => g.primaries.includes(node));
+    if (!isPrimary || progressOf(run, node).withCaller !== undefined) continue;
+    await act('restoreNode', `put ${node} back into routing: it is the primary`, { ...run.target, node });
+    settle(run, `routing/${node}`);
+    setStatus(run, node, 'pending');
+  }
+}
+
+/** Why a primary or a replica must be put right first, in a system where that is rollgate's to do. */
+export function astray(run: Run, view: ClusterView | undefined): string | undefined {
+  if (!seesToPrimary(run.state.plan?.means)) return undefined;
+  const asides = asidesIn(run);
+  for (const { id, primaries, nodes } of view?.groups ?? []) {
+    const [primary] = primaries;
+    if (primary === undefined) return `no node of ${id} takes writes`;
+    const upstreamOf = (n: NodeView): NodeId | undefined => valueOf(n.upstream);
+    const lost = nodes.find((n) => !asides[n.id] && ![undefined, primary].includes(upstreamOf(n)));
+    if (lost && primaries.length === 1) return `${lost.id} follows ${upstreamOf(lost) ?? ''}, not ${primary}`;
+  }
+  return undefined;
 }

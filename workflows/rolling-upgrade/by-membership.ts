@@ -17,6 +17,7 @@ import { interruptible, type Run } from '../engine/run.js';
 import { awaitLevel, levelReached, switchLevel } from '../nodes/levels.js';
 import { addMember, giveClients, moveLeader, takeOutMember } from '../nodes/membership.js';
 import { targetLevel } from '../nodes/replace.js';
+import { restartsOnRequest } from '../nodes/restarts.js';
 import { confirmSwitchover } from '../nodes/switchover.js';
 
 type Step = Exclude<NextReplacement, { kind: 'stuck' | 'complete' }>;
@@ -57,7 +58,7 @@ async function turnOnce(run: Run<UpgradeRunState>): Promise<Answer | 'complete'>
   if (typeof decided === 'string') return decided;
   const { next, seen } = decided;
   if (needsPrepare(run)) return prepareOnce(run);
-  if (next.kind === 'complete') return verify(run, seen);
+  if (next.kind === 'complete') return (seen.view && restartsOnRequest(run, seen.view)) ?? verify(run, seen);
   return take(run, next, seen);
 }
 

@@ -3,12 +3,11 @@ import type { RunState } from '../../core/kinds/registry.js';
 import { nextStep, type NextStep, switchStepId } from '../../core/kinds/rolling-upgrade/next-step.js';
 import type { RunInput, UpgradeRunState } from '../../core/kinds/rolling-upgrade/run.js';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
-import { seesToPrimary } from '../../core/plan/capabilities.js';
 import { isByCaller as isInstalledByCaller } from '../../core/plan/input.js';
 import type { Plan } from '../../core/plan/plan.js';
 import { isOfSeries } from '../../core/plan/version-path.js';
 import { type Ending, failedWith } from '../../core/run/status.js';
-import { type ClusterView, type NodeId, type NodeView, valueOf } from '../../core/view.js';
+import type { ClusterView, NodeId } from '../../core/view.js';
 import { act } from '../engine/activities.js';
 import { type Answer, approvalFor, attempt, attemptApproved } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
@@ -17,17 +16,17 @@ import { finish, verifyEnd } from '../engine/finish.js';
 import { loop } from '../engine/loop.js';
 import { outcome } from '../engine/outcome.js';
 import { acceptPlan, needsPrepare, planned, prepareOnce } from '../engine/prepare.js';
-import { addEvent, progressOf, remember, setStatus } from '../engine/record.js';
+import { addEvent, progressOf } from '../engine/record.js';
 import { newState, type Procedure, type Run, runOf } from '../engine/run.js';
-import { settle } from '../engine/saga.js';
 import type { Stage } from '../engine/stage.js';
 import { setFailure, setWork } from '../engine/status.js';
 import { whileWritersAreWatched } from '../engine/writers.js';
 import { leaveToCallers, replaceByCaller } from '../nodes/by-caller.js';
 import { awaitLevel, levelReached, switchLevel } from '../nodes/levels.js';
 import { asidesIn, isByCaller, replaceNode, targetLevel } from '../nodes/replace.js';
-import { goOn, outOfService, settleGroups } from '../nodes/settle.js';
-import { confirmSwitchover, gatesBefore, switchOver } from '../nodes/switchover.js';
+import { restartsOnRequest } from '../nodes/restarts.js';
+import { astray, goOn, observeSettled, settleGroups } from '../nodes/settle.js';
+import { gatesBefore, switchOver } from '../nodes/switchover.js';
 import { rollByMembership } from './by-membership.js';
 
 type UpgradeRun = Run<UpgradeRunState>;
@@ -106,29 +105,14 @@ async function turnOnce(run: UpgradeRun): Promise<Answer | 'complete'> {
   const { state } = run;
   if (needsPrepare(run)) return prepareOnce(run);
   const decided = await attempt(run, 'observe', 'Observe', undefined, async () => {
-    await settleGroups(run);
-    await confirmSwitchover(run);
-    const view = await act('observeCluster', 'observe the cluster', run.target);
-    remember(run, view);
-    await releasePromoted(run, view);
+    const view = await observeSettled(run);
     return { view, next: decide(run, view) };
   });
   if (typeof decided === 'string') return decided;
   const { next, view } = decided;
-  if (next.kind === 'complete') return verify(run);
+  if (next.kind === 'complete') return restartsOnRequest(run, view) ?? verify(run);
   state.resumeHint = `rollgate watch ${clusterOfRun(state)}`;
   return take(run, next, view);
-}
-
-/** A node that was out of service, and that somebody has promoted since, gets its clients back. */
-async function releasePromoted(run: Run, view: ClusterView): Promise<void> {
-  for (const node of outOfService(run.state)) {
-    const isPrimary = view.groups.some((g) => g.primaries.includes(node));
-    if (!isPrimary || progressOf(run, node).withCaller !== undefined) continue;
-    await act('restoreNode', `put ${node} back into routing: it is the primary`, { ...run.target, node });
-    settle(run, `routing/${node}`);
-    setStatus(run, node, 'pending');
-  }
 }
 
 function decide(run: Run, view: ClusterView): Exclude<NextStep, { kind: 'stuck' }> {
@@ -237,20 +221,6 @@ const upgradeProcedure: Procedure<UpgradeRunState> = {
   overtakenBy: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
   isByCaller: ({ state }) => isInstalledByCaller(state.spec.upgrade),
 };
-
-/** Why a primary or a replica must be put right first, in a system where that is rollgate's to do. */
-function astray(run: Run, view: ClusterView | undefined): string | undefined {
-  if (!seesToPrimary(run.state.plan?.means)) return undefined;
-  const asides = asidesIn(run);
-  for (const { id, primaries, nodes } of view?.groups ?? []) {
-    const [primary] = primaries;
-    if (primary === undefined) return `no node of ${id} takes writes`;
-    const upstreamOf = (n: NodeView): NodeId | undefined => valueOf(n.upstream);
-    const lost = nodes.find((n) => !asides[n.id] && ![undefined, primary].includes(upstreamOf(n)));
-    if (lost && primaries.length === 1) return `${lost.id} follows ${upstreamOf(lost) ?? ''}, not ${primary}`;
-  }
-  return undefined;
-}
 
 function giveUp(run: Run): 'give-up' {
   const { state } = run;

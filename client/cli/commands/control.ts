@@ -4,10 +4,11 @@ import type { ControlAction, RunState } from '../../../core/index.js';
 import { clusterOfRun, controlActions, isOver, RollgateError } from '../../../core/index.js';
 import type { RunHandle } from '../../run-handle.js';
 import { wayBack } from '../../way-back.js';
+import { isYes } from '../asked-run.js';
 import type { Cli } from '../cli.js';
 import { byOption } from '../options.js';
 import { exitCodes } from '../print-error.js';
-import { isYes, upgradeAsked } from './upgrade.js';
+import { upgradeAsked } from './upgrade.js';
 import { approveCommand } from '../../../core/run/view.js';
 
 interface ControlOptions {

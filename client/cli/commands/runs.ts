@@ -15,6 +15,8 @@ const phases = [
   'rolling',
   'switching',
   'forming',
+  'growing',
+  'changing-storage',
   'migrating',
   'draining',
   'rejoining',

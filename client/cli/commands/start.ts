@@ -2,8 +2,17 @@ import { Command } from 'commander';
 import { type Plan, RollgateError } from '../../../core/index.js';
 import { describePipelinePlan, describePlan } from '../../../core/plan/describe.js';
 import type { RunHandle } from '../../run-handle.js';
+import { documentKinds } from '../../spec/document-kinds.js';
 import type { Specs } from '../../spec/index.js';
-import { checkMigration, checkPipeline, checkSwitch, checkTarget, loadSpecs } from '../../spec/index.js';
+import {
+  checkGrowth,
+  checkMigration,
+  checkPipeline,
+  checkStorageChange,
+  checkSwitch,
+  checkTarget,
+  loadSpecs,
+} from '../../spec/index.js';
 import type { Cli, Invocation } from '../cli.js';
 import { fileOption } from '../options.js';
 import { exitCodeOfPlan, exitCodes } from '../print-error.js';
@@ -31,6 +40,13 @@ export function startCommand(cli: Cli): Command {
               return run.client.startPipeline({ ...checkPipeline(specs, options.pipeline), expectPlan });
             case 'migration':
               return run.client.startMigration({ ...checkMigration(specs, options.migration), expectPlan });
+            case 'growth':
+              return run.client.startGrowth({ ...checkGrowth(specs, options.growth), expectPlan });
+            case 'storageChange':
+              return run.client.startStorageChange({
+                ...checkStorageChange(specs, options.storageChange),
+                expectPlan,
+              });
             case 'switch':
               return run.client.startSwitch({ ...checkSwitch(specs, options.switch), expectPlan });
             case 'upgrade':
@@ -68,6 +84,10 @@ export function planCommand(cli: Cli): Command {
         switch (of) {
           case 'migration':
             return run.client.planMigration(checkMigration(specs, options.migration));
+          case 'growth':
+            return run.client.planGrowth(checkGrowth(specs, options.growth));
+          case 'storageChange':
+            return run.client.planStorageChange(checkStorageChange(specs, options.storageChange));
           case 'switch':
             return run.client.planSwitch(checkSwitch(specs, options.switch));
           case 'upgrade':
@@ -112,17 +132,21 @@ interface NamedRun {
   readonly pipeline?: string;
   readonly migration?: string;
   readonly switch?: string;
+  readonly growth?: string;
+  readonly storageChange?: string;
 }
 
 const addDocumentOptions = (command: Command): Command =>
   command
     .addOption(
       fileOption(
-        'file with the Cluster and the RollingUpgrade, VersionSwitch, StorageMigration or Pipeline',
+        'file with the Cluster and the RollingUpgrade, VersionSwitch, ClusterGrowth, StorageChange, StorageMigration or Pipeline',
       ).makeOptionMandatory(),
     )
     .option('--upgrade <name>', 'which RollingUpgrade, where the files hold several')
     .option('--switch <name>', 'which VersionSwitch, where the files hold several')
+    .option('--growth <name>', 'which ClusterGrowth, where the files hold several')
+    .option('--storage-change <name>', 'which StorageChange, where the files hold several')
     .option('--migration <name>', 'which StorageMigration, where the files hold several')
     .option('--pipeline <name>', 'which Pipeline, where the files hold several');
 
@@ -131,11 +155,14 @@ const addDocumentOptions = (command: Command): Command =>
  * version switch or an upgrade.
  * @throws USAGE where an upgrade and a version switch are in the files, and none is named
  */
-function kindOfRun(specs: Specs, named: NamedRun): 'pipeline' | 'migration' | 'switch' | 'upgrade' {
+function kindOfRun(specs: Specs, named: NamedRun): keyof NamedRun {
   if (named.pipeline !== undefined) return 'pipeline';
   if (named.migration !== undefined) return 'migration';
   if (named.switch !== undefined) return 'switch';
   if (named.upgrade !== undefined) return 'upgrade';
+  if (named.growth !== undefined) return 'growth';
+  if (named.storageChange !== undefined) return 'storageChange';
+  if (specs.growths.size + specs.storageChanges.size > 0) return onlyKind(specs);
   if (specs.pipelines.size > 0) return 'pipeline';
   if (specs.migrations.size > 0) return 'migration';
   if (specs.switches.size === 0) return 'upgrade';
@@ -144,5 +171,18 @@ function kindOfRun(specs: Specs, named: NamedRun): 'pipeline' | 'migration' | 's
     'USAGE',
     'the files hold a RollingUpgrade and a VersionSwitch',
     'Name the one to run with --upgrade or --switch; or write a Pipeline that has both as its stages.',
+  );
+}
+
+/** A growth and a change of storage are no stages of anything, so no other document can be meant to hold them. @throws USAGE */
+function onlyKind(specs: Specs): 'growth' | 'storageChange' {
+  const held = Object.entries(documentKinds).filter(
+    ([, { kept }]) => kept !== 'clusters' && kept !== 'formations' && specs[kept].size > 0,
+  );
+  if (held.length === 1) return specs.growths.size > 0 ? 'growth' : 'storageChange';
+  throw new RollgateError(
+    'USAGE',
+    `the files hold ${held.map(([kind]) => `a ${kind}`).join(' and ')}`,
+    `Name the one to run with ${held.map(([, { option }]) => option).join(' or ')}.`,
   );
 }

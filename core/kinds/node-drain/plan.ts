@@ -5,6 +5,7 @@ import { acceptedWindows, planNodes, routersOf, withRehearsal } from '../../plan
 import { installedOfPrimary } from '../../plan/node-refusals.js';
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
 import { membershipRefusals, stateRefusals } from '../../plan/preconditions.js';
+import { unknownNodeRefusals } from '../../plan/refusals.js';
 import { approved, type Draft, prepare, switchOver, unmanaged, windowEffects } from '../../plan/steps.js';
 import { compareVersions } from '../../plan/version-path.js';
 import type { NodeDrainSpec } from '../../spec.js';
@@ -63,15 +64,8 @@ export function successorsOf(
 }
 
 function refusalsOf(input: PlanInput, changes: readonly PlanNode[], node: NodeId): Refusal[] {
-  if (!input.cluster.nodes.some((n) => n.id === node)) {
-    const names = input.cluster.nodes.map((n) => n.id).join(', ');
-    return [
-      {
-        ...{ code: 'UNKNOWN_NODE', node, message: `${node} is no node of ${input.cluster.name}` },
-        remedy: `Name one of ${names}.`,
-      },
-    ];
-  }
+  const unknown = unknownNodeRefusals(input.cluster, [node]);
+  if (unknown.length > 0) return unknown;
   return [
     ...membershipRefusals(input),
     ...stateRefusals(input, changes)

@@ -12,6 +12,7 @@ import { notLearned, type PlanInput, removed, routersOf } from '../../plan/input
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
 import { refusalsOf } from '../../plan/preconditions.js';
 import { artifactRefusals, notEmptyRefusals } from '../../plan/refusals.js';
+import { withNodes, withRestarts } from '../../plan/restarts.js';
 import type { Draft } from '../../plan/steps.js';
 import { approved, finish, levelsOf, prepare, switchByLastNode, switchFirst } from '../../plan/steps.js';
 import { understoodLevels } from '../../plan/understands.js';
@@ -127,7 +128,9 @@ function stepsOf(input: Input, group: GroupView, open: ReturnType<typeof pairSta
     ]),
     finish(input),
   ];
-  return approved(input, drafts);
+  const members = new Set([...group.nodes.map((n) => n.id), ...open.map((s) => s.fresh)]);
+  const staying = [...members].filter((id) => !open.some((s) => s.old === id));
+  return withRestarts(input, approved(input, drafts), [withNodes(group, staying)]);
 }
 
 /** The last old member raises the feature level, as in place; a rollback needs that older ones can join. */

@@ -38,6 +38,7 @@ type Switch = Extract<NextStep, { kind: 'switch' }>;
 export const outOfService: readonly NodeProgress['status'][] = [
   'drained',
   'upgrading',
+  'restarting',
   'rejoining',
   'failed',
 ];

@@ -10,6 +10,7 @@ import {
 } from '../../plan/input.js';
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
 import { refusalsOf, refusalsOfDone, stateRefusals } from '../../plan/preconditions.js';
+import { withRestarts } from '../../plan/restarts.js';
 import { levelsOf, stepsOf } from '../../plan/steps.js';
 import { understoodLevels } from '../../plan/understands.js';
 import { knownBad, series } from '../../plan/version-path.js';
@@ -29,7 +30,7 @@ export function planRollingUpgrade({ upgrade, ...seen }: UpgradePlanInput): Plan
   const nodes = planNodes(facts);
   const changes = nodes.filter((n) => n.from !== n.to);
   const onTarget = changes.length === 0;
-  const steps = onTarget ? [] : stepsOf(facts);
+  const steps = onTarget ? [] : withRestarts(facts, stepsOf(facts), facts.view.groups);
   const input = withRehearsal(
     facts,
     steps.some((s) => s.action.kind === 'switchover'),

@@ -50,8 +50,11 @@ const down = { from: '3.6.0', to: '3.5.1' };
 
 const same = { from: '3.6.0', to: '3.6.0' };
 
-/** Every gate holds a run: the compiler asks for a new case with each new gate. */
-const cases: Record<Exclude<GateName, 'approval'>, Case | MigratingCase> = {
+/** Every gate holds a run: the compiler asks for a new case with each new gate. Two are in storage-change.test.ts. */
+const cases: Record<
+  Exclude<GateName, 'approval' | 'storage-equal' | 'wire-unchanged'>,
+  Case | MigratingCase
+> = {
   'cluster-healthy': { disturb: silence('c'), mustNot: 'drain b', heal: speak('c') },
   'one-primary': {
     disturb: (m) => void (m.node('c').role = 'primary'),

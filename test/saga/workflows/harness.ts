@@ -20,10 +20,12 @@ import { documentOf } from '../../../core/run/documents.js';
 import { failedWith, phaseOf } from '../../../core/run/status.js';
 import {
   ClusterFormationSpec,
+  ClusterGrowthSpec,
   formationStages,
   NodeDrainSpec,
   PipelineSpec,
   RollingUpgradeSpec,
+  StorageChangeSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
 } from '../../../core/spec.js';
@@ -49,6 +51,9 @@ export interface Harness {
     formation?: Record<string, unknown>,
     input?: { stages?: readonly FormationStage[]; rollback?: boolean; expectPlan?: string },
   ): Promise<TestRun>;
+  grow(model: Model, growth: Record<string, unknown>): Promise<TestRun>;
+  /** With no approval but those asked for. */
+  changeStorage(model: Model, storageChange?: Record<string, unknown>): Promise<TestRun>;
   /** Take a node of the model out of service for its caller. */
   drain(model: Model, node: string, drain?: Record<string, unknown>): Promise<TestRun>;
   /** Start a migration from the source of the model to its destination, with no approvals but those asked for. */
@@ -105,7 +110,14 @@ const patient = {
 };
 
 type WorkflowType =
-  'nodeDrain' | 'rollingUpgrade' | 'versionSwitch' | 'clusterFormation' | 'storageMigration' | 'pipeline';
+  | 'nodeDrain'
+  | 'clusterGrowth'
+  | 'storageChange'
+  | 'rollingUpgrade'
+  | 'versionSwitch'
+  | 'clusterFormation'
+  | 'storageMigration'
+  | 'pipeline';
 
 /** Where runs are: in this process, or on a Temporal server with a worker in this process. */
 interface Engine {
@@ -258,6 +270,25 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
         stages: formationStages,
         ...input,
       });
+    },
+    grow: async (model, fields) => {
+      const cluster = clusterOf(model);
+      const growth = ClusterGrowthSpec.parse({
+        ...{ name: 'g', cluster: cluster.name, soak: '0ms', poll: '10ms' },
+        ...patient,
+        ...fields,
+      });
+      return start('clusterGrowth', cluster, { cluster, growth });
+    },
+    changeStorage: async (model, fields = {}) => {
+      const cluster = clusterOf(model);
+      const storageChange = StorageChangeSpec.parse({
+        ...{ name: 's', cluster: cluster.name, soak: '0ms', poll: '10ms' },
+        ...{ to: { engine: 'new' }, feedFor: '0ms', acceptance: false },
+        ...patient,
+        ...fields,
+      });
+      return start('storageChange', cluster, { cluster, storageChange });
     },
     drain: async (model, node, drain = {}) => {
       const cluster = clusterOf(model);

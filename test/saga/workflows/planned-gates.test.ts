@@ -1,6 +1,7 @@
 import { defaultPayloadConverter } from '@temporalio/common';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Activities, GateName, GateVerdict, RunState } from '../../../core/index.js';
+import { withoutData } from '../../fakes/model-disks.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { Model } from '../../fakes/model.js';
 import { createTemporalHarness, type TestRun } from './harness.js';
@@ -65,6 +66,7 @@ const runs: Record<string, () => Promise<TestRun>> = {
     harness.start(leveled('3.5.1'), { to: '3.6.0', switch: { approval: false, burnIn: '50ms' } }),
   'a downgrade': () => harness.start(leveled('3.6.0'), { to: '3.5.1', switch: { approval: false } }),
   'a formation': () => harness.form(new Model('3.6.0', undefined, { levels: true, standalone: true })),
+  'a growth': () => harness.grow(withoutData(new Model(), ['b', 'c']), { add: ['b', 'c'] }),
   'a migration': () => harness.migrate(new MigrationModel()),
 };
 

@@ -2,6 +2,7 @@ import {
   formatBytes,
   formatClock,
   formatMs,
+  formatRemarks,
   formatRole,
   formatValue,
   formatVersions,
@@ -25,7 +26,7 @@ export function nodesSection(summary: Summary): Markup | undefined {
         html`${formatVersions(n, summary.direction)}`,
         html`${n.version ?? (formatRole(n) === 'none' ? '' : 'unknown')}`,
         html`<span class="chip s-${n.status}">${n.status}</span
-          >${n.reason !== undefined && html` <span class="reason">${n.reason}</span>`}`,
+          >${formatRemarks(n) !== '' && html` <span class="reason">${formatRemarks(n)}</span>`}`,
         html`${n.startedAt === undefined ? '' : formatMs(msBetween(n.startedAt, n.endedAt ?? summary.asOf))}`,
       ]),
     )}

@@ -206,6 +206,7 @@ export function causeBox({ cause, run }: Summary): Markup | undefined {
 
 /** What the step that waits costs to undo, once it is done. */
 const prices: Readonly<Partial<Record<string, string>>> = {
+  'take-out': 'Afterwards it can be undone: the node is taken out again.',
   'cut-back': 'Afterwards it can be undone: the writes go back to the other copy, which is kept current.',
   restore: 'Afterwards it can be undone from a backup only.',
   none: 'Afterwards it cannot be undone.',

@@ -157,6 +157,14 @@ export const boxes = css`
   i.s-drained {
     background: var(--drained);
   }
+  .chip.s-joining,
+  i.s-joining,
+  .chip.s-copying,
+  i.s-copying {
+    background: var(--lag);
+  }
+  .chip.s-restarting,
+  i.s-restarting,
   .chip.s-upgrading,
   i.s-upgrading {
     background: var(--upgrading);
@@ -181,6 +189,9 @@ export const boxes = css`
   .chip.h-done {
     color: var(--on-span);
   }
+  .chip.s-joining,
+  .chip.s-copying,
+  .chip.s-restarting,
   .chip.s-upgrading,
   .chip.s-failed,
   .chip.v-hold,

@@ -86,6 +86,9 @@ export const charts = css`
     font-size: 11px;
   }
   .span.s-upgrading text,
+  .span.s-joining text,
+  .span.s-copying text,
+  .span.s-restarting text,
   .span.s-failed text {
     fill: #fff;
   }
@@ -106,6 +109,11 @@ export const charts = css`
   .s-drained rect {
     fill: var(--drained);
   }
+  .s-joining rect,
+  .s-copying rect {
+    fill: var(--lag);
+  }
+  .s-restarting rect,
   .s-upgrading rect {
     fill: var(--upgrading);
   }

@@ -1,6 +1,7 @@
 import { scaleLinear } from 'd3-scale';
 import { area, curveMonotoneX, line } from 'd3-shape';
 import type { NodeStatus, RunState, TimelineEvent } from '../../../../core/index.js';
+import { nodeStatuses } from '../../../../core/run/state.js';
 import { formatClock, formatMs, msBetween } from '../../format.js';
 import { html, type Markup } from '../markup.js';
 import { barHeight, fit, laneHeight, left, px, right, type Time } from './axis.js';
@@ -105,16 +106,6 @@ interface NodeSpan {
   readonly to: string;
 }
 
-const statuses: readonly NodeStatus[] = [
-  'pending',
-  'draining',
-  'drained',
-  'upgrading',
-  'rejoining',
-  'complete',
-  'failed',
-];
-
 /** What a node went through, from the run's timeline; the last status reaches to `end`. */
 export function nodeSpans(state: RunState, node: string, end: string): NodeSpan[] {
   const changes = state.timeline.flatMap((event) => {
@@ -134,5 +125,5 @@ export function nodeSpans(state: RunState, node: string, end: string): NodeSpan[
 function statusIn(event: TimelineEvent, node: string): NodeStatus | undefined {
   if (event.kind !== 'node' || event.node !== node || !event.text.startsWith(`${node} `)) return undefined;
   const rest = event.text.slice(node.length + 1);
-  return statuses.find((s) => rest === s || rest.startsWith(`${s}:`));
+  return nodeStatuses.find((s) => rest === s || rest.startsWith(`${s}:`));
 }

@@ -1,5 +1,5 @@
 import { scaleUtc } from 'd3-scale';
-import type { RunState } from '../../../../core/index.js';
+import { nodeStatuses, type RunState } from '../../../../core/index.js';
 import { formatRole, wasFenced } from '../../format.js';
 import type { Summary } from '../../summary-schema.js';
 import { html, type Markup } from '../markup.js';
@@ -18,7 +18,7 @@ import {
   writesHeight,
 } from './axis.js';
 import { heightOf, milestoneIcon, milestonesLane, milestonesOf, placed } from './milestones.js';
-import { lane } from './nodes.js';
+import { lane, nodeSpans } from './nodes.js';
 import { migrationLaneHeight, migrationLanes, writesLane } from './writes.js';
 
 /**
@@ -104,10 +104,15 @@ const milestoneWords = {
   differs: 'copies differ',
 } as const;
 
-const statuses = html`${['draining', 'drained', 'upgrading', 'rejoining', 'complete', 'failed'].map(
-    (s) => html`<li><i class="s-${s}"></i>${s}</li>`,
-  )}
-  <li><i class="l-lag"></i>lag, one scale for all</li>`;
+/** The statuses that the lanes show. */
+const shownIn = (summary: Summary, state: RunState): string[] => {
+  const shown = summary.nodes.flatMap((n) => nodeSpans(state, n.id, summary.asOf).map((span) => span.status));
+  return nodeStatuses.filter((status) => status !== 'pending' && shown.includes(status));
+};
+
+const statuses = (shown: readonly string[]): Markup =>
+  html`${shown.map((s) => html`<li><i class="s-${s}"></i>${s}</li>`)}
+    <li><i class="l-lag"></i>lag, one scale for all</li>`;
 
 const sides = ({ source, destination }: NonNullable<Summary['migration']>): Markup =>
   html`<li><i class="a-source"></i>writes on ${source}</li>
@@ -120,7 +125,7 @@ export function timelineSection(summary: Summary, state: RunState): Markup | und
     <h2>Timeline</h2>
     ${timeline(summary, state)}
     <ul class="legend">
-      ${summary.migration ? sides(summary.migration) : statuses}
+      ${summary.migration ? sides(summary.migration) : statuses(shownIn(summary, state))}
       ${milestones.map((kind) => html`<li>${milestoneIcon(kind)}${milestoneWords[kind]}</li>`)}
       ${summary.switchovers.length > 0 && html`<li><i class="l-switchover"></i>switchover: ${summary.switchovers.some(wasFenced) ? 'fence, promote, release' : 'transfer, verified'}</li>`}${summary.writes !== undefined && html`<li><i class="l-gap"></i>write gap</li>`}${
         summary.faults.length > 0 &&

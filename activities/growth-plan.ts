@@ -1,0 +1,98 @@
+import { planGrowth } from '../core/kinds/cluster-growth/plan.js';
+import type { GrowthRunSpec } from '../core/kinds/cluster-growth/run.js';
+import { standingOf } from '../core/kinds/cluster-growth/standing.js';
+import type { Plan } from '../core/plan/plan.js';
+import { versionOfPrimary } from '../core/plan/same-software.js';
+import type { EffectContext } from '../core/ports/context.js';
+import type { WantedGrowth } from '../core/ports/growth.js';
+import { type ClusterSpec, withOnly } from '../core/spec.js';
+import { type NodeId, valueOf } from '../core/view.js';
+import type { ActivityDependencies } from './effect.js';
+import { observed } from './observed.js';
+import { pinArtifacts } from './pin-artifacts.js';
+import { emptyOnes, factsOf, hostsOf, servicesOf } from './plan-facts.js';
+import { inRouting, onHost } from './rehearsals.js';
+
+/** Everything that the plan of a growth is made from, and the plan. Changes nothing. */
+export async function makeGrowthPlan(
+  deps: ActivityDependencies,
+  { cluster, growth }: GrowthRunSpec,
+  ctx: EffectContext,
+): Promise<Plan> {
+  const system = deps.system(cluster);
+  const [modes, empty, all] = await Promise.all([
+    modesOf(deps, cluster, [...growth.rebuild, ...growth.add], ctx),
+    emptyOnes(deps, cluster, growth.add, ctx),
+    system.observe(cluster, ctx),
+  ]);
+  const standing = standingOf({ cluster, growth }, all, { modes, empty });
+  const { members, rebuild, begun } = standing;
+  // A server that a package has set up on a new machine is no second primary of this cluster.
+  const known = withOnly(cluster, [...members, ...rebuild, ...begun]);
+  const view = [0, cluster.nodes.length].includes(known.nodes.length)
+    ? all
+    : await system.observe(known, ctx);
+  const groups = view.groups.map((g) => ({ ...g, nodes: g.nodes.filter((n) => members.includes(n.id)) }));
+  const { synchronous, maxRate } = growth;
+  const wanted = { ...standing, synchronous, maxRate, version: versionOfPrimary(view) };
+  // Routers are asked about all nodes at once, with the hosts of those that join.
+  const serving = members.length > 0 ? withOnly(cluster, members) : cluster;
+  const [facts, prospect, joiners] = await Promise.all([
+    factsOf(deps, { ...serving, routing: { kind: 'none' } }, { ...view, groups }, undefined, ctx, false),
+    system.growth?.inspect(cluster, wanted, ctx),
+    hostsOfJoiners(deps, cluster, wanted, ctx),
+  ]);
+  const { artifacts, reports } = pinArtifacts(cluster.artifacts, joiners.artifacts);
+  const plan = planGrowth({
+    ...{ cluster: { ...cluster, artifacts }, growth, wanted, prospect, modes, empty },
+    facts: {
+      ...facts,
+      cluster: serving,
+      artifacts: reports,
+      installed: { ...facts.installed, ...joiners.installed },
+    },
+    around: joiners.obstacles,
+  });
+  return { ...plan, artifacts };
+}
+
+export async function modesOf(
+  { host }: ActivityDependencies,
+  cluster: ClusterSpec,
+  ids: readonly NodeId[],
+  ctx: EffectContext,
+) {
+  const read = withOnly(cluster, ids).nodes.map(
+    async (node) => [node.id, await observed(() => host(node).readMode(node, ctx), ctx)] as const,
+  );
+  return Object.fromEntries(await Promise.all(read));
+}
+
+async function hostsOfJoiners(
+  deps: ActivityDependencies,
+  cluster: ClusterSpec,
+  { add, rebuild, begun, version }: WantedGrowth,
+  ctx: EffectContext,
+) {
+  const joining = [...rebuild, ...add];
+  const [{ held, installed }, { idle, running }, routing, ...onHosts] = await Promise.all([
+    hostsOf(deps, withOnly(cluster, joining), undefined, ctx),
+    servicesOf(deps, cluster, joining, ctx),
+    inRouting(deps, cluster, ctx),
+    ...withOnly(cluster, joining).nodes.map((node) => onHost(deps, cluster, node, ctx)),
+  ]);
+  const lacking = joining.filter(
+    (id) => version !== '' && (installed[id] && valueOf(installed[id])) !== version,
+  );
+  const { artifacts } = await hostsOf(deps, withOnly(cluster, lacking), [version], ctx);
+  const obstacles = [
+    ...held,
+    ...running
+      .filter(({ node = '' }) => add.includes(node) && !begun.includes(node))
+      .map((o) => ({ ...o, remedy: `Stop its service there, if nobody needs it. Otherwise: ${o.remedy}` })),
+    // The service of a node that is down runs nothing.
+    ...onHosts.flat().filter((o) => o.code !== 'HOST_SERVICE' || !idle.includes(o.node ?? '')),
+    ...routing,
+  ];
+  return { installed, artifacts, obstacles };
+}

@@ -1,0 +1,153 @@
+import { RollgateError } from '../core/errors.js';
+import {
+  type Checkpoint,
+  checkpoints,
+  hasReached,
+  isBegun,
+} from '../core/kinds/cluster-growth/checkpoints.js';
+import type { EffectContext } from '../core/ports/context.js';
+import type { Target } from '../core/run/activities.js';
+import type { JoiningNode } from '../core/run/node-activities.js';
+import { nodeSpec, withOnly } from '../core/spec.js';
+import { valueOf } from '../core/view.js';
+import { type ActivityDependencies, changing, looking, needed } from './effect.js';
+import { makeGrowthPlan, modesOf } from './growth-plan.js';
+import { outliveStart } from './outlive-start.js';
+import { requireNone } from './rehearsals.js';
+
+/** The activities of a growth (R-FORM 5). */
+export const createGrowthActivities = (deps: ActivityDependencies) => ({
+  ...looking(deps, {
+    makeGrowthPlan: (input, ctx) => makeGrowthPlan(deps, input, ctx),
+
+    rehearseGrowth: async ({ cluster, wanted }, ctx) => {
+      const modes = Object.entries(await modesOf(deps, cluster, [...wanted.rebuild, ...wanted.add], ctx));
+      const begun = modes.flatMap(([id, mode]) => (isBegun(valueOf(mode)) ? [id] : []));
+      const facet = needed(deps.system(cluster), 'growth');
+      await requireNone(async () => (await facet.inspect(cluster, { ...wanted, begun }, ctx)).obstacles, ctx);
+    },
+  }),
+
+  ...changing(deps, {
+    clearNode: async (input, ctx) => {
+      const { record, reach, retire, requireUnused } = await joinerOf(deps, input, ctx);
+      // What an earlier growth has finished says nothing of this one.
+      if (hasReached(record, 'cleared') && (isBegun(record) || record?.runId === input.runId))
+        return { kept: record?.kept };
+      const isNew = input.how === 'add' && !isBegun(record);
+      if (isNew) await requireUnused();
+      const { kept } = isNew ? {} : await retire('replaced', false);
+      await reach('cleared', kept);
+      return { kept };
+    },
+
+    fillNode: async (input, ctx) => {
+      const { facet, isPast, reach } = await joinerOf(deps, input, ctx);
+      if (isPast('cleared')) return;
+      await facet.fill(input.cluster, input.joining, ctx);
+      await reach('filled');
+    },
+
+    startJoiner: async (input, ctx) => {
+      const { facet, isPast } = await joinerOf(deps, input, ctx);
+      const hasCaughtUp = isPast('filled');
+      await facet.start(input.cluster, input.joining, ctx);
+      await outliveStart(deps, input.cluster, input.joining.node, ctx);
+      return { hasCaughtUp };
+    },
+
+    admitNode: async (input, ctx) => {
+      const { facet, record, isPast, reach } = await joinerOf(deps, input, ctx);
+      if (hasReached(record, 'admitted')) return;
+      if (!isPast('filled')) await reach('caught-up');
+      await facet.admit(input.cluster, input.joining, ctx);
+      await reach('admitted');
+    },
+
+    withdrawNode: async (input, ctx) => {
+      const { record, retire, reach, forget } = await joinerOf(deps, input, ctx);
+      const isAdded = input.how === 'add';
+      if (!isBegun(record) && !(isAdded && record?.runId === input.runId)) return { isOut: isAdded };
+      const { kept } = await retire('withdrawn', isAdded);
+      // One that was a member stays `preparing`: it has no data to be started on.
+      await (isAdded ? forget() : reach('cleared', record?.kept ?? kept));
+      return { isOut: true, kept };
+    },
+
+    noteProven: async ({ cluster, nodes }, ctx) => {
+      for (const node of withOnly(cluster, nodes).nodes) {
+        const record = await deps.host(node).readMode(node, ctx);
+        if (record?.checkpoint !== 'admitted') continue;
+        const at = new Date().toISOString();
+        await deps.host(node).writeMode(node, { ...record, checkpoint: 'proven', at, resumeHint: '' }, ctx);
+      }
+    },
+  }),
+});
+
+/** A node that joins, and the record beside its data. */
+async function joinerOf(
+  deps: ActivityDependencies,
+  { cluster, runId, joining, stopMs, resumeHint }: Target & JoiningNode,
+  ctx: EffectContext,
+) {
+  const system = deps.system(cluster);
+  const facet = needed(system, 'growth');
+  const node = nodeSpec(cluster, joining.node);
+  const host = deps.host(node);
+  await host.claim(node, ctx);
+  const record = await host.readMode(node, ctx);
+  const reach = (
+    checkpoint: Checkpoint,
+    kept = isBegun(record) ? record?.kept : undefined,
+  ): Promise<void> => {
+    const at = new Date().toISOString();
+    return host.writeMode(
+      node,
+      { mode: checkpoints[checkpoint], checkpoint, runId, at, resumeHint, kept },
+      ctx,
+    );
+  };
+  return {
+    ...{ facet, record, reach, forget: () => host.writeMode(node, undefined, ctx) },
+
+    /** @throws SYSTEM_REFUSED when it has not even reached that checkpoint */
+    isPast: (checkpoint: Checkpoint): boolean => {
+      if (hasReached(record, checkpoint)) return record?.checkpoint !== checkpoint;
+      throw new RollgateError(
+        'SYSTEM_REFUSED',
+        `the checkpoint beside the data of ${node.id} is ${record?.checkpoint ?? 'gone'}; ${checkpoint} was needed`,
+        'Nothing was changed. Retry: the step begins from what is there.',
+      );
+    },
+
+    retire: async (why: string, forGood: boolean): Promise<{ readonly kept?: string }> => {
+      await reach('clearing');
+      try {
+        return await facet.retire(
+          cluster,
+          joining,
+          { suffix: `${why}-${runId.slice(-12)}`, forGood, stopMs },
+          ctx,
+        );
+      } catch (error) {
+        // The node was not touched, and must stay one that may be started.
+        if (error instanceof RollgateError && ['PRIMARY_MOVED', 'GATE_HELD'].includes(error.code))
+          await host.writeMode(node, record?.checkpoint === 'clearing' ? undefined : record, ctx);
+        throw error;
+      }
+    },
+
+    /** The plan may be hours old. */
+    requireUnused: async (): Promise<void> => {
+      const { kind } = await host.status(node, system.launch(cluster, node.id), ctx);
+      const isEmpty = (await host.dataFacts(node, ctx))?.empty ?? true;
+      if (isEmpty && kind === 'stopped') return;
+      throw new RollgateError(
+        'REHEARSAL_FAILED',
+        `${node.id} is ${kind} and has ${isEmpty ? 'no data' : 'data'}; a node that is added must be stopped and have none`,
+        'Nothing was changed there. Stop it and move its data away, then retry.',
+      );
+    },
+  };
+}

@@ -1,0 +1,68 @@
+import { planStorageChange } from '../core/kinds/storage-change/plan.js';
+import { changingNodes, type StorageViews } from '../core/kinds/storage-change/run.js';
+import type { EffectContext } from '../core/ports/context.js';
+import type { ChangingNode, StorageFacet } from '../core/ports/storage.js';
+import { type ClusterSpec, nodeSpec } from '../core/spec.js';
+import { type ActivityDependencies, changing, looking, needed } from './effect.js';
+import { observed } from './observed.js';
+import { factsOf } from './plan-facts.js';
+import { requireNone } from './rehearsals.js';
+
+/** The activities of a change of storage (R-MIG 6). */
+export function createStorageActivities(deps: ActivityDependencies) {
+  const facetOf = (cluster: ClusterSpec): StorageFacet => needed(deps.system(cluster), 'storage');
+
+  /** The facet, for an effect that has not come late. */
+  const claimed = async (
+    cluster: ClusterSpec,
+    { node }: ChangingNode,
+    ctx: EffectContext,
+  ): Promise<StorageFacet> => {
+    const spec = nodeSpec(cluster, node);
+    await deps.host(spec).claim(spec, ctx);
+    return facetOf(cluster);
+  };
+
+  const look = async (
+    cluster: ClusterSpec,
+    nodes: readonly ChangingNode[],
+    ctx: EffectContext,
+  ): Promise<StorageViews> => {
+    const seen = nodes.map(
+      async (of) => [of.node, await observed(() => facetOf(cluster).look(cluster, of, ctx), ctx)] as const,
+    );
+    return Object.fromEntries(await Promise.all(seen));
+  };
+
+  return {
+    ...looking(deps, {
+      makeStoragePlan: async ({ cluster, storageChange }, ctx) => {
+        const system = deps.system(cluster);
+        const nodes = changingNodes({ cluster, storageChange });
+        const [facts, prospect, storages] = await Promise.all([
+          factsOf(deps, cluster, await system.observe(cluster, ctx), undefined, ctx, false),
+          system.storage?.inspect(cluster, nodes, ctx),
+          look(cluster, nodes, ctx),
+        ]);
+        return planStorageChange({ facts, storageChange, prospect, storages });
+      },
+      rehearseStorage: ({ cluster, of }, ctx) =>
+        requireNone(async () => (await facetOf(cluster).inspect(cluster, [of], ctx)).obstacles, ctx),
+      observeStorage: ({ cluster, nodes }, ctx) => look(cluster, nodes, ctx),
+      readWire: ({ cluster, node }, ctx) => facetOf(cluster).wire(cluster, node, ctx),
+    }),
+    ...changing(deps, {
+      exportStorage: async ({ cluster, of }, ctx) =>
+        (await claimed(cluster, of, ctx)).export(cluster, of, ctx),
+      makeStorage: async ({ cluster, of, at }, ctx) =>
+        (await claimed(cluster, of, ctx)).make(cluster, of, at, ctx),
+      compareStorage: async ({ cluster, of, at }, ctx) =>
+        (await claimed(cluster, of, ctx)).compare(cluster, of, at, ctx),
+      feedStorage: async ({ cluster, of }, ctx) => (await claimed(cluster, of, ctx)).feed(cluster, of, ctx),
+      cutOverStorage: async ({ cluster, of, use }, ctx) =>
+        (await claimed(cluster, of, ctx)).cutOver(cluster, of, use, ctx),
+      dropStorage: async ({ cluster, of, which }, ctx) =>
+        (await claimed(cluster, of, ctx)).drop(cluster, of, which, ctx),
+    }),
+  };
+}

@@ -1,0 +1,198 @@
+import { declaredAside } from '../../aside.js';
+import { gateNames, growthGates } from '../../gates/of-step.js';
+import { finished } from '../../plan/hash.js';
+import { acceptedWindows, type PlanFacts, type PlanInput, planNodes, routersOf } from '../../plan/input.js';
+import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
+import { refusalsOfDone, stateRefusals } from '../../plan/preconditions.js';
+import { artifactRefusals, notEmptyRefusals, unknownNodeRefusals } from '../../plan/refusals.js';
+import { restartSteps, withNodes } from '../../plan/restarts.js';
+import { clientNotes, proofRefusals, sameSoftware } from '../../plan/same-software.js';
+import { approved, type Draft, finish, prepare } from '../../plan/steps.js';
+import type { GrowthProspect, WantedGrowth } from '../../ports/growth.js';
+import { type ClusterGrowthSpec, type ClusterSpec, nodeSpec } from '../../spec.js';
+import { duration } from '../../text.js';
+import { type NodeId, type Obstacle, valueOf } from '../../view.js';
+import { cutOffGroups, cutOffRefusal } from '../rolling-upgrade/plan.js';
+import { growthWords } from './kind.js';
+import type { JoinersView } from './standing.js';
+
+interface SeenGrowth extends JoinersView {
+  /** Of the members alone; `installed` and `artifacts` also of the nodes that join. */
+  readonly facts: PlanFacts;
+  /** With every node of the file. */
+  readonly cluster: ClusterSpec;
+  readonly growth: ClusterGrowthSpec;
+  readonly wanted: WantedGrowth;
+  /** `undefined`: the system cannot grow. */
+  readonly prospect: GrowthProspect | undefined;
+  /** What hosts and routers say of the nodes that join. */
+  readonly around: readonly Obstacle[];
+}
+
+/** How nodes come into a running cluster, or why not (R-FORM 5). */
+export function planGrowth(seen: SeenGrowth): Plan {
+  const { facts, cluster, growth, wanted, prospect, around, modes } = seen;
+  const joining = [...wanted.rebuild, ...wanted.add];
+  const input = sameSoftware(
+    facts,
+    growth,
+    [...around, ...(prospect?.obstacles ?? [])],
+    (o) => !joining.includes(o.node ?? '') && prospect?.cures.includes(o.code) !== true,
+  );
+  const install = joining.filter(
+    (id) => (facts.installed[id] && valueOf(facts.installed[id])) !== wanted.version,
+  );
+  const nodes = nodesOf(input, seen);
+  const isDone =
+    joining.length === 0 && Object.values(modes).every((m) => valueOf(m)?.checkpoint !== 'admitted');
+  const steps = prospect && !isDone ? stepsOf(input, seen, prospect, install) : [];
+  const wrong = documentRefusals(seen);
+  const found =
+    wrong.length > 0
+      ? wrong
+      : isDone
+        ? refusalsOfDone(input)
+        : [
+            ...joinerRefusals(seen, install),
+            ...stateRefusals(input, []),
+            ...proofRefusals(input, nodes, steps),
+          ];
+  // A primary is only seen to when all are asked that have data.
+  const cutOff = wanted.rebuild.length + wanted.begun.length === 0 ? cutOffGroups(input, found) : undefined;
+  const refusals = cutOff ? [cutOffRefusal(cutOff)] : found;
+  const kind = refusals.length > 0 ? 'refused' : isDone ? 'done' : 'possible';
+  const isPossible = kind === 'possible';
+  const plan = finished(
+    { ...input, cluster },
+    {
+      kind,
+      nodes,
+      refusals,
+      steps: isPossible ? steps : [],
+      windows: isDone ? [] : acceptedWindows(input, []),
+    },
+    {
+      ...{ target: growthWords(growth), cutOff },
+      notes: isPossible ? [...(facts.notes ?? []), ...(prospect?.notes ?? []), ...clientNotes(input)] : [],
+    },
+  );
+  return { ...plan, growth: prospect && { joinsAs: prospect.joinsAs, before: prospect.before, install } };
+}
+
+/** The members, then the others in the order in which they join. */
+function nodesOf(input: PlanInput, { cluster, wanted }: SeenGrowth): PlanNode[] {
+  const { version } = wanted;
+  return [
+    ...planNodes(input).map((n): PlanNode => ({ ...n, to: n.from, joins: 'no' })),
+    ...(['rebuild', 'add'] as const).flatMap((joins) =>
+      wanted[joins].map((id) => ({
+        ...{ id, group: nodeSpec(cluster, id).group, role: 'none', from: version, to: version, joins },
+        aside: declaredAside(cluster)[id],
+      })),
+    ),
+  ];
+}
+
+/** What makes everything else that could be said beside the point. */
+function documentRefusals({ cluster, growth, wanted, prospect, facts }: SeenGrowth): Refusal[] {
+  if (!prospect) {
+    const message = `nodes cannot be added to ${cluster.system}: it has no facet for that`;
+    return [{ code: 'GROWTH_UNSUPPORTED', message, remedy: 'Add the node by the tools of the system.' }];
+  }
+  const leading = facts.view.groups.flatMap((g) => g.primaries).filter((id) => !wanted.members.includes(id));
+  const unled = [...new Set(cluster.nodes.map((n) => n.group))].filter((group) =>
+    cluster.nodes.every((n) => n.group !== group || !wanted.members.includes(n.id)),
+  );
+  return [
+    ...unknownNodeRefusals(cluster, [...growth.rebuild, ...growth.add]),
+    ...leading.map((node) => ({
+      ...{
+        code: 'JOINER_LEADS',
+        node,
+        message: `${node} takes writes: its data may be the only one that has them`,
+      },
+      remedy: `Name replicas only. If ${node} is the primary, move that first; if it is a server that nobody needs, stop it.`,
+    })),
+    ...(leading.length > 0 ? [] : unled).map((group) => ({
+      ...{
+        code: 'NO_PRIMARY',
+        message: `every node of group ${group} is to join: none is left to copy from`,
+      },
+      remedy: 'Do not name the nodes that have the data.',
+    })),
+  ];
+}
+
+function joinerRefusals({ wanted, empty, modes, facts }: SeenGrowth, install: readonly NodeId[]): Refusal[] {
+  const { version } = wanted;
+  return [
+    ...Object.entries(modes).flatMap(([node, mode]) =>
+      mode.kind === 'known'
+        ? []
+        : {
+            ...{
+              code: 'HOST_UNKNOWN',
+              node,
+              message: `what lies beside the data of ${node} is not known: ${mode.reason}`,
+            },
+            remedy: 'Let the worker reach it as the cluster file says, then plan again.',
+          },
+    ),
+    ...wanted.add
+      .filter((id) => !wanted.begun.includes(id) && modes[id]?.kind === 'known')
+      .flatMap((id) =>
+        notEmptyRefusals(id, empty[id]).map((refusal) => ({
+          ...refusal,
+          remedy: `${refusal.remedy} Or stop what runs there, and let its data be set aside: --rebuild ${id} in place of --add.`,
+        })),
+      ),
+    // Without a primary the version is not known, which is refused by itself.
+    ...(version === '' ? [] : install).flatMap((node) =>
+      artifactRefusals(facts.artifacts, { node, version, purpose: 'the target' }),
+    ),
+  ];
+}
+
+function stepsOf(
+  input: PlanInput,
+  seen: SeenGrowth,
+  prospect: GrowthProspect,
+  install: readonly NodeId[],
+): PlanStep[] {
+  const { cluster, growth, wanted } = seen;
+  const routers = routersOf(cluster).join(', ');
+  const join = (how: 'add' | 'rebuild', node: NodeId): Draft => ({
+    id: `${how}/${node}`,
+    title: how === 'add' ? `Add ${node}` : `Make ${node} anew`,
+    action: { kind: 'join', node },
+    reversibility: how === 'add' ? 'take-out' : 'none',
+    gates: gateNames(
+      growthGates(
+        { node, group: nodeSpec(cluster, node).group, to: wanted.version, joinsAs: prospect.joinsAs },
+        growth,
+      ),
+    ),
+    effects: [
+      ...(wanted.begun.includes(node) ? ['goes on from the checkpoint that an earlier run has left'] : []),
+      ...(how === 'rebuild' ? [`stops ${node} and sets its data aside; nothing is removed`] : []),
+      ...(install.includes(node) ? [`installs ${wanted.version} there`] : []),
+      ...prospect.effects.fill,
+      `starts it, and waits up to ${duration(growth.catchUp)} until it has caught up`,
+      ...prospect.effects.admit,
+      `reads a canary there${routers === '' ? '' : `, and gives it clients (${routers})`}`,
+    ],
+  });
+  const grown = input.view.groups.map((group) =>
+    withNodes(
+      group,
+      cluster.nodes.filter((n) => n.group === group.id).map((n) => n.id),
+    ),
+  );
+  return approved(input, [
+    prepare(input),
+    ...wanted.rebuild.map((id) => join('rebuild', id)),
+    ...wanted.add.map((id) => join('add', id)),
+    ...grown.flatMap((group) => restartSteps(input, group, false)),
+    finish(input),
+  ]);
+}

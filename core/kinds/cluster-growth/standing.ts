@@ -1,0 +1,43 @@
+import type { WantedGrowth } from '../../ports/growth.js';
+import type { ModeRecord } from '../../ports/host.js';
+import { type ClusterView, findNode, type NodeId, type Observed, valueOf } from '../../view.js';
+import { isBegun } from './checkpoints.js';
+import type { GrowthRunSpec } from './run.js';
+
+/** What lies on the hosts of the nodes that a growth names. */
+export interface JoinersView {
+  readonly modes: Readonly<Record<NodeId, Observed<ModeRecord | undefined>>>;
+  readonly empty: Readonly<Record<NodeId, Observed<boolean>>>;
+}
+
+/** Who is a member already, by what is seen: the same document may be run again, after whatever has happened. */
+export function standingOf(
+  { cluster, growth }: GrowthRunSpec,
+  view: ClusterView,
+  { modes, empty }: JoinersView,
+): Pick<WantedGrowth, 'members' | 'add' | 'rebuild' | 'begun'> {
+  const ids = cluster.nodes.map((n) => n.id);
+  const named = [...growth.rebuild, ...growth.add];
+  const recordOf = (id: NodeId) => modes[id] && valueOf(modes[id]);
+  const fact = (id: NodeId, name: 'identity' | 'role' | 'inSync'): unknown => {
+    const node = findNode(view, id);
+    return node && valueOf<unknown>(node[name]);
+  };
+  const identities = ids.flatMap((id) => (named.includes(id) ? [] : (fact(id, 'identity') ?? [])));
+  const hasData = (id: NodeId): boolean => empty[id] !== undefined && valueOf(empty[id]) === false;
+  const follows = (id: NodeId): boolean =>
+    identities.includes(fact(id, 'identity') ?? '') && fact(id, 'role') !== 'learner';
+  const isAdded = (id: NodeId): boolean =>
+    hasData(id) && !isBegun(recordOf(id)) && (recordOf(id)?.mode === 'cluster' || follows(id));
+  // Only its restart is missing. While nobody leads it may be the one that has led last.
+  const isRebuilt = (id: NodeId): boolean =>
+    recordOf(id)?.checkpoint === 'admitted' &&
+    (fact(id, 'inSync') === true || view.groups.some((g) => g.primaries.length === 0));
+  const rebuild = growth.rebuild.filter((id) => ids.includes(id) && !isRebuilt(id));
+  const add = growth.add.filter((id) => ids.includes(id) && !isAdded(id));
+  const joining = [...rebuild, ...add];
+  return {
+    ...{ rebuild, add, members: ids.filter((id) => !joining.includes(id)) },
+    begun: joining.filter((id) => isBegun(recordOf(id))),
+  };
+}

@@ -1,0 +1,164 @@
+import { gateNames, storageGates } from '../../gates/of-step.js';
+import { finished } from '../../plan/hash.js';
+import { acceptedWindows, notLearned, type PlanFacts, type PlanInput, planNodes } from '../../plan/input.js';
+import type { Plan, PlanStep, Refusal } from '../../plan/plan.js';
+import { refusalsOfDone, stateRefusals } from '../../plan/preconditions.js';
+import { unknownNodeRefusals } from '../../plan/refusals.js';
+import { restartSteps } from '../../plan/restarts.js';
+import { clientNotes, proofRefusals, sameSoftware } from '../../plan/same-software.js';
+import { approved, type Draft, finish, prepare, switchOver, windowEffects } from '../../plan/steps.js';
+import type { StorageProspect } from '../../ports/storage.js';
+import type { StorageChangeSpec } from '../../spec.js';
+import { duration } from '../../text.js';
+import { type GroupView, valueOf } from '../../view.js';
+import { cutOffGroups, cutOffRefusal } from '../rolling-upgrade/plan.js';
+import { storageWords } from './kind.js';
+import { type OpenNode, openNodes } from './next-node.js';
+import { changingNode, type StorageViews } from './run.js';
+
+interface SeenStorage {
+  readonly facts: PlanFacts;
+  readonly storageChange: StorageChangeSpec;
+  /** `undefined`: the system cannot change its storage. */
+  readonly prospect: StorageProspect | undefined;
+  readonly storages: StorageViews;
+}
+
+/** How nodes change their storage one by one, or why not (R-MIG 6). */
+export function planStorageChange(seen: SeenStorage): Plan {
+  const { facts, storageChange, prospect, storages } = seen;
+  const input = sameSoftware(
+    facts,
+    storageChange,
+    prospect?.obstacles ?? [],
+    (o) => prospect?.cures.includes(o.code) !== true,
+  );
+  const nodes = planNodes(input).map((n) => {
+    const storage = storages[n.id];
+    return { ...n, to: n.from, storage: storage ? (valueOf(storage)?.name ?? notLearned) : 'stays as it is' };
+  });
+  const open = openNodes(input.view, storages, 'forward', []);
+  const isDone = open.length === 0 && Object.values(storages).every((s) => s.kind === 'known');
+  const steps = stepsOf(input, seen, open);
+  const begun = open.filter((o) => o.cutsOver && o.storage.hasOther).map((o) => o.node.id);
+  const ofCluster = isDone
+    ? refusalsOfDone(input)
+    : [
+        ...stateRefusals(input, nodes)
+          .filter((r) => r.code !== 'SWITCHOVER_UNSUPPORTED')
+          // A run that was cut off may have held it at a position.
+          .filter((r) => r.code !== 'NOT_IN_SYNC' || !begun.includes(r.node ?? '')),
+        ...proofRefusals(input, nodes, steps),
+      ];
+  const found = prospect
+    ? [
+        ...unknownNodeRefusals(facts.cluster, storageChange.nodes ?? []),
+        // Whatever else is refused says better why a node could not be asked.
+        ...(ofCluster.length > 0 ? ofCluster : unknownRefusals(storages)),
+      ]
+    : [unsupported(facts.cluster.system)];
+  const halfway = open.filter((o) => o.storage.serves === 'neither').map((o) => o.node);
+  const isOurs = halfway.length > 0 && !found.some((r) => r.code === 'DATA_HELD');
+  const cutOff = isOurs ? halfway.map((n) => n.group) : cutOffGroups(input, found);
+  const refusals = cutOff ? [cutOffRefusal(cutOff)] : found;
+  const kind = refusals.length > 0 ? 'refused' : isDone ? 'done' : 'possible';
+  const isPossible = kind === 'possible';
+  const plan = finished(
+    input,
+    {
+      kind,
+      nodes,
+      refusals,
+      steps: isPossible ? steps : [],
+      windows: isDone ? [] : acceptedWindows(input, nodes),
+    },
+    {
+      ...{ target: storageWords(storageChange.to), cutOff },
+      notes: isPossible ? [...(facts.notes ?? []), ...(prospect?.notes ?? []), ...clientNotes(input)] : [],
+    },
+  );
+  return {
+    ...plan,
+    storage: prospect && { stopsNode: prospect.stopsNode, halfway: halfway.map((n) => n.id) },
+  };
+}
+
+const unsupported = (system: string): Refusal => ({
+  code: 'STORAGE_UNSUPPORTED',
+  message: `a node of ${system} cannot feed a second storage, and storage is never converted in one go`,
+  remedy: 'Let each node be made anew on the other storage: rollgate grow FILE --rebuild NODE',
+});
+
+const unknownRefusals = (storages: StorageViews): Refusal[] =>
+  Object.entries(storages).flatMap(([node, seen]) =>
+    seen.kind === 'known'
+      ? []
+      : {
+          ...{
+            code: 'NODE_STATE_UNKNOWN',
+            node,
+            message: `not known of ${node}: its storage (${seen.reason})`,
+          },
+          remedy: 'Correct what is said there, then plan again.',
+        },
+  );
+
+function stepsOf(input: PlanInput, seen: SeenStorage, open: readonly OpenNode[]): PlanStep[] {
+  const { groups } = input.view;
+  const moves = (group: GroupView, { node, cutsOver }: OpenNode): boolean =>
+    cutsOver && group.primaries.includes(node.id);
+  const accept: Draft = {
+    ...{ id: 'accept', title: 'Remove the old storage', action: { kind: 'accept' }, reversibility: 'none' },
+    gates: finish(input).gates,
+    effects: [
+      `removes the old storage of ${open
+        .map((o) => o.node.id)
+        .sort()
+        .join(', ')}`,
+    ],
+  };
+  return approved(input, [
+    prepare(input),
+    ...open.flatMap((one) => [
+      ...groups
+        .filter((g) => moves(g, one))
+        .map((g): Draft => ({ ...switchOver(input, g, one.node.id), reversibility: 'free' })),
+      change(input, seen, one),
+    ]),
+    ...groups.flatMap((g) =>
+      restartSteps(
+        input,
+        g,
+        open.some((one) => moves(g, one)),
+      ),
+    ),
+    accept,
+    finish(input),
+  ]).map((s) => (s.id === 'accept' && seen.storageChange.acceptance ? { ...s, approval: true } : s));
+}
+
+function change(input: PlanInput, { storageChange, prospect }: SeenStorage, open: OpenNode): Draft {
+  const { id, group } = open.node;
+  const { to } = changingNode({ cluster: input.cluster, storageChange }, id);
+  const whole = [
+    ...(open.storage.hasOther ? ['removes what an earlier run has made of a new storage'] : []),
+    ...windowEffects(input, id),
+    `drains ${id}; it goes on following the primary`,
+    `exports its durable state at a position, and makes ${storageWords(to)} of it`,
+    'compares both at that position',
+    `feeds both for ${duration(storageChange.feedFor)}, and compares them at a later position`,
+    prospect?.stopsNode === true
+      ? `stops ${id}, and starts it on the new storage`
+      : `lets ${id} serve from the new storage`,
+    'verifies that it says the same to its peers as before',
+  ];
+  return {
+    ...{ id: `change/${id}`, title: `Change the storage of ${id}`, action: { kind: 'change', node: id } },
+    reversibility: 'cut-back',
+    gates: gateNames(storageGates(id, group, storageChange)),
+    effects: [
+      ...(open.cutsOver ? whole : [`${id} has the new storage already`]),
+      'keeps the old storage current: it is the way back',
+    ],
+  };
+}

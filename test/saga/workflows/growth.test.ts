@@ -1,0 +1,234 @@
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { failedWith, outcomeOf, RollgateError, type RunState, waitsFor } from '../../../core/index.js';
+import { describePlan } from '../../../core/plan/describe.js';
+import { summarize } from '../../../worker/report/summarize.js';
+import { Summary } from '../../../worker/report/summary-schema.js';
+import { withoutData } from '../../fakes/model-disks.js';
+import { Model } from '../../fakes/model.js';
+import { createForgetfulHarness, createHarness, type Harness } from './harness.js';
+
+let harness: Harness;
+beforeAll(async () => {
+  harness = await createHarness();
+});
+afterAll(() => harness.close());
+
+const single = (model = new Model()): Model => withoutData(model, ['b', 'c']);
+const add = ['b', 'c'];
+const did = (model: Model, what: RegExp): string[] => model.effects.filter((e) => what.test(e));
+const blocked = (state: RunState): boolean => state.status.kind === 'blocked';
+const grown = async (model: Model, growth: Record<string, unknown> = { add }) =>
+  (await harness.grow(model, growth)).result();
+
+function failOnce(model: Model, effect: string): void {
+  model.onEffect = (now) => {
+    if (now !== effect) return;
+    model.onEffect = () => undefined;
+    throw new RollgateError('SYSTEM_REFUSED', 'the disk is full', 'Make room.');
+  };
+}
+
+describe.concurrent('R-FORM-5: a running cluster grows', () => {
+  it('one node after the other, each by its checkpoints, and with clients only when it counts', async () => {
+    const model = single();
+    model.node('c').installed = '1.1';
+    model.obstacles = [{ code: 'ALONE', message: 'commits wait for nobody', remedy: 'Grow.' }];
+    model.afterEffect = (effect) => {
+      if (effect === 'admit c') model.obstacles = [];
+    };
+    const state = await grown(model);
+    expect(outcomeOf(state)).toBe('completed');
+    expect(model.effects.slice(2, 14)).toEqual([
+      ...['drain b', 'mode b preparing cleared', 'fill b', 'mode b seeded filled', 'start b 1.0'],
+      ...['mode b seeded caught-up', 'admit b', 'mode b cluster admitted', 'restore b'],
+      ...['drain c', 'mode c preparing cleared', 'install c 1.0'],
+    ]);
+    expect([...model.modes.values()].map((m) => m.checkpoint)).toEqual(['proven', 'proven']);
+    expect(state.plan && describePlan(state.plan)).toMatch(/^Growth of .*, add b and c: possible/);
+    expect(Summary.parse(summarize(state)).nodes.map((n) => n.status)).toEqual([
+      'complete',
+      'complete',
+      'complete',
+    ]);
+    const before = model.effects.length;
+    expect((await grown(model)).plan?.kind).toBe('done');
+    expect(model.effects).toHaveLength(before);
+  });
+
+  it('a replica that is down is made anew, and the run says where its data is', async () => {
+    const model = new Model();
+    Object.assign(model.node('c'), { running: false, inSync: false });
+    const state = await grown(model, { rebuild: ['c'] });
+    expect(outcomeOf(state)).toBe('completed');
+    expect(did(model, /^(retire|fill|admit)/)).toEqual(['retire c', 'fill c', 'admit c']);
+    expect(state.nodes.find((n) => n.id === 'c')?.kept).toMatch(/^\/data\/c\.replaced-/);
+    expect(state.plan?.pointOfNoReturn).toBe('rebuild/c');
+  });
+
+  it('a retry, and a run after one that was terminated, make no second copy', async () => {
+    const model = single();
+    failOnce(model, 'admit b');
+    const run = await harness.grow(model, { add });
+    await run.until('b is not admitted', blocked);
+    failOnce(model, 'start c 1.0');
+    await run.update('retry');
+    await run.until('c does not start', (s) => blocked(s) && failedWith(s)?.node === 'c');
+    expect(model.modes.get('c')?.resumeHint).toBe('rollgate grow FILE --add b c --synchronous');
+    await run.handle.terminate();
+    expect(outcomeOf(await grown(model))).toBe('completed');
+    expect(did(model, /^(fill|retire)/)).toEqual(['fill b', 'fill c']);
+  });
+
+  it('R-FORM-4: an abort leaves nobody half joined', async () => {
+    const model = single();
+    model.node('c').lag = 50;
+    const run = await harness.grow(model, { add, catchUp: '200ms' });
+    await run.until('c does not catch up', blocked);
+    await expect(run.update('skip')).rejects.toThrow();
+    await run.update('abort');
+    expect(await run.result()).toMatchObject({
+      borrowed: [],
+      leftUndone: [],
+      status: { outcome: 'aborted' },
+    });
+    expect([...model.disks.empty]).toEqual(['c']);
+    expect([...model.modes.keys()]).toEqual(['b']);
+  });
+
+  it.each(['add/c', 'restart/c', 'return/default', 'finish'])(
+    'a rollback before %s leaves the single node',
+    async (step) => {
+      const model = single();
+      const run = await harness.grow(model, { add, approvals: { before: [step] } });
+      await run.until('it waits', (s) => waitsFor(s)?.step === step);
+      await run.update('rollback');
+      expect(await run.result()).toMatchObject({
+        borrowed: [],
+        leftUndone: [],
+        status: { outcome: 'rolled-back' },
+      });
+      expect(model.nodes.filter((n) => n.running)).toMatchObject([
+        { id: 'a', role: 'primary', routed: true },
+      ]);
+      expect(did(model, /^retire/)).toEqual(step === 'add/c' ? ['retire b'] : ['retire c', 'retire b']);
+      expect(model.modes.size).toBe(0);
+    },
+  );
+
+  it('a node that was not made anew to the end cannot be started, and the run says so', async () => {
+    const model = new Model();
+    failOnce(model, 'fill c');
+    const state = await grown(model, { rebuild: ['c'], onFailure: 'rollback' });
+    expect(state.leftUndone).toMatchObject([
+      { what: 'c has no data', command: 'rollgate grow FILE --rebuild c' },
+    ]);
+    expect(model.modes.get('c')?.mode).toBe('preparing');
+    expect((await grown(model, { rebuild: ['c'] })).nodes.at(-1)?.kept).toBe(state.nodes.at(-1)?.kept);
+  });
+
+  it('data that has come onto a new node since the plan is left alone', async () => {
+    const model = single();
+    model.afterEffect = (effect) => void (effect === 'admit b' && model.disks.empty.delete('c'));
+    const state = await grown(model, { add, onFailure: 'rollback' });
+    expect(state.cause).toMatchObject({ code: 'REHEARSAL_FAILED', node: 'c' });
+    expect(did(model, /^(mode|retire|fill) c/)).toEqual([]);
+  });
+
+  it.each<[string, Record<string, unknown>, (model: Model) => unknown]>([
+    ['TARGET_NOT_EMPTY', { add: ['c'] }, (m) => (m.node('c').running = false)],
+    ['JOINER_LEADS', { rebuild: ['a'] }, () => undefined],
+    ['UNKNOWN_NODE', { add: ['z'] }, () => undefined],
+    ['NODE_UNREACHABLE', { add: ['b'] }, single],
+    ['GROWTH_UNSUPPORTED', { rebuild: ['c'] }, (m) => (m.disks.areFixed = true)],
+    ['NOT_INSTALLED', { add }, (m) => (single(m).node('a').installed = '1.1')],
+    [
+      'VERSIONS_MIXED',
+      { rebuild: ['c'] },
+      (m) => Object.assign(m.node('b'), { version: '1.1', installed: '1.1' }),
+    ],
+    [
+      'NO_ROOM',
+      { add },
+      (m) => (single(m).disks.obstacles = [{ code: 'NO_ROOM', node: 'b', message: '', remedy: '' }]),
+    ],
+  ])('R-PLAN-2: %s is refused, and nothing changes', async (code, growth, arrange) => {
+    const model = new Model();
+    arrange(model);
+    expect((await grown(model, growth)).plan?.refusals.map((r) => r.code)).toEqual([code]);
+    expect(model.effects).toEqual([]);
+  });
+
+  it('it goes on as a new workflow', async () => {
+    const forgetful = await createForgetfulHarness();
+    try {
+      const run = await forgetful.grow(single(), { add });
+      expect(outcomeOf(await run.result())).toBe('completed');
+      expect(await run.continued()).toBe(true);
+    } finally {
+      await forgetful.close();
+    }
+  });
+});
+
+describe.concurrent('R-PROOF-3: every node is restarted from what lies on its disk', () => {
+  const downs = /^(stop|fence) /;
+
+  it.each([
+    ['a fence', () => new Model(), ['stop b', 'stop c', 'fence a', 'fence b']],
+    ['a transfer', () => new Model('3.6.0', undefined, { levels: true }), ['stop b', 'stop c', 'stop a']],
+  ])(
+    'after a growth, by %s: one at a time, and the primary ends where it was',
+    async (_by, make, stopped) => {
+      const model = single(make());
+      const state = await grown(model);
+      expect(did(model, downs)).toEqual(stopped);
+      expect(model.primary?.id).toBe('a');
+      expect(state.steps.map((s) => s.id)).toEqual(state.plan?.steps.map((s) => s.id));
+      expect(state.nodes.filter((n) => n.restartedAt === undefined)).toEqual([]);
+    },
+  );
+
+  it('a node that does not come up again keeps the others from being stopped', async () => {
+    const model = single();
+    model.dyingVersions.add('1.0');
+    const run = await harness.grow(model, { add });
+    expect(failedWith(await run.until('b stays down', blocked))).toMatchObject({
+      code: 'HOST_START_FAILED',
+      step: 'restart/b',
+    });
+    expect(did(model, downs)).toEqual(['stop b']);
+    model.dyingVersions.clear();
+    await run.update('retry');
+    expect(outcomeOf(await run.result())).toBe('completed');
+  });
+
+  it('a run that has ended before the proof leaves it to the next', async () => {
+    const model = new Model();
+    const run = await harness.grow(model, { rebuild: ['c'], approvals: { before: ['restart/b'] } });
+    await run.until('it waits', (s) => waitsFor(s) !== undefined);
+    await run.update('abort');
+    await run.result();
+    expect(outcomeOf(await grown(model, { rebuild: ['c'] }))).toBe('completed');
+    expect(did(model, /^(fill|stop) /)).toEqual(['fill c', 'stop b', 'stop c']);
+  });
+
+  it('after an upgrade, on request', async () => {
+    const model = new Model();
+    const state = await (await harness.start(model, { restart: true })).result();
+    expect(outcomeOf(state)).toBe('completed');
+    expect(did(model, downs).slice(4)).toEqual(['stop a', 'stop c', 'fence b']);
+    expect(model.primary?.id).toBe('a');
+    expect(state.plan?.steps.map((s) => s.id)).toEqual(expect.arrayContaining(state.steps.map((s) => s.id)));
+  });
+
+  it('after an upgrade by new members, those are', async () => {
+    const model = new Model('3.6.0', undefined, { spares: ['d', 'e', 'f'] });
+    const replacements = { a: 'd', b: 'e', c: 'f' };
+    const state = await (
+      await harness.start(model, { to: '3.6.1', strategy: 'by-membership', replacements, restart: true })
+    ).result();
+    expect(outcomeOf(state)).toBe('completed');
+    expect(did(model, downs).sort()).toEqual(['stop d', 'stop e', 'stop f']);
+    expect(state.plan?.steps.map((s) => s.id)).toEqual(expect.arrayContaining(state.steps.map((s) => s.id)));
+  });
+});

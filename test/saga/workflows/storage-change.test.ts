@@ -1,0 +1,158 @@
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import {
+  failedWith,
+  outcomeOf,
+  type RunState,
+  type StorageComparison,
+  waitsFor,
+} from '../../../core/index.js';
+import { storageAt } from '../../fakes/model-disks.js';
+import { Model } from '../../fakes/model.js';
+import { createHarness, type Harness, type TestRun } from './harness.js';
+
+let harness: Harness;
+beforeAll(async () => {
+  harness = await createHarness();
+});
+afterAll(() => harness.close());
+
+const did = (model: Model, what: RegExp): string[] => model.effects.filter((e) => what.test(e));
+const blocked = (state: RunState): boolean => state.status.kind === 'blocked';
+const storages = (model: Model): string[] =>
+  model.nodes.map((n) => Object.values(storageAt(model, n.id)).join('+'));
+const changed = async (model: Model, fields = {}) => (await harness.changeStorage(model, fields)).result();
+
+async function untilAcceptance(model: Model): Promise<TestRun> {
+  const run = await harness.changeStorage(model, { acceptance: true });
+  await run.until('it asks', (s) => waitsFor(s)?.step === 'accept');
+  return run;
+}
+
+function expectAsBefore(model: Model, state: RunState): void {
+  expect(state).toMatchObject({ borrowed: [], leftUndone: [], status: { outcome: 'rolled-back' } });
+  expect(storages(model)).toEqual(['old', 'old', 'old']);
+  expect(model.nodes.filter((n) => !n.running || !n.routed)).toEqual([]);
+  expect(model.primary?.id).toBe('a');
+}
+
+describe.concurrent('R-MIG-6: nodes change their storage one by one', () => {
+  it('R-PROOF-3: each by every step, the primary last; the old storage goes after the restarts and an approval', async () => {
+    const model = new Model();
+    const run = await untilAcceptance(model);
+    expect(model.effects.slice(2, 14)).toEqual([
+      ...['drain b', 'export b', 'make b', 'compare b', 'feed b', 'compare b'],
+      ...['stop b', 'use b new', 'start b 1.0', 'feed b', 'restore b', 'drain c'],
+    ]);
+    expect(did(model, /^(use|fence|stop) /).slice(4)).toEqual([
+      'fence a',
+      'stop a',
+      'use a new',
+      'stop a',
+      'stop c',
+      'fence b',
+    ]);
+    expect(storages(model)).toEqual(['new+fed', 'new+fed', 'new+fed']);
+    await run.update('approve', { planHash: (await run.status()).plan?.hash });
+    expect(await run.result()).toMatchObject({
+      borrowed: [],
+      status: { outcome: 'completed' },
+      plan: { pointOfNoReturn: 'accept' },
+    });
+    expect(storages(model)).toEqual(['new', 'new', 'new']);
+    expect((await changed(model)).plan?.kind).toBe('done');
+  });
+
+  it('only those that are named, and without a stop where the system needs none', async () => {
+    const model = new Model();
+    model.disks.stopsNode = false;
+    const state = await changed(model, { nodes: ['c'] });
+    expect(did(model, /^(use|stop|drop) \w\b/)).toEqual(['use c new', 'stop b', 'stop c', 'drop c old']);
+    expect(state.steps.map((s) => s.id)).toEqual(state.plan?.steps.map((s) => s.id));
+  });
+
+  it.each<[string, 1 | 2, Partial<StorageComparison>, string]>([
+    ['a difference at the export', 1, { verdict: 'hold' }, 'COPIES_DIFFER'],
+    ['a difference later', 2, { verdict: 'hold' }, 'COPIES_DIFFER'],
+    ['a comparison without a result', 2, { verdict: 'unknown' }, 'GATE_HELD'],
+    ['a comparison beside the export', 1, { position: { offset: 8, text: '8' } }, 'GATE_HELD'],
+    ['a second comparison at the first position', 2, { position: { offset: 7, text: '7' } }, 'GATE_HELD'],
+  ])('%s: the node keeps its old storage', async (_what, at, said, code) => {
+    const model = new Model();
+    model.disks.compared = (node, nth) => (node === 'c' && nth === at ? said : {});
+    const run = await harness.changeStorage(model);
+    expect(failedWith(await run.until('it is found', blocked))).toMatchObject({ code, node: 'c' });
+    expect(storages(model)).toEqual(['old', 'new+fed', 'old']);
+    expect(model.node('c')).toMatchObject({ running: true, routed: true });
+    await run.update('skip');
+    expect(failedWith(await run.result())?.message).toMatch(/still on the old storage: c$/);
+    expect(storages(model)).toEqual(['new', 'new', 'old']);
+  });
+
+  it('a node that says something else to its peers goes back', async () => {
+    const model = new Model();
+    model.disks.wire = (node, on) => (node === 'c' ? on : '');
+    const state = await changed(model, { onFailure: 'rollback' });
+    expect(state.cause).toMatchObject({ code: 'WIRE_CHANGED', node: 'c' });
+    expectAsBefore(model, state);
+  });
+
+  it('a node that does not start on its new storage cannot be skipped, and goes back', async () => {
+    const model = new Model();
+    model.disks.unusable.add('a');
+    const run = await harness.changeStorage(model);
+    await run.until('a stays down', blocked);
+    await expect(run.update('skip')).rejects.toThrow();
+    await run.update('rollback');
+    expectAsBefore(model, await run.result());
+  });
+
+  it('a new storage that fails while the run waits for its acceptance is left first', async () => {
+    const model = new Model();
+    const run = await untilAcceptance(model);
+    model.disks.unusable.add('c');
+    model.node('c').running = false;
+    await run.update('rollback');
+    expectAsBefore(model, await run.result());
+    expect(did(model, /^use . old/)).toEqual(['use c old', 'use b old', 'use a old']);
+  });
+
+  it('an abort says what is left, and the next run can go back', async () => {
+    const model = new Model();
+    const run = await untilAcceptance(model);
+    await run.update('abort');
+    expect((await run.result()).borrowed.map((b) => b.node)).toEqual(['b', 'c', 'a']);
+    const next = await untilAcceptance(model);
+    await next.update('rollback');
+    expectAsBefore(model, await next.result());
+    expect(did(model, /^export/)).toHaveLength(3);
+  });
+
+  it('a cutover that was cut off is taken back, and made anew by every step', async () => {
+    const model = new Model();
+    Object.assign(storageAt(model, 'c'), { serves: 'neither', other: 'fed' });
+    Object.assign(model.node('c'), { running: false, ours: true, routed: false });
+    expect(outcomeOf(await changed(model))).toBe('completed');
+    expect(did(model, /^(use|drop|export) c/)).toEqual([
+      'use c old',
+      'drop c new',
+      'export c',
+      'use c new',
+      'drop c old',
+    ]);
+  });
+
+  it('there is no rollback once old storage is removed', async () => {
+    const run = await harness.changeStorage(new Model(), { approvals: { before: ['finish'] } });
+    const { plan } = await run.until('it is accepted', (s) => waitsFor(s)?.step === 'finish');
+    await expect(run.update('rollback')).rejects.toThrow();
+    await run.update('approve', { planHash: plan?.hash });
+    expect(outcomeOf(await run.result())).toBe('completed');
+  });
+
+  it('R-PLAN-2: a system that cannot feed two storages is refused', async () => {
+    const model = new Model();
+    model.disks.areFixed = true;
+    expect((await changed(model)).plan?.refusals).toMatchObject([{ code: 'STORAGE_UNSUPPORTED' }]);
+    expect(model.effects).toEqual([]);
+  });
+});

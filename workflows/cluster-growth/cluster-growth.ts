@@ -1,0 +1,191 @@
+import type { GrowthInput, GrowthRunState } from '../../core/kinds/cluster-growth/run.js';
+import type { RunState } from '../../core/kinds/registry.js';
+import type { Plan } from '../../core/plan/plan.js';
+import { withOnly } from '../../core/spec.js';
+import type { ClusterView, NodeId } from '../../core/view.js';
+import { act } from '../engine/activities.js';
+import { type Answer, approvalFor, attempt, attemptApproved } from '../engine/attempt.js';
+import { installControls } from '../engine/controls.js';
+import { failStep } from '../engine/failure.js';
+import { finish, verifyEnd } from '../engine/finish.js';
+import { focus, loop } from '../engine/loop.js';
+import { outcome } from '../engine/outcome.js';
+import { acceptPlan, needsPrepare, planned, prepareOnce } from '../engine/prepare.js';
+import { addEvent, progressOf, remember } from '../engine/record.js';
+import { newState, type Procedure, runOf } from '../engine/run.js';
+import { setWork } from '../engine/status.js';
+import { whileWritersAreWatched } from '../engine/writers.js';
+import { bringUp, movePrimary, proveRestarts, returnPrimary } from '../nodes/restarts.js';
+import { astray, goOn, observeSettled, outOfService, settleGroups } from '../nodes/settle.js';
+import { goOnCommand, type GrowthRun, howOf, join, joinerId, withdraw } from './join.js';
+
+/**
+ * Nodes join a running cluster or are made anew, one at a time; then every node is restarted. A rollback takes the added ones out
+ * again, the newest first.
+ */
+export async function clusterGrowth(input: GrowthInput): Promise<RunState> {
+  const { cluster, growth } = input;
+  const state = input.state ?? { ...newState<GrowthRunState>({ cluster, growth }), members: [], open: [] };
+  const run = runOf(state, growthProcedure, (later) => ({ cluster, growth, state: later }));
+  installControls(run);
+  const ended = await planned(run, () => plan(run, input.expectPlan));
+  if (ended !== undefined) await finish(run, ended);
+  else
+    await whileWritersAreWatched(run, async () => {
+      const ending = await loop(run, 'growing', turnOnce);
+      focus(run, state.members);
+      state.resumeHint = goOnCommand(run);
+      await finish(run, ending);
+    });
+  return outcome(run.state);
+}
+
+async function plan(run: GrowthRun, expected: string | undefined): Promise<void> {
+  const { state } = run;
+  const { cluster, growth } = state.spec;
+  const make = async (): Promise<Plan> => {
+    const made = await act('makeGrowthPlan', `plan the growth of ${cluster.name}`, {
+      ...run.target,
+      cluster,
+      growth,
+    });
+    state.members = made.nodes.filter((n) => n.joins === 'no').map((n) => n.id);
+    state.open = made.nodes.filter((n) => n.joins !== 'no').map((n) => n.id);
+    focus(run, state.members);
+    return made;
+  };
+  let made = await make();
+  if (made.cutOff) {
+    await goOn(run, made, made.cutOff);
+    made = await make();
+  }
+  const status = made.kind === 'done' ? 'complete' : 'pending';
+  state.nodes = made.nodes.map(({ id, group, from, to, role }) => ({
+    id,
+    group,
+    from,
+    to,
+    roleBefore: role,
+    status,
+  }));
+  acceptPlan(run, made, expected, 'plan');
+}
+
+async function turnOnce(run: GrowthRun): Promise<Answer | 'complete'> {
+  const { state } = run;
+  focus(run, state.members);
+  if (needsPrepare(run)) return prepareOnce(run);
+  const view = await attempt(run, 'observe', 'Observe', undefined, () => observe(run));
+  if (typeof view === 'string') return view;
+  return (state.direction === 'forward' ? forward : back)(run, view) ?? verify(run);
+}
+
+/** Nodes that are no members and may have data: somebody could make one of them the primary. */
+const outsiders = (run: GrowthRun): NodeId[] =>
+  run.state.nodes
+    .filter((n) => !run.state.members.includes(n.id))
+    .filter(
+      (n) => howOf(run, n.id) === 'rebuild' || run.state.compensations.some((c) => c.id === joinerId(n.id)),
+    )
+    .map((n) => n.id);
+
+/** A primary is only seen to when all are asked that could be it. Until then the run has stopped no member. */
+const isWhole = (run: GrowthRun): boolean =>
+  outsiders(run).length === 0 && (run.state.direction === 'back' || run.state.open.length === 0);
+
+async function observe(run: GrowthRun): Promise<ClusterView> {
+  if (isWhole(run)) return observeSettled(run);
+  const { members, spec } = run.state;
+  const cluster = withOnly(spec.cluster, [...members, ...outsiders(run)]);
+  const view = await act('observeCluster', 'observe the cluster', { ...run.target, cluster });
+  remember(run, view);
+  const leading = view.groups.flatMap((g) => g.primaries).find((id) => !members.includes(id));
+  if (leading !== undefined) {
+    const remedy = `Move the primary to one of ${members.join(', ')}, then retry; or abort.`;
+    failStep('STUCK', `${leading} takes writes, before it has joined`, remedy, leading);
+  }
+  return view;
+}
+
+function forward(run: GrowthRun, view: ClusterView): Promise<Answer> | undefined {
+  const { open } = run.state;
+  const [node] = open;
+  if (node === undefined) return proveRestarts(run, view);
+  return attemptApproved(run, `${howOf(run, node)}/${node}`, `Let ${node} join`, node, async () => {
+    await join(run, node);
+    open.shift();
+  });
+}
+
+function back(run: GrowthRun, view: ClusterView): Promise<Answer> | undefined {
+  const { state } = run;
+  // One that does not come up must not keep the run from going back.
+  const broken = outOfService(state).find((id) => state.open.includes(id));
+  const first =
+    broken === undefined && isWhole(run) ? (bringUp(run, view) ?? returnPrimary(run, view)) : undefined;
+  const node = broken ?? state.open[0];
+  if (first || node === undefined) return first;
+  if (view.groups.some((g) => g.primaries.includes(node))) {
+    const id = `return/${progressOf(run, node).group}`;
+    return attempt(run, id, `Switch over from ${node}`, node, () => movePrimary(run, node, view));
+  }
+  return attempt(run, `remove/${node}`, `Take ${node} out again`, node, async () => {
+    await withdraw(run, node);
+    state.open = state.open.filter((id) => id !== node);
+  });
+}
+
+const verify = (run: GrowthRun): Promise<Answer | 'complete'> =>
+  attempt(run, 'finish', 'Finish', undefined, async () => {
+    const { members, direction, spec } = run.state;
+    await approvalFor(run, 'finish', 'Finish');
+    await verifyEnd(run, {}, undefined, members);
+    const nodes = [...spec.growth.rebuild, ...spec.growth.add];
+    if (direction === 'forward')
+      await act('noteProven', 'note that the new nodes are proven', { ...run.target, nodes });
+    return 'complete';
+  });
+
+const growthProcedure: Procedure<GrowthRunState> = {
+  goBack(run) {
+    const { state } = run;
+    const added = (state.plan?.nodes ?? []).filter((n) => n.joins === 'add' && state.members.includes(n.id));
+    const half = state.compensations.flatMap((c) => (c.kind === 'withdraw-node' ? [c.node] : []));
+    state.direction = 'back';
+    state.open = [...half, ...added.map((n) => n.id).reverse()];
+    setWork(state, 'rolling-back');
+    addEvent(run, 'step', 'rolling back to the former members');
+  },
+  giveUp({ state }) {
+    for (const node of state.open.filter((id) => state.members.includes(id))) {
+      const error = state.status.failure?.message ?? '';
+      state.leftUndone.push({
+        what: `${node} is a member still`,
+        command: `take ${node} out by the tools of the system`,
+        error,
+      });
+    }
+    return 'give-up';
+  },
+  undo: async (run, compensation) => {
+    if (compensation.kind === 'withdraw-node') await withdraw(run, compensation.node);
+  },
+  settle: async (run) => {
+    if (isWhole(run)) await settleGroups(run);
+  },
+  bringBack: async (run) => {
+    if (isWhole(run)) await settleGroups(run, []);
+  },
+  astray: (run, view) => (isWhole(run) ? astray(run, view) : undefined),
+  needed: (run) =>
+    Object.fromEntries((run.state.plan?.growth?.install ?? []).map((id) => [id, [progressOf(run, id).to]])),
+  // The probe, and who watches the writers, begin before the nodes are there that will lead for a while.
+  probed: ({ state }) => ({ cluster: state.spec.cluster }),
+  writable: ({ state, ending }) => (ending === undefined ? state.spec.cluster : undefined),
+  leave: {
+    objection: () => 'no step of a growth can be skipped: retry, roll back or abort',
+    take: () => undefined,
+  },
+  overtakenBy: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
+  isResumable: true,
+};

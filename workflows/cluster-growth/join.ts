@@ -1,0 +1,147 @@
+import { growthGates } from '../../core/gates/of-step.js';
+import type { GrowthRunState } from '../../core/kinds/cluster-growth/run.js';
+import type { JoiningNode } from '../../core/run/node-activities.js';
+import type { NodeId } from '../../core/view.js';
+import { act, actLong } from '../engine/activities.js';
+import { passGates } from '../engine/gates.js';
+import { focus } from '../engine/loop.js';
+import { addEvent, progressOf, setStatus } from '../engine/record.js';
+import { interruptible, type Run, targetWith } from '../engine/run.js';
+import { push, settle } from '../engine/saga.js';
+import { borrowRouting, rejoin } from '../nodes/replace.js';
+import { inPlace } from '../nodes/restarts.js';
+
+export type GrowthRun = Run<GrowthRunState>;
+
+export const howOf = ({ state }: GrowthRun, node: NodeId): JoiningNode['how'] =>
+  state.spec.growth.rebuild.includes(node) ? 'rebuild' : 'add';
+
+export const joinerId = (node: NodeId): string => `joiner/${node}`;
+
+function joinerOf(run: GrowthRun, node: NodeId): JoiningNode {
+  const { synchronous, maxRate, timeouts } = run.state.spec.growth;
+  return {
+    joining: { node, synchronous, maxRate, before: run.state.plan?.growth?.before ?? {} },
+    ...{ how: howOf(run, node), stopMs: timeouts.stop, resumeHint: goOnCommand(run) },
+  };
+}
+
+/** The command by which another run goes on. */
+export function goOnCommand({ state }: GrowthRun): string {
+  const { rebuild, add, synchronous, accept } = state.spec.growth;
+  const lists = Object.entries({ rebuild, add, accept }).flatMap(([flag, words]) =>
+    words.length > 0 ? [`--${flag}`, ...words] : [],
+  );
+  // A node that was alone is so no more, and the default would be another one.
+  const waits =
+    synchronous ?? (state.plan?.nodes.filter((n) => n.joins === 'no').length === 1 && rebuild.length === 0);
+  return [
+    'rollgate grow FILE',
+    ...lists,
+    ...(waits && state.plan?.growth?.joinsAs === 'replica' ? ['--synchronous'] : []),
+  ].join(' ');
+}
+
+/** One node comes in. After a failure this goes on from the checkpoint beside its data: a copy is not made twice. */
+export async function join(run: GrowthRun, node: NodeId): Promise<void> {
+  const { state } = run;
+  const { growth } = state.spec;
+  const step = inPlace(run, node);
+  const gates = growthGates({ ...step, joinsAs: state.plan?.growth?.joinsAs ?? 'replica' }, growth);
+  if (!state.members.includes(node)) {
+    await passGates(run, {
+      what: `before ${node} joins`,
+      timeoutMs: growth.timeouts.gate,
+      node,
+      gates: gates.before,
+    });
+    await rehearse(run, step.to);
+    focus(run, [...state.members, node]);
+    await fill(run, node, step.to);
+    const input = { ...run.target, ...joinerOf(run, node) };
+    const { hasCaughtUp } = await interruptible(run, () => actLong('startJoiner', `start ${node}`, input));
+    if (!hasCaughtUp)
+      await passGates(run, {
+        what: `${node} catches up`,
+        timeoutMs: growth.catchUp,
+        node,
+        gates: gates.learning,
+      });
+    await act('admitNode', `let ${node} count in the cluster`, input);
+    state.members.push(node);
+    settle(run, joinerId(node));
+    borrowRouting(run, node);
+    addEvent(run, 'step', `${node} is a member`, node);
+  }
+  await passGates(run, {
+    what: `${node} serves`,
+    timeoutMs: growth.timeouts.start,
+    node,
+    gates: gates.started,
+  });
+  await rejoin(run, step);
+}
+
+function rehearse(run: GrowthRun, version: string): Promise<void> {
+  const { members, open, spec } = run.state;
+  const { synchronous, maxRate } = spec.growth;
+  const [rebuild = [], add = []] = ['rebuild', 'add'].map((how) =>
+    open.filter((id) => howOf(run, id) === how),
+  );
+  return act('rehearseGrowth', 'try again what the plan has tried', {
+    ...{ ...run.target, cluster: spec.cluster },
+    wanted: { members, rebuild, add, version, synchronous, maxRate },
+  });
+}
+
+async function fill(run: GrowthRun, node: NodeId, version: string): Promise<void> {
+  const input = { ...run.target, ...joinerOf(run, node) };
+  push(run, { id: joinerId(node), kind: 'withdraw-node', node });
+  setStatus(run, node, 'joining');
+  // A router would send it clients as soon as it answers, however far behind it is.
+  await act('drainNode', `keep clients away from ${node}`, { ...run.target, node });
+  noteKept(run, node, await act('clearNode', `leave ${node} stopped and without data`, input));
+  if (run.state.plan?.growth?.install.includes(node) === true)
+    await act('installArtifact', `install ${version} on ${node}`, { ...run.target, node, version });
+  addEvent(run, 'step', `${node} gets its data`, node);
+  await interruptible(run, () => actLong('fillNode', `give ${node} its data`, input));
+}
+
+/** Take out a node that this run has added, or has half made. */
+export async function withdraw(run: GrowthRun, node: NodeId): Promise<void> {
+  const { state } = run;
+  const target = targetWith(run, node);
+  if (state.members.includes(node)) {
+    borrowRouting(run, node);
+    await act('drainNode', `drain ${node}`, { ...target, node });
+  }
+  const { isOut, kept } = await act('withdrawNode', `take ${node} out again`, {
+    ...target,
+    ...joinerOf(run, node),
+  });
+  state.members = state.members.filter((id) => id !== node);
+  focus(run, state.members);
+  settle(run, joinerId(node));
+  settle(run, `routing/${node}`);
+  noteKept(run, node, { kept });
+  setStatus(run, node, 'pending');
+  if (!isOut) {
+    borrowRouting(run, node);
+    return;
+  }
+  Object.assign(progressOf(run, node), { roleAfter: 'none', lag: undefined, restartedAt: undefined });
+  addEvent(run, 'step', `${node} is no member`, node);
+  if (howOf(run, node) === 'add') return;
+  state.leftUndone.push({
+    what: `${node} has no data`,
+    command: goOnCommand(run),
+    error: 'the run has ended before it was made anew',
+  });
+}
+
+function noteKept(run: GrowthRun, node: NodeId, { kept }: { readonly kept?: string }): void {
+  const progress = progressOf(run, node);
+  if (kept === undefined || kept === progress.kept) return;
+  progress.kept ??= kept;
+  addEvent(run, 'step', `the data of ${node} is set aside as ${kept}`, node);
+}

@@ -1,0 +1,177 @@
+import { answers } from '../../core/gates/facts.js';
+import { storageGates } from '../../core/gates/of-step.js';
+import type { OpenNode } from '../../core/kinds/storage-change/next-node.js';
+import { changingNode, type StorageRunState } from '../../core/kinds/storage-change/run.js';
+import type { WhichStorage } from '../../core/ports/storage.js';
+import type { ClusterView, NodeId, Position } from '../../core/view.js';
+import { act, actLong } from '../engine/activities.js';
+import { now } from '../engine/failure.js';
+import { passGates, requirePass } from '../engine/gates.js';
+import { addEvent, setStatus } from '../engine/record.js';
+import { interruptible, type Run } from '../engine/run.js';
+import { borrow, push, settle } from '../engine/saga.js';
+import { borrowRouting, catchUp, rejoin, startAgain, stop, takeOut } from '../nodes/replace.js';
+import { inPlace, rehearseRestart } from '../nodes/restarts.js';
+import { outOfService } from '../nodes/settle.js';
+
+export type StorageRun = Run<StorageRunState>;
+
+export const about = (run: StorageRun, node: NodeId) => ({
+  ...run.target,
+  of: changingNode(run.state.spec, node),
+});
+
+/** export → make → compare → feed both → compare → cut over (R-MIG 6). What fails before the cutover leaves the node as it was. */
+export async function changeNode(
+  run: StorageRun,
+  { node: { id: node }, cutsOver }: OpenNode,
+  view: ClusterView,
+): Promise<void> {
+  const step = inPlace(run, node);
+  // It is out of service only once both comparisons have passed.
+  if (cutsOver && !outOfService(run.state).includes(node)) {
+    await takeOut(run, step, view, async () => {
+      await rehearseRestart(run, node);
+      await act('rehearseStorage', 'try again what the plan has tried', about(run, node));
+    });
+    await makeAndCompare(run, node);
+  }
+  if (cutsOver) await cutOver(run, node, 'new');
+  noteBoth(run, node);
+  await startAgain(run, step);
+  await feed(run, node, 'old');
+  await requireSameWire(run, node);
+  await rejoin(run, step);
+  run.state.changed.push(node);
+}
+
+/** The storages are not compared: that the new one has gone wrong may be the reason to leave it. */
+export async function changeBack(run: StorageRun, open: OpenNode, view: ClusterView): Promise<void> {
+  const node = open.node.id;
+  const step = inPlace(run, node);
+  if (open.cutsOver) {
+    const isUp = answers(open.node) === undefined;
+    if (isUp) await feed(run, node, 'old');
+    if (isUp && !outOfService(run.state).includes(node))
+      await takeOut(run, step, view, () => Promise.resolve());
+    else borrowRouting(run, node);
+    await cutOver(run, node, 'old');
+  }
+  await startAgain(run, step);
+  // The new storage goes only when the old one has shown that it serves.
+  if (open.cutsOver) await catchUp(run, step);
+  await drop(run, node, 'new');
+  await rejoin(run, step);
+}
+
+async function makeAndCompare(run: StorageRun, node: NodeId): Promise<void> {
+  const { storageChange } = run.state.spec;
+  const { feedFor, timeouts } = storageChange;
+  const step = inPlace(run, node);
+  const input = about(run, node);
+  setStatus(run, node, 'copying');
+  run.state.wires[node] = await readWire(run, node);
+  push(run, { id: `new-storage/${node}`, kind: 'drop-storage', node });
+  const at = await interruptible(run, () => actLong('exportStorage', `export the state of ${node}`, input));
+  addEvent(run, 'step', `${node} is exported at ${at.text}`, node);
+  await interruptible(run, () => actLong('makeStorage', `make the new storage of ${node}`, { ...input, at }));
+  await compare(run, node, at, 'at');
+  await feed(run, node, 'new');
+  const { fed, again } = storageGates(node, step.group, storageChange);
+  await passGates(run, {
+    what: `both storages of ${node} are fed`,
+    timeoutMs: timeouts.gate + feedFor,
+    node,
+    gates: fed,
+  });
+  // By its canary something has been fed, also where no client writes.
+  await catchUp(run, step);
+  await compare(run, node, at, 'after');
+  // The gates before the drain may be hours old.
+  await passGates(run, { what: `before ${node} is cut over`, timeoutMs: timeouts.gate, node, gates: again });
+}
+
+/** A comparison at another position than the one that was asked for has not shown what it should. */
+async function compare(
+  run: StorageRun,
+  node: NodeId,
+  exported: Position,
+  when: 'at' | 'after',
+): Promise<void> {
+  const input = { ...about(run, node), ...(when === 'at' && { at: exported }) };
+  const { position, ...seen } = await interruptible(run, () =>
+    actLong('compareStorage', `compare both storages of ${node} ${when} ${exported.text}`, input),
+  );
+  const isThere = when === 'at' ? position.offset === exported.offset : position.offset > exported.offset;
+  const verdict = isThere || seen.verdict === 'hold' ? seen.verdict : 'unknown';
+  const observed = `at ${position.text}: ${seen.observed}`;
+  const required = `the old and the new storage of ${node} hold the same ${when} ${exported.text}`;
+  requirePass(
+    run,
+    { name: 'storage-equal', node, verdict, observed, required, at: now() },
+    verdict === 'hold' ? 'COPIES_DIFFER' : 'GATE_HELD',
+    `${node} keeps its old storage, and the new one is removed. Find the cause; retry makes it anew, skip goes on with the next node.`,
+  );
+  addEvent(run, 'step', `both storages of ${node} are equal ${observed}`, node);
+}
+
+const feed = (run: StorageRun, node: NodeId, which: WhichStorage): Promise<void> =>
+  interruptible(run, () =>
+    actLong('feedStorage', `keep the ${which} storage of ${node} current`, about(run, node)),
+  );
+
+async function cutOver(run: StorageRun, node: NodeId, use: WhichStorage): Promise<void> {
+  const stops = run.state.plan?.storage?.stopsNode === true;
+  setStatus(run, node, stops ? 'restarting' : 'rejoining');
+  if (stops) await stop(run, node);
+  // From here on either of them may be the one with the last writes.
+  settle(run, `new-storage/${node}`);
+  noteBoth(run, node);
+  await actLong('cutOverStorage', `let ${node} serve from the ${use} storage`, { ...about(run, node), use });
+  addEvent(run, 'step', `${node} is cut over to the ${use} storage`, node);
+}
+
+/** Nothing gives it back by itself: a run that ends before says that it is there. */
+export const noteBoth = (run: StorageRun, node: NodeId): void =>
+  borrow(run, {
+    ...{ id: `second-storage/${node}`, kind: 'storage', node, name: 'a second storage', value: 'kept' },
+    borrowedAt: now(),
+    giveBack: 'approve accept, or roll back; when the run has ended, start the same change again first',
+  });
+
+export async function drop(run: StorageRun, node: NodeId, which: WhichStorage): Promise<void> {
+  await actLong('dropStorage', `remove the ${which} storage of ${node}`, { ...about(run, node), which });
+  settle(run, `new-storage/${node}`);
+  settle(run, `second-storage/${node}`);
+  addEvent(run, 'step', `the ${which} storage of ${node} is removed`, node);
+}
+
+const readWire = (run: StorageRun, node: NodeId): Promise<string> =>
+  act('readWire', `read what ${node} says to its peers`, { ...run.target, node });
+
+async function requireSameWire(run: StorageRun, node: NodeId): Promise<void> {
+  const required = run.state.wires[node];
+  if (required === undefined) {
+    addEvent(
+      run,
+      'step',
+      `an earlier run has changed ${node}: what it said to its peers before is not known here`,
+      node,
+    );
+    return;
+  }
+  const observed = await readWire(run, node);
+  requirePass(
+    run,
+    {
+      name: 'wire-unchanged',
+      node,
+      verdict: observed === required ? 'pass' : 'hold',
+      observed,
+      required,
+      at: now(),
+    },
+    'WIRE_CHANGED',
+    `Roll back: nodes that have not changed may not understand ${node} any more.`,
+  );
+}

@@ -1,0 +1,218 @@
+import type { RunState } from '../../core/kinds/registry.js';
+import { type OpenNode, openNodes } from '../../core/kinds/storage-change/next-node.js';
+import {
+  changingNodes,
+  type StorageInput,
+  type StorageRunState,
+  type StorageViews,
+} from '../../core/kinds/storage-change/run.js';
+import type { Plan } from '../../core/plan/plan.js';
+import { type Ending, failedWith } from '../../core/run/status.js';
+import { type ClusterView, valueOf } from '../../core/view.js';
+import { act, actLong } from '../engine/activities.js';
+import { type Answer, approvalFor, attempt, attemptApproved } from '../engine/attempt.js';
+import { installControls } from '../engine/controls.js';
+import { failStep, now } from '../engine/failure.js';
+import { finish, verifyEnd } from '../engine/finish.js';
+import { loop } from '../engine/loop.js';
+import { outcome } from '../engine/outcome.js';
+import { acceptPlan, holdData, needsPrepare, planned, prepareOnce } from '../engine/prepare.js';
+import { addEvent, progressOf, setStatus } from '../engine/record.js';
+import { checkInterrupt, newState, type Procedure, runOf } from '../engine/run.js';
+import { settle } from '../engine/saga.js';
+import { setFailure, setWork } from '../engine/status.js';
+import { whileWritersAreWatched } from '../engine/writers.js';
+import { rejoin } from '../nodes/replace.js';
+import { bringUp, inPlace, movePrimary, proveRestarts, returnPrimary } from '../nodes/restarts.js';
+import { astray, goOn, observeSettled, outOfService, settleGroups } from '../nodes/settle.js';
+import { about, changeBack, changeNode, drop, noteBoth, type StorageRun } from './change-node.js';
+
+/**
+ * One node after the other changes its storage, the primary last; then every node is restarted. Until that is accepted each old storage
+ * is kept current, and a rollback goes back to it.
+ */
+export async function storageChange(input: StorageInput): Promise<RunState> {
+  const spec = { cluster: input.cluster, storageChange: input.storageChange };
+  const state = input.state ?? { ...newState<StorageRunState>(spec), wires: {}, changed: [] };
+  const run = runOf(state, storageProcedure, (later) => ({ ...spec, state: later }));
+  installControls(run);
+  const ended = await planned(run, () => plan(run, input.expectPlan));
+  if (ended !== undefined) await finish(run, ended);
+  else await whileWritersAreWatched(run, async () => finish(run, await change(run)));
+  return outcome(run.state);
+}
+
+async function plan(run: StorageRun, expected: string | undefined): Promise<void> {
+  const { state } = run;
+  const make = (): Promise<Plan> =>
+    act('makeStoragePlan', `plan the change of ${state.run.cluster}`, { ...run.target, ...state.spec });
+  let made = await make();
+  if (made.cutOff) {
+    for (const node of made.storage?.halfway ?? []) {
+      await holdData(run);
+      // Which way that run was going is not known; the old storage is right for both.
+      await actLong('cutOverStorage', `put ${node} back on its old storage`, {
+        ...about(run, node),
+        use: 'old',
+      });
+      await act('startNode', `start ${node}`, { ...run.target, node, replica: true });
+    }
+    await goOn(run, made, made.cutOff);
+    made = await make();
+  }
+  const status = made.kind === 'done' ? 'complete' : 'pending';
+  state.nodes = made.nodes.map(({ id, group, from, to, role, storage }) => ({
+    id,
+    group,
+    from,
+    to,
+    roleBefore: role,
+    storage,
+    status,
+  }));
+  acceptPlan(run, made, expected, 'plan');
+}
+
+async function change(run: StorageRun): Promise<Ending> {
+  const ending = await loop(run, 'changing-storage', turnOnce);
+  const { skipped } = run.state;
+  if (ending !== 'completed' || skipped.length === 0) return ending;
+  setFailure(run.state, {
+    ...{
+      code: 'STUCK',
+      at: now(),
+      message: `skipped by the operator and still on the old storage: ${skipped.join(', ')}`,
+    },
+    remedy: 'Start the change again once the cause is gone: nodes that have the new storage keep it.',
+  });
+  return 'failed';
+}
+
+async function turnOnce(run: StorageRun): Promise<Answer | 'complete'> {
+  const { state } = run;
+  if (needsPrepare(run)) return prepareOnce(run);
+  const seen = await attempt(run, 'observe', 'Observe', undefined, async () => ({
+    view: await observeSettled(run),
+    storages: await observeStorage(run),
+  }));
+  if (typeof seen === 'string') return seen;
+  const { view, storages } = seen;
+  const open = openNodes(view, storages, state.direction, state.changed).filter(
+    (o) => !state.skipped.includes(o.node.id),
+  );
+  const [out] = outOfService(state);
+  // A node that is out of service comes first. With nothing to cut over to, it is only brought back.
+  const next = open.find(
+    ({ node, storage }) =>
+      out === undefined || (node.id === out && (storage.hasOther || storage.serves === 'neither')),
+  );
+  if (next) return take(run, next, view);
+  const step =
+    state.direction === 'forward'
+      ? (proveRestarts(run, view) ?? accept(run, storages))
+      : (bringUp(run, view) ?? returnPrimary(run, view));
+  return step ?? verify(run);
+}
+
+/** Of a node that the run has taken down it may not be known: that one is brought up first. */
+async function observeStorage(run: StorageRun): Promise<StorageViews> {
+  const nodes = changingNodes(run.state.spec);
+  const storages = await act('observeStorage', 'look at the storage of each node', { ...run.target, nodes });
+  for (const [node, seen] of Object.entries(storages)) {
+    if (seen.kind === 'known') {
+      const { name, serves, hasOther } = seen.value;
+      progressOf(run, node).storage = name;
+      if (serves === 'new' && hasOther) noteBoth(run, node);
+      if (serves !== 'neither' && !hasOther) settle(run, `second-storage/${node}`);
+    } else if (!outOfService(run.state).includes(node)) {
+      failStep(
+        'HOST_UNKNOWN',
+        `the storage of ${node} is not known: ${seen.reason}`,
+        'Let it answer, then retry.',
+        node,
+      );
+    }
+  }
+  return storages;
+}
+
+function take(run: StorageRun, next: OpenNode, view: ClusterView): Promise<Answer> {
+  const { id, group, role } = next.node;
+  const { serves, hasOther } = next.storage;
+  const isForward = run.state.direction === 'forward';
+  // A copy that was left half made proves nothing, and may hold the node at a position.
+  if (isForward && serves === 'old' && hasOther && !outOfService(run.state).includes(id))
+    return attempt(run, `discard/${id}`, `Remove what was begun on ${id}`, id, async () => {
+      await drop(run, id, 'new');
+      await rejoin(run, inPlace(run, id));
+      setStatus(run, id, 'pending');
+    });
+  if (next.cutsOver && valueOf(role) === 'primary')
+    return attemptApproved(run, `switchover/${group}`, `Switch over from ${id}`, id, () =>
+      movePrimary(run, id, view),
+    );
+  return isForward
+    ? attemptApproved(run, `change/${id}`, `Change the storage of ${id}`, id, () =>
+        changeNode(run, next, view),
+      )
+    : attempt(run, `change/${id}`, `Put ${id} back on its old storage`, id, () =>
+        changeBack(run, next, view),
+      );
+}
+
+/** @returns `undefined`: no old storage is left */
+function accept(run: StorageRun, storages: StorageViews): Promise<Answer> | undefined {
+  const { state } = run;
+  const nodes = state.changed.filter((id) => storages[id] && valueOf(storages[id])?.hasOther);
+  // What a removal that has failed has left may not show.
+  const hasFailed =
+    state.acceptedAt !== undefined && state.steps.findLast((s) => s.id === 'accept')?.result !== 'done';
+  if (nodes.length === 0 && !hasFailed) return undefined;
+  return attemptApproved(run, 'accept', 'Remove the old storage', undefined, async () => {
+    await verifyEnd(run, {}, undefined);
+    checkInterrupt(run);
+    state.acceptedAt ??= now();
+    for (const node of state.changed) await drop(run, node, 'old');
+  });
+}
+
+const verify = (run: StorageRun): Promise<Answer | 'complete'> =>
+  attempt(run, 'finish', 'Finish', undefined, async () => {
+    await approvalFor(run, 'finish', 'Finish');
+    await verifyEnd(run, {}, undefined);
+    return 'complete';
+  });
+
+const storageProcedure: Procedure<StorageRunState> = {
+  goBack(run) {
+    run.state.direction = 'back';
+    run.state.skipped = [];
+    setWork(run.state, 'rolling-back');
+    addEvent(run, 'step', 'rolling back to the old storage');
+  },
+  // Each node that has two storages is in the ledger, with what to do.
+  giveUp: () => 'give-up',
+  mustWait: ({ state }) => state.acceptedAt !== undefined,
+  objectionTo: ({ state }, request) =>
+    request === 'rollback' && state.acceptedAt !== undefined
+      ? 'the new storage is accepted, and the old one removed'
+      : undefined,
+  leave: {
+    objection({ state }) {
+      const node = state.nodes.find((n) => failedWith(state)?.step === `change/${n.id}`);
+      const isUntouched =
+        node?.status === 'pending' && !state.borrowed.some((b) => b.kind === 'storage' && b.node === node.id);
+      return isUntouched && state.direction === 'forward'
+        ? undefined
+        : 'only a node that has not been cut over can be skipped';
+    },
+    take: () => undefined,
+  },
+  undo: async (run, compensation) => {
+    if (compensation.kind === 'drop-storage') await drop(run, compensation.node, 'new');
+  },
+  settle: (run) => settleGroups(run),
+  bringBack: (run) => settleGroups(run, []),
+  astray,
+  overtakenBy: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
+};
