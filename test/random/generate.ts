@@ -30,8 +30,18 @@ export type Mishap =
 /** A run that was terminated is started again so many times. */
 export const mostRefusals = 20;
 
+export const kindsOfRun = ['upgrade', 'growth', 'storage'] as const;
+export type KindOfRun = (typeof kindsOfRun)[number];
+
+/** Those that `--kind` leaves. */
+export const askedKinds = kindsOfRun.filter((kind) => (process.env['ROLLGATE_KIND'] ?? kind) === kind);
+
 export interface RandomRun {
   readonly seed: number;
+  readonly kind: KindOfRun;
+  /** Of a growth: the nodes that have no data at first, and those that are made anew. They count from 0. */
+  readonly add: readonly number[];
+  readonly rebuild: readonly number[];
   readonly nodes: number;
   /** Whom a commit waits for; of two nodes it waits for nobody. */
   readonly commits: 'any' | 'first' | 'nobody';
@@ -45,7 +55,7 @@ export interface RandomRun {
   readonly mishaps: readonly (Mishap & { readonly before: number })[];
 }
 
-export function generate(seed: number): RandomRun {
+export function generate(seed: number, kind: KindOfRun = 'upgrade'): RandomRun {
   const next = random(seed);
   const upTo = (n: number): number => Math.floor(next() * n);
   const oneOf = <T>(choices: readonly [T, ...T[]]): T => choices[upTo(choices.length)] ?? choices[0];
@@ -78,24 +88,31 @@ export function generate(seed: number): RandomRun {
   ]);
   const approvals = oneOf<readonly string[]>([[], [], ['switchover'], ['start', 'finish']]);
   const onFailure = oneOf<'wait' | 'rollback'>(['wait', 'rollback']);
-  // Four effects take a node out and back, and three move the primary.
-  const effects = 5 * nodes + 3;
+  // Four effects take a node out and back, and three move the primary. To join, or to change its storage, takes more.
+  const effects = { upgrade: 5, growth: 9, storage: 16 }[kind] * nodes + 3;
   const mishaps = Array.from({ length: 1 + upTo(4) }, () => ({ ...mishap(), before: upTo(effects) }));
   mishaps.sort((a, b) => a.before - b.before);
+  const swapped = nodes > 2 && next() < 0.05 && kind === 'upgrade';
+  const members = kind === 'growth' ? 1 + upTo(nodes) : nodes;
+  // Commits that wait for a replica need another one than that which is made anew.
+  const rebuilds = kind === 'growth' && (members === nodes || (members > 2 && next() < 0.5));
   return {
     seed,
+    kind,
+    add: Array.from({ length: nodes - members }, (_, i) => members + i),
+    rebuild: rebuilds ? [members - 1] : [],
     nodes,
-    commits,
+    commits: members === 1 ? 'nobody' : commits,
     settings,
     approvals,
     onFailure,
     mishaps,
-    swapped: nodes > 2 && next() < 0.05,
+    swapped,
   };
 }
 
 export const describeRun = ({ seed, nodes, commits, settings, ...run }: RandomRun): string =>
   [
-    `seed ${seed}: ${nodes} nodes, commits wait for ${commits}, ${JSON.stringify(settings)}, on failure ${run.onFailure}, approvals before ${run.approvals.join(', ') || 'nothing'}${run.swapped ? ', two directories swapped' : ''}`,
+    `${run.kind}, seed ${seed}: ${nodes} nodes${run.kind === 'growth' ? ` (added [${run.add.join()}], made anew [${run.rebuild.join()}])` : ''}, commits wait for ${commits}, ${JSON.stringify(settings)}, on failure ${run.onFailure}, approvals before ${run.approvals.join(', ') || 'nothing'}${run.swapped ? ', two directories swapped' : ''}`,
     ...run.mishaps.map(({ before, ...what }) => `  before effect ${before}: ${JSON.stringify(what)}`),
   ].join('\n');

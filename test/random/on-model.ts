@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { type ControlInput, type RunState } from '../../core/index.js';
 import { failedWith, outcomeOf, waitsFor } from '../../core/run/status.js';
+import { canStart, storageAt, withoutData } from '../fakes/model-disks.js';
 import { Model, type ModelNode } from '../fakes/model.js';
 import { loseWorker } from '../fakes/temporal/execution.js';
 import type { Harness, TestRun } from '../saga/workflows/harness.js';
@@ -26,6 +27,10 @@ export async function runOnModel(
   options: Options = {},
 ): Promise<string[]> {
   const model = new Model('1.0', 'abcdef'.slice(0, plan.nodes).split(''));
+  const [add = [], rebuild = []] = [plan.add, plan.rebuild].map((some) =>
+    some.map((i) => model.nodes[i]?.id ?? ''),
+  );
+  withoutData(model, add);
   if (options.tokens === false) model.tokens = undefined;
   if (options.compares === false) model.comparesHosts = false;
   if (plan.swapped) {
@@ -49,7 +54,13 @@ export async function runOnModel(
   const timer = setInterval(() => clients.write(world.down === 0), 3);
   const { approvals, onFailure } = plan;
   const timeouts = { gate: '5s', drain: '5s', start: '2s', rejoin: '5s', switchover: '5s' };
-  await world.begin(() => harness.start(model, { approvals: { before: approvals }, onFailure, timeouts }));
+  const fields = { approvals: { before: approvals }, onFailure, timeouts };
+  const starts = {
+    upgrade: () => harness.start(model, fields),
+    growth: () => harness.grow(model, { ...fields, add, rebuild, catchUp: '2s' }),
+    storage: () => harness.changeStorage(model, { ...fields, acceptance: true }),
+  };
+  await world.begin(starts[plan.kind]);
   // What has gone wrong once is enough.
   const isOver = (): boolean => clients.found.length > 0 || options.isEnough?.() === true;
   const state = await operate(world, isOver);
@@ -135,11 +146,21 @@ function judge(model: Model, state: RunState, terminated: boolean): string[] {
   const primaries = model.nodes.filter((n) => n.running && n.role === 'primary');
   if (primaries.length !== 1) found.push(`${primaries.length} primaries at the end`);
   if (state.leftUndone.length > 0) return found;
-  if (state.borrowed.length > 0)
+  const outcome = outcomeOf(state);
+  const isSettled = outcome === 'completed' || outcome === 'rolled-back';
+  // A second storage outlasts a run that has neither accepted it nor gone back.
+  if (state.borrowed.some((b) => b.kind !== 'storage' || isSettled))
     found.push(`borrowed at the end: ${state.borrowed.map((b) => b.id).join(', ')}`);
   const [primary] = primaries;
   for (const n of model.nodes) {
-    if (!n.running) found.push(`${n.id} is left down`);
+    const { serves, other } = storageAt(model, n.id);
+    const isHalf =
+      other !== undefined || (outcome === 'completed' ? serves !== 'new' : serves !== 'old' && !terminated);
+    if (state.kind === 'StorageChange' && isSettled && isHalf)
+      found.push(`${n.id} is on its ${serves} storage, the other is ${other ?? 'gone'}`);
+    if (model.disks.empty.has(n.id) && outcome !== 'completed') continue;
+    if (model.disks.joining.has(n.id)) found.push(`${n.id} has half joined`);
+    else if (!n.running) found.push(`${n.id} is left down`);
     else if (n.guard) found.push(`${n.id} has a guard still`);
     else if (!n.routed && !terminated) found.push(`${n.id} is out of client routing`);
     else if (n !== primary && n.upstream !== primary?.id)
@@ -226,7 +247,7 @@ class World {
         if (!node.running) return;
         [node.running, node.killed, node.frozen] = [false, true, undefined];
         this.#later(mishap.ms, () => {
-          start(node);
+          start(this.model, node);
         });
         return;
       }
@@ -250,7 +271,7 @@ class World {
         await this.startAgain();
         return;
       case 'restart-by-hand':
-        start(this.#node(mishap.node));
+        start(this.model, this.#node(mishap.node));
         return;
       case 'moved-by-hand':
         this.#move(this.#node(mishap.node));
@@ -290,8 +311,8 @@ class World {
 }
 
 /** As its data says: a service manager, or a colleague. */
-function start(node: ModelNode): void {
-  if (node.running) return;
+function start(model: Model, node: ModelNode): void {
+  if (node.running || !canStart(model, node.id)) return;
   if (node.guard) node.role = 'replica';
   [node.running, node.killed, node.version] = [true, false, node.installed];
 }
