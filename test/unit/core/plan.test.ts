@@ -263,14 +263,14 @@ const refusals: readonly RefusalCase[] = [
       view: sampleView({}, { nodes: [node('pg-1')] }),
     },
     message: /has only pg-1/,
-    remedy: /Stand up a replica first/,
+    remedy: /rollgate grow FILE --add/,
   },
   {
     why: 'only learners besides',
     code: 'SINGLE_NODE',
     change: { view: sampleView({ 'pg-2': { role: known('learner') }, 'pg-3': { role: known('learner') } }) },
     message: /no other node could take over/,
-    remedy: /Stand up a replica/,
+    remedy: /Stand up replicas/,
   },
   {
     why: 'a node away',

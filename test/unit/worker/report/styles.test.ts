@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { nodeStatuses } from '../../../../core/index.js';
 import { inCheckout } from '../../../../lab/checkout.js';
 import type { Markup } from '../../../../worker/report/html/markup.js';
 import { pages } from './pages.js';
@@ -42,6 +43,7 @@ describe('the styles of report.html', () => {
     const source = readdirSync(report, { recursive: true, encoding: 'utf8' })
       .filter((path) => path.endsWith('.ts') && !path.includes('styles'))
       .map((path) => readFileSync(join(report, path), 'utf8'))
+      .concat(nodeStatuses)
       .join('\n');
     const has = (text: string) => new RegExp(`(?<![\\w-])${text}(?![\\w-])`).test(source);
     /** As a whole, or as `o-${outcome}`. */

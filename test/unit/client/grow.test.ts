@@ -1,0 +1,86 @@
+import { readFileSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { parseSpecs } from '../../../client/spec/index.js';
+import { inCheckout } from '../../../lab/checkout.js';
+import { fakeRun } from '../../support/client/fake-client.js';
+import { rollgate } from '../../support/client/rollgate.js';
+import { ended, plan } from '../../support/client/run-states.js';
+import { RollgateError } from '../../../core/index.js';
+
+const example = (name: string): string => inCheckout(`docs/examples/postgres/${name}.yaml`);
+const cluster = example('cluster');
+
+/** @returns also what was started */
+async function run(...args: string[]) {
+  const started: unknown[] = [];
+  const start = (input: unknown) => {
+    started.push(input);
+    return Promise.resolve(fakeRun([ended('completed')]));
+  };
+  const planned = () => Promise.resolve(plan);
+  const said = await rollgate(args, {
+    client: {
+      ...{ planGrowth: planned, planStorageChange: planned, plan: planned },
+      ...{ startGrowth: start, startStorageChange: start, start },
+      get: () => Promise.reject(new RollgateError('RUN_NOT_FOUND', 'none', 'none')),
+    },
+  });
+  return { ...said, started };
+}
+
+describe('R-SPEC-1: a growth and a change of storage, by flags or as documents', () => {
+  it.each([
+    [
+      ['grow', cluster, '--add', 'pg-3', '--rebuild', 'pg-2', '--max-rate', '1MiB'],
+      { growth: { add: ['pg-3'], rebuild: ['pg-2'], maxRate: 2 ** 20, synchronous: undefined } },
+    ],
+    [['grow', cluster, '--add', 'pg-3', '--no-synchronous'], { growth: { synchronous: false } }],
+    [
+      ['change-storage', cluster, '--directory', '/srv/{node}/', '--checksums'],
+      { storageChange: { to: { directory: '/srv/{node}', checksums: true }, acceptance: true } },
+    ],
+    [['upgrade', cluster, '--to', '17.10', '--restart'], { upgrade: { restart: true } }],
+  ])('flags start the plan that was shown (%#)', async (args, input) => {
+    expect(await run(...args, '--yes')).toMatchObject({
+      code: 0,
+      started: [{ ...input, expectPlan: plan.hash }],
+    });
+  });
+
+  it.each([
+    ['growth', { growth: { add: ['pg-2', 'pg-3'] } }],
+    ['storage-change', { storageChange: { feedFor: 600_000 } }],
+  ])('the example %s is started', async (name, input) => {
+    expect(await run('start', '-f', cluster, '-f', example(name))).toMatchObject({
+      code: 0,
+      started: [input],
+    });
+  });
+});
+
+describe('R-SPEC-2: mistakes are named, and nothing is started', () => {
+  it.each([
+    ['no node is named', ['grow', cluster]],
+    ['has no node pg-9', ['grow', cluster, '--add', 'pg-9']],
+    ['"pg-2" is named twice', ['grow', cluster, '--add', 'pg-2', '--rebuild', 'pg-2']],
+    ['--max-rate is "fast"; needs a size', ['grow', cluster, '--add', 'pg-2', '--max-rate', 'fast']],
+    ['nothing is said of the new storage', ['change-storage', cluster]],
+    [
+      '--directory is "/srv/../etc"; needs an absolute path',
+      ['change-storage', cluster, '--directory', '/srv/../etc'],
+    ],
+    ['--upgrade or --growth', ['start', '-f', cluster, '-f', example('growth'), '-f', example('upgrade')]],
+  ])('%s', async (words, args) => {
+    const { code, stderr, started } = await run(...args);
+    expect({ code, started }).toEqual({ code: 2, started: [] });
+    expect(stderr).toContain(words);
+  });
+
+  it('in a file, with their line', () => {
+    const files = ['cluster', 'growth'].map((file) => ({
+      file,
+      text: readFileSync(example(file), 'utf8').replace('[pg-2, pg-3]', '[pg-2, pg-4]'),
+    }));
+    expect(() => parseSpecs(files)).toThrow(/growth:12.*pg-4/);
+  });
+});
