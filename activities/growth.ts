@@ -132,8 +132,11 @@ async function joinerOf(
         );
       } catch (error) {
         // The node was not touched, and must stay one that may be started.
-        if (error instanceof RollgateError && ['PRIMARY_MOVED', 'GATE_HELD'].includes(error.code))
-          await host.writeMode(node, record?.checkpoint === 'clearing' ? undefined : record, ctx);
+        if (error instanceof RollgateError && ['PRIMARY_MOVED', 'GATE_HELD'].includes(error.code)) {
+          // An attempt that died has overwritten what was there. One that was added must still be known as ours.
+          if (record?.checkpoint !== 'clearing') await host.writeMode(node, record, ctx);
+          else await (forGood ? reach('caught-up') : host.writeMode(node, undefined, ctx));
+        }
         throw error;
       }
     },
