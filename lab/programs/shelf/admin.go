@@ -16,7 +16,7 @@ import (
 )
 
 const adminUsage = `usage: shelf admin --at HOST:PORT [--timeout 5s] VERB
-  status [--json] | digest [INDEX] | export | get --stale KEY | list --stale PREFIX       what this node holds
+  status [--json] | wire | digest [INDEX] | export | get --stale KEY | list --stale PREFIX       what this node holds
   get KEY | list PREFIX | put KEY VALUE [KEY VALUE ...] | delete PREFIX
   cut | transfer ID | level N | add ID PEER | promote ID | remove ID`
 
@@ -44,7 +44,7 @@ func admin(args []string, out io.Writer) error {
 		path, body, verb = "/kv", string(text), "putMany"
 	}
 	switch fmt.Sprint(verb, min(flags.NArg(), 3)) {
-	case "status0", "digest0", "export0":
+	case "status0", "digest0", "export0", "wire0":
 		method, path, local = "GET", "/"+verb, true
 		if *asJSON {
 			path += "?json"

@@ -55,6 +55,8 @@ func (n *node) handler() http.Handler {
 	handle("GET /status", n.status)
 	handle("GET /digest", n.digest)
 	handle("GET /export", n.export)
+	handle("GET /wire", n.wire)
+	handle("POST /storage", n.storage)
 	handle("POST /cut", n.makeCut)
 	handle("POST /level/{to}", n.level)
 	handle("POST /{verb}/{id}", n.member)

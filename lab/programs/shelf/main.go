@@ -18,13 +18,15 @@ import (
 func main() {
 	log.SetFlags(0)
 	log.SetPrefix("shelf: ")
-	err := errors.New("usage: shelf serve | admin | replay | version")
+	err := errors.New("usage: shelf serve | admin | storage | replay | version")
 	if len(os.Args) > 1 {
 		switch args := os.Args[2:]; os.Args[1] {
 		case "serve":
 			err = serve(args)
 		case "admin":
 			err = admin(args, os.Stdout)
+		case "storage":
+			err = storage(args, os.Stdout)
 		case "replay":
 			err = replay(args, os.Stdout)
 		case "version":

@@ -51,7 +51,7 @@ func startNode(o options) (*node, error) {
 		}
 		members = append(members, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(peer)})
 	}
-	store, err := openStore(o.data, members, logger)
+	store, err := openStore(o.data, members)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func startNode(o options) (*node, error) {
 		return nil, err
 	}
 	n := &node{options: o, machine: &machine{state: newState()}, store: store}
-	n.raft, err = raft.NewRaft(config, n.machine, store, store, store.snapshots, transport)
+	n.raft, err = raft.NewRaft(config, n.machine, store, store, store, transport)
 	if err != nil {
 		return nil, err
 	}

@@ -64,6 +64,16 @@ func (n *node) member(_ http.ResponseWriter, r *http.Request) (any, error) {
 	return "", n.confirm()
 }
 
+// wire is what the other nodes know this one by, and the forms in which it talks to them.
+func (n *node) wire(http.ResponseWriter, *http.Request) (any, error) {
+	cluster, stats := n.now().Cluster, n.raft.Stats()
+	if cluster == "" {
+		return nil, refusal{409, "this node does not know its cluster yet"}
+	}
+	return fmt.Sprintf("%s of %s at %s, raft protocol %s, snapshots %s, levels %v\n",
+		n.id, cluster, n.peer, stats["protocol_version"], stats["snapshot_version_max"], levels()), nil
+}
+
 // status is what this node knows of itself and of the cluster, which may be out of date.
 func (n *node) status(_ http.ResponseWriter, r *http.Request) (any, error) {
 	members, voters, role := []string{}, []string{}, "learner"

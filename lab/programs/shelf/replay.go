@@ -27,7 +27,12 @@ func replay(args []string, out io.Writer) error {
 			return errors.New("--entries wants FROM-TO")
 		}
 	}
-	stored, err := openLog(*data, true)
+	dir, err := openDirectory(*data)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	stored, err := dir.open(dir.Serves, true)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,16 @@
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { expect, it } from 'vitest';
+import { inCheckout } from '../../../../lab/checkout.js';
+
+const run = promisify(execFile);
+
+it('R-MIG-6: the tests of the storage engines of the sample service pass', { timeout: 300_000 }, async () => {
+  // Built as the lab builds it, so that Go has its libraries compiled already.
+  const args = ['test', '-count=1', '-trimpath', '-vet=off', '-tags=release2', '-v', '-run=TestStorage', '.'];
+  const { stdout } = await run('go', args, {
+    cwd: inCheckout('lab/programs/shelf'),
+    env: { ...process.env, CGO_ENABLED: '0' },
+  });
+  expect(stdout).toMatch(/^--- PASS: TestStorage/m);
+});
