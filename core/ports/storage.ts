@@ -37,6 +37,8 @@ export interface StorageComparison {
   readonly verdict: Verdict;
   /** How much was equal, where they differ, or why that is not known. Never the values of a user's data. */
   readonly observed: string;
+  /** Of both, where they are equal and the system has one. */
+  readonly digest?: string;
   /** Where both stood. */
   readonly position: Position;
 }
@@ -50,6 +52,8 @@ export interface StorageComparison {
 export interface StorageFacet {
   /** Try what the effects will need, up to where something would change. Asked for the plan, and again before each node. */
   inspect(cluster: ClusterSpec, nodes: readonly ChangingNode[], ctx: EffectContext): Promise<StorageProspect>;
+  /** A storage that the node has not and could be given, for `rollgate adapter test`. Absent, or `undefined`: none is offered. */
+  another?(cluster: ClusterSpec, node: NodeId, ctx: EffectContext): Promise<WantedStorage | undefined>;
   /** Where `stopsNode` holds, also of a node that is down. Changes nothing. */
   look(cluster: ClusterSpec, of: ChangingNode, ctx: EffectContext): Promise<StorageView>;
   /** What the running node says to its peers, whatever its role: who it is, protocols, formats. Changes nothing. */

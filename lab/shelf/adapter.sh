@@ -5,6 +5,11 @@ shelf=$1 verb=$2
 
 admin() { "$shelf" admin --at "$ROLLGATE_ADDRESS" "$@" 2>&1; }
 
+parameter() { sed -n "s/.*\"$1\":\"\([^\"]*\)\".*/\1/p"; } # NAME, from the question on standard input
+
+# By the node, or on its data directory where it is stopped.
+storage() { "$shelf" storage --at "$ROLLGATE_ADDRESS" --data "$(parameter "$ROLLGATE_NODE-data")" "$@" 2>&1; }
+
 # Its exit codes: 0 done, 1 not done, 3 unknown. Only what was not done for sure is refused.
 answer() { # OUTPUT-ON-SUCCESS COMMAND...
   local done=$1 said code=0
@@ -43,7 +48,8 @@ case $verb in
     cat <<'JSON'
 { "protocol": 1, "system": "shelf", "acknowledges": "quorum", "atomicWrites": true,
   "verbs": ["observe", "write", "read", "erase", "transfer", "raise", "lower", "compare", "backup",
-             "add", "promote", "remove"],
+             "add", "promote", "remove", "storages", "wire", "export", "import", "digest", "feed", "cutover", "drop"],
+  "storage": { "engines": ["bolt", "journal"], "cutover": "stopped" },
   "releases": { "series": 1, "understands": { "1": ["1"], "2": ["1", "2"], "3": ["2"] } } }
 JSON
     ;;
@@ -58,8 +64,7 @@ JSON
   erase) answer '{}' admin delete "$ROLLGATE_PREFIX" ;;
   transfer) answer '{}' admin transfer "$ROLLGATE_TO" ;;
   add) # the address for other nodes is a parameter
-    peer=$(sed -n "s/.*\"$ROLLGATE_MEMBER\":\"\([^\"]*\)\".*/\1/p")
-    answer '{}' admin add "$ROLLGATE_MEMBER" "$peer"
+    answer '{}' admin add "$ROLLGATE_MEMBER" "$(parameter "$ROLLGATE_MEMBER")"
     ;;
   promote | remove) answer '{}' admin "$verb" "$ROLLGATE_MEMBER" ;;
   compare) # without an entry the leader is asked, and chooses one
@@ -72,5 +77,22 @@ JSON
     printf '{"applied":%s,"content":"%s keys"}\n' "$(head -n 1 "$ROLLGATE_PATH")" "$(($(wc -l <"$ROLLGATE_PATH") - 1))"
     ;;
   raise | lower) answer '{}' admin level "$ROLLGATE_LEVEL" ;;
+  storages) # a line for each: its engine and its state
+    lines=$(storage list) || { echo "$lines" >&2; exit 3; }
+    printf '{"storages":{%s}}\n' "$(printf '"%s":"%s"\n' $lines | paste -sd,)"
+    ;;
+  wire)
+    wire=$(admin wire) || { echo "$wire" >&2; exit 3; }
+    printf '{"wire":"%s"}\n' "$wire"
+    ;;
+  export)
+    at=$(storage export "$ROLLGATE_ENGINE") || { echo "$at" >&2; exit 3; }
+    printf '{"at":%s}\n' "$at"
+    ;;
+  digest) # the entry and the digest; without an entry the node chooses one
+    said=$(storage digest "$ROLLGATE_ENGINE" ${ROLLGATE_AT:-}) || { echo "$said" >&2; exit 3; }
+    printf '{"at":%s,"digest":"%s"}\n' $said
+    ;;
+  import | feed | cutover | drop) answer '{}' storage "$verb" "$ROLLGATE_ENGINE" ${ROLLGATE_AT:-} ;;
   *) echo "there is no verb $verb" >&2; exit 2 ;;
 esac

@@ -97,7 +97,15 @@ export async function createShelfCluster({
     ...{ name, system: 'program' },
     settings: {
       ...{ adapter: [inCheckout('lab/shelf/adapter.sh'), programOf('2.0.0')], process: 'shelf' },
-      parameters: Object.fromEntries(places.map(({ id, peer }) => [id, peer])),
+      parameters: Object.fromEntries(
+        places.flatMap(
+          ({ id, peer }) =>
+            [
+              [id, peer],
+              [`${id}-data`, join(directory, id, 'data')],
+            ] as const,
+        ),
+      ),
     },
     nodes: places.map(({ id, client }) => ({ id, address: client, host: host(id) })),
   });

@@ -14,6 +14,12 @@ case $verb in
   status) pid || true ;;
   start)
     [ -z "$(pid)" ] || exit 0
+    # A node that rollgate lets join does not start before its turn, and founds no cluster on its empty directory.
+    mode=$SHELF_DATA.rollgate-mode.json
+    if [ -e "$mode" ]; then
+      grep -Eq '"mode": *"(seeded|cluster)"' "$mode" || { echo "$SHELF_DATA is not ready: see $mode" >&2; exit 1; }
+      unset SHELF_BOOTSTRAP
+    fi
     setsid "$dir/current/shelf" serve </dev/null >>"$dir/log" 2>&1 &
     echo $! >"$dir/pid"
     ;;

@@ -5,11 +5,10 @@ import { type Answer, requiredVerbs, type Verb } from './protocol.js';
 import type { ProgramSettings } from './settings.js';
 
 export type Description = Answer<'describe'>;
+export type Describe = (cluster: ClusterSpec, ctx: Pick<EffectContext, 'signal'>) => Promise<Description>;
 
 /** Asks an adapter once what it can do; a worker that was started before it changed does not know of it. */
-export function createDescriptions(
-  deps: AdapterDependencies,
-): (cluster: ClusterSpec, ctx: Pick<EffectContext, 'signal'>) => Promise<Description> {
+export function createDescriptions(deps: AdapterDependencies): Describe {
   const asked = new Map<string, Promise<Description>>();
   return (cluster, { signal }) => {
     const key = JSON.stringify([cluster.name, settingsOf(cluster).adapter]);

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { VersionText } from '../../core/spec.js';
+import { Name, VersionText } from '../../core/spec.js';
 
 /** It grows when an adapter that is right today would be wrong. New verbs and new optional fields do not change it. */
 export const protocolVersion = 1;
@@ -58,6 +58,13 @@ export const answers = {
         })
         .prefault({})
         .describe('An upgrade goes to the next series at most.'),
+      storage: z
+        .strictObject({
+          engines: z.array(Name).min(1).max(100).describe('The kinds of storage that a node may be given.'),
+          cutover: z.enum(['stopped', 'running']).describe('How the node has to be for `cutover`.'),
+        })
+        .optional()
+        .describe('Needed for a change of storage.'),
     })
     .describe('What the adapter can do; asked once by each worker.'),
   observe: z
@@ -121,6 +128,37 @@ export const answers = {
       content: Text.describe('What it holds, for people, such as `1042 keys`.'),
     })
     .describe('Save everything that the node holds to a file.'),
+  storages: z
+    .strictObject({
+      storages: z
+        .record(Name, z.enum(['serving', 'fed', 'made', 'partial']))
+        .refine((all) => Object.keys(all).length > 0, 'a node has a storage')
+        .refine((all) => Object.values(all).filter((s) => s === 'serving').length < 2, 'one serves at most')
+        .describe(
+          'Engine → its state. fed: has all that the node has confirmed; made: whole, as of some entry; partial: anything less, also an export alone.',
+        ),
+    })
+    .describe('The storages that one node has. Changes nothing.'),
+  wire: z
+    .strictObject({
+      wire: Text.describe('Who it is, protocols, formats; nothing that a restart or an election changes.'),
+    })
+    .describe('What one node says to its peers. Changes nothing.'),
+  export: z
+    .strictObject({ at: Count.min(1).describe('The last entry of the log that is in it.') })
+    .describe('Export the durable state of one node, for a new storage.'),
+  import: z.strictObject({}).describe('Make the new storage of that export.'),
+  digest: z
+    .strictObject({
+      at: Count.min(1).describe('The entry of the log.'),
+      digest: Id.describe('Of all that it holds up to that entry; the same for each engine.'),
+    })
+    .describe('Read one storage of a node from its disk.'),
+  feed: z
+    .strictObject({})
+    .describe('Let the storage that does not serve catch up, and get every write from now on.'),
+  cutover: z.strictObject({}).describe('Let the node serve from the storage that is fed.'),
+  drop: z.strictObject({}).describe('Remove the storage that does not serve, and its export.'),
 } as const;
 
 export type Verb = keyof typeof answers;
@@ -146,6 +184,8 @@ const Change = z.object({
   member: z.string().describe('The node that joins or leaves. The primary is asked.'),
   at: z.string().describe('Its address in the cluster file.'),
 });
+
+const OneStorage = z.object({ engine: z.string().describe('Which storage of the node is meant.') });
 
 /** What a verb is asked with besides. In the environment it stands as well, as `ROLLGATE_ENTRIES` and so on. */
 export const requests = {
@@ -184,6 +224,16 @@ export const requests = {
   backup: z.object({
     path: z.string().describe('Of the file, on the host of the worker. There is none there yet.'),
   }),
+  storages: z.object({}),
+  wire: z.object({}),
+  export: OneStorage,
+  import: OneStorage.extend({ at: z.int().describe('What `export` has answered.') }),
+  digest: OneStorage.extend({
+    at: z.int().optional().describe('Absent: the last entry that the node has applied, or a later one.'),
+  }),
+  feed: OneStorage,
+  cutover: OneStorage,
+  drop: OneStorage,
 } as const satisfies Record<Verb, z.ZodObject>;
 
 type Fixed<T> = T extends object ? { readonly [K in keyof T]: Fixed<T[K]> } : T;

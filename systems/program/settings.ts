@@ -33,6 +33,9 @@ export const ProgramSettings = z.strictObject({
   answerWithin: Duration.default(2000).describe(
     'How long the adapter may take for a look, a write or a read; for changes the time-outs of the run hold. Default 2s.',
   ),
+  storageWithin: Duration.default(3_600_000).describe(
+    'How long the adapter may take for one step of a change of storage, such as an export. Default 1h.',
+  ),
   maxLag: z
     .int()
     .min(0)

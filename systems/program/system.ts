@@ -4,11 +4,13 @@ import { settingsOf } from './adapter.js';
 import { createSave } from './backup.js';
 import { createCompare } from './compare.js';
 import { createDescriptions, offersOf } from './describe.js';
+import { createGrowth } from './growth.js';
 import { launch } from './launch.js';
 import { createMembership } from './membership.js';
 import { type KnownProcesses, observe } from './observe.js';
 import { createProbe } from './probe.js';
 import { createScratch } from './scratch.js';
+import { createStorage } from './storage/facet.js';
 import { createTransfer } from './transfer.js';
 import { createVersionSwitch } from './version-switch.js';
 
@@ -18,6 +20,7 @@ export function createProgramSystem(deps: SystemDependencies): DataSystem {
   const known: KnownProcesses = new Map();
   const look = async (cluster: ClusterSpec, ctx: EffectContext) =>
     observe({ ...deps, known }, cluster, await describe(cluster, ctx), ctx);
+  const membership = createMembership(deps, look);
   return {
     name: 'program',
     positionUnit: 'entries',
@@ -36,7 +39,9 @@ export function createProgramSystem(deps: SystemDependencies): DataSystem {
     switchover: createTransfer(deps, look),
     probe: createProbe(deps, describe),
     versionSwitch: createVersionSwitch(deps, look),
-    membership: createMembership(deps, look),
+    membership,
+    growth: createGrowth({ ...deps, describe, membership, observe: look }),
+    storage: createStorage(deps, describe),
     backup: { save: createSave(deps, look), compare: createCompare(deps, look) },
   };
 }

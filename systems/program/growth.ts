@@ -1,0 +1,96 @@
+import {
+  type ClusterSpec,
+  type DataSystem,
+  type EffectContext,
+  type MembershipFacet,
+  type NodeId,
+  nodesOf,
+  nodeSpec,
+  RollgateError,
+  valueOf,
+} from '../../core/index.js';
+import type { GrowthFacet } from '../../core/ports/growth.js';
+import { growthByMembership } from '../growth-by-membership.js';
+import { waitUntil } from '../wait.js';
+import { type AdapterDependencies, askAdapter } from './adapter.js';
+import type { Describe } from './describe.js';
+import { launch } from './launch.js';
+import type { Verb } from './protocol.js';
+
+interface Dependencies extends AdapterDependencies, Pick<DataSystem, 'observe'> {
+  readonly describe: Describe;
+  readonly membership: MembershipFacet;
+}
+
+const neededVerbs: readonly Verb[] = ['add', 'promote', 'remove'];
+
+/** For a node that was started to say whose it is, and for one to stop. One that says it later passes no gate either. */
+const limits = { timeoutMs: 60_000, pollMs: 100 };
+
+const ownStart =
+  'a node that joins is started by its own service on an empty directory: it must wait for its cluster then, and found none (docs/your-own-service.md)';
+
+/** Growth by the verbs that change the list of members. */
+export function createGrowth(deps: Dependencies): GrowthFacet {
+  const growth = growthByMembership({
+    ...deps,
+    launch,
+    inspect: () => Promise.resolve({ notes: [ownStart] }),
+  });
+  return {
+    ...growth,
+    async inspect(cluster, wanted, ctx) {
+      const { system, verbs } = await deps.describe(cluster, ctx);
+      const prospect = await growth.inspect(cluster, wanted, ctx);
+      const lacking = neededVerbs.filter((verb) => !verbs.includes(verb)).map((verb) => `"${verb}"`);
+      if (lacking.length === 0) return prospect;
+      const obstacle = {
+        code: 'GROWTH_UNSUPPORTED',
+        message: `the adapter of ${system} lacks ${lacking.join(', ')}: a node joins without a vote, gets one, and must be able to leave`,
+        remedy: 'Add it (docs/reference/adapter.md), then restart the workers.',
+      };
+      return { ...prospect, obstacles: [obstacle] };
+    },
+    async start(cluster, joining, ctx) {
+      const spec = nodeSpec(cluster, joining.node);
+      // An attempt before this one may have started it, and beside a second primary the members are not known.
+      await follows(deps, cluster, spec.id, ctx);
+      await growth.start(cluster, joining, ctx);
+      const isSettled = async (): Promise<boolean> =>
+        (await follows(deps, cluster, spec.id, ctx)) ||
+        (await deps.host(spec).status(spec, launch(cluster, spec.id), ctx)).kind === 'stopped';
+      await waitUntil(isSettled, limits, ctx);
+    },
+  };
+}
+
+/**
+ * Whether a node that joins is known to have found its cluster. One that has founded its own is stopped at once: what it
+ * acknowledged to a client would be lost.
+ * @throws SYSTEM_REFUSED
+ */
+async function follows(
+  deps: Dependencies,
+  cluster: ClusterSpec,
+  node: NodeId,
+  ctx: EffectContext,
+): Promise<boolean> {
+  const said = await askAdapter(deps, cluster, node, 'observe', {}, ctx).catch((error: unknown) => {
+    if (error instanceof RollgateError) return undefined;
+    throw error;
+  });
+  if (!said || said.role === 'none') return false;
+  const members = await deps.observe({ ...cluster, nodes: cluster.nodes.filter((n) => n.id !== node) }, ctx);
+  const [identity] = nodesOf(members).flatMap((n) => valueOf(n.identity) ?? []);
+  if (identity === undefined) return false;
+  // Where a cluster is known by a name from a file, the new one has that too.
+  const leadsAlone = said.role === 'primary' && said.voters?.length === 1;
+  if (said.cluster === identity && !leadsAlone) return true;
+  const spec = nodeSpec(cluster, node);
+  await deps.host(spec).stop(spec, launch(cluster, node), limits, ctx);
+  throw new RollgateError(
+    'SYSTEM_REFUSED',
+    `${node} has not joined ${identity}, but is the ${said.role} of a cluster of its own (${said.cluster}); it was stopped`,
+    'Abort, which sets its data aside. Let its service found no cluster where a mode file lies beside the data (docs/your-own-service.md), then start again.',
+  );
+}

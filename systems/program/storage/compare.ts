@@ -1,0 +1,84 @@
+import {
+  type ClusterSpec,
+  type EffectContext,
+  type NodeId,
+  type Position,
+  RollgateError,
+} from '../../../core/index.js';
+import type { StorageComparison } from '../../../core/ports/storage.js';
+import { waitUntil } from '../../wait.js';
+import { type AdapterDependencies, askAdapter, settingsOf } from '../adapter.js';
+import { inWords, serves, storagesOf } from './storages.js';
+
+/** How long an adapter that gives no digest is asked again, ms. */
+const patienceMs = 3000;
+
+export const entry = (offset: number): Position => ({ offset, text: `entry ${offset}` });
+
+/**
+ * The adapter is never asked whether two storages are equal: it says a digest of each, with its entry.
+ * @param at `undefined`: the serving storage chooses one, which must not be older than what the node has applied by now
+ */
+export async function compareStorages(
+  deps: AdapterDependencies,
+  cluster: ClusterSpec,
+  node: NodeId,
+  at: number | undefined,
+  ctx: EffectContext,
+): Promise<StorageComparison> {
+  const least = at ?? (await askAdapter(deps, cluster, node, 'observe', {}, ctx)).applied;
+  const unknown = (why: string): StorageComparison => ({
+    verdict: 'unknown',
+    observed: `inconclusive: ${why}`,
+    position: entry(least),
+  });
+  const storages = await storagesOf(deps, cluster, node, ctx);
+  const serving = storages.find(serves)?.engine;
+  const other = storages.find((s) => s.state === 'fed' || (s.state === 'made' && at !== undefined))?.engine;
+  if (serving === undefined || other === undefined)
+    return unknown(
+      `${node} has ${inWords(storages)}, and a second one must be ${at === undefined ? 'fed' : 'made'}`,
+    );
+
+  const limits = { signal: ctx.signal, timeoutMs: settingsOf(cluster).storageWithin };
+  const digest = (engine: string, of: number | undefined) =>
+    askAdapter(deps, cluster, node, 'digest', { engine, ...(of !== undefined && { at: of }) }, limits);
+  const compare = async (): Promise<StorageComparison> => {
+    const first = await digest(serving, at);
+    if (at === undefined ? first.at < least : first.at !== at)
+      return unknown(
+        `the digest of ${serving} is of entry ${first.at}, and ${least}${at === undefined ? ' or later' : ''} was needed`,
+      );
+    const second = await digest(other, first.at);
+    if (second.at !== first.at)
+      return unknown(`the digest of ${other} is of entry ${second.at}, that of ${serving} of ${first.at}`);
+    const position = entry(first.at);
+    return first.digest === second.digest
+      ? {
+          verdict: 'pass',
+          position,
+          digest: first.digest,
+          observed: `${serving} and ${other} have the digest ${first.digest}`,
+        }
+      : {
+          verdict: 'hold',
+          position,
+          observed: `${serving} has the digest ${first.digest}, ${other} has ${second.digest}`,
+        };
+  };
+
+  let last = unknown('nobody was asked');
+  const isAnswered = async (): Promise<boolean> => {
+    try {
+      last = await compare();
+      return true;
+    } catch (error) {
+      ctx.signal.throwIfAborted();
+      if (!(error instanceof RollgateError)) throw error;
+      last = unknown(error.message);
+      return false;
+    }
+  };
+  await waitUntil(isAnswered, { timeoutMs: patienceMs, pollMs: 500 }, ctx);
+  return last;
+}

@@ -1,0 +1,127 @@
+import { type ClusterSpec, type EffectContext, nodeSpec, RollgateError } from '../../../core/index.js';
+import type { ChangingNode, StorageFacet, WhichStorage } from '../../../core/ports/storage.js';
+import { type AdapterDependencies, askAdapter, settingsOf } from '../adapter.js';
+import type { Describe } from '../describe.js';
+import { launch } from '../launch.js';
+import type { Answer, Arguments } from '../protocol.js';
+import { compareStorages, entry } from './compare.js';
+import { inspect } from './inspect.js';
+import { inWords, serves, type Storage, storagesOf } from './storages.js';
+
+/** The adapter takes each step, and what has come of it is read from the states of the node's storages. */
+export function createStorage(deps: AdapterDependencies, describe: Describe): StorageFacet {
+  return {
+    inspect: async (cluster, nodes, ctx) => inspect(deps, cluster, await describe(cluster, ctx), nodes, ctx),
+    wire: async (cluster, node, ctx) => (await askAdapter(deps, cluster, node, 'wire', {}, ctx)).wire,
+    compare: (cluster, { node }, at, ctx) => compareStorages(deps, cluster, node, at?.offset, ctx),
+
+    async another(cluster, node, ctx) {
+      const { storage } = await describe(cluster, ctx);
+      const serving = storage && (await storagesOf(deps, cluster, node, ctx)).find(serves);
+      const engine = storage?.engines.find((name) => name !== serving?.engine);
+      return engine === undefined ? undefined : { engine };
+    },
+
+    async look(cluster, of, ctx) {
+      const all = await storagesOf(deps, cluster, of.node, ctx);
+      const serving = all.find(serves);
+      return {
+        serves: serving ? whichIs(serving, of) : 'neither',
+        name: serving?.engine ?? 'none',
+        hasOther: all.length > 1,
+      };
+    },
+
+    async export(cluster, of, ctx) {
+      const { find, refusal, change } = await openNode(deps, cluster, of, ctx);
+      const { engine } = of.to;
+      if (engine === undefined || (find('new')?.state ?? 'partial') !== 'partial')
+        throw refusal('an export is for an engine that is not there yet');
+      // An export that does not show would not be removed by `drop`.
+      return entry((await change('export', { engine }, 'partial')).at);
+    },
+
+    async make(cluster, of, at, ctx) {
+      const { find, refusal, change } = await openNode(deps, cluster, of, ctx);
+      const storage = find('new');
+      if (!storage) throw refusal('nothing is exported');
+      if (storage.state === 'partial')
+        await change('import', { engine: storage.engine, at: at.offset }, 'made');
+    },
+
+    async feed(cluster, of, ctx) {
+      const { all, refusal, change } = await openNode(deps, cluster, of, ctx);
+      const other = all.find((s) => !serves(s));
+      if (!other || other.state === 'partial') throw refusal('only a second storage that is whole is fed');
+      if (other.state !== 'fed') await change('feed', { engine: other.engine }, 'fed');
+    },
+
+    async cutOver(cluster, of, use, ctx) {
+      const { find, refusal, change } = await openNode(deps, cluster, of, ctx);
+      const storage = find(use);
+      if (storage?.state === 'serving') return;
+      if (storage?.state !== 'fed')
+        throw refusal(`the ${use} storage is not fed, so it may lack what the node has confirmed`);
+      const needed = (await describe(cluster, ctx)).storage?.cutover ?? 'stopped';
+      const spec = nodeSpec(cluster, of.node);
+      const status = await deps.host(spec).status(spec, launch(cluster, of.node), ctx);
+      if (status.kind === 'unknown')
+        throw new RollgateError(
+          'HOST_UNKNOWN',
+          `${of.node}: ${status.reason}`,
+          'Look at its host, then retry.',
+        );
+      // A node that does not come up on the new storage must find back: an adapter that needs it running is asked all the same.
+      if (needed === 'stopped' && status.kind === 'running')
+        throw refusal('it runs, and must be stopped for its cutover');
+      await change('cutover', { engine: storage.engine }, 'serving');
+    },
+
+    async drop(cluster, of, which, ctx) {
+      const { all, find, refusal, change } = await openNode(deps, cluster, of, ctx);
+      const storage = find(which);
+      if (!storage) return;
+      if (serves(storage) || !all.some(serves))
+        throw refusal(`${storage.engine} is removed only while the other one serves`);
+      await change('drop', { engine: storage.engine }, 'gone');
+    },
+  };
+}
+
+const whichIs = ({ engine }: Storage, { to }: ChangingNode): WhichStorage =>
+  engine === to.engine ? 'new' : 'old';
+
+/** The storages of a node as they are now, for one effect. @throws SYSTEM_REFUSED when it is not known which is the old one */
+async function openNode(
+  deps: AdapterDependencies,
+  cluster: ClusterSpec,
+  of: ChangingNode,
+  ctx: EffectContext,
+) {
+  const { node } = of;
+  const all = await storagesOf(deps, cluster, node, ctx);
+  const refusal = (why: string, seen = all): RollgateError =>
+    new RollgateError(
+      'SYSTEM_REFUSED',
+      `${node} has ${inWords(seen)}: ${why}`,
+      'Find the cause in the log of the node, then retry or roll back.',
+    );
+  if (all.filter((s) => whichIs(s, of) === 'old').length > 1)
+    throw refusal('it is not known which of them is the old one');
+
+  async function change<V extends 'export' | 'import' | 'feed' | 'cutover' | 'drop'>(
+    verb: V,
+    args: Arguments[V],
+    leaves: Storage['state'] | 'gone',
+  ): Promise<Answer<V>> {
+    const spec = nodeSpec(cluster, node);
+    await deps.host(spec).claim(spec, ctx);
+    const limits = { signal: ctx.signal, timeoutMs: settingsOf(cluster).storageWithin, endsAlone: true };
+    const answer = await askAdapter(deps, cluster, node, verb, args, limits);
+    const after = await storagesOf(deps, cluster, node, ctx);
+    if ((after.find((s) => s.engine === args.engine)?.state ?? 'gone') === leaves) return answer;
+    throw refusal(`after "${verb}" ${args.engine} must be ${leaves}`, after);
+  }
+
+  return { all, refusal, change, find: (which: WhichStorage) => all.find((s) => whichIs(s, of) === which) };
+}

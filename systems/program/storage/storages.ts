@@ -1,0 +1,26 @@
+import type { ClusterSpec, EffectContext, NodeId } from '../../../core/index.js';
+import { type AdapterDependencies, askAdapter } from '../adapter.js';
+import type { Answer } from '../protocol.js';
+
+/** A storage of an own service is known by the name of its engine. */
+export interface Storage {
+  readonly engine: string;
+  readonly state: Answer<'storages'>['storages'][string];
+}
+
+/** @throws what {@link askAdapter} throws */
+export async function storagesOf(
+  deps: AdapterDependencies,
+  cluster: ClusterSpec,
+  node: NodeId,
+  ctx: EffectContext,
+): Promise<Storage[]> {
+  const { storages } = await askAdapter(deps, cluster, node, 'storages', {}, ctx);
+  return Object.entries(storages).map(([engine, state]) => ({ engine, state }));
+}
+
+export const serves = ({ state }: Storage): boolean => state === 'serving';
+
+/** `bolt (serving), journal (fed)` */
+export const inWords = (storages: readonly Storage[]): string =>
+  storages.map(({ engine, state }) => `${engine} (${state})`).join(', ');

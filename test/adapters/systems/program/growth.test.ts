@@ -1,0 +1,89 @@
+import { appendFile, readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { type EffectContext, nodeSpec } from '../../../../core/index.js';
+import type { GrowthFacet } from '../../../../core/ports/growth.js';
+import { withOnly } from '../../../../core/spec.js';
+import { freePort } from '../../../../lab/free-port.js';
+import { createShelfCluster, type ShelfCluster } from '../../../../lab/shelf/cluster.js';
+import { createHosts } from '../../../../platforms/registry.js';
+import { createProgramSystem } from '../../../../systems/program/system.js';
+import { createSecretResolver } from '../../../../worker/secrets.js';
+import { adapterWith } from '../../../support/adapter-with.js';
+
+const host = createHosts();
+const ctx: EffectContext = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };
+const wanted = { members: ['n1'], add: ['n2', 'n3'], rebuild: [], begun: [], version: '1.0.0' };
+let shelf: ShelfCluster;
+
+beforeAll(async () => {
+  shelf = await createShelfCluster({ nodes: 1, spares: 2 });
+  await shelf.admin('n1', 'put', 'color', 'green');
+});
+afterAll(() => shelf.destroy());
+
+/** One that has asked no adapter yet. */
+function facet(): GrowthFacet {
+  const { growth } = createProgramSystem({ host, secrets: createSecretResolver() });
+  if (!growth) throw new TypeError();
+  return growth;
+}
+
+/** Its service founds a cluster on an empty directory, where no primary reaches it first. */
+async function letFound(node: string): Promise<void> {
+  const peer = `127.0.0.1:${await freePort()}`;
+  await appendFile(
+    join(shelf.directory, node, 'settings'),
+    `SHELF_PEER=${peer}\nSHELF_BOOTSTRAP=${node}=${peer}\n`,
+  );
+}
+
+it.each(['add', 'promote', 'remove'])('R-FORM-5: an adapter without "%s" is refused', async (verb) => {
+  const lacking = await adapterWith(
+    shelf,
+    `if [ "$verb" = describe ]; then honest "$@" | sed 's/"${verb}", //'; exit; fi`,
+  );
+  expect((await facet().inspect(lacking, wanted, ctx)).obstacles).toMatchObject([
+    { code: 'GROWTH_UNSUPPORTED', message: expect.stringContaining(`lacks "${verb}":`) as string },
+  ]);
+});
+
+it.each([
+  ['id', ''],
+  [
+    'name',
+    `if [ "$verb" = observe ]; then honest "$@" | sed -E 's/"cluster": "[^"]+"/"cluster": "shelf"/'; exit; fi`,
+  ],
+])(
+  'R-FORM-5: a node that founds a cluster, known by its %s, is stopped and can be taken out',
+  async (suffix, lines) => {
+    await letFound('n2');
+    const growth = facet();
+    const cluster = withOnly(await adapterWith(shelf, lines), ['n1', 'n2']);
+    const joining = { node: 'n2', before: {} };
+    await growth.fill(cluster, joining, ctx);
+    await expect(growth.start(cluster, joining, ctx)).rejects.toThrow(
+      'is the primary of a cluster of its own',
+    );
+    expect(await shelf.node('n2', 'status')).toBe('');
+    const { kept = '' } = await growth.retire(
+      cluster,
+      joining,
+      { suffix, forGood: true, stopMs: 10_000 },
+      ctx,
+    );
+    expect(await readdir(kept)).toContain('raft.db');
+    expect(await shelf.admin('n1', 'status')).toContain('members=n1\n');
+  },
+);
+
+it('R-FORM-5: by its mode file the sample service starts no node that is being prepared, and lets none found a cluster', async () => {
+  await letFound('n3');
+  const node = nodeSpec(shelf.cluster, 'n3');
+  const record = { checkpoint: 'cleared', runId: 'r', at: new Date().toISOString(), resumeHint: '' };
+  await host(node).writeMode(node, { ...record, mode: 'preparing' }, ctx);
+  await expect(shelf.node('n3', 'start')).rejects.toThrow('is not ready');
+  await host(node).writeMode(node, { ...record, mode: 'seeded' }, ctx);
+  await shelf.node('n3', 'start');
+  await expect.poll(() => shelf.admin('n3', 'status'), { timeout: 30_000 }).toContain('last_index=0\n');
+});
