@@ -7,13 +7,14 @@ import { type Check, fails, type Finding, notTried, Unfit } from './check.js';
 import { backup, copies } from './copies.js';
 import { answersFit, oneCluster, sameProcess, steady } from './looks.js';
 import { members } from './members.js';
+import { storage } from './storage.js';
 import { createTrial, type Tested, type Trial } from './trial.js';
 import { ledger, writes } from './writes.js';
 
 /** Those that break nothing come first: a node is broken only where all of them hold. */
 const checks: readonly Check[] = [
   ...[answersFit, steady, oneCluster, sameProcess, writes, ledger, copies, backup],
-  ...[frozenNode, deadNode, switchover, deadPrimary, level, members],
+  ...[frozenNode, deadNode, switchover, deadPrimary, level, members, storage],
 ];
 
 /** One check and how it ended. */

@@ -15,7 +15,10 @@ beforeAll(async () => {
 });
 afterAll(() => sample.destroy());
 
-const adapterThat = (lines: string): Promise<ClusterSpec> => adapterWith(sample, lines);
+/** Lies about storage have a file of their own: here that check would only take time. */
+const withoutStorage = `if [ "$verb" = describe ]; then honest "$@" | sed '/"storage":/d'; exit; fi`;
+const adapterThat = (lines: string): Promise<ClusterSpec> =>
+  adapterWith(sample, `${withoutStorage}\n${lines}`);
 
 /** The checks that do not hold. */
 async function failing(cluster: ClusterSpec): Promise<Record<string, string>> {
@@ -32,7 +35,7 @@ async function failing(cluster: ClusterSpec): Promise<Record<string, string>> {
 test('R-OWN-2: the command ends with 0 where everything holds, with 1 where something does not', async () => {
   const file = join(sample.directory, 'cluster.yaml');
   const honest = await rollgate(['adapter', 'test', '-f', file]);
-  expect(honest, honest.stdout).toMatchObject({ code: 0, stderr: '8 ok, 6 not tried\n' });
+  expect(honest, honest.stdout).toMatchObject({ code: 0, stderr: '8 ok, 7 not tried\n' });
 
   // Its pid is that of another process.
   const { settings } = await adapterThat(

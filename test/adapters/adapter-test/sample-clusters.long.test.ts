@@ -28,12 +28,19 @@ async function tryOn(make: () => Promise<Sample>): Promise<{ kinds: Record<strin
 const all = {
   ...{ answers: 'holds', steady: 'holds', 'one-cluster': 'holds', 'same-process': 'holds' },
   ...{ writes: 'holds', ledger: 'holds', 'frozen-node': 'holds', 'dead-node': 'holds' },
-  ...{ switchover: 'holds', 'dead-primary': 'holds' },
+  ...{ switchover: 'holds', 'dead-primary': 'holds', storage: 'not-offered' },
 };
 
 test('R-OWN-2: a service with an adapter of its own passes every check', async () => {
   const { kinds, told } = await tryOn(() => createShelfCluster({ version: '2.0.0' }));
-  expect(kinds, told).toEqual({ ...all, copies: 'holds', backup: 'holds', level: 'holds', members: 'holds' });
+  expect(kinds, told).toEqual({
+    ...all,
+    copies: 'holds',
+    backup: 'holds',
+    level: 'holds',
+    members: 'holds',
+    storage: 'holds',
+  });
 });
 
 test('R-OWN-2: the adapter of PostgreSQL passes what it offers', async () => {

@@ -108,7 +108,7 @@ describe('R-OWN-2: what a test may do', () => {
     const service = new SmallService();
     const tried = await run(service, { breakNodes: false });
     expect(ended(tried, 'holds')).toEqual(calm);
-    expect(ended(tried, 'not-tried')).toEqual([...breaking, 'members']);
+    expect(ended(tried, 'not-tried')).toEqual([...breaking, 'members', 'storage']);
     expect(service).toMatchObject({ epoch: 1, level: { since: 0 } });
     expect(service.nodes.map((n) => n.pid)).toEqual([1, 2, 3]);
   });

@@ -1,0 +1,62 @@
+import { readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { createShelfCluster, type ShelfCluster } from '../../../lab/shelf/cluster.js';
+import type { Finding } from '../../../worker/adapter-test/check.js';
+import { storage } from '../../../worker/adapter-test/storage.js';
+import { createTrial } from '../../../worker/adapter-test/trial.js';
+import { createAdapters } from '../../../worker/adapters.js';
+import { createSecretResolver } from '../../../worker/secrets.js';
+import { adapterWith } from '../../support/adapter-with.js';
+
+let sample: ShelfCluster;
+beforeAll(async () => {
+  sample = await createShelfCluster();
+});
+afterAll(() => sample.destroy());
+
+/** This one check. Whatever it finds, each node runs on its own storage afterwards. */
+async function check(cases: string): Promise<Finding> {
+  const cluster = await adapterWith(sample, `set -o pipefail\ncase $verb in\n${cases}\nesac`);
+  const { host, system } = createAdapters({ secrets: createSecretResolver() });
+  const patience = { look: 10_000, recovery: 60_000, poll: 100 };
+  const trial = createTrial(
+    { cluster, host, system: system('program'), patience, announce: () => undefined },
+    { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' },
+  );
+  const found = await storage.run(trial);
+  expect(await trial.undoAll()).toEqual([]);
+  await trial.whole();
+  for (const { id } of cluster.nodes)
+    expect(await readdir(join(sample.directory, id, 'data'))).toEqual(['raft.db', 'snapshots']);
+  return found;
+}
+
+test('R-MIG-6, R-OWN-2: an adapter that cuts over a running node passes', async () => {
+  expect(await check(`describe) honest "$@" | sed 's/"stopped"/"running"/'; exit ;;`)).toMatchObject({
+    kind: 'holds',
+  });
+});
+
+test.each([
+  [
+    'whose digest is constant',
+    `digest) honest "$@" | sed 's/"digest":"[^"]*"/"digest":"same"/'; exit ;;`,
+    'before a write, and is so after it',
+  ],
+  ['that reads both digests from one storage', 'digest) export ROLLGATE_ENGINE=bolt ;;', 'was not fed yet'],
+  [
+    'whose feed feeds nothing',
+    `feed) touch "$0.fed"; echo '{}'; exit ;;
+     storages) if [ -e "$0.fed" ]; then honest "$@" | sed s/made/fed/; exit; fi ;;`,
+    'while the new storage is fed: inconclusive',
+  ],
+  [
+    'whose node says something else to its peers',
+    `wire) echo "{\\"wire\\":\\"$$\\"}"; exit ;;`,
+    'to its peers, and now',
+  ],
+  ['that lacks a step', `describe) honest "$@" | sed 's/"feed", //'; exit ;;`, 'lacks "feed"'],
+])('R-MIG-6, R-OWN-2: an adapter %s is found out', async (_, cases, words) => {
+  expect(await check(cases)).toMatchObject({ kind: 'fails', seen: expect.stringContaining(words) as string });
+});
