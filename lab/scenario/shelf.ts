@@ -1,5 +1,10 @@
 import type { ClusterSpec, NodeId } from '../../core/index.js';
-import { RollingUpgradeSpec, VersionSwitchSpec } from '../../core/spec.js';
+import {
+  ClusterGrowthSpec,
+  RollingUpgradeSpec,
+  StorageChangeSpec,
+  VersionSwitchSpec,
+} from '../../core/spec.js';
 import { prepareGoTool } from '../etcd/binaries.js';
 import { createShelfCluster, type ShelfCluster, type ShelfVersion } from '../shelf/cluster.js';
 import { runOn, type ScenarioResult, type ScenarioSteps } from './run.js';
@@ -10,13 +15,18 @@ export interface ShelfScenario extends ScenarioSteps<ShelfCluster> {
   readonly upgrade?: Record<string, unknown>;
   /** Fields of the VersionSwitch: then the run is one. */
   readonly versionSwitch?: Record<string, unknown>;
+  /** Fields of the ClusterGrowth: then the run is one. */
+  readonly growth?: Record<string, unknown>;
+  /** Fields of the StorageChange: then the run is one; beside a growth, the one that `startAgain` begins. */
+  readonly storageChange?: Record<string, unknown>;
   /** The run takes this node out for its caller. */
   readonly drain?: NodeId;
 }
 
-/** A rolling upgrade of a service that a team has written itself, by its adapter program. */
+/** A run on a service that a team has written itself, by its adapter program. */
 export async function runShelfScenario(scenario: ShelfScenario): Promise<ScenarioResult> {
   const { program } = await prepareGoTool('linearizability');
+  let starts = 0;
   return runOn(
     {
       env: { ROLLGATE_HISTORY_CHECKER: program },
@@ -26,8 +36,14 @@ export async function runShelfScenario(scenario: ShelfScenario): Promise<Scenari
           ...{ name: 'u', cluster: cluster.name, soak: '500ms', onFailure: 'rollback' },
           probe: { writers: 2, interval: '50ms' },
         };
-        const { upgrade, versionSwitch, drain: node } = scenario;
+        const { upgrade, versionSwitch, growth, storageChange, drain: node } = scenario;
         if (node !== undefined) return client.drain({ cluster, node });
+        if (growth && (starts++ === 0 || !storageChange))
+          return client.startGrowth({ cluster, growth: ClusterGrowthSpec.parse({ ...common, ...growth }) });
+        if (storageChange) {
+          const fields = { ...common, to: { engine: 'journal' }, feedFor: '500ms', ...storageChange };
+          return client.startStorageChange({ cluster, storageChange: StorageChangeSpec.parse(fields) });
+        }
         if (!versionSwitch) {
           return client.start({
             cluster,

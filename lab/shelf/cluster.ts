@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { chmod, mkdir, rm, symlink, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -24,6 +24,8 @@ export interface ShelfCluster {
   program(version: ShelfVersion): string;
   /** Its own admin command, asked of one node. */
   admin(node: NodeId, ...args: readonly string[]): Promise<string>;
+  /** The engines of which the data directory of a node has anything, and whatever else lies there. */
+  storages(node: NodeId): Promise<string[]>;
   /** Start, stop or ask a node as its team does. */
   node(node: NodeId, verb: 'start' | 'stop' | 'status'): Promise<string>;
   signal(node: NodeId, signal: 'SIGKILL' | 'SIGSTOP' | 'SIGCONT'): Promise<void>;
@@ -143,6 +145,10 @@ export async function createShelfCluster({
       const { stdout } = await run(programOf('2.0.0'), ['admin', '--at', at, ...args]);
       return stdout;
     },
+    async storages(id) {
+      const files = await readdir(join(directory, id, 'data'));
+      return [...new Set(files.map((file) => engineOf[file] ?? file))].sort();
+    },
     async node(id, verb) {
       const { stdout } = await run(nodeScript, [join(directory, id), verb]);
       return stdout.trim();
@@ -170,5 +176,10 @@ export async function createShelfCluster({
     throw error;
   }
 }
+
+const engineOf: Readonly<Record<string, string>> = {
+  ...{ 'raft.db': 'bolt', snapshots: 'bolt' },
+  ...{ 'journal.log': 'journal', 'journal-snapshots': 'journal', 'storage.json': 'journal' },
+};
 
 const leaderIn = (status: string): string => /^leader=(.*)$/m.exec(status)?.[1] ?? '';

@@ -3,6 +3,7 @@ import { migrationCrashes } from './migration.js';
 import { patroniCrashes } from './patroni.js';
 import { postgresCrashes } from './postgres.js';
 import { shelfCrashes } from './shelf.js';
+import { shelfNodeCrashes } from './shelf-nodes.js';
 import type { CrashScenario } from './scenario.js';
 
 export const crashScenarios: Readonly<Record<string, CrashScenario>> = {
@@ -10,6 +11,7 @@ export const crashScenarios: Readonly<Record<string, CrashScenario>> = {
   ...etcdCrashes(),
   ...migrationCrashes(),
   ...shelfCrashes(),
+  ...shelfNodeCrashes(),
 };
 
 /** Those that need the machines of `with-machines.sh`. */

@@ -1,5 +1,3 @@
-import { readdir } from 'node:fs/promises';
-import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { createShelfCluster, type ShelfCluster } from '../../../lab/shelf/cluster.js';
 import type { Finding } from '../../../worker/adapter-test/check.js';
@@ -27,8 +25,7 @@ async function check(cases: string): Promise<Finding> {
   const found = await storage.run(trial);
   expect(await trial.undoAll()).toEqual([]);
   await trial.whole();
-  for (const { id } of cluster.nodes)
-    expect(await readdir(join(sample.directory, id, 'data'))).toEqual(['raft.db', 'snapshots']);
+  for (const { id } of cluster.nodes) expect(await sample.storages(id)).toEqual(['bolt']);
   return found;
 }
 

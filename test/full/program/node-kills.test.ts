@@ -1,0 +1,7 @@
+import { describe } from 'vitest';
+import { shelfNodeCrashes } from '../../../lab/scenario/crash/shelf-nodes.js';
+import { survivesKills } from '../../support/crash.js';
+
+describe('R-SAGA-1, R-FORM-5, R-MIG-6: the worker is killed directly before and after every changing activity', () => {
+  survivesKills(shelfNodeCrashes());
+});
