@@ -75,6 +75,12 @@ export const ofPatroni: Codes = {
       'In a major version upgrade: Patroni connects as another superuser than rollgate, and would be shut out.',
     help: 'Let `settings.user` be the superuser of Patroni.',
   },
+  PATRONI_REWIND: {
+    means:
+      'In a change of storage: `use_pg_rewind` is on, and would copy pages between nodes that are not alike.',
+    help: '`patronictl edit-config -s postgresql.use_pg_rewind=false`, and the same in the file of a node that has it, until the change is accepted.',
+    see: 'docs/systems/postgres-storage.md#what-it-needs',
+  },
   PATRONI_SYNCHRONOUS: {
     means:
       'In a major version upgrade: `synchronous_mode` of the destination is on, so commits there cannot wait for the source.',

@@ -22,6 +22,47 @@ export const ofPostgres: Codes = {
     help: 'Give it one of the two; or accept that it may have to be rebuilt.',
     accept: 'delayed-replica-lost',
   },
+  PG_STORAGE_WANTED: {
+    means:
+      'A change of storage names an engine, a relative directory, or one directory for several nodes of a machine.',
+    help: 'Ask for checksums, or for an absolute directory; `{node}` in it stands for the id.',
+    see: 'docs/systems/postgres-storage.md#what-it-needs',
+  },
+  PG_STORAGE_DIRECTORY: {
+    means:
+      'The place of the new storage is not empty, lacks room or lies in the data directory; or the server may not write there, or beside its data.',
+    help: 'Give the user of the server an empty directory with room for the data.',
+    see: 'docs/systems/postgres-storage.md#what-it-needs',
+  },
+  PG_STORAGE_LAYOUT: {
+    means:
+      'The data is not one directory that can be exchanged: it has tablespaces or a `pg_wal` elsewhere, or is a mount point.',
+    help: 'The message names the path, and what to do with it.',
+    see: 'docs/systems/postgres-storage.md#what-it-needs',
+  },
+  PG_STORAGE_PROGRAMS: {
+    means: "A program that a change of storage runs is not on the node's machine.",
+    help: 'Install it.',
+    see: 'docs/systems/postgres-storage.md#what-it-needs',
+  },
+  PG_STORAGE_SETTINGS: {
+    means:
+      'A node has no free slot or senders for a copy of itself, writes no full pages, or is a delayed replica.',
+    help: 'Change the setting that the message names.',
+    see: 'docs/systems/postgres-storage.md#what-it-needs',
+  },
+  PG_STORAGE_UNFINISHED: {
+    means: 'A node still has two storages from another change.',
+    help: 'Start that change again, and accept it or roll it back.',
+    see: 'docs/systems/postgres-storage.md#what-it-needs',
+  },
+  PG_STORAGE_ANY_STANDBY: {
+    means:
+      'Any replica may confirm commits (`*`), which an old storage must not. It rests after the cutover, and its node keeps the log for it.',
+    help: 'Name the nodes in `synchronous_standby_names`; or accept it, with room for the log until the change is accepted.',
+    accept: 'old-storage-rests',
+    see: 'docs/systems/postgres-storage.md#what-it-needs',
+  },
   PG_HOST_RULES: {
     means:
       '`pg_hba.conf` of a node that may take over lacks a rule by which the primary lets clients in. In a major version upgrade: of the destination.',

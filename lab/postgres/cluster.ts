@@ -43,6 +43,8 @@ export interface SampleClusterOptions {
   readonly synchronous?: string | null;
   /** `wal_level = logical`, with room for logical replication in both directions; default false. */
   readonly logical?: boolean;
+  /** Whether its pages have checksums; default true. */
+  readonly checksums?: boolean;
   /** The versions that its document declares; default 17.5 and 17.10. That of `version` is always among them. */
   readonly artifacts?: readonly SampleVersion[];
 }
@@ -74,7 +76,12 @@ export async function createSampleCluster(options: SampleClusterOptions = {}): P
   await writeFile(join(directory, 'cluster.yaml'), clusterDocument(spec));
   const sample = await openSampleCluster(directory);
   try {
-    await build(sample, { version, synchronous, logical: options.logical ?? false });
+    await build(sample, {
+      version,
+      synchronous,
+      logical: options.logical ?? false,
+      checksums: options.checksums ?? true,
+    });
     return sample;
   } catch (error) {
     await sample.destroy();
@@ -84,10 +91,10 @@ export async function createSampleCluster(options: SampleClusterOptions = {}): P
 
 async function build(
   sample: SampleCluster,
-  options: { version: SampleVersion; synchronous: string | null; logical: boolean },
+  options: { version: SampleVersion; synchronous: string | null; logical: boolean; checksums: boolean },
 ): Promise<void> {
   const { cluster, directory } = sample;
-  const { version, ...settings } = options;
+  const { version, checksums, ...settings } = options;
   const [first, ...others] = cluster.nodes;
   const artifact = cluster.artifacts[version];
   if (!first || !artifact?.path) throw new Error('a sample cluster needs a node and an artifact');
@@ -96,7 +103,12 @@ async function build(
   for (const node of cluster.nodes) await mkdir(layoutOf(node).directory, { mode: 0o755 });
 
   const password = sample.connection(first.id).password;
-  await initialise(layoutOf(first), owner, { artifact: artifact.path, password, conf: confOf(first) });
+  await initialise(layoutOf(first), owner, {
+    artifact: artifact.path,
+    password,
+    conf: confOf(first),
+    checksums,
+  });
   await startNode(cluster, first, version);
   await waitUntilReady(sample, first.id);
 

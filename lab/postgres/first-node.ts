@@ -16,7 +16,7 @@ export const newPassword = (): string => randomBytes(18).toString('base64url');
 export async function initialise(
   layout: Layout,
   owner: ProcessOwner | undefined,
-  options: { artifact: string; password: string; conf: string },
+  options: { artifact: string; password: string; conf: string; checksums: boolean },
 ): Promise<void> {
   await makeOwned(layout.dataDir, owner);
   const passwordFile = join(layout.directory, 'initdb-password');
@@ -30,6 +30,13 @@ export async function initialise(
     ];
     const env = { PATH: process.env['PATH'] ?? '', LC_ALL: 'C', TZ: 'UTC' };
     await run(join(options.artifact, 'bin', 'initdb'), args, { ...owner, cwd: layout.dataDir, env });
+    // Only from 18 on has initdb an option for none.
+    if (!options.checksums)
+      await run(join(options.artifact, 'bin', 'pg_checksums'), ['-dN', layout.dataDir], {
+        ...owner,
+        cwd: '/',
+        env,
+      });
   } finally {
     await rm(passwordFile, { force: true });
   }

@@ -2,6 +2,7 @@ import { userInfo } from 'node:os';
 import { type ClusterSpec, messageOf, RollgateError, type SecretResolver } from '../../core/index.js';
 import type { FoundCluster, FoundNode } from '../../core/ports/discovery.js';
 import { Name, NodeName, NodeSpec } from '../../core/spec.js';
+import { senders } from './server/objects.js';
 import { type Conninfo, parseConninfo, targetsOf } from './server/conninfo.js';
 import { readPidFile } from './server/same-server.js';
 import { createSessions, type Sessions } from './server/sessions.js';
@@ -35,7 +36,7 @@ const statement = `
            WHERE backend_type = 'client backend' AND client_addr IS NOT NULL AND application_name !~* '^(rollgate|patroni)'
              AND pid <> pg_backend_pid()) AS clients,
          (SELECT coalesce(json_agg(json_build_object('name', application_name, 'address', host(client_addr)) ORDER BY application_name), '[]')
-            FROM pg_stat_replication LEFT JOIN pg_replication_slots ON active_pid = pid
+            FROM ${senders} LEFT JOIN pg_replication_slots ON active_pid = pid
            WHERE state = 'streaming' AND application_name NOT IN ('pg_receivewal', 'pg_basebackup')
              AND slot_type IS DISTINCT FROM 'logical') AS followers
     FROM (SELECT) one LEFT JOIN pg_stat_wal_receiver w ON true`;

@@ -8,8 +8,9 @@ import { columnOf } from '../server/query.js';
 import { isManaged, type Sessions, settingsOf } from '../server/sessions.js';
 import type { PatroniClient } from './client.js';
 import { readPatroni } from './facts.js';
+import { ignoredOf, ignoreSlots } from './ignore-slots.js';
 import { patroniObstacles } from './obstacles.js';
-import { changeShared, readShared } from './shared-settings.js';
+import { readShared } from './shared-settings.js';
 import { isSynchronous, type SharedSettings } from './status.js';
 
 /** Obstacles of a node that is to be restarted, or of a primary that is to move. */
@@ -48,7 +49,7 @@ export function migrationUnderPatroni(
       const at = await primaryIfThere(sessions, cluster);
       if (at instanceof RollgateError || (await at.on(residueOf)).length > 0) continue;
       await Promise.all(cluster.nodes.map(({ id }) => dropLeftSlots(serverOf(sessions, cluster, id))));
-      await ignoreSlots(client, cluster, false);
+      await ignoreSlots(client, cluster, slots, false);
     }
   };
 
@@ -58,7 +59,7 @@ export function migrationUnderPatroni(
       const view = await own.inspect(pair, ctx);
       const residue: Record<Side, readonly string[]> = { ...view.residue };
       for (const [side, cluster] of managed(pair)) {
-        const named = ourSlots(await readShared(client, cluster).catch(() => undefined));
+        const named = ignoredOf(slots, await readShared(client, cluster).catch(() => undefined));
         residue[side] = [...residue[side], ...named.map((name) => `${name} in ignore_slots of Patroni`)];
       }
       return { ...view, residue, obstacles: await together(pair, view.obstacles) };
@@ -69,7 +70,7 @@ export function migrationUnderPatroni(
       return direction === 'back' ? found : together(pair, found);
     },
     async prepare(pair, ctx) {
-      for (const [, cluster] of managed(pair)) await ignoreSlots(client, cluster, true);
+      for (const [, cluster] of managed(pair)) await ignoreSlots(client, cluster, slots, true);
       await own.prepare(pair, ctx);
     },
     async synchronousRequest(pair, direction, ctx) {
@@ -141,19 +142,4 @@ async function dropLeftSlots({ on }: Server): Promise<void> {
 }
 
 const streams = [streamName('forward'), streamName('back')];
-const nameOf = (entry: unknown): string =>
-  typeof entry === 'object' && entry !== null && 'name' in entry ? String(entry.name) : '';
-const ourSlots = (settings: SharedSettings | undefined): string[] =>
-  (settings?.ignore_slots ?? []).map(nameOf).filter((name) => streams.includes(name));
-
-/**
- * Patroni drops slots that nobody reads at the moment, but for those in this list. What others have in it stays.
- * https://patroni.readthedocs.io/en/latest/dynamic_configuration.html
- */
-async function ignoreSlots(client: PatroniClient, cluster: ClusterSpec, wanted: boolean): Promise<void> {
-  const settings = await readShared(client, cluster);
-  if (ourSlots(settings).length === (wanted ? streams.length : 0)) return;
-  const others = (settings.ignore_slots ?? []).filter((entry) => !streams.includes(nameOf(entry)));
-  const list = [...others, ...(wanted ? streams.map((name) => ({ name, type: 'logical' })) : [])];
-  await changeShared(client, cluster, { ignore_slots: list.length === 0 ? null : list });
-}
+const slots = { names: streams, type: 'logical' } as const;

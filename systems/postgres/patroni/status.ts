@@ -64,6 +64,7 @@ export const SharedSettings = z.looseObject({
   /** Kept on each primary, by name. */
   slots: z.record(z.string(), z.unknown()).nullish(),
   ignore_slots: z.array(z.unknown()).nullish(),
+  postgresql: z.looseObject({ use_pg_rewind: z.unknown().optional() }).nullish(),
   /** Ours: who has begun the maintenance mode. Patroni leaves what it does not know alone. */
   rollgate: z.looseObject({ run: z.string() }).nullish(),
 });

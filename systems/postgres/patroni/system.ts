@@ -12,6 +12,7 @@ import { readPatroni } from './facts.js';
 import { createMaintenance } from './maintenance.js';
 import { migrationUnderPatroni } from './migration.js';
 import { viewUnderPatroni } from './observe.js';
+import { storageUnderPatroni } from './storage.js';
 import { createPatroniSwitchover } from './switchover.js';
 
 /** Whoever begins the maintenance mode must be sure that it ends. */
@@ -53,6 +54,7 @@ export function withPatroni(
     startAsReplica: (cluster, ...input) =>
       isManaged(cluster) ? Promise.resolve() : own.startAsReplica(cluster, ...input),
     migration: migrationUnderPatroni(own.migration, { client, sessions }),
+    storage: storageUnderPatroni({ client, sessions, host: deps.host }),
     switchover: {
       kind: 'fence',
       look: (cluster, ...input) => by(cluster).look(cluster, ...input),

@@ -19,3 +19,9 @@ export const guardPass = 'rollgate.migration';
 
 /** Let the DDL of this transaction through the guard. */
 export const passGuard = `SET LOCAL ${guardPass} = 'on'`;
+
+/** The slot and the application_name of the second server that a node has during a change of its storage. */
+export const shadowName = 'rollgate_storage';
+
+/** pg_stat_replication without that server, which is no replica of the cluster. */
+export const senders = `(SELECT * FROM pg_stat_replication WHERE application_name <> '${shadowName}') senders`;

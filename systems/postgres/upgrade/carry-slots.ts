@@ -1,6 +1,7 @@
 import type { ClientBase } from 'pg';
 import { type ClusterSpec, type EffectContext, RollgateError } from '../../../core/index.js';
 import { waitUntil } from '../../wait.js';
+import { shadowName } from '../server/objects.js';
 import { isUnreachable, primaryIfThere } from '../server/primary.js';
 import { columnOf, finds, scalar } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
@@ -40,7 +41,7 @@ export async function slotsOfOthers(
   const physical =
     "SELECT slot_name::text FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT temporary";
   const all = await sessions.on(cluster, primary, (client) => columnOf<string>(client, physical));
-  return all.filter((name) => !own.includes(name));
+  return all.filter((name) => !own.includes(name) && name !== shadowName);
 }
 
 export const slotSync = 'sync_replication_slots';
@@ -116,7 +117,7 @@ export async function tidy(
     const stale = "(to_jsonb(s)->>'failover')::bool AND NOT (to_jsonb(s)->>'synced')::bool";
     await dropIdle(client, `slot_type = 'logical' AND ${stale}`, used);
     // Whoever reads the new primary by it may come back here after the next switchover.
-    const others = used.filter((name) => !own.includes(name));
+    const others = used.filter((name) => !own.includes(name) && name !== shadowName);
     const left = await dropIdle(client, "slot_type = 'physical' AND restart_lsn IS NOT NULL", others);
     for (const name of left) await ensureSlot(client, name, false);
     if ((await writtenSetting(client, slotSync)) !== pausedSync) return;

@@ -1,6 +1,7 @@
 import type { ClientBase } from 'pg';
 import { type EffectContext, RollgateError } from '../../../core/index.js';
 import { waitUntil } from '../../wait.js';
+import { senders } from '../server/objects.js';
 import { streamName } from '../server/objects.js';
 import { takesWrites } from '../server/primary.js';
 import { columnOf, scalar } from '../server/query.js';
@@ -19,10 +20,7 @@ export async function commitsPass(client: ClientBase): Promise<boolean> {
 }
 
 const streamingFor = async (client: ClientBase, rule: StandbyRule): Promise<string[]> =>
-  counted(
-    rule,
-    await columnOf(client, "SELECT application_name FROM pg_stat_replication WHERE state = 'streaming'"),
-  );
+  counted(rule, await columnOf(client, `SELECT application_name FROM ${senders} WHERE state = 'streaming'`));
 
 /**
  * Commits must pass with the new synchronous_standby_names: a rule that no standby can meet would make each wait for ever.

@@ -1,7 +1,7 @@
 import type { ClientBase } from 'pg';
 import type { Aside, NodeSpec, Observed, Position } from '../../../core/index.js';
 import { known, messageOf, unknown } from '../../../core/index.js';
-import { bookkeeping } from '../server/objects.js';
+import { bookkeeping, senders } from '../server/objects.js';
 import { readTimeline } from '../server/primary.js';
 import { readPidFile } from '../server/same-server.js';
 import { parseStandbyNames } from '../server/standby-names.js';
@@ -134,7 +134,7 @@ const statement = `
                    'slot', slot_name, 'reader', CASE WHEN slot_type = 'logical' THEN 'subscriber'
                                                      WHEN state = 'streaming' AND replay_lsn IS NULL THEN 'archive'
                                                      ELSE 'replica' END)), '[]')
-            FROM pg_stat_replication LEFT JOIN pg_replication_slots ON active_pid = pid) AS replication
+            FROM ${senders} LEFT JOIN pg_replication_slots ON active_pid = pid) AS replication
     FROM (SELECT pg_is_in_recovery() AS in_recovery) r
     LEFT JOIN pg_stat_wal_receiver w ON true,
          (SELECT count(*), coalesce(max(extract(epoch FROM clock_timestamp() - xact_start) * 1000), 0) AS oldest

@@ -1,4 +1,5 @@
 import type { ClusterSpec, WaitingWriter } from '../../../core/index.js';
+import { senders } from '../server/objects.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
 import { counted, parseStandbyNames } from '../server/standby-names.js';
 import { within } from './switchover/node-state.js';
@@ -35,7 +36,7 @@ const statement = `
   SELECT NOT pg_is_in_recovery() AS primary, current_setting('synchronous_standby_names') AS rule,
          ARRAY(SELECT coalesce(backend_xid::text, pid || ' ' || query_start) FROM pg_stat_activity
                 WHERE wait_event = 'SyncRep' ORDER BY query_start LIMIT 20) AS waiting,
-         ARRAY(SELECT application_name FROM pg_stat_replication WHERE state = 'streaming') AS streaming`;
+         ARRAY(SELECT application_name FROM ${senders} WHERE state = 'streaming') AS streaming`;
 
 const ask = (sessions: Sessions, cluster: ClusterSpec, node: string): Promise<Answer> =>
   sessions.on(cluster, node, async (client) => {

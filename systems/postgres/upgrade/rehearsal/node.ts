@@ -1,4 +1,5 @@
 import { type ClusterSpec, type NodeSpec, nodeSpec, type Obstacle } from '../../../../core/index.js';
+import { senders } from '../../server/objects.js';
 import type { Sessions } from '../../server/sessions.js';
 import { toldBy } from './told.js';
 
@@ -28,7 +29,7 @@ const statement = `
          CASE WHEN current_setting('synchronous_commit') IN ('off', 'local') THEN ''
               ELSE current_setting('synchronous_standby_names') END AS "standbyNames",
          (SELECT coalesce(json_agg(json_build_object('name', application_name, 'applies', replay_lsn IS NOT NULL)), '[]')
-            FROM pg_stat_replication WHERE state = 'streaming') AS standbys
+            FROM ${senders} WHERE state = 'streaming') AS standbys
    WHERE (SELECT rolsuper FROM pg_roles WHERE rolname = current_user)`;
 
 /** All nodes that answer, and obstacles for the others. A role that is no superuser is refused for that (`PG_PRIVILEGES`). */

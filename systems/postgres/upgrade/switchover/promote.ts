@@ -3,6 +3,7 @@ import type { ClientBase } from 'pg';
 import type { ClusterSpec, EffectContext, Fence, FencedSwitchover, Limits } from '../../../../core/index.js';
 import { nodeSpec, RollgateError } from '../../../../core/index.js';
 import { waitUntil } from '../../../wait.js';
+import { senders } from '../../server/objects.js';
 import { parseLsn, timelineOf } from '../../server/primary.js';
 import { finds, scalar } from '../../server/query.js';
 import { repoint } from '../replica.js';
@@ -131,7 +132,7 @@ async function removeRequest(
 const untilFollowed = (client: ClientBase, replicas: number, ctx: EffectContext): Promise<boolean> =>
   waitUntil(
     async () => {
-      const streaming = "SELECT count(*)::int FROM pg_stat_replication WHERE state = 'streaming'";
+      const streaming = `SELECT count(*)::int FROM ${senders} WHERE state = 'streaming'`;
       return ((await scalar<number>(client, streaming)) ?? 0) >= replicas;
     },
     { timeoutMs: followWithinMs, pollMs: promotionPollMs },

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { program } from '../../../../../machines/program.js';
 import { createScripts } from '../../../../../machines/scripts.js';
 import { endMaintenanceErrand } from '../../../../../systems/postgres/patroni/errand.js';
 import { tryTool } from '../../../../../systems/postgres/patroni/tool.js';
@@ -70,6 +71,21 @@ onLinux(
     expect(await run(tryTool, [at('orders'), 'orders', 'p1'])).toBe(1);
   },
 );
+
+onLinux('R-MIG-6: use_pg_rewind is found in the file of a Patroni, where it counts', async () => {
+  const script = program(import.meta.url, '../../../../../systems/postgres/patroni/own-rewind.sh');
+  const file = (more: string): string =>
+    desk.write(
+      'config.yml',
+      `bootstrap:\n  use_pg_rewind: true\npostgresql:\n  data_dir: ${at('data')}\n  ${more}\n`,
+    );
+  const found = async (): Promise<string> =>
+    (await createScripts()(desk.machine).asLogin()(script, [at('data')], ctx)).stdout.toString();
+  await begin(at('bin/patroni'), [file('use_pg_rewind: false # use_pg_rewind: true')]);
+  expect(await found()).toBe('');
+  const path = file('use_pg_rewind: True');
+  expect(await found()).toBe(`${path}\n`);
+});
 
 onLinux('R-PLAN-2: a REST API that refuses patronictl shows before anything changes', async () => {
   await beginPatroni(at('data'));

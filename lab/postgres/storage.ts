@@ -1,0 +1,39 @@
+import { execFile } from 'node:child_process';
+import { chown, mkdir, readdir, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { nodeSpec } from '../../core/index.js';
+import { layoutOf } from '../../platforms/local/layout.js';
+import type { SampleCluster } from './sample-cluster.js';
+
+export const dataOf = ({ cluster }: SampleCluster, node: string): string =>
+  layoutOf(nodeSpec(cluster, node)).dataDir;
+
+/** A directory that stands for a new disk. The servers may write there, and beside their data. */
+export async function newDisk(sample: SampleCluster): Promise<string> {
+  const disk = join(sample.directory, 'disk');
+  await mkdir(disk);
+  for (const { id } of sample.cluster.nodes) {
+    const { uid, gid } = await stat(dataOf(sample, id));
+    for (const path of [disk, dirname(dataOf(sample, id))]) await chown(path, uid, gid);
+  }
+  return disk;
+}
+
+/** What a change of storage has left in the data directory and beside it. */
+export async function leftOfChange(sample: SampleCluster, node: string): Promise<string[]> {
+  const data = dataOf(sample, node);
+  const names = [
+    ...(await readdir(data)),
+    ...(await readdir(dirname(data))),
+    ...(await readdir(join(data, 'pg_replslot'))),
+  ];
+  return names.filter((name) => /rollgate.(storage|other|old|new|trial|password)|PGSQL/.test(name));
+}
+
+/** What `pg_checksums --check` says of a stopped node. @throws Error where it has none, or a wrong one */
+export async function checkPages({ cluster }: SampleCluster, node: string): Promise<string> {
+  const { current, dataDir } = layoutOf(nodeSpec(cluster, node));
+  const { stdout } = await promisify(execFile)(join(current, 'bin/pg_checksums'), ['--check', '-D', dataDir]);
+  return /Bad checksums: *\d+/.exec(stdout)?.[0].replace(/ +/g, ' ') ?? stdout;
+}

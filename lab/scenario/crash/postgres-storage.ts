@@ -1,0 +1,112 @@
+import { readdir, realpath } from 'node:fs/promises';
+import { join } from 'node:path';
+import { messageOf, waitsFor } from '../../../core/index.js';
+import { StorageChangeSpec } from '../../../core/spec.js';
+import { createSampleCluster } from '../../postgres/cluster.js';
+import type { SampleCluster } from '../../postgres/sample-cluster.js';
+import { checkPages, dataOf, leftOfChange, newDisk } from '../../postgres/storage.js';
+import { inspectNodes } from '../leftovers.js';
+import { runOn, type ScenarioSteps } from '../run.js';
+import { type CrashEnd, crashScenario, type CrashScenario, type Expect } from './scenario.js';
+
+const activities = [
+  'exportStorage',
+  'makeStorage',
+  'compareStorage',
+  'feedStorage',
+  'cutOverStorage',
+  'dropStorage',
+] as const;
+
+/** Three nodes of PostgreSQL under load. @param nodes those that change; default: all */
+export const postgresStorageCrashes = (
+  nodes?: readonly string[],
+): Record<'storage-back' | 'storage', CrashScenario> => ({
+  'storage-back': scenario(
+    {
+      title: 'a change of storage that is rolled back in place of its acceptance',
+      activities,
+      outcome: 'rolled-back',
+    },
+    nodes,
+  ),
+  storage: scenario(
+    {
+      title: 'one node after the other moves to a directory with checksums',
+      activities,
+      outcome: 'completed',
+    },
+    nodes,
+  ),
+});
+
+function scenario(end: CrashEnd, nodes: readonly string[] | undefined): CrashScenario {
+  const isKept = end.outcome === 'completed';
+  return crashScenario<SampleCluster>(end, {
+    run: (steps) =>
+      runChange(nodes, {
+        ...steps,
+        async during({ until, handle }) {
+          // Each wait is bounded, and kills take their time.
+          for (let count = 1; count <= (nodes?.length ?? 3); count++)
+            await until(`${count} have changed`, (s) => 'changed' in s && s.changed.length >= count);
+          const { plan } = await until('the change waits to be accepted', (s) => waitsFor(s) !== undefined);
+          if (isKept) await handle.approve({ by: 'the test', planHash: plan?.hash });
+          else await handle.rollback({ by: 'the test', reason: 'to go back from the last step' });
+        },
+      }),
+    judge: (expect, { sample }) =>
+      judge(expect, sample, isKept ? (nodes ?? sample.cluster.nodes.map((n) => n.id)) : []),
+  });
+}
+
+function runChange(nodes: readonly string[] | undefined, steps: ScenarioSteps) {
+  let disk = '';
+  return runOn(
+    {
+      async make(where) {
+        const sample = await createSampleCluster({ ...where, checksums: false, artifacts: [] });
+        disk = await newDisk(sample);
+        return sample;
+      },
+      start: (client, cluster) =>
+        client.startStorageChange({
+          cluster,
+          storageChange: StorageChangeSpec.parse({
+            ...{
+              name: 's',
+              cluster: cluster.name,
+              nodes,
+              feedFor: '500ms',
+              soak: '500ms',
+              onFailure: 'rollback',
+            },
+            to: { directory: join(disk, '{node}'), checksums: true },
+            probe: { writers: 4, interval: '50ms' },
+          }),
+        }),
+    },
+    steps,
+  );
+}
+
+async function judge(expect: Expect, sample: SampleCluster, moved: readonly string[]): Promise<void> {
+  const disk = join(sample.directory, 'disk');
+  const facts = await inspectNodes(sample);
+  expect(
+    'primaries',
+    facts.flatMap((f) => (f.primary ? [f.id] : [])),
+    ['pg-1'],
+  );
+  expect('on the new disk', (await readdir(disk)).sort(), moved);
+  await sample.stop();
+  for (const { id, ours, idleSlots } of facts) {
+    const data = dataOf(sample, id);
+    expect(`left on ${id}`, [...ours, ...idleSlots, ...(await leftOfChange(sample, id))], []);
+    expect(`data of ${id}`, await realpath(data), moved.includes(id) ? join(disk, id) : data);
+    const pages = await checkPages(sample, id).catch(
+      (error: unknown) => /not enabled/.exec(messageOf(error))?.[0] ?? messageOf(error),
+    );
+    expect(`pages of ${id}`, pages, moved.includes(id) ? 'Bad checksums: 0' : 'not enabled');
+  }
+}

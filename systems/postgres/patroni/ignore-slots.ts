@@ -1,0 +1,33 @@
+import type { ClusterSpec } from '../../../core/index.js';
+import type { PatroniClient } from './client.js';
+import { changeShared, readShared } from './shared-settings.js';
+import type { SharedSettings } from './status.js';
+
+interface Slots {
+  readonly names: readonly string[];
+  readonly type: 'logical' | 'physical';
+}
+
+const nameOf = (entry: unknown): string =>
+  typeof entry === 'object' && entry !== null && 'name' in entry ? String(entry.name) : '';
+
+export const ignoredOf = ({ names }: Slots, settings: SharedSettings | undefined): string[] =>
+  (settings?.ignore_slots ?? []).map(nameOf).filter((name) => names.includes(name));
+
+/**
+ * Patroni drops slots that nobody reads at the moment, but for those in this list. What others have in it stays.
+ * https://patroni.readthedocs.io/en/latest/dynamic_configuration.html
+ */
+export async function ignoreSlots(
+  client: PatroniClient,
+  cluster: ClusterSpec,
+  slots: Slots,
+  wanted: boolean,
+): Promise<void> {
+  const { names, type } = slots;
+  const settings = await readShared(client, cluster);
+  if (ignoredOf(slots, settings).length === (wanted ? names.length : 0)) return;
+  const others = (settings.ignore_slots ?? []).filter((entry) => !names.includes(nameOf(entry)));
+  const list = [...others, ...(wanted ? names.map((name) => ({ name, type })) : [])];
+  await changeShared(client, cluster, { ignore_slots: list.length === 0 ? null : list });
+}

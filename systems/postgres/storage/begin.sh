@@ -1,0 +1,14 @@
+# Make the checkpoints and the empty place of the new storage. `$2` the directory that is wanted, or nothing, `$3` all that is wanted,
+# `$4` the run, `$5` the configuration file of the node.
+. ./places.sh
+place=$(place_for "$1") pivot=$(pivot_for "$1"); other=$pivot.rollgate-other
+# From the note of the pivot on, whatever lies there counts as ours.
+[ ! -e "$other" ] && [ ! -L "$other" ] || fail "$other is there already"
+[ ! -e "$place" ] || [ -z "$(ls -A "$place" 2>&1)" ] || fail "$place is not empty"
+# A node that was copied from another one during its change has them.
+rm -f "$data/rollgate-new" "$data/rollgate-old" && mkdir -m 700 "$state" || exit
+[ ! -e "$place" ] || note found "$place"
+note bin "$bin"; note libraries "$libraries"; note configuration "$4"; note wanted "$2"; note pivot "$pivot"
+[ "$place" = "$other" ] || ln -s "$place" "$other" || exit
+mkdir -p "$place" && chmod --reference="$real" "$place" && sync "${other%/*}/" "${state%/*}/" || exit
+note run "$3"

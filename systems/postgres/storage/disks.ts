@@ -1,0 +1,111 @@
+import { resolve } from 'node:path';
+import { type ClusterSpec, type EffectContext, nodeSpec, RollgateError } from '../../../core/index.js';
+import type { StorageView } from '../../../core/ports/storage.js';
+import type { WantedStorage } from '../../../core/spec.js';
+import { program } from '../../../machines/program.js';
+import { DataDirectory } from '../../data-directory.js';
+import { runJob, runScript } from '../server/job.js';
+import { serverOf } from '../server/primary.js';
+import { settingsOf } from '../server/sessions.js';
+import type { ReplicaDependencies } from '../upgrade/replica.js';
+
+export type StorageDependencies = Pick<ReplicaDependencies, 'sessions' | 'host'>;
+
+const scripts = {
+  look: program(import.meta.url, './look.sh'),
+  inspect: program(import.meta.url, './inspect.sh'),
+  'log-in': program(import.meta.url, './log-in.sh'),
+  begin: program(import.meta.url, './begin.sh'),
+  copy: program(import.meta.url, './copy.sh'),
+  rest: program(import.meta.url, './rest.sh'),
+  'keep-sums': program(import.meta.url, './keep-sums.sh'),
+  make: program(import.meta.url, './make.sh'),
+  compare: program(import.meta.url, './compare.sh'),
+  feed: program(import.meta.url, './feed.sh'),
+  'cut-over': program(import.meta.url, './cut-over.sh'),
+  drop: program(import.meta.url, './drop.sh'),
+  forget: program(import.meta.url, './forget.sh'),
+};
+type Name = keyof typeof scripts;
+type More = Omit<Parameters<typeof runScript>[2], 'script' | 'args'>;
+
+/** One node during one effect: its server, and the scripts of this folder on its machine. Each gets the data directory first. */
+export type Site = ReturnType<typeof siteOf>;
+
+export function siteOf(deps: StorageDependencies, cluster: ClusterSpec, node: string, ctx: EffectContext) {
+  const spec = nodeSpec(cluster, node);
+  const host = deps.host(spec);
+  const data = resolve(DataDirectory.parse(spec.host) ?? '');
+  const { user, database } = settingsOf(cluster);
+  const attempt = (name: Name, args: readonly string[], more: More = {}) =>
+    runScript(host, spec, { script: scripts[name], args: [data, ...args], ...more }, ctx);
+  const linesOf = (name: Name, { code, stdout, stderr }: Awaited<ReturnType<typeof attempt>>): string[] => {
+    if (code === 0) return stdout.split('\n').slice(0, -1);
+    throw new RollgateError(
+      'SYSTEM_REFUSED',
+      `the step "${name}" on the storage of ${node} failed with exit code ${code}: ${stderr.trim().slice(-1500)}`,
+      `Correct that on the machine of ${node}, then retry.`,
+    );
+  };
+  const read = async (name: Name, args: readonly string[], more?: More) =>
+    linesOf(name, await attempt(name, args, more));
+  return {
+    ...serverOf(deps.sessions, cluster, node),
+    ...{ spec, data, ctx, attempt, read },
+    async change(name: Name, args: readonly string[], more?: More) {
+      ctx.heartbeat({ node, kind: name });
+      await host.claim(spec, ctx);
+      return read(name, args, more);
+    },
+    /** A change that takes as long as there is data. */
+    async job(name: Name, args: readonly string[]) {
+      ctx.heartbeat({ node, kind: name });
+      const job = {
+        ...{ script: scripts[name], args: [data, ...args], directory: `${data}.rollgate-storage-job` },
+        env: { PGUSER: user, PGDATABASE: database },
+      };
+      return linesOf(name, await runJob(host, spec, job, ctx));
+    },
+  };
+}
+
+export const directoryOf = ({ directory }: WantedStorage): string =>
+  directory === undefined ? '' : resolve(directory);
+
+/** As the control file has it; empty: as they are. */
+export const checksumsOf = ({ checksums }: WantedStorage): string =>
+  checksums === undefined ? '' : String(Number(checksums));
+
+/** What tells one change from another. */
+export const wantedOf = (to: WantedStorage): string =>
+  JSON.stringify({ directory: directoryOf(to) || undefined, checksums: to.checksums });
+
+interface Disks {
+  readonly view: StorageView;
+  readonly isCutOver: boolean;
+  /** Of the change that is under way, as are the next two; empty without one. */
+  readonly wanted: string;
+  readonly run: string;
+  /** Where the node was read last. */
+  readonly position: string;
+}
+
+export async function readDisks(site: Site, to: WantedStorage): Promise<Disks> {
+  const lines = await site.read('look', [directoryOf(to)]);
+  const [real = '', checksums = '', where, stage, wanted = '', run = '', position = ''] = lines;
+  const isCutOver = stage === 'cut-over';
+  if (checksums === '' && !isCutOver) {
+    throw new RollgateError(
+      'HOST_UNKNOWN',
+      `node ${site.node}: pg_controldata says nothing of ${real}`,
+      "Install it beside the server's own program, and check the data directory in the cluster file.",
+    );
+  }
+  const isWanted = where === 'there' && ['', checksums].includes(checksumsOf(to));
+  const pages = { '': 'not readable', '0': 'without checksums' }[checksums] ?? 'with checksums';
+  const serves = isWanted || (isCutOver && wanted === wantedOf(to)) ? 'new' : 'old';
+  return {
+    view: { serves, name: `${real}, ${pages}`, hasOther: stage !== 'none' },
+    ...{ isCutOver, wanted, run, position },
+  };
+}

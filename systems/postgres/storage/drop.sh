@@ -1,0 +1,13 @@
+# Remove the storage that does not serve, which has to be `$2`, old or new. Its checkpoints stay until the slot is gone as well.
+. ./shadow.sh
+[ -n "$pivot" ] || exit 0
+is_cut_over && serves=new || serves=old
+place=$(readlink -m "$other")
+[ "$serves" != "$1" ] && [ "$place" != "$real" ] || fail "the node serves from its $1 storage"
+rm -f "$state/made" "$state/copied" "$state/run" && touch "$data/rollgate-$serves" && sync "$state" "$data/" || exit
+stop_shadow QUIT
+# Without its control file nobody can start what is left.
+[ ! -d "$place" ] || { rm -f "$place/global/pg_control" && find "$place" -xdev -mindepth 1 -delete; } || exit
+# A directory that was given to us stays, and so does one that is not ours to remove.
+[ ! -d "$place" ] || [ "$place" = "$(readlink -m "$(noted found)/")" ] || rmdir "$place" || [ -L "$other" ] || exit
+rm -f "$other"

@@ -1,0 +1,196 @@
+import { type ClusterSpec, type Position, RollgateError } from '../../../core/index.js';
+import type { StorageFacet, WhichStorage } from '../../../core/ports/storage.js';
+import type { WantedStorage } from '../../../core/spec.js';
+import { waitUntil } from '../../wait.js';
+import { shadowName } from '../server/objects.js';
+import { isUnreachable, parseLsn } from '../server/primary.js';
+import { finds, scalar } from '../server/query.js';
+import { ensureSlot } from '../upgrade/carry-slots.js';
+import {
+  checksumsOf,
+  directoryOf,
+  readDisks,
+  type Site,
+  siteOf,
+  type StorageDependencies,
+  wantedOf,
+} from './disks.js';
+import { inspect } from './inspect.js';
+import { letGo, readNode } from './read-node.js';
+import { countsAnybody, factsOf, logIn, type ServerFacts, shadowSettings } from './shadow.js';
+import { compareSums, keepSums } from './sums.js';
+import { wire } from './wire.js';
+
+/**
+ * Another directory, checksums or both, by a base backup of the node itself that a second server keeps current.
+ * @param isStrict whether the manager of a cluster may let any replica confirm commits, whatever the settings say now
+ */
+export function createStorage(
+  deps: StorageDependencies,
+  isStrict: (cluster: ClusterSpec) => Promise<boolean>,
+): StorageFacet {
+  const wouldCount = async ({ cluster }: Site, facts: ServerFacts): Promise<boolean> =>
+    countsAnybody(facts) || isStrict(cluster);
+  const shadowOf = async (site: Site, until?: Position): Promise<string[]> => {
+    const facts = await replicaFacts(site);
+    // A promotion begins a new timeline, so a shadow that stays on this one never confirms a commit of its node.
+    const timeline = (await wouldCount(site, facts)) ? await timelineOf(site) : 'latest';
+    return shadowSettings(facts, { connection: await connectionOf(site, facts), timeline, until });
+  };
+  const feed = async (site: Site): Promise<void> => {
+    const shadow = await shadowOf(site);
+    await site.on((client) => ensureSlot(client, shadowName));
+    await site.job('feed', [(await factsOf(site)).replayed ?? '', ...shadow]);
+    if (await waitUntil(() => site.on((client) => finds(client, `${slot} AND active`)), soon, site.ctx))
+      return;
+    throw new RollgateError(
+      'SYSTEM_REFUSED',
+      `the other storage of ${site.node} does not stream from it`,
+      `See ${site.data}.rollgate-storage/log on its machine, then retry.`,
+    );
+  };
+  return {
+    inspect: async (cluster, nodes, ctx) =>
+      inspect(deps, cluster, { nodes, isStrict: await isStrict(cluster) }, ctx),
+    look: async (cluster, { node, to }, ctx) => (await readDisks(siteOf(deps, cluster, node, ctx), to)).view,
+    wire: async (cluster, node, ctx) => wire(await answering(siteOf(deps, cluster, node, ctx))),
+    export: (cluster, { node, to }, ctx) => exportNode(siteOf(deps, cluster, node, ctx), to),
+    async make(cluster, { node, to }, at, ctx) {
+      const site = siteOf(deps, cluster, node, ctx);
+      await site.job('make', [at.text, checksumsOf(to), ...(await shadowOf(site, at))]);
+    },
+    async compare(cluster, { node }, at, ctx) {
+      const site = siteOf(deps, cluster, node, ctx);
+      if (at) return compareSums(site, at, await shadowOf(site, at));
+      await replicaFacts(site);
+      const { position, why } = await takeSums(site);
+      const found =
+        why === undefined
+          ? await compareSums(site, position, await shadowOf(site, position))
+          : ({ verdict: 'unknown', position, observed: why } as const);
+      await feed(site);
+      return found;
+    },
+    async feed(cluster, { node, to }, ctx) {
+      const site = siteOf(deps, cluster, node, ctx);
+      await feed(site);
+      // Switchovers follow, and at the end of its timeline it would connect again and again. The slot keeps the log for it.
+      if ((await wouldCount(site, await factsOf(site))) && (await readDisks(site, to)).isCutOver)
+        await site.job('rest', []);
+    },
+    async cutOver(cluster, { node, to }, use, ctx) {
+      const site = siteOf(deps, cluster, node, ctx);
+      if ((await readDisks(site, to)).view.hasOther) await site.job('cut-over', [use]);
+      const { serves, name } = (await readDisks(site, to)).view;
+      if (serves === use) return;
+      throw new RollgateError(
+        'SYSTEM_REFUSED',
+        `${node} has no ${use} storage beside ${name}`,
+        'Start a change to the storage that it is to have.',
+      );
+    },
+    async drop(cluster, { node, to }, which, ctx) {
+      const site = siteOf(deps, cluster, node, ctx);
+      const { serves, hasOther } = (await readDisks(site, to)).view;
+      if (serves === which) throw inUse(node, which);
+      if (hasOther) await drop(site, which);
+    },
+  };
+}
+
+const slot = `SELECT FROM pg_replication_slots WHERE slot_name = '${shadowName}'`;
+const soon = { timeoutMs: 60_000, pollMs: 100 };
+
+const inUse = (node: string, which: WhichStorage): RollgateError =>
+  new RollgateError(
+    'SYSTEM_REFUSED',
+    `${node} serves from its ${which} storage`,
+    'Nothing was changed. Plan again.',
+  );
+
+/** A node that has just been started lets nobody in before it has replayed its log. Whoever asks next says why it does not. */
+async function answering(site: Site): Promise<Site> {
+  const answers = (): Promise<boolean> =>
+    site
+      .on((client) => finds(client, 'SELECT'))
+      .catch((error: unknown) => {
+        if (isUnreachable(error)) return false;
+        throw error;
+      });
+  await waitUntil(answers, soon, site.ctx);
+  return site;
+}
+
+async function replicaFacts(site: Site): Promise<ServerFacts> {
+  const facts = await factsOf(await answering(site));
+  if (facts.isReplica) return facts;
+  throw new RollgateError(
+    'PRIMARY_MOVED',
+    `${site.node} is the primary, and only a replica changes its storage`,
+    'Retry: the primary is moved first.',
+  );
+}
+
+async function timelineOf(site: Site): Promise<string> {
+  const received = () =>
+    site.on((client) =>
+      scalar<string>(
+        client,
+        "SELECT received_tli::text FROM pg_stat_wal_receiver WHERE status = 'streaming'",
+      ),
+    );
+  await waitUntil(async () => (await received()) !== undefined, soon, site.ctx);
+  return (await received()) ?? 'current';
+}
+
+async function connectionOf(site: Site, facts: ServerFacts): Promise<string> {
+  const connection = await logIn(site, facts, 'keep');
+  if (typeof connection === 'string') return connection;
+  throw connection;
+}
+
+/** The export is the base backup, the log from there on, which the slot keeps, and the sums at its position. */
+async function exportNode(site: Site, to: WantedStorage): Promise<Position> {
+  const { view, run, wanted, position } = await readDisks(site, to);
+  if (view.serves === 'new') throw inUse(site.node, 'new');
+  const isBegun = run === site.ctx.runId && wanted === wantedOf(to);
+  if (isBegun && position !== '') return parseLsn(position);
+  const facts = await replicaFacts(site);
+  if (!isBegun) {
+    if (view.hasOther) await drop(site, 'new');
+    await site.change('begin', [
+      directoryOf(to),
+      wantedOf(to),
+      site.ctx.runId,
+      facts.settings['config_file'] ?? '',
+    ]);
+  }
+  await site.on((client) => ensureSlot(client, shadowName));
+  await site.job('copy', [await connectionOf(site, facts), shadowName]);
+  const taken = await takeSums(site);
+  if (taken.why === undefined) return taken.position;
+  throw new RollgateError('SYSTEM_REFUSED', taken.why, 'Retry when that is over.');
+}
+
+/** The shadow rests first: it cannot go back to a position that it has passed. */
+async function takeSums(site: Site): Promise<{ readonly position: Position; readonly why?: string }> {
+  const [least = ''] = await site.job('rest', []);
+  const reading = await readNode(site, parseLsn(least));
+  const { position } = reading;
+  if (reading.kind === 'unread')
+    return { position, why: `${site.node} cannot be read at one position: ${reading.why}` };
+  await keepSums(site, position, reading.sums);
+  return { position };
+}
+
+async function drop(site: Site, which: WhichStorage): Promise<void> {
+  await site.job('drop', [which]);
+  await answering(site);
+  await site.on(async (client) => {
+    if (which === 'new') await letGo(site, client);
+    // Its sender ends a moment after its reader.
+    await waitUntil(async () => !(await finds(client, `${slot} AND active`)), soon, site.ctx);
+    if (await finds(client, slot)) await client.query('SELECT pg_drop_replication_slot($1)', [shadowName]);
+  });
+  await site.change('forget', []);
+}

@@ -1,0 +1,130 @@
+import { existsSync } from 'node:fs';
+import {
+  appendFile,
+  chown,
+  mkdir,
+  readFile,
+  realpath,
+  rename,
+  stat,
+  symlink,
+  writeFile,
+} from 'node:fs/promises';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { checkPages, leftOfChange } from '../../../../../lab/postgres/storage.js';
+import { codesOf, until } from '../fixture.js';
+import { changing, node, pair } from './changing.js';
+
+test('R-MIG-6: a difference that was made by hand in the new copy is named, and the node keeps its storage', async () => {
+  const { real, ask, disk, data } = await pair();
+  // No page of them is in the log that the copy replays.
+  await real.sql('pg-1', 'CHECKPOINT');
+  await real.sql('pg-1', 'SET synchronous_commit = remote_apply; INSERT INTO orders DEFAULT VALUES');
+  const change = changing(real, { directory: join(disk, node) });
+  const at = await change.make();
+  expect(await change.compare(at)).toMatchObject({ verdict: 'pass', position: at });
+  for (const table of ['notes', 'pg_largeobject']) {
+    const file = join(disk, node, String(await ask(`SELECT pg_relation_filepath('${table}')`)));
+    await writeFile(file, (await readFile(file, 'latin1')).replace('needle', 'noodle'), 'latin1');
+  }
+  const { verdict, observed } = await change.compare(at);
+  expect(observed).toMatch(/^2 of \d+ .* differ: postgres.pg_catalog.pg_largeobject, postgres.public.notes$/);
+  expect(verdict).toBe('hold');
+  await expect(change.drop('old')).rejects.toMatchObject({ code: 'SYSTEM_REFUSED' });
+  await change.drop('new');
+  expect(await change.look()).toEqual({ serves: 'old', name: `${data}, without checksums`, hasOther: false });
+  expect(await leftOfChange(real.sample, node)).toEqual([]);
+  expect(existsSync(join(disk, node))).toBe(false);
+});
+
+test('R-MIG-6: all that the node has confirmed goes with it, also back from a storage that does not start', async () => {
+  const { real, ask, set, order, disk, data } = await pair();
+  const change = changing(real, { directory: join(disk, node), checksums: true });
+  const [wire, options] = [await change.wire(), await readFile(join(data, 'postmaster.opts'), 'utf8')];
+  const has = (count: number) =>
+    until(`${count} orders are there`, async () => (await ask('SELECT count(*)::int FROM orders')) === count);
+  await change.make();
+  await change.feed();
+  await order(10);
+  expect(await change.compare()).toMatchObject({ verdict: 'pass' });
+  expect(codesOf(await real.observe())).toEqual([]);
+  await expect(change.cutOver('new')).rejects.toThrow('the node has been started');
+
+  /** Orders over several segments that only the storage which serves has: the second server has died, the primary is gone. */
+  const orderAlone = async (): Promise<void> => {
+    process.kill(parseInt(await readFile(`${data}.rollgate-other/postmaster.pid`, 'utf8')), 'SIGQUIT');
+    for (let i = 0; i < 2; i++) {
+      await real.sql('pg-1', 'SELECT pg_switch_wal()');
+      await order(100);
+    }
+    await real.stop('pg-1');
+  };
+  await set('work_mem', '7MB');
+  await ask("SELECT pg_create_physical_replication_slot('barman', true)");
+  await orderAlone();
+  await change.restartOn('new');
+  await has(210);
+  expect(await realpath(data)).toBe(join(disk, node));
+  expect([await ask('SHOW data_checksums'), await ask('SHOW work_mem'), await change.wire()]).toEqual([
+    'on',
+    '7MB',
+    wire,
+  ]);
+  expect(await ask("SELECT wal_status FROM pg_replication_slots WHERE slot_name = 'barman'")).toBe(
+    'reserved',
+  );
+
+  await real.start('pg-1');
+  await real.ready('pg-1');
+  await change.feed();
+  await orderAlone();
+  await real.stop(node);
+  expect(await checkPages(real.sample, node)).toBe('Bad checksums: 0');
+  await writeFile(join(data, 'global/pg_control'), '');
+  await appendFile(join(data, 'postgresql.conf'), 'no such = line =');
+  await change.cutOver('old');
+  expect(await readFile(join(data, 'postmaster.opts'), 'utf8')).toBe(options);
+  await real.start(node);
+  await has(410);
+  await change.drop('new');
+  expect([await realpath(data), await ask('SHOW data_checksums')]).toEqual([data, 'off']);
+  expect(await leftOfChange(real.sample, node)).toEqual([]);
+});
+
+test('R-MIG-6: what a change would fail on is refused by name', async () => {
+  const { real, set, disk, data } = await pair();
+  const refused = async (to: Parameters<typeof changing>[1]) =>
+    (await changing(real, to).obstacles()).join('\n');
+  expect(await refused({ checksums: true })).toBe('');
+  expect(await refused({ engine: 'bolt' })).toMatch(/^PG_STORAGE_WANTED/);
+  expect(await refused({ directory: join(data, 'new') })).toMatch(
+    /^PG_STORAGE_DIRECTORY: .* lies in the data/,
+  );
+  const space = join(disk, 'space');
+  const { uid, gid } = await stat(disk);
+  await mkdir(space);
+  await chown(space, uid, gid);
+  expect(await refused({ directory: disk })).toMatch(/^PG_STORAGE_DIRECTORY: .* holds something/);
+
+  await real.stop(node);
+  await rename(join(data, 'pg_wal'), space);
+  await symlink(space, join(data, 'pg_wal'));
+  await writeFile(join(data, 'pg_hba.conf'), 'host all all 127.0.0.1/32 scram-sha-256\n');
+  await real.start(node);
+  await real.ready(node);
+  await set('recovery_min_apply_delay', '1h');
+  await set('synchronous_standby_names', '*');
+  await real.sql(node, "SELECT pg_create_physical_replication_slot('s' || i) FROM generate_series(1, 10) i");
+  const all = await refused({ checksums: true });
+  expect(all).toMatch(/^PG_STORAGE_LAYOUT: .*pg_wal, a link to/m);
+  expect(all).toMatch(/^PG_STORAGE_SETTINGS: max_replication_slots is 10 .* needs 11/m);
+  expect(all).toMatch(/^PG_STORAGE_SETTINGS: recovery_min_apply_delay/m);
+  expect(all).toMatch(/^REPLICATION_LOGIN: .*no pg_hba.conf entry/m);
+  expect(all).toMatch(/^PG_STORAGE_ANY_STANDBY/m);
+
+  await symlink(join(data, '../current/bin/pg_controldata'), join(disk, 'pg_controldata'));
+  await writeFile(join(data, 'postmaster.opts'), `${disk}/postgres "-D" "${data}"\n`);
+  expect(await refused({ checksums: true })).toMatch(/^PG_STORAGE_PROGRAMS: .*pg_checksums/m);
+  expect(await leftOfChange(real.sample, node)).toEqual([]);
+});

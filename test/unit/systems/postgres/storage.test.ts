@@ -1,0 +1,143 @@
+import { spawnSync } from 'node:child_process';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { program } from '../../../../machines/program.js';
+import { createDesk, type Desk } from '../../../support/machines/desk.js';
+
+let desk: Desk;
+const at = (path: string): string => join(desk.directory, path);
+
+/** @returns its output; where it fails, its errors after `failed: ` */
+function run(name: string, ...args: string[]): string {
+  const script = program(import.meta.url, `../../../../systems/postgres/storage/${name}.sh`);
+  const env = { desk: desk.directory, PATH: `${at('bin')}:${process.env['PATH'] ?? ''}` };
+  const options = { env, encoding: 'utf8', input: 'a\t2\t7\nb\t3\t8\n' } as const;
+  const { status, stdout, stderr } = spawnSync('sh', ['-c', script, 'sh', at('data'), ...args], options);
+  return status === 0 ? stdout : `failed: ${stderr}`;
+}
+
+const wal = (number: number): string => `pg_wal/00000001000000000000000${number}`;
+
+/** A segment of the log with so many records; `was`: the one that it has been before it was renamed. */
+function segment(storage: string, number: number, records: number, was = number): void {
+  const head = Buffer.alloc(16);
+  head.set(new Uint8Array(BigUint64Array.of(BigInt(was) << 24n).buffer), 8);
+  writeFileSync(
+    at(`${storage}/${wal(number)}`),
+    Buffer.concat([head, Buffer.from('\nrmgr'.repeat(records))]),
+  );
+}
+const records = (number: number): number =>
+  readFileSync(at(`data/${wal(number)}`), 'latin1').split('rmgr').length - 1;
+
+function made(): void {
+  expect(run('begin', at('new'), 'wanted', 'run', at('data/postgresql.conf'))).toBe('');
+  expect(run('copy', 'host=here', 'slot')).toBe('');
+  expect(run('make', '0/5', '1')).toBe('');
+}
+
+describe.runIf(process.platform === 'linux')('R-MIG-6: the scripts of a change of storage', () => {
+  beforeEach(() => {
+    desk = createDesk();
+    for (const name of ['base', 'pg_tblspc', 'pg_replslot', 'pg_wal/archive_status', 'pg_logical/mappings'])
+      mkdirSync(at(`data/${name}`), { recursive: true });
+    desk.write('data/standby.signal', '');
+    desk.write('data/postmaster.opts', `${at('bin/postgres')} "-D" "data"\n`);
+    desk.write(
+      'data/global/pg_control',
+      `Data page checksum version: 0\nBytes per WAL segment: ${2 ** 24}\nMinimum recovery ending location: 0/4\nLatest checkpoint's REDO WAL file: ${wal(1).slice(7)}\n`,
+    );
+    segment('data', 1, 1);
+    for (const name of ['sync', 'pg_verifybackup']) desk.stand(name);
+    desk.stand('pg_controldata', 'cat "$1/global/pg_control"');
+    desk.stand('pg_waldump', 'tail -c +17 "$1"');
+    desk.stand('pg_basebackup', 'cp -a "$desk/data/." "$5" && touch "$5/backup_manifest"');
+    desk.stand('pg_checksums', `sed -i 's/version: 0/version: 1/' "$3/global/pg_control"`);
+    const server = `process.on('SIGINT', () => { fs.rmSync('postmaster.pid'); process.exit(); });
+      fs.writeFileSync('postmaster.pid', String(process.pid)); setTimeout(() => {}, 30000)`;
+    desk.stand(
+      'postgres',
+      `[ "$4" != -C ] || exit 0; ulimit -c 0; cd "$2" && exec ${process.execPath} -e "${server}"`,
+    );
+    desk.stand(
+      'psql',
+      `case $* in
+         *host=good*) grep -qxF '*:*:*:me:secret' "$PGPASSFILE" && echo '42|1' ;;
+         *pg_is_in_recovery*) [ -s postmaster.pid ] && echo 't|t|0/5' ;;
+         *databases) echo one ;;
+         *one) cat "$desk/sums" ;;
+       esac`,
+    );
+  });
+  afterEach(() => desk.remove());
+
+  it('say what is in the way, and touch no directory that holds something', () => {
+    expect(run('inspect', at('new/below'))).toBe('');
+    desk.write('data.rollgate-other/theirs', '');
+    expect(run('inspect', at('new'))).toBe(`taken ${at('data.rollgate-other')}\n`);
+    rmSync(at('data.rollgate-other'), { recursive: true });
+    desk.write('new/theirs', '');
+    expect(run('begin', at('new'))).toMatch(/is not empty/);
+    expect(run('drop', 'new')).toBe('');
+    expect(readdirSync(at('new'))).toEqual(['theirs']);
+    for (const name of ['mv', 'perl', 'python3']) desk.stand(name, 'exit 1');
+    desk.stand('df', 'echo 1024');
+    expect(run('inspect', at('new'))).toMatch(/^exchange .*\ntaken .*\nroom 1 MiB free/);
+    desk.stand('mktemp', 'exit 1');
+    expect(run('inspect', '')).toMatch(/^closed /);
+  });
+
+  it('log in on the node with the password for its upstream, and leave it nowhere', () => {
+    const file = desk.write('pgpass', 'leader:5432:*:me:secret');
+    expect(run('log-in', 'try', '42', file, 'leader', 'host=bad', 'host=good')).toBe('1\n');
+    expect(run('log-in', 'try', '43', file, 'leader', 'host=good')).toMatch(/^failed/);
+    expect(readdirSync(desk.directory).filter((name) => name.startsWith('data.'))).toEqual([]);
+  });
+
+  it('compare at the position of the sums alone, and tell of a server that ends', () => {
+    made();
+    expect(run('keep-sums', '0', '0/5')).toBe('');
+    desk.write('sums', 'b\t3\t9\na\t2\t7\nc\t0\n');
+    expect(run('compare', '0/5', 'databases', 'sums')).toBe('2 5\n\n2\nb\nc\n');
+    expect(run('compare', '0/4', 'databases', 'sums')).toMatch(/was not read at 0\/4/);
+    expect(run('feed', '0/5')).toBe('');
+    expect(run('rest')).toBe('0/4\n');
+    desk.stand('postgres', 'echo "FATAL:  no memory"');
+    expect(run('feed', '0/5')).toMatch(/has ended: FATAL: {2}no memory/);
+  });
+
+  it('cut over only with the whole log, and take nothing damaged back', () => {
+    made();
+    segment('data', 1, 5);
+    segment('data', 3, 2);
+    segment('data', 4, 9, 0);
+    desk.write('data/postgresql.conf', 'good');
+    desk.write('data/pg_wal/archive_status/x.ready', '');
+    expect(run('cut-over', 'new')).toMatch(/neither storage has the segment 0+2 /);
+    expect(realpathSync(at('data'))).toBe(at('data'));
+    segment('data', 2, 1);
+    expect([run('cut-over', 'new'), run('cut-over', 'new')]).toEqual(['', '']);
+    expect(run('look', at('new'))).toBe(`${at('new')}\n1\nthere\ncut-over\nwanted\nrun\n\n`);
+    expect([records(1), records(3), existsSync(at(`data/${wal(4)}`))]).toEqual([5, 2, false]);
+    expect(readdirSync(at('new/pg_wal/archive_status'))).toEqual(['x.ready']);
+    expect(run('drop', 'new')).toMatch(/serves from its new storage/);
+
+    segment('new', 1, 2);
+    segment('new', 3, 4);
+    desk.write('new/global/pg_control', '');
+    desk.write('new/postgresql.conf', 'broken');
+    expect(run('cut-over', 'old')).toBe('');
+    expect([records(1), records(3), desk.read('data/postgresql.conf')]).toEqual([5, 4, 'good']);
+    expect([run('drop', 'new'), run('drop', 'new'), run('forget')]).toEqual(['', '', '']);
+    expect(readdirSync(desk.directory).sort()).toEqual(['bin', 'calls', 'data', 'home']);
+  });
+});
