@@ -187,12 +187,13 @@ export interface Host {
   /**
    * Ask the process to stop and wait until it is gone. Never escalates to SIGKILL.
    * @param options.enough where this holds earlier, the process is not waited for any longer
+   * @param options.wholly its supervisor has ended afterwards too, also where the process did not run
    * @throws HOST_STOP_TIMED_OUT, HOST_UNKNOWN
    */
   stop(
     node: NodeSpec,
     launch: LaunchSpec,
-    options: { timeoutMs: number; pollMs: number; enough?: () => Promise<boolean> },
+    options: { timeoutMs: number; pollMs: number; enough?: () => Promise<boolean>; wholly?: true },
     ctx: EffectContext,
   ): Promise<void>;
   /**

@@ -36,6 +36,7 @@ import { missingRights } from './rights.js';
 import { serviceObstacles } from './runs-node.js';
 import { notRunnable } from './runnable.js';
 import { fetchPrograms, scratchNode } from './scratch.js';
+import { endService } from './service/end.js';
 import { nextStart } from './service/next-start.js';
 import { requireStopped, startNode, statusOf, stopNode } from './service/run.js';
 import { must, unknownHost } from './unknown.js';
@@ -138,7 +139,11 @@ export function createInstalledHost({
       const machine = machineOf(node);
       if (artifact) await machine.installs.fetch?.(machine, version, artifact, ctx);
     },
-    stop: (node, launch, options, ctx) => stopNode(machineOf(node), launch, options, ctx),
+    async stop(node, launch, options, ctx) {
+      const machine = machineOf(node);
+      await stopNode(machine, launch, options, ctx);
+      if (options.wholly) await endService(machine, options.timeoutMs, ctx);
+    },
     async install(node, version, artifact, launch, ctx) {
       const machine = machineOf(node);
       const stopped = () => requireStopped(machine, launch, `version ${version} is to be installed`, ctx);

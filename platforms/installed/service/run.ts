@@ -243,7 +243,7 @@ function stillRuns(
 }
 
 /** By whoever logs in, if no newer effect has begun. @throws EFFECT_OVERTAKEN */
-async function asLatest(
+export async function asLatest(
   machine: Machine,
   { text, args }: Script,
   ctx: EffectContext,
