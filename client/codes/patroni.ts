@@ -50,6 +50,18 @@ export const ofPatroni: Codes = {
     help: 'Wait, or `patronictl reinit`.',
   },
   PATRONI_MEMBER: { means: 'Patroni has a member that the cluster file lacks.', help: 'Add it.' },
+  PATRONI_JOINER: {
+    means:
+      'Patroni of a node that joins has another scope, name, store, address or data directory than is needed, or runs already; or `maxRate` is asked of it.',
+    help: 'Correct its configuration, and leave its unit stopped.',
+    see: 'docs/systems/postgres-growth.md',
+  },
+  PATRONI_JOINER_UNTRIED: {
+    means:
+      'What the service of a node that joins gives its Patroni cannot be read. With a wrong scope or store it would make a cluster of its own.',
+    help: 'Let the user of the server read the files of the unit; or check them yourself, and accept it.',
+    accept: 'patroni-untried',
+  },
   PATRONI_NAME: {
     means: 'The id of a node is not the name of the member at its address.',
     help: 'Use the names of Patroni. Before Patroni 3.2: let `addresses` be its `restapi.connect_address`.',

@@ -7,6 +7,33 @@ export const ofPostgres: Codes = {
     help: '`ALTER ROLE … SUPERUSER`.',
     see: 'docs/systems/postgres-switchover.md#privileges',
   },
+  PG_LOG_GONE: {
+    means: 'A replica asks for log that the primary has removed, and has no archive to take it from.',
+    help: '`rollgate grow FILE --rebuild NODE` makes it anew.',
+    see: 'docs/systems/postgres-growth.md',
+  },
+  PG_GROWTH_SOURCE: {
+    means:
+      'The members cannot feed a new replica: `wal_level` is minimal, senders or slots are too few, its slot is taken, a file of the primary cannot be read, or a replica follows the node that is to be made anew.',
+    help: 'The message says which, and what is needed.',
+    see: 'docs/systems/postgres-growth.md',
+  },
+  PG_JOINER_DISK: {
+    means:
+      'A node that joins has no room for its copy, or its data directory, a tablespace or its `pg_wal` cannot be replaced by a rename.',
+    help: 'Use directories below the mount points, in one that belongs to the user of the server.',
+    see: 'docs/systems/postgres-growth.md',
+  },
+  PG_JOINER_SOFTWARE: {
+    means: 'The machine of a node that joins lacks programs, a preloaded library or a locale of the primary.',
+    help: 'Install them there.',
+  },
+  PG_JOINER_SETTINGS: {
+    means:
+      'With the configuration that it would have, a node that joins would not start, not be reached, or could not lead. No base backup copies files outside of the data directory.',
+    help: 'The message has the settings or the lines of `pg_hba.conf`, and the file.',
+    see: 'docs/systems/postgres-growth.md',
+  },
   PG_REPLAY_PAUSED: {
     means: 'Replay is paused on a replica.',
     help: '`SELECT pg_wal_replay_resume()`, or wait for whoever paused it.',

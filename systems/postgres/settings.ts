@@ -49,6 +49,15 @@ export const PostgresSettings = z.strictObject({
   password: SecretRef.optional().describe(
     'A reference to the password, env:NAME or file:/absolute/path; never the password itself.',
   ),
+  replication: z
+    .strictObject({
+      user: z.string().min(1).describe('A role with REPLICATION.'),
+      password: SecretRef.optional().describe(
+        'A reference to its password; absent: the machines have it, or need none.',
+      ),
+    })
+    .optional()
+    .describe("Whom the first replica that a growth adds logs in as. Default: rollgate's own role."),
   database: z
     .string()
     .min(1)

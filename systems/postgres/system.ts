@@ -10,6 +10,7 @@ import { nodeSpec, RollgateError } from '../../core/index.js';
 import type { VersionRules } from '../../core/plan/plan.js';
 import type { SystemDependencies } from '../../core/ports/data-system.js';
 import { DataDirectory } from '../data-directory.js';
+import { createGrowth } from './growth/growth.js';
 import { createMigration } from './migration/migration.js';
 import { withPatroni } from './patroni/system.js';
 import { createProbe } from './server/probe.js';
@@ -59,6 +60,7 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
     scratch: createScratch(sessions),
     settings: createSettings(sessions),
     switchover: createSwitchover({ sessions, host: deps.host, launch }),
+    growth: createGrowth({ ...deps, sessions, launch }),
     probe: createProbe(sessions),
     migration: createMigration(sessions, deps.host),
   } satisfies DataSystem;

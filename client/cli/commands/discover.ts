@@ -94,10 +94,14 @@ export function clusterFile(found: Discovered): string {
       if (isMap(node) && notes.length > 0)
         node.commentBefore = notes.map((note) => ` decide: ${note}`).join('\n');
     });
+    if (nodes.items.length === 1) nodes.comment = ofSingleNode;
   }
   if (isAsked(found)) document.comment = routingQuestion(found);
   return document.toString(layout);
 }
+
+const ofSingleNode =
+  ' A single node cannot be upgraded while it serves. To give it others, copy its entry for each new machine, then: rollgate grow FILE --add NODE NODE';
 
 const layout = { lineWidth: 0, singleQuote: true };
 

@@ -6,9 +6,11 @@ import type {
   Obstacle,
 } from '../../../core/index.js';
 import type { SystemDependencies } from '../../../core/ports/data-system.js';
+import type { GrowthFacet } from '../../../core/ports/growth.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
 import { createPatroniClient } from './client.js';
 import { readPatroni } from './facts.js';
+import { growthUnderPatroni } from './growth.js';
 import { createMaintenance } from './maintenance.js';
 import { migrationUnderPatroni } from './migration.js';
 import { viewUnderPatroni } from './observe.js';
@@ -28,7 +30,11 @@ const hostObstacles = (cluster: ClusterSpec, host: SystemDependencies['host']): 
 
 /** PostgreSQL as it is, and for clusters with `manager: patroni` what Patroni has a word in. */
 export function withPatroni(
-  own: DataSystem & { readonly switchover: FencedSwitchover; readonly migration: MigrationFacet },
+  own: DataSystem & {
+    readonly switchover: FencedSwitchover;
+    readonly migration: MigrationFacet;
+    readonly growth: GrowthFacet;
+  },
   { sessions, ...deps }: SystemDependencies & { readonly sessions: Sessions },
 ): DataSystem {
   const client = createPatroniClient(deps.secrets);
@@ -41,6 +47,8 @@ export function withPatroni(
     maintenance: createMaintenance(client, deps.host),
   });
   const by = (cluster: ClusterSpec) => (isManaged(cluster) ? managed : own.switchover);
+  const growth = growthUnderPatroni({ ...deps, sessions, launch, client });
+  const grows = (cluster: ClusterSpec) => (isManaged(cluster) ? growth : own.growth);
   return {
     ...own,
     launch,
@@ -55,6 +63,13 @@ export function withPatroni(
       isManaged(cluster) ? Promise.resolve() : own.startAsReplica(cluster, ...input),
     migration: migrationUnderPatroni(own.migration, { client, sessions }),
     storage: storageUnderPatroni({ client, sessions, host: deps.host }),
+    growth: {
+      inspect: (cluster, ...input) => grows(cluster).inspect(cluster, ...input),
+      retire: (cluster, ...input) => grows(cluster).retire(cluster, ...input),
+      fill: (cluster, ...input) => grows(cluster).fill(cluster, ...input),
+      start: (cluster, ...input) => grows(cluster).start(cluster, ...input),
+      admit: (cluster, ...input) => grows(cluster).admit(cluster, ...input),
+    },
     switchover: {
       kind: 'fence',
       look: (cluster, ...input) => by(cluster).look(cluster, ...input),

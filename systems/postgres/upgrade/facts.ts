@@ -12,6 +12,8 @@ export interface NodeFacts {
   readonly version: string;
   readonly identity: string;
   readonly position: string | null;
+  /** Up to where a replica has the log; `null`: it has not asked for any since its start. */
+  readonly received: string | null;
   readonly timeline: number | null;
   readonly senderHost: string | null;
   readonly senderPort: number | null;
@@ -101,6 +103,7 @@ const statement = `
          split_part(current_setting('server_version'), ' ', 1) AS version,
          (SELECT system_identifier::text FROM pg_control_system()) AS identity,
          CASE WHEN r.in_recovery THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END::text AS position,
+         pg_last_wal_receive_lsn()::text AS received,
          CASE WHEN r.in_recovery
               THEN coalesce(w.received_tli, (SELECT timeline_id FROM pg_control_checkpoint()))
               ELSE ${readTimeline}

@@ -20,6 +20,7 @@ import { isManaged, type Sessions } from '../server/sessions.js';
 import { markAsides } from './aside.js';
 import { type IcuUse, unlikeCollations } from './collations.js';
 import { type Answer, type NodeFacts, readFacts, replicationOf, ruleOf } from './facts.js';
+import { logsGone } from './log-gone.js';
 import { obstaclesOf } from './obstacles.js';
 import { slotObstacles } from './slots.js';
 import { stopSafety } from './stop-safety.js';
@@ -38,6 +39,7 @@ export async function observe(
 ): Promise<ClusterView> {
   const answers = markAsides(cluster, await ask(sessions, secrets, cluster));
   const elsewhere = await Promise.all(answers.map((a) => elsewhereOf(host, a, ctx)));
+  const gone = await logsGone(sessions, cluster, answers);
   const groups = [...new Set(cluster.nodes.map((n) => n.group))];
   const startsAsBefore = (id: string | undefined): boolean =>
     cluster.nodes.some((n) => n.id === id && host(n).startsAsBefore === true);
@@ -55,7 +57,10 @@ export async function observe(
     ),
     obstacles: [
       ...elsewhere.flat(),
-      ...obstaclesOf(answers).filter((o) => !(o.code === 'PG_COMMAND_LINE' && startsAsBefore(o.node))),
+      ...gone,
+      ...obstaclesOf(answers)
+        .filter((o) => !(o.code === 'PG_APPLICATION_NAME' && gone.some((g) => g.node === o.node)))
+        .filter((o) => !(o.code === 'PG_COMMAND_LINE' && startsAsBefore(o.node))),
       ...slotObstacles(answers, isManaged(cluster)),
       ...(await unlikeCollations(usesIcu, cluster, answers)),
     ],

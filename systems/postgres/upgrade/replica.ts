@@ -165,7 +165,7 @@ async function connectTo(
  * Targets of a restore, long ago: a primary ignores them; a replica would stop there, or promote itself.
  * https://www.postgresql.org/docs/17/runtime-config-wal.html#RUNTIME-CONFIG-WAL-RECOVERY-TARGET
  */
-const recoveryTargets: Readonly<Record<string, string>> = {
+export const recoveryTargets: Readonly<Record<string, string>> = {
   recovery_target: '',
   recovery_target_lsn: '',
   recovery_target_name: '',

@@ -1,3 +1,4 @@
+import type { ClientBase } from 'pg';
 import { type ClusterSpec, listed, type Obstacle } from '../../../../core/index.js';
 import { endpointOf } from '../../server/conninfo.js';
 import { columnOf, scalar } from '../../server/query.js';
@@ -16,6 +17,17 @@ const ofPrimary = `
    WHERE error IS NULL AND type <> 'local' AND auth_method <> 'reject' AND database <> '{replication}'
      AND user_name <> ARRAY[current_user::text] AND address !~ '^(127\\.|::1$|samehost$)'
    ORDER BY line_number) rules`;
+
+interface ClientRule {
+  readonly type: string;
+  readonly database: readonly string[];
+  readonly users: readonly string[];
+  readonly address: string;
+  readonly netmask: string | null;
+}
+
+export const clientRules = async (client: ClientBase): Promise<ClientRule[]> =>
+  JSON.parse((await scalar<string>(client, ofPrimary)) ?? '[]') as ClientRule[];
 
 /** Which of these (`$1`) no rule of this server has place for. `$2`: where it listens itself. */
 const lacking = `

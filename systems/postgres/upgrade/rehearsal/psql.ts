@@ -111,7 +111,8 @@ export async function psqlOf(
   }
 }
 
-const files = ['passfile', 'sslcert', 'sslkey', 'sslrootcert', 'sslcrl', 'sslcrldir'];
+/** Options of a connection that name a file. */
+export const fileOptions = ['passfile', 'sslcert', 'sslkey', 'sslrootcert', 'sslcrl', 'sslcrldir'];
 
 /** A server works in its data directory, and finds its files from there. */
 const atHome = (
@@ -120,7 +121,7 @@ const atHome = (
 ): Readonly<Record<string, string>> =>
   Object.fromEntries(
     Object.entries(options).map(([key, value]) => {
-      const isName = files.includes(key) && value !== '' && value !== 'system' && !isAbsolute(value);
+      const isName = fileOptions.includes(key) && value !== '' && value !== 'system' && !isAbsolute(value);
       return [key, isName ? join(directory, value) : value];
     }),
   );

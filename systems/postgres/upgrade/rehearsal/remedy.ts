@@ -5,11 +5,16 @@ import { columnOf } from '../../server/query.js';
 import { isManaged, type Sessions } from '../../server/sessions.js';
 import type { Failure, LogIn } from './log-ins.js';
 
+interface Tried extends Pick<LogIn, 'connection'> {
+  readonly follower: Pick<LogIn['follower'], 'id'>;
+  readonly heir: Pick<LogIn['heir'], 'id' | 'hbaFile'>;
+}
+
 /** What lets a follower log in, and on which node it is to be done. The words are those of libpq and of the server. */
 export async function remedyOf(
   sessions: Sessions,
   cluster: ClusterSpec,
-  { follower, heir, connection: { conninfo } }: LogIn,
+  { follower, heir, connection: { conninfo } }: Tried,
   { words, elsewhere }: Failure,
 ): Promise<{ readonly node: string; readonly remedy: string }> {
   const host = conninfo.get('host') ?? conninfo.get('hostaddr') ?? 'localhost';

@@ -15,6 +15,7 @@ import {
 } from '../../../../core/index.js';
 import { createSampleCluster, type SampleClusterOptions } from '../../../../lab/postgres/cluster.js';
 import { type SampleCluster, until } from '../../../../lab/postgres/sample-cluster.js';
+import { withSpareNodes } from '../../../../lab/postgres/spare-nodes.js';
 import { createLocalHost } from '../../../../platforms/local/host.js';
 import { layoutOf } from '../../../../platforms/local/layout.js';
 import { createPostgresSystem } from '../../../../systems/postgres/system.js';
@@ -40,8 +41,13 @@ export interface Real {
   dispose(): Promise<void>;
 }
 
-export async function realCluster(options: SampleClusterOptions = {}): Promise<Real> {
-  const sample = await createSampleCluster(options);
+/** @param spare more nodes in its file, without data */
+export async function realCluster(
+  options: SampleClusterOptions = {},
+  spare?: readonly string[],
+): Promise<Real> {
+  const made = await createSampleCluster(options);
+  const sample = spare ? await withSpareNodes(made, spare) : made;
   const { cluster } = sample;
   const host = createLocalHost({ startGraceMs: 20 });
   const system = createPostgresSystem({ host: () => host, secrets: createSecretResolver() });
@@ -93,7 +99,7 @@ export async function realCluster(options: SampleClusterOptions = {}): Promise<R
     dispose: () => sample.destroy(),
   };
   // The default of 5 s between attempts to connect again would be most of the time of these tests.
-  for (const { id } of cluster.nodes) {
+  for (const { id } of made.cluster.nodes) {
     await sql(id, "ALTER SYSTEM SET wal_retrieve_retry_interval = '50ms'");
     await sql(id, 'SELECT pg_reload_conf()');
   }

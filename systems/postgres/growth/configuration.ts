@@ -1,0 +1,280 @@
+import { relative, resolve } from 'node:path';
+import { type ClusterSpec, listed, type NextStart, type Obstacle } from '../../../core/index.js';
+import { program } from '../../../machines/program.js';
+import { endpointOf } from '../server/conninfo.js';
+import { scalar } from '../server/query.js';
+import { settingsOf } from '../server/sessions.js';
+import { settingBelow } from '../server/system-setting.js';
+import { autoConf, readSetting, writeSetting } from '../upgrade/auto-conf.js';
+import { recoveryTargets } from '../upgrade/replica.js';
+import { addressOf, type HostRules, isLoopback } from './host-rules.js';
+import { failing, isBelow, type Machine, outputOf, realPath, textOf } from './machine.js';
+import { entriesOf, type Member, type Settings } from './members.js';
+
+const atRest = program(import.meta.url, './settings.sh');
+
+/** Any node may be the primary of any other: https://www.postgresql.org/docs/17/hot-standby.html#HOT-STANDBY-ADMIN */
+const alike = [
+  'max_connections',
+  'max_worker_processes',
+  'max_wal_senders',
+  'max_prepared_transactions',
+  'max_locks_per_transaction',
+  'wal_level',
+];
+const tlsFiles = ['ssl_cert_file', 'ssl_key_file', 'ssl_ca_file'];
+const asked = [
+  ...[...alike, ...tlsFiles, ...Object.keys(recoveryTargets)],
+  ...[
+    'data_directory',
+    'hba_file',
+    'port',
+    'listen_addresses',
+    'cluster_name',
+    'ssl',
+    'hot_standby',
+    'max_replication_slots',
+  ],
+  ...[
+    'primary_conninfo',
+    'primary_slot_name',
+    'shared_preload_libraries',
+    'synchronous_commit',
+    'recovery_min_apply_delay',
+  ],
+];
+
+/** What a node that joins will start with, but for whom it follows. */
+export interface Configuration {
+  /** Its own postgresql.conf; `undefined`: it gets that of the primary. */
+  readonly file: string | undefined;
+  readonly settings: Settings;
+  /** The text of its postgresql.auto.conf. */
+  readonly autoConf: string;
+}
+
+interface Found {
+  readonly bin: string;
+  /** See `Disks.own`. */
+  readonly own: string;
+  readonly next: NextStart | undefined;
+}
+
+export const fileOn = async (member: Member, path: string): Promise<string> =>
+  (await member.on((client) =>
+    scalar<string | null>(client, 'SELECT pg_read_file($1, 0, 16777216, true)', [path]),
+  )) ?? '';
+
+/** A postgresql.conf that the command of a service names: https://manpages.debian.org/bookworm/postgresql-common/pg_ctlcluster.1.en.html */
+function fileNamedBy(next: NextStart | undefined): string | undefined {
+  const command = next?.command.join(' ') ?? '';
+  const [, version, name = ''] = /pg_ctlcluster\b.*? (\d+)[-/ ](\S+) start/.exec(command) ?? [];
+  return version === undefined
+    ? /config[-_]file=([^\s"']+)/.exec(command)?.[1]
+    : `/etc/postgresql/${version}/${name}/postgresql.conf`;
+}
+
+/** @throws SYSTEM_REFUSED when its files cannot be read */
+export async function configurationOf(
+  machine: Machine,
+  primary: Member,
+  { bin, own, next }: Found,
+): Promise<Configuration> {
+  const { config_file: theirs = '', data_directory: theirData = '' } = primary.settings;
+  const [inside, ownAuto] = [`${own}/postgresql.conf`, `${own}/${autoConf}`];
+  const absent = await failing(machine, '[ -e "$each" ]', [inside, ownAuto]);
+  const named = fileNamedBy(next);
+  const outside = named !== undefined && !isBelow(machine.dataDir, named) ? named : undefined;
+  const likeTheirs = isBelow(theirData, theirs) ? undefined : theirs;
+  const file = outside ?? (absent.includes(inside) ? likeTheirs : inside);
+  const isCopied = file === undefined || absent.includes(ownAuto);
+  const text = isCopied ? await fileOn(primary, autoConf) : await textOf(machine, ownAuto);
+
+  const settings =
+    file === undefined ? await copied(primary, text) : await settingsAtRest(machine, bin, file, text);
+  const isInherited = (name: string): boolean =>
+    readSetting(text, name) === undefined ? file === undefined : isCopied;
+  const changes = [
+    ...Object.entries(adapted(machine, primary)).filter(([name]) => isInherited(name)),
+    ...Object.entries(recoveryTargets),
+  ].filter(([name, value]) => settings[name] !== value);
+  return {
+    file,
+    settings: { ...settings, ...Object.fromEntries(changes) },
+    autoConf: changes.reduce((changed, [name, value]) => writeSetting(changed, name, value), text),
+  };
+}
+
+/** The files of the primary may say more by now than it has read when it was started. */
+async function copied(primary: Member, auto: string): Promise<Settings> {
+  const settings = { ...primary.settings };
+  for (const name of Object.keys(recoveryTargets)) {
+    const below = await primary.on((client) => settingBelow(client, name));
+    settings[name] = readSetting(auto, name) ?? below ?? settings[name] ?? '';
+  }
+  return settings;
+}
+
+async function settingsAtRest(machine: Machine, bin: string, file: string, input: string): Promise<Settings> {
+  const said = await outputOf(machine, `read ${file}`, {
+    script: atRest,
+    args: [`${bin}/postgres`, file, ...asked],
+    input,
+  });
+  const values = said.split('\n');
+  return Object.fromEntries(asked.map((name, at) => [name, values[at] ?? '']));
+}
+
+const isAny = (address: string): boolean => ['*', '0.0.0.0', '::'].includes(address);
+
+/** What a node has in place of those settings of the primary that are about the primary itself. */
+function adapted({ id, spec }: Machine, { node, spec: theirs, settings }: Member): Settings {
+  const [own, other] = [endpointOf(spec), endpointOf(theirs)];
+  const addresses = entriesOf(settings['listen_addresses']);
+  const kept = isLoopback(own.host) ? [] : addresses.filter(isLoopback);
+  return {
+    ...{ primary_conninfo: '', primary_slot_name: '' },
+    ...(own.port !== other.port && { port: String(own.port) }),
+    ...(own.host !== other.host &&
+      !addresses.some(isAny) && { listen_addresses: [...kept, own.host].join(',') }),
+    ...(settings['cluster_name'] === node && { cluster_name: id }),
+  };
+}
+
+/** A base backup brings what lies in the data directory, and nothing else. */
+export async function hostRulesOf(
+  machine: Machine,
+  primary: Member,
+  { file, settings }: Configuration,
+  own: string,
+): Promise<Omit<HostRules, 'replicator'>> {
+  const { hba_file: path = '', ssl } = settings;
+  const hasTls = ssl === 'on';
+  if (file === undefined && isBelow(primary.settings['data_directory'] ?? '', path)) {
+    return {
+      hasTls,
+      text: await fileOn(primary, path),
+      place: `${path} on ${primary.node}, which is copied`,
+    };
+  }
+  const now = isBelow(machine.dataDir, path) ? resolve(own, relative(machine.dataDir, path)) : path;
+  return { hasTls, text: await textOf(machine, now), place: `${now} on the machine of ${machine.id}` };
+}
+
+/** Whether the node would start on its copy, answer at its address, and could lead. */
+export async function configurationObstacles(
+  cluster: ClusterSpec,
+  machine: Machine,
+  primary: Member,
+  configuration: Configuration,
+  found: Found,
+): Promise<Obstacle[]> {
+  const { id } = machine;
+  const { file, settings } = configuration;
+  const refusal = (message: string, remedy: string): Obstacle => ({
+    code: 'PG_JOINER_SETTINGS',
+    node: id,
+    message,
+    remedy,
+  });
+  const wanted = Object.entries(await wantedSettings(cluster, machine, primary, settings, found.next)).filter(
+    ([name, value]) => settings[name] !== value && !primary.onCommandLine.includes(name),
+  );
+  const theirData = primary.settings['data_directory'] ?? '';
+  const files = [
+    ...(file === undefined ? primary.files : []),
+    ...(settings['ssl'] === 'on' ? tlsFiles.map((name) => settings[name] ?? '') : []),
+  ];
+  const unread = await failing(
+    machine,
+    '[ -r "$each" ]',
+    files.filter((f) => f.startsWith('/') && !isBelow(theirData, f) && !isBelow(machine.dataDir, f)),
+  );
+  const elsewhere = await otherDirectory(machine, primary, configuration, found);
+  const place =
+    file === undefined
+      ? `the configuration of ${primary.node}, which is copied`
+      : `${file} on the machine of ${id}`;
+  return [
+    ...(wanted.length === 0
+      ? []
+      : [
+          refusal(
+            `${id} would start with ${wanted.map(([name]) => `${name} = '${settings[name] ?? ''}'`).join(', ')}, and could not serve beside ${primary.node} so`,
+            `Set in ${place}: ${wanted.map(([name, value]) => `${name} = '${value}'`).join(', ')}`,
+          ),
+        ]),
+    ...(unread.length === 0
+      ? []
+      : [
+          refusal(
+            `${id} would not start without ${listed(unread)}, which no base backup copies`,
+            `Put that on the machine of ${id}, so that the user of its server may read it.`,
+          ),
+        ]),
+    ...(elsewhere === undefined
+      ? []
+      : [
+          refusal(
+            `${id} would be started on ${elsewhere}, and its data directory is ${machine.dataDir}`,
+            `Correct host.dataDir of ${id}, its service, or data_directory in ${place}.`,
+          ),
+        ]),
+    ...(found.next?.command.length === 0
+      ? [refusal(`the unit of ${id} is not there, or starts nothing`, `Correct host.service of ${id}.`)]
+      : []),
+  ];
+}
+
+async function wantedSettings(
+  cluster: ClusterSpec,
+  { spec }: Machine,
+  primary: Member,
+  settings: Settings,
+  next: NextStart | undefined,
+): Promise<Settings> {
+  const { host, port } = endpointOf(spec);
+  const listens = async (on: Settings, at: string): Promise<boolean> => {
+    const addresses = entriesOf(on['listen_addresses']);
+    if (addresses.some((one) => isAny(one) || (isLoopback(one) && isLoopback(at)))) return true;
+    return (await Promise.all(addresses.map(addressOf))).includes(await addressOf(at));
+  };
+  const theirs = endpointOf(primary.spec);
+  // Where an address is translated on the way to the primary, nothing follows from that of the node.
+  const isDirect =
+    primary.settings['port'] === String(theirs.port) && (await listens(primary.settings, theirs.host));
+  const hasMore = (name: string): boolean =>
+    spec.promote === 'never' && Number(settings[name]) > Number(primary.settings[name]);
+  const waits = (on: Settings): boolean => !['off', 'local'].includes(on['synchronous_commit'] ?? '');
+  const slots = cluster.nodes.length - 1;
+  return {
+    ...Object.fromEntries(
+      alike.filter((name) => !hasMore(name)).map((name) => [name, primary.settings[name] ?? '']),
+    ),
+    // One that applies with a delay would never be seen to have caught up.
+    ...{ hot_standby: 'on', recovery_min_apply_delay: '0' },
+    ...(isDirect && next?.env['PGPORT'] !== String(port) && { port: String(port) }),
+    ...(isDirect && !(await listens(settings, host)) && { listen_addresses: `localhost,${host}` }),
+    ...(settingsOf(cluster).tls && { ssl: 'on' }),
+    ...(waits(primary.settings) && !waits(settings) && { synchronous_commit: 'on' }),
+    ...(Number(settings['max_replication_slots']) < slots && { max_replication_slots: String(slots) }),
+  };
+}
+
+/** The data directory that configuration or service name, where that is not the node's. */
+async function otherDirectory(
+  machine: Machine,
+  primary: Member,
+  { file, settings }: Configuration,
+  { next }: Found,
+): Promise<string | undefined> {
+  const written =
+    file === undefined
+      ? await primary.on((client) => settingBelow(client, 'data_directory'))
+      : settings['data_directory'];
+  // The server answers with the directory of the file where that names none.
+  const isNamed = written !== undefined && (file === undefined || written !== resolve(file, '..'));
+  const used = isNamed ? written : / -D ?(\/\S+)/.exec(next?.command.join(' ') ?? '')?.[1];
+  if (used === undefined || used === machine.dataDir) return undefined;
+  return (await realPath(machine, used)) === (await realPath(machine, machine.dataDir)) ? undefined : used;
+}

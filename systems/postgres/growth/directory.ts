@@ -1,0 +1,132 @@
+import type { LaunchSpec } from '../../../core/index.js';
+import { program } from '../../../machines/program.js';
+import { runJob, type Script } from '../server/job.js';
+import { failedOn, linesOf, type Machine, outputOf, realPath } from './machine.js';
+
+const work = program(import.meta.url, './work.sh');
+const look = program(import.meta.url, './look.sh');
+const copy = program(import.meta.url, './copy.sh');
+const inPlace = program(import.meta.url, './put-in-place.sh');
+const keepOwn = program(import.meta.url, './keep-own.sh');
+const linksAside = program(import.meta.url, './links-aside.sh');
+
+/** A tablespace outside of the data directory of the primary. */
+export interface Tablespace {
+  /** `pg_tblspc/<oid>` */
+  readonly link: string;
+  readonly location: string;
+}
+
+/** A directory of a node that is filled beside its place, and then renamed. */
+export interface Place {
+  /** What leads there from the data directory; `.`: it is that itself. */
+  readonly link: string;
+  readonly path: string;
+  /** The node has had it before. */
+  readonly isOwn: boolean;
+  /** `unwritable`: the directory above it, `mounted`, or `free` to be renamed. */
+  readonly how: string;
+  readonly entries: number;
+  readonly device: string;
+  readonly freeBytes: number;
+}
+
+export interface Disks {
+  /** Where the configuration files lie now that the node has had in its data directory. */
+  readonly own: string;
+  readonly places: readonly Place[];
+}
+
+export async function lookAtDisks(machine: Machine, tablespaces: readonly Tablespace[]): Promise<Disks> {
+  const args = [machine.dataDir, ...tablespaces.flatMap((t) => [t.link, t.location])];
+  const said = await outputOf(machine, 'look at its disks', { script: look, args });
+  const [[, own = ''] = [], ...places] = linesOf(said).map((line) => line.split('\t'));
+  return {
+    own,
+    places: places.map(([, link = '', path = '', whose, how = '', entries, device = '', free]) => ({
+      ...{ link, path, how, device, isOwn: whose === 'own' },
+      ...{ entries: Number(entries), freeBytes: Number(free) },
+    })),
+  };
+}
+
+/** Whatever works on the copy is a job in one place, so that it ends what worked on it before. */
+async function onCopy(machine: Machine, what: string, { script, args, env = {} }: Script): Promise<void> {
+  const { id, host, spec, dataDir, ctx } = machine;
+  await host.claim(spec, ctx);
+  const making = { script: `${work}\nmkdir -p -m 700 "$work" && printf %s "$work/job"`, args: [dataDir] };
+  const directory = await outputOf(machine, `make a directory beside ${dataDir}`, making);
+  const ended = await runJob(host, spec, { directory, script, args: [dataDir, ...args], env }, ctx);
+  if (ended.code !== 0) throw failedOn(id, what, ended);
+}
+
+interface Backup {
+  readonly bin: string;
+  readonly options: readonly string[];
+  readonly env: Readonly<Record<string, string>>;
+  readonly tablespaces: readonly Tablespace[];
+  readonly places: readonly Place[];
+}
+
+/** Leave a whole copy beside the data directory. @throws SYSTEM_REFUSED */
+export function makeCopy(
+  machine: Machine,
+  { bin, options, env, tablespaces, places }: Backup,
+): Promise<void> {
+  const staged = places
+    .filter((p) => p.link !== '.')
+    .map(({ link, path }) => ({ link, to: `${path}.rollgate-growth` }));
+  const mappings = staged.map(({ link, to }) => {
+    const from = tablespaces.find((t) => t.link === link)?.location;
+    if (from === undefined) return `--waldir=${to}`;
+    return `--tablespace-mapping=${[from, to].map((path) => path.replaceAll('=', '\\=')).join('=')}`;
+  });
+  const args = [bin, ...staged.map((s) => s.to), '--', ...options, ...mappings];
+  return onCopy(machine, 'take a base backup', { script: copy, args, env });
+}
+
+export const discardCopy = (machine: Machine): Promise<void> =>
+  onCopy(machine, 'remove a copy that is not finished', { script: `${work}\ndiscard`, args: [] });
+
+/** @param autoConf may hold a password */
+export async function putInPlace(machine: Machine, autoConf: string): Promise<void> {
+  await machine.host.claim(machine.spec, machine.ctx);
+  await outputOf(machine, 'put the copy in place', {
+    script: inPlace,
+    args: [machine.dataDir],
+    input: autoConf,
+  });
+}
+
+/** Remove the little that is left beside the data directory once there is no copy. */
+export async function endWork(machine: Machine): Promise<void> {
+  await machine.host.claim(machine.spec, machine.ctx);
+  await outputOf(machine, 'tidy up', { script: `${work}\nrm -rf "$work"`, args: [machine.dataDir] });
+}
+
+export const keepConfiguration = (machine: Machine): Promise<void> =>
+  onCopy(machine, 'keep its configuration', { script: keepOwn, args: [] });
+
+/** Set the data of a stopped node aside, on all its disks. @returns where it is, if there was any */
+export async function setAside(
+  machine: Machine,
+  suffix: string,
+  launch: LaunchSpec,
+): Promise<{ kept?: string }> {
+  const { host, spec, dataDir, ctx } = machine;
+  await host.claim(spec, ctx);
+  // A local host would rename a link itself, and the node would be made anew on the disk that it has left.
+  const real = host.startsAsBefore ? dataDir : await realPath(machine, dataDir);
+  const there = real === dataDir ? spec : { ...spec, host: { ...spec.host, dataDir: real } };
+  if (!host.startsAsBefore)
+    await outputOf(machine, `look at ${real}`, {
+      script: '[ ! -d "$1" ] || rmdir --ignore-fail-on-non-empty "$1"',
+      args: [real],
+    });
+  const aside = await host.moveDataAside(there, suffix, launch, ctx);
+  await host.makeDataDirectory(there, ctx);
+  const [kept] = linesOf(
+    await outputOf(machine, 'set its other disks aside', { script: linksAside, args: [aside, suffix] }),
+  );
+  return kept === undefined ? {} : { kept };
+}

@@ -1,0 +1,190 @@
+import { type ClusterSpec, type EffectContext, nodeSpec, RollgateError } from '../../../core/index.js';
+import type { GrowthFacet, Joining } from '../../../core/ports/growth.js';
+import { waitUntil } from '../../wait.js';
+import { formatConninfo } from '../server/conninfo.js';
+import { primaryOf } from '../server/primary.js';
+import { writeSetting } from '../upgrade/auto-conf.js';
+import { ensureSlot, slotOf } from '../upgrade/carry-slots.js';
+import { repoint, standbySignal } from '../upgrade/replica.js';
+import { answersAs } from '../upgrade/switchover/resume.js';
+import { beforeOf } from './before.js';
+import { discardCopy, endWork, keepConfiguration, makeCopy, putInPlace, setAside } from './directory.js';
+import { inspect } from './inspect.js';
+import { type GrowthDependencies, lookAtJoiner } from './joiner.js';
+import { connectionFor } from './login.js';
+import { failing, type Machine, machineOf } from './machine.js';
+import { askMembers, askPrimary, type Member, type Members, streamingFrom, without } from './members.js';
+import { noProspect } from './needs.js';
+import { admitToRule, canBeKept, ruleOf, ruleWithout, withdrawFromRule } from './rule.js';
+import { dropSlot, keepsLog } from './slots.js';
+
+/** Replicas by a base backup: https://www.postgresql.org/docs/17/warm-standby.html#STANDBY-SERVER-SETUP */
+export function createGrowth(deps: GrowthDependencies): GrowthFacet {
+  const { sessions } = deps;
+  return {
+    inspect: (cluster, wanted, ctx) => inspect(deps, cluster, wanted, ctx).catch(noProspect),
+
+    async retire(cluster, joining, { suffix, forGood, stopMs }, ctx) {
+      const { node } = joining;
+      const before = beforeOf(joining);
+      const primary = await primaryBeside(deps, cluster, node);
+      const streaming = streamingFrom(primary);
+      const left = streaming.filter((name) => name !== node.toLowerCase());
+      const rule = forGood ? ruleWithout(primary, node, before) : ruleOf(primary);
+      if (left.length < streaming.length && !canBeKept(rule, left)) throw isNeeded(node, primary);
+      if (forGood) await withdrawFromRule(primary, node, before, ctx);
+
+      const machine = joinerOf(deps, cluster, node, ctx);
+      const launch = deps.launch(cluster, node);
+      await machine.host.stop(machine.spec, launch, { timeoutMs: stopMs, pollMs: 50 }, ctx);
+      await discardCopy(machine);
+      await dropSlot(primary, slotFor(joining), node, ctx);
+      await (forGood ? endWork(machine) : keepConfiguration(machine));
+      const kept = await setAside(machine, suffix, launch);
+      // Last, so that a replica that is down does not leave the primary keeping log.
+      for (const replica of (await askMembers(sessions, without(cluster, node))).replicas) {
+        if (forGood) await withdrawFromRule(replica, node, before, ctx);
+        await dropSlot(replica, slotFor(joining), node, ctx);
+      }
+      return kept;
+    },
+
+    async fill(cluster, joining, ctx) {
+      const machine = joinerOf(deps, cluster, joining.node, ctx);
+      if (!(await isFilled(machine))) {
+        await copyPrimary(
+          deps,
+          cluster,
+          joining,
+          machine,
+          await askMembers(sessions, without(cluster, joining.node)),
+        );
+      }
+      await endWork(machine);
+    },
+
+    async start(cluster, { node }, ctx) {
+      const machine = joinerOf(deps, cluster, node, ctx);
+      const { host, spec } = machine;
+      const launch = deps.launch(cluster, node);
+      const failed = (seen: string) =>
+        new RollgateError(
+          'HOST_START_FAILED',
+          `${node} ${seen}`,
+          `See the log of ${node}, remove the cause and retry, or roll back.`,
+        );
+      if (!(await isFilled(machine))) throw failed('has no data to start on');
+      await host.start(spec, launch, ctx);
+      const answers = async (): Promise<boolean> => {
+        if (await answersAs(deps, cluster, node, 'replica')) return true;
+        if ((await host.status(spec, launch, ctx)).kind === 'stopped')
+          throw failed('was started, and has ended again');
+        return false;
+      };
+      // It answers when it has applied the log of its copy, which may take hours: that is for the gate to wait for.
+      if (!(await waitUntil(answers, { timeoutMs: 60_000, pollMs: 100 }, ctx))) return;
+      // The primary may have moved since the copy.
+      const primary = await primaryOf(sessions, cluster);
+      await primary.on((client) => repoint(sessions, cluster, node, { id: primary.node, client }));
+    },
+
+    admit: async (cluster, joining, ctx) =>
+      admitToRule(await askMembers(sessions, cluster), joining.node, beforeOf(joining), ctx),
+  };
+}
+
+export function joinerOf(
+  { host }: GrowthDependencies,
+  cluster: ClusterSpec,
+  node: string,
+  ctx: EffectContext,
+): Machine {
+  const spec = nodeSpec(cluster, node);
+  return machineOf(host(spec), spec, ctx);
+}
+
+/** No data is set aside unless another node takes the writes. @throws PRIMARY_MOVED, SYSTEM_UNREACHABLE */
+export async function primaryBeside(
+  deps: GrowthDependencies,
+  cluster: ClusterSpec,
+  node: string,
+): Promise<Member> {
+  if (!(await answersAs(deps, cluster, node, 'primary')))
+    return askPrimary(deps.sessions, without(cluster, node));
+  throw new RollgateError(
+    'PRIMARY_MOVED',
+    `${node} takes writes, and its data was to be set aside`,
+    'Nothing was changed. Move the primary to another node, then retry.',
+  );
+}
+
+export const isNeeded = (node: string, primary: Member): RollgateError =>
+  new RollgateError(
+    'GATE_HELD',
+    `without ${node} each commit on ${primary.node} would wait: too few other replicas stream`,
+    'Nothing was changed. Bring the other replicas back, then retry.',
+  );
+
+const slotFor = (joining: Joining): string => beforeOf(joining).slots[joining.node] ?? slotOf(joining.node);
+
+/** @throws SYSTEM_REFUSED for data that would start as a primary */
+async function isFilled(machine: Machine): Promise<boolean> {
+  const { id, dataDir } = machine;
+  const [version, signal] = [`${dataDir}/PG_VERSION`, `${dataDir}/${standbySignal}`];
+  const absent = await failing(machine, '[ -e "$each" ]', [version, signal]);
+  if (absent.includes(version)) return false;
+  if (!absent.includes(signal)) return true;
+  throw new RollgateError(
+    'SYSTEM_REFUSED',
+    `${dataDir} of ${id} holds data that is no standby's, and that this run has not put there`,
+    'Find out what it is and move it away, then retry.',
+  );
+}
+
+async function copyPrimary(
+  { secrets }: GrowthDependencies,
+  cluster: ClusterSpec,
+  joining: Joining,
+  machine: Machine,
+  members: Members,
+): Promise<void> {
+  const { primary } = members;
+  const { id, ctx } = machine;
+  const joiner = await lookAtJoiner(secrets, cluster, machine, members);
+  if ('code' in joiner) throw new RollgateError('SYSTEM_REFUSED', joiner.message, joiner.remedy);
+  const slot = slotFor(joining);
+  if (!(await keepsLog(primary, slot))) {
+    // A copy from before could not go on from where it ends.
+    await discardCopy(machine);
+    await dropSlot(primary, slot, id, ctx);
+    await primary.on((client) => ensureSlot(client, slot));
+  }
+  const { options: connection, env } = connectionFor(joiner.login, primary);
+  const { maxRate } = joining;
+  const options = [
+    `--dbname=${formatConninfo(connection)}`,
+    // A backup that streams by a slot counts as a standby for `*`, and confirms nothing before a file of the log is full:
+    // ReceiveXlogStream in src/bin/pg_basebackup/receivelog.c
+    ...(ruleOf(primary)?.names.includes('*')
+      ? ['--wal-method=fetch']
+      : ['--wal-method=stream', `--slot=${slot}`]),
+    // It takes from 32 kB to 1 GB a second.
+    ...(maxRate === undefined
+      ? []
+      : [`--max-rate=${Math.min(2 ** 20, Math.max(32, Math.floor(maxRate / 1024)))}k`]),
+  ];
+  try {
+    await makeCopy(machine, { ...joiner, options, env, tablespaces: primary.tablespaces });
+  } catch (error) {
+    // The run waits for a person now, and the slot would fill the disk of the primary meanwhile.
+    if (error instanceof RollgateError && error.code === 'SYSTEM_REFUSED')
+      await dropSlot(primary, slot, id, ctx);
+    throw error;
+  }
+  const following = writeSetting(
+    joiner.configuration.autoConf,
+    'primary_conninfo',
+    formatConninfo(joiner.conninfo),
+  );
+  await putInPlace(machine, writeSetting(following, 'primary_slot_name', slot));
+}

@@ -1,0 +1,150 @@
+import { lookup } from 'node:dns/promises';
+import { BlockList, isIP } from 'node:net';
+import { type ClusterSpec, listed, type NodeSpec, type Obstacle } from '../../../core/index.js';
+import { endpointOf } from '../server/conninfo.js';
+import { settingsOf } from '../server/sessions.js';
+import type { Member } from './members.js';
+import { clientRules } from '../upgrade/rehearsal/client-rules.js';
+
+/** Somebody who logs in by TCP. */
+interface Visitor {
+  readonly database: string;
+  readonly user: string;
+  /** An address, a network as `address/bits`, or a name. */
+  readonly from: string;
+  readonly isEncrypted: boolean;
+  readonly lacksPassword?: boolean;
+}
+
+/** `undefined`: only a server could tell. */
+type Answer = boolean | undefined;
+
+/** `255.255.255.0` → 24 */
+const bitsOf = (mask: string): number =>
+  mask
+    .split(/[.:]/)
+    .map((part) => parseInt(part || '0', mask.includes(':') ? 16 : 10).toString(2))
+    .join('')
+    .replaceAll('0', '').length;
+
+function covers(rule: string, from: string): Answer {
+  if (rule === 'all' || rule === from) return true;
+  const [[network = '', bits], [address = '', own = '128']] = [rule.split('/'), from.split('/')];
+  const family = isIP(network);
+  if (family === 0 || isIP(address) === 0 || !(Number(bits) <= (family === 4 ? 32 : 128))) return undefined;
+  if (family !== isIP(address) || Number(own) < Number(bits)) return false;
+  const [list, type] = [new BlockList(), family === 4 ? 'ipv4' : 'ipv6'] as const;
+  list.addSubnet(network, Number(bits), type);
+  return list.check(address, type);
+}
+
+function names(field: string, name: string, byAll = true): Answer {
+  const entries = field.split(',');
+  if ((byAll && entries.includes('all')) || entries.some((entry) => entry.replaceAll('"', '') === name))
+    return true;
+  return entries.some((entry) => /^("?\/|[+@]|same(user|role|group)$)/.test(entry)) ? undefined : false;
+}
+
+/**
+ * Whether the text of a pg_hba.conf lets somebody in. No server runs on it yet that could be asked.
+ * https://www.postgresql.org/docs/17/auth-pg-hba-conf.html
+ */
+function letsIn(text: string, visitor: Visitor): Answer {
+  const possible = new Set<boolean>();
+  for (const line of text.replaceAll(/\\\r?\n/g, '').split('\n')) {
+    const fields =
+      line
+        .replace(/#.*/, '')
+        .replaceAll(/,\s+/g, ',')
+        .match(/(?:"[^"]*"|\S)+/g) ?? [];
+    const [type = '', database = '', user = '', address = '', next = '', last = ''] = fields;
+    if (type.startsWith('include')) return undefined;
+    if (!['host', 'hostnogssenc', visitor.isEncrypted ? 'hostssl' : 'hostnossl'].includes(type)) continue;
+    const [network, method] = isIP(next) === 0 ? [address, next] : [`${address}/${bitsOf(next)}`, last];
+    const matches = [
+      names(database, visitor.database, visitor.database !== 'replication'),
+      names(user, visitor.user),
+      covers(network, visitor.from),
+    ];
+    if (matches.includes(false)) continue;
+    const passes =
+      method !== 'reject' &&
+      !(visitor.lacksPassword && ['scram-sha-256', 'md5', 'password'].includes(method));
+    if (!matches.includes(undefined)) return possible.has(!passes) ? undefined : passes;
+    possible.add(passes);
+  }
+  return possible.has(true) ? undefined : false;
+}
+
+/** A name that the worker does not know stays a name, of which no rule with an address can be told. */
+export const addressOf = (host: string): Promise<string> =>
+  lookup(host).then(
+    (found) => found.address,
+    () => host,
+  );
+
+export const isLoopback = (host: string): boolean => /^(localhost$|127\.|::1$)/.test(host);
+
+/** The rules that a node will have. */
+export interface HostRules {
+  readonly text: string;
+  /** Where somebody changes them. */
+  readonly place: string;
+  readonly hasTls: boolean;
+  /** Whom replicas log in as. */
+  readonly replicator: string;
+}
+
+/** The run ends with switchovers: a node that joins has to let in the worker, each other node, and the clients of the primary. */
+export async function hostRuleObstacles(
+  cluster: ClusterSpec,
+  primary: Member,
+  spec: NodeSpec,
+  { text, place, hasTls, replicator }: HostRules,
+): Promise<Obstacle[]> {
+  const { user, database, password, tls } = settingsOf(cluster);
+  const at = (node: NodeSpec): Promise<string> => addressOf(endpointOf(node).host);
+  const isBesidePrimary = isLoopback(primary.worker) && !isLoopback(await at(spec));
+  const worker = isBesidePrimary ? await at(primary.spec) : primary.worker;
+  const mayLead = spec.promote !== 'never';
+  const followers = await Promise.all(cluster.nodes.filter((n) => mayLead && n.id !== spec.id).map(at));
+  const needed: Visitor[] = [
+    { user, database, from: worker, isEncrypted: tls !== undefined, lacksPassword: password === undefined },
+    ...followers.map((from) => ({ user: replicator, database: 'replication', from, isEncrypted: hasTls })),
+  ];
+  const own = await at(spec);
+  const clients = (mayLead ? await primary.on(clientRules) : [])
+    .filter((rule) => rule.address !== own)
+    .flatMap((rule) => {
+      const from = rule.netmask === null ? rule.address : `${rule.address}/${bitsOf(rule.netmask)}`;
+      const isEncrypted = rule.type === 'hostssl';
+      return rule.database
+        .filter((name) => name !== 'replication')
+        .flatMap((name) => rule.users.map((role) => ({ database: name, user: role, from, isEncrypted })));
+    });
+  const linesFor = (visitors: readonly Visitor[]): string =>
+    listed([
+      ...new Set(
+        visitors.map(
+          (v) =>
+            `"host ${v.database} ${v.user} ${v.from}${['', '/32', '/128'][[0, 4, 6].indexOf(isIP(v.from))] ?? ''}"`,
+        ),
+      ),
+    ]);
+  const refused = needed.filter((v) => letsIn(text, v) === false);
+  const doubted = [
+    ...needed.filter((v) => letsIn(text, v) === undefined),
+    ...clients.filter((v) => letsIn(text, v) !== true),
+  ];
+  const both = {
+    node: spec.id,
+    remedy: `Add such lines to ${place}, each with the method that ${primary.node} asks of them.`,
+  };
+  if (refused.length > 0) {
+    const message = `${spec.id} has to let in the worker, and the other nodes while it is the primary; it would have no rule that does for ${linesFor([...refused, ...doubted])}`;
+    return [{ ...both, code: 'PG_JOINER_SETTINGS', message }];
+  }
+  if (doubted.length === 0) return [];
+  const message = `no rule is seen by which ${spec.id} would let in ${linesFor(doubted)}; included files, groups and names of hosts are not followed`;
+  return [{ ...both, code: 'PG_HOST_RULES', message, acceptAs: 'host-rules' }];
+}

@@ -1,0 +1,91 @@
+import { dirname, relative, resolve } from 'node:path';
+import type { ClusterSpec, NextStart, Obstacle, SecretResolver } from '../../../core/index.js';
+import { type Conninfo, parseConninfo, redirect } from '../server/conninfo.js';
+import { settingsOf } from '../server/sessions.js';
+import { fileOptions } from '../upgrade/rehearsal/psql.js';
+import type { ReplicaDependencies } from '../upgrade/replica.js';
+import { type Configuration, configurationOf } from './configuration.js';
+import { type Disks, lookAtDisks } from './directory.js';
+import type { Login } from './login.js';
+import { isBelow, type Machine } from './machine.js';
+import type { Members } from './members.js';
+import { findPrograms } from './needs.js';
+
+export interface GrowthDependencies extends ReplicaDependencies {
+  readonly secrets: SecretResolver;
+}
+
+/** How a node would be made: `inspect` tries what `fill` uses. */
+export interface Joiner extends Disks {
+  readonly bin: string;
+  readonly next: NextStart | undefined;
+  readonly configuration: Configuration;
+  /** Its primary_conninfo. */
+  readonly conninfo: Conninfo;
+  /** Whose login that is, for people. */
+  readonly whose: string;
+  /** The same for programs that run before it has its data directory. */
+  readonly login: Login;
+}
+
+export async function lookAtJoiner(
+  secrets: SecretResolver,
+  cluster: ClusterSpec,
+  machine: Machine,
+  members: Members,
+): Promise<Joiner | Obstacle> {
+  const { host, spec, dataDir, ctx } = machine;
+  const { primary } = members;
+  const next = await host.nextStart?.(spec, ctx);
+  const [version = ''] = (primary.settings['server_version'] ?? '').split(' ');
+  const major = parseInt(version, 10);
+  const artifact = cluster.artifacts[version]?.path;
+  const installed = [
+    ...(next?.command.slice(0, 1).map((word) => dirname(word)) ?? []),
+    primary.bin,
+    `/usr/lib/postgresql/${major}/bin`,
+    `/usr/pgsql-${major}/bin`,
+  ];
+  const bin = await findPrograms(machine, primary, [
+    ...(artifact === undefined ? [] : [`${artifact}/bin`]),
+    ...(host.startsAsBefore ? installed : []),
+  ]);
+  if (typeof bin !== 'string') return bin;
+  const disks = await lookAtDisks(machine, primary.tablespaces);
+  const configuration = await configurationOf(machine, primary, { bin, next, own: disks.own });
+  const { whose, options } = await loginOf(secrets, cluster, configuration, members);
+  const conninfo = redirect(options, spec, primary.spec);
+  const meanwhile = [...conninfo].map(([key, value]): [string, string] => {
+    const path = resolve(dataDir, value);
+    const isInData = fileOptions.includes(key) && value !== 'system' && isBelow(dataDir, path);
+    return [key, isInData ? resolve(disks.own, relative(dataDir, path)) : value];
+  });
+  const login = { bin, conninfo: new Map(meanwhile), env: next?.env ?? {} };
+  return { ...disks, bin, next, configuration, conninfo, whose, login };
+}
+
+async function loginOf(
+  secrets: SecretResolver,
+  cluster: ClusterSpec,
+  own: Configuration,
+  { replicas }: Members,
+): Promise<{ readonly whose: string; readonly options: Conninfo }> {
+  for (const { node, settings } of [{ ...own, node: 'its own' }, ...replicas]) {
+    const text = settings['primary_conninfo'];
+    if (text) return { whose: `by the primary_conninfo of ${node}`, options: parseConninfo(text) };
+  }
+  const settings = settingsOf(cluster);
+  const { user, password } = settings.replication ?? settings;
+  const options = {
+    user,
+    ...(password !== undefined && { password: await secrets.resolve(password) }),
+    // The worker's certificates are not on that machine.
+    ...(settings.tls && { sslmode: 'require' }),
+  };
+  const role = settings.replication
+    ? user
+    : `${user}, rollgate's own role (settings.replication names another one)`;
+  const kept =
+    password === undefined ? '' : '; the password is written into postgresql.auto.conf of the nodes';
+  return { whose: `as ${role}${kept}`, options: new Map(Object.entries(options)) };
+}

@@ -1,0 +1,68 @@
+import { type EffectContext, type Host, type NodeSpec, RollgateError } from '../../../core/index.js';
+import { DataDirectory } from '../../data-directory.js';
+import { runScript } from '../server/job.js';
+
+/** The machine of one node, for the time of one effect. */
+export interface Machine {
+  readonly id: string;
+  readonly spec: NodeSpec;
+  readonly host: Host;
+  readonly dataDir: string;
+  readonly ctx: EffectContext;
+}
+
+export const machineOf = (host: Host, spec: NodeSpec, ctx: EffectContext): Machine => ({
+  ...{ id: spec.id, spec, host, ctx },
+  dataDir: (DataDirectory.parse(spec.host) ?? '').replace(/\/+$/, ''),
+});
+
+/** The last words of a program, in one line. */
+export const wordsOf = (stderr: string): string =>
+  stderr
+    .trim()
+    .replaceAll(/\s*\n\s*/g, '; ')
+    .slice(-1000);
+
+/** The output of a script that has to end well. @param what it is for, after "could not". @throws SYSTEM_REFUSED */
+export async function outputOf(
+  { id, host, spec, ctx }: Machine,
+  what: string,
+  script: Parameters<typeof runScript>[2],
+): Promise<string> {
+  const { code, stdout, stderr } = await runScript(host, spec, script, ctx);
+  if (code === 0) return stdout;
+  throw failedOn(id, what, { code, stderr });
+}
+
+export const failedOn = (
+  id: string,
+  what: string,
+  { code, stderr }: { readonly code: number; readonly stderr: string },
+): RollgateError =>
+  new RollgateError(
+    'SYSTEM_REFUSED',
+    `the machine of ${id} could not ${what}: ${wordsOf(stderr) || `exit code ${code}`}`,
+    `Remove the cause on the machine of ${id}, then try again.`,
+  );
+
+export const linesOf = (text: string): string[] => text.split('\n').filter((line) => line !== '');
+
+/** Those of `words` for which a command of the shell, with one of them in `$each`, fails. */
+export const failing = async (machine: Machine, test: string, words: readonly string[]): Promise<string[]> =>
+  words.length === 0
+    ? []
+    : linesOf(
+        await outputOf(machine, 'look at its files', {
+          script: `for each; do ${test} || printf '%s\\n' "$each"; done`,
+          args: words,
+        }),
+      );
+
+/** The text of a file; empty where there is none. */
+export const textOf = (machine: Machine, path: string): Promise<string> =>
+  outputOf(machine, `read ${path}`, { script: '[ ! -e "$1" ] || cat "$1"', args: [path] });
+
+export const realPath = async (machine: Machine, path: string): Promise<string> =>
+  (await outputOf(machine, `follow ${path}`, { script: 'readlink -m "$1"', args: [path] })).trimEnd();
+
+export const isBelow = (directory: string, path: string): boolean => path.startsWith(`${directory}/`);

@@ -1,0 +1,84 @@
+import { type ClusterSpec, type NodeSpec, nodeSpec, RollgateError } from '../../../core/index.js';
+import { primaryOf, type Server, serverOf } from '../server/primary.js';
+import type { Sessions } from '../server/sessions.js';
+import type { Tablespace } from './directory.js';
+
+/** Settings by name. They may hold a password: never log or return them. */
+export type Settings = Readonly<Record<string, string>>;
+
+/** A node that serves, and what it says of itself. */
+export interface Member extends Server {
+  readonly spec: NodeSpec;
+  readonly settings: Settings;
+  readonly onCommandLine: readonly string[];
+  readonly identity: string;
+  readonly bin: string;
+  readonly libraries: string;
+  /** Files that it reads its settings from. */
+  readonly files: readonly string[];
+  readonly locales: readonly string[];
+  readonly tablespaces: readonly Tablespace[];
+  readonly senders: readonly {
+    readonly name: string;
+    readonly streams: boolean;
+    readonly applies: boolean;
+  }[];
+  readonly slots: readonly {
+    readonly name: string;
+    readonly reader: string | null;
+    readonly isLogical: boolean;
+  }[];
+  /** Where it sees the worker come from. */
+  readonly worker: string;
+}
+
+export interface Members {
+  readonly primary: Member;
+  readonly replicas: readonly Member[];
+}
+
+const statement = `
+  SELECT (SELECT json_object_agg(name, setting) FROM pg_settings) AS settings,
+         ARRAY(SELECT name FROM pg_settings WHERE source = 'command line') AS "onCommandLine",
+         (SELECT system_identifier::text FROM pg_control_system()) AS identity,
+         (SELECT setting FROM pg_config WHERE name = 'BINDIR') AS bin,
+         (SELECT setting FROM pg_config WHERE name = 'PKGLIBDIR') AS libraries,
+         ARRAY(SELECT DISTINCT sourcefile FROM pg_file_settings WHERE sourcefile IS NOT NULL) AS files,
+         ARRAY(SELECT DISTINCT unnest(ARRAY[datcollate, datctype]::text[]) FROM pg_database) AS locales,
+         ARRAY(SELECT json_build_object('link', 'pg_tblspc/' || oid, 'location', pg_tablespace_location(oid))
+                 FROM pg_tablespace WHERE pg_tablespace_location(oid) LIKE '/%' ORDER BY oid) AS tablespaces,
+         ARRAY(SELECT json_build_object('name', lower(application_name), 'streams', state = 'streaming', 'applies', replay_lsn IS NOT NULL)
+                 FROM pg_stat_replication) AS senders,
+         ARRAY(SELECT json_build_object('name', slot_name, 'reader', lower(application_name), 'isLogical', slot_type = 'logical')
+                 FROM pg_replication_slots LEFT JOIN pg_stat_replication ON pid = active_pid) AS slots,
+         coalesce(host(inet_client_addr()), '127.0.0.1') AS worker`;
+
+export const without = (cluster: ClusterSpec, ...ids: readonly string[]): ClusterSpec => ({
+  ...cluster,
+  nodes: cluster.nodes.filter((n) => !ids.includes(n.id)),
+});
+
+async function askMember(sessions: Sessions, cluster: ClusterSpec, spec: NodeSpec): Promise<Member> {
+  const server = serverOf(sessions, cluster, spec.id);
+  const { rows } = await server.on((client) => client.query<Omit<Member, keyof Server | 'spec'>>(statement));
+  if (!rows[0]) throw new RollgateError('SYSTEM_UNREACHABLE', `${spec.id} says nothing of itself`, 'Retry.');
+  return { ...server, ...rows[0], spec };
+}
+
+/** @throws SYSTEM_UNREACHABLE unless all answer, and one takes writes */
+export async function askMembers(sessions: Sessions, cluster: ClusterSpec): Promise<Members> {
+  const primary = await askPrimary(sessions, cluster);
+  const others = without(cluster, primary.node).nodes;
+  return { primary, replicas: await Promise.all(others.map((spec) => askMember(sessions, cluster, spec))) };
+}
+
+export const askPrimary = async (sessions: Sessions, cluster: ClusterSpec): Promise<Member> =>
+  askMember(sessions, cluster, nodeSpec(cluster, (await primaryOf(sessions, cluster)).node));
+
+/** In lower case, as names of standbys are compared. */
+export const streamingFrom = ({ senders }: Member): string[] =>
+  senders.filter((s) => s.streams).map((s) => s.name);
+
+/** The entries of a setting that is a list. */
+export const entriesOf = (value = ''): string[] =>
+  value.split(',').flatMap((entry) => entry.trim().replaceAll('"', '') || []);

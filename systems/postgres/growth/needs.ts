@@ -1,0 +1,237 @@
+import { dirname, relative, resolve } from 'node:path';
+import { listed, type Obstacle, RollgateError } from '../../../core/index.js';
+import type { GrowthProspect, WantedGrowth } from '../../../core/ports/growth.js';
+import { sqlState } from '../server/query.js';
+import { isManaged } from '../server/sessions.js';
+import type { Place } from './directory.js';
+import { failing, isBelow, linesOf, type Machine, outputOf } from './machine.js';
+import { entriesOf, type Member, type Settings } from './members.js';
+import { backupName } from './slots.js';
+
+/* What a base backup needs of the primary and of the machine that takes it, whoever begins it. */
+
+/** What could not be learned is an obstacle. */
+export function asObstacle(error: unknown, node?: string): Obstacle {
+  if (sqlState(error) === '42501') {
+    return {
+      code: 'PG_PRIVILEGES',
+      message: "rollgate's role may not read the configuration of the members",
+      remedy: 'Use a superuser.',
+    };
+  }
+  if (!(error instanceof RollgateError)) throw error;
+  const { code, message, remedy } = error;
+  return { code, message, remedy, ...(node !== undefined && { node }) };
+}
+
+export const noProspect = (error: unknown): GrowthProspect => ({
+  ...{ obstacles: [asObstacle(error)], cures: [], notes: [], before: {} },
+  ...{ joinsAs: 'replica', effects: { fill: [], admit: [] } },
+});
+
+/** @param slots of the nodes that join, by node */
+export async function sourceObstacles(
+  primary: Member,
+  machine: Machine,
+  { begun }: WantedGrowth,
+  slots: Readonly<Record<string, string>>,
+): Promise<Obstacle[]> {
+  const { node, settings } = primary;
+  const found: Obstacle[] = [];
+  const add = (message: string, remedy: string): void =>
+    void found.push({ code: 'PG_GROWTH_SOURCE', node, message, remedy });
+  const joining = Object.keys(slots).map((id) => id.toLowerCase());
+  const ours = [...joining, ...(begun.length > 0 ? [backupName] : [])];
+  if (settings['wal_level'] === 'minimal')
+    add(
+      `wal_level of ${node} is minimal: no replica can follow its log`,
+      `Set wal_level = replica, and restart ${node}.`,
+    );
+  const needed = {
+    // A base backup takes two.
+    max_wal_senders: primary.senders.filter((s) => !ours.includes(s.name)).length + joining.length + 1,
+    max_replication_slots:
+      new Set([...primary.slots.map((s) => s.name), ...Object.values(slots)]).size +
+      (isManaged(primary.cluster) ? 1 : 0),
+  };
+  for (const [name, least] of Object.entries(needed)) {
+    if (Number(settings[name]) >= least) continue;
+    add(
+      `${name} of ${node} is ${settings[name] ?? ''}, and the growth needs ${least}`,
+      'Raise it on all nodes, the replicas first; each needs a restart.',
+    );
+  }
+  for (const [id, name] of Object.entries(slots)) {
+    const isTaken = primary.slots.some(
+      (s) =>
+        s.name === name &&
+        (s.isLogical || (s.reader !== null && ![id.toLowerCase(), backupName].includes(s.reader))),
+    );
+    if (isTaken || Object.values(slots).filter((other) => other === name).length > 1) {
+      add(
+        `${id} would stream by the slot ${name} of ${node}, which is somebody else's`,
+        `Give that one another slot, or ${id} another id.`,
+      );
+    }
+  }
+  const script = 'find "$1/" -ignore_readdir_race -mindepth 1 -maxdepth 1 ! -type l ! -readable';
+  const unread = linesOf(await outputOf(machine, 'look at its data', { script, args: [machine.dataDir] }));
+  if (unread.length > 0)
+    add(
+      `a base backup would fail at ${listed(unread)}, which the server of ${node} may not read`,
+      'Move it out of the data directory, or give it to the user of the server.',
+    );
+  return found;
+}
+
+/** Bytes that the primary has behind each link of {@link Place}. */
+export async function sizesOf(primary: Member): Promise<ReadonlyMap<string, number>> {
+  const statement = `
+    SELECT CASE WHEN pg_tablespace_location(oid) LIKE '/%' THEN 'pg_tblspc/' || oid ELSE '.' END AS link,
+           sum(pg_tablespace_size(oid))::float8 AS bytes FROM pg_tablespace GROUP BY 1
+    UNION ALL SELECT 'pg_wal', pg_size_bytes(current_setting('min_wal_size'))`;
+  const { rows } = await primary.on((client) => client.query<{ link: string; bytes: number }>(statement), {
+    statementTimeoutMs: 120_000,
+  });
+  return new Map(rows.map(({ link, bytes }) => [link, bytes]));
+}
+
+const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`;
+
+/** @param sizes `undefined`: a run has begun to fill these places */
+export function placeObstacles(
+  { id, spec, dataDir }: Machine,
+  places: readonly Place[],
+  sizes: ReadonlyMap<string, number> | undefined,
+): Obstacle[] {
+  const refusal = (message: string, remedy: string): Obstacle[] => [
+    { code: 'PG_JOINER_DISK', node: id, message, remedy },
+  ];
+  const { record } = spec.host;
+  const wrong = places.flatMap(({ link, path, how, isOwn, entries }) => {
+    const it = `${path} of ${id}${link === '.' ? '' : ` (${link})`}`;
+    if (isBelow(places[0]?.path ?? dataDir, path))
+      return refusal(`${it} lies inside of its data directory`, 'Move it out of there.');
+    if (how === 'mounted')
+      return refusal(
+        `${it} is a mount point, which cannot be renamed`,
+        'Use a directory below the mount point, as PostgreSQL advises.',
+      );
+    if (how !== 'free')
+      return refusal(
+        `${it} cannot be renamed: the user of its server may not write in ${dirname(path)}`,
+        `Make ${dirname(path)} there, and give it to that user.`,
+      );
+    if (link === '.' && typeof record === 'string' && isBelow(dataDir, record))
+      return refusal(
+        `${it} holds rollgate's record, and cannot be replaced`,
+        'Take host.record of the node away.',
+      );
+    // A tablespace has one directory for each major version that uses it.
+    if (!sizes || !link.startsWith('pg_tblspc') || entries <= (isOwn ? 1 : 0)) return [];
+    return refusal(
+      `${it} holds data that is not the node's`,
+      'A new node has its tablespaces where the primary has them: that path must be empty or absent on its machine.',
+    );
+  });
+  if (wrong.length > 0 || !sizes) return wrong;
+  return [...new Map(places.map((p) => [p.device, p])).values()].flatMap(({ device, path, freeBytes }) => {
+    const there = [...sizes].filter(
+      ([link]) => (places.find((p) => p.link === link) ?? places[0])?.device === device,
+    );
+    const needed = 1.1 * there.reduce((sum, [, bytes]) => sum + bytes, 0);
+    if (freeBytes >= needed) return [];
+    return refusal(
+      `the disk of ${path} of ${id} has ${mebibytes(freeBytes)} free, and its copy needs ${mebibytes(needed)}`,
+      'Make room there. The former data of a node is kept beside the copy, unless you remove it before.',
+    );
+  });
+}
+
+/** The first of `places` with the programs of the primary's major version; an empty one stands for the PATH. */
+export async function findPrograms(
+  machine: Machine,
+  primary: Member,
+  places: readonly string[],
+): Promise<string | Obstacle> {
+  const major = String(Math.floor(Number(primary.settings['server_version_num']) / 10_000));
+  const script = `major=$1; shift; for bin; do bin=\${bin:-$(dirname "$(command -v postgres)")}
+    [ -x "$bin/psql" ] && [ -x "$bin/pg_basebackup" ] && "$bin/postgres" --version | grep -q ") $major[^0-9]" && echo "$bin" && break; done; true`;
+  const [bin] = linesOf(
+    await outputOf(machine, 'look for its programs', { script, args: [major, ...places] }),
+  );
+  return (
+    bin ?? {
+      ...{ code: 'PG_JOINER_SOFTWARE', node: machine.id },
+      message: `the machine of ${machine.id} lacks postgres, pg_basebackup or psql of PostgreSQL ${major}; looked in: ${listed([...new Set(places)].map((p) => p || 'its PATH')) || 'no artifact is declared'}`,
+      remedy: `Install server and client there as on the machine of ${primary.node}.`,
+    }
+  );
+}
+
+/** What the data of the primary needs of a machine. @param source the machine of the primary */
+export async function softwareObstacles(
+  machine: Machine,
+  source: Machine,
+  primary: Member,
+  { bin, settings }: { readonly bin: string; readonly settings: Settings },
+): Promise<Obstacle[]> {
+  const { id } = machine;
+  const lacking = async (test: string, words: readonly string[]): Promise<string[]> => {
+    const here = await failing(machine, test, words);
+    // What the primary does without is found by a server in a way that is not known here.
+    const there = await failing(source, test, here);
+    return here.filter((word) => !there.includes(word));
+  };
+  const locales = [
+    ...primary.locales,
+    ...Object.entries(settings).flatMap(([name, value]) => (name.startsWith('lc_') && value ? [value] : [])),
+  ];
+  const libraries = entriesOf(settings['shared_preload_libraries']).map((name) =>
+    resolve(bin, relative(primary.bin, primary.libraries), `${name.replace(/^\$libdir\/|\.so$/g, '')}.so`),
+  );
+  const missing = [
+    ...(
+      await lacking('[ -z "$(env LC_ALL="$each" locale charmap 2>&1 >/dev/null)" ]', [...new Set(locales)])
+    ).map((name) => `the locale ${name}`),
+    ...(await lacking('[ -r "$each" ]', libraries)),
+  ];
+  if (missing.length > 0) {
+    return [
+      {
+        code: 'PG_JOINER_SOFTWARE',
+        node: id,
+        message: `the machine of ${id} lacks ${listed(missing)}`,
+        remedy: `Install that there as on the machine of ${primary.node}.`,
+      },
+    ];
+  }
+  const [own = '', theirs = ''] = await Promise.all(
+    [machine, source].map(async (on) =>
+      (
+        await outputOf(on, 'name its C library', {
+          script: 'getconf GNU_LIBC_VERSION || echo no glibc',
+          args: [],
+        })
+      ).trim(),
+    ),
+  );
+  if (own === theirs) return [];
+  return [
+    {
+      ...{ code: 'PG_COLLATIONS', node: id, acceptAs: 'collation-versions' },
+      message: `${id} would sort text by ${own}, and ${primary.node} does by ${theirs}: its indexes over text may be silently wrong`,
+      remedy: 'Use a machine with the same release of the operating system.',
+    },
+  ];
+}
+
+/** Obstacles of an observation of the members that are caused by the nodes that join, and do not name them. */
+export function causedByJoiners(primary: Member, { members, rebuild, begun }: WantedGrowth): string[] {
+  const known = [...members, ...rebuild, ...begun, backupName].map((id) => id.toLowerCase());
+  const hasStranger = primary.senders.some((s) => s.applies && !known.includes(s.name));
+  return [
+    ...(hasStranger ? [] : ['PG_REPLICA_LEFT_OUT']),
+    ...(begun.length > 0 ? ['PG_BACKUP_IN_PROGRESS'] : []),
+  ];
+}

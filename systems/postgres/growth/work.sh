@@ -1,0 +1,13 @@
+# `$1` the data directory, which may be a link. Beside it, in `$work`, lie the `copy`, a file that says when that is `whole`, the list
+# of what is `staged` on other disks, and the `own` configuration of a node that is made anew.
+# shellcheck disable=SC2034
+data=$(readlink -m "$1") && shift && cd / || exit
+work=$data.rollgate-growth
+# What people put into a data directory, below the present one; then what `find` is to do with it.
+configuration() {
+  find . -maxdepth 3 \( -path ./base -o -path ./global -o -path './pg_*' -type d \) -prune -o ! -type d \
+    \( -name '*.conf' -o -name '*.crt' -o -name '*.key' -o -name '*.pem' -o -name '*.crl' -o -name '*.keytab' -o -name '*pgpass*' \) "$@"
+}
+discard() {
+  rm -f "$work/whole" && touch "$work/staged" && sync "$work" && xargs -0 rm -rf "$work/copy" <"$work/staged" && rm "$work/staged"
+}

@@ -1,0 +1,195 @@
+import { parseDocument } from 'yaml';
+import { z } from 'zod';
+import type { ClusterSpec, NextStart, Obstacle } from '../../../core/index.js';
+import { fileOn } from '../growth/configuration.js';
+import { hostRuleObstacles } from '../growth/host-rules.js';
+import type { GrowthDependencies } from '../growth/joiner.js';
+import { loginObstacles } from '../growth/login.js';
+import { isBelow, type Machine, machineOf, outputOf, realPath, textOf, wordsOf } from '../growth/machine.js';
+import type { Member, Members } from '../growth/members.js';
+import { findPrograms, softwareObstacles } from '../growth/needs.js';
+import { runScript } from '../server/job.js';
+import { settingsOf } from '../server/sessions.js';
+
+/** One file, or those of a directory, of which later ones count: https://patroni.readthedocs.io/en/latest/patroni_configuration.html */
+const readFiles = `[ -d "$1" ] || exec cat "$1"
+for file in "$1"/*; do case $file in *.yml | *.yaml) cat "$file" && printf '\\0' || exit ;; esac; done`;
+const listMembers = 'ctl=$1ctl; shift; [ -x "$ctl" ] || ctl=patronictl; "$ctl" "$@" list --extended';
+
+const Section = z.record(z.string(), z.unknown());
+const valueAt = (document: unknown, path: string): unknown =>
+  path.split('.').reduce((at, key) => Section.safeParse(at).data?.[key], document);
+
+/** What the unit of a node would give its Patroni. It holds passwords: never log or return it. */
+interface Given {
+  readonly program: string;
+  readonly file: string | undefined;
+  readonly env: NextStart['env'];
+  value(path: string): unknown;
+  /** The environment counts first: https://patroni.readthedocs.io/en/latest/ENVIRONMENT.html */
+  word(path: string): string | undefined;
+}
+
+async function givenTo(machine: Machine, { command, env }: NextStart): Promise<Given | undefined> {
+  const at = command.findIndex((word) => /(^|\/)patroni$/.test(word));
+  const [program, file] = at < 0 ? [] : command.slice(at);
+  if (program === undefined) return undefined;
+  const texts =
+    file === undefined
+      ? (env['PATRONI_CONFIGURATION'] ?? '')
+      : await outputOf(machine, `read ${file}`, { script: readFiles, args: [file] });
+  // What is wrong with a file, patronictl says.
+  const documents = texts.split('\0').map((text): unknown => parseDocument(text, { merge: true }).toJS());
+  const value = (path: string): unknown =>
+    documents.map((d) => valueAt(d, path)).findLast((found) => found !== undefined);
+  const word = (path: string): string | undefined => {
+    const found =
+      env[`PATRONI_${path.replace('postgresql.authentication.', '').replaceAll('.', '_').toUpperCase()}`] ??
+      value(path);
+    return typeof found === 'string' || typeof found === 'number' ? String(found) : undefined;
+  };
+  return { program, file, env, value, word };
+}
+
+export interface Joined extends Members {
+  readonly scope: string;
+  /** What all members share. */
+  readonly shared: unknown;
+}
+
+/**
+ * Whether the Patroni of a node, started on an empty directory, would become this member of this cluster. With another scope,
+ * namespace or store it makes a cluster of its own, whose primary a load balancer takes for ours:
+ * https://github.com/patroni/patroni/blob/v4.1.4/patroni/ha.py (bootstrap)
+ */
+export async function joinerObstacles(
+  deps: GrowthDependencies,
+  cluster: ClusterSpec,
+  machine: Machine,
+  joined: Joined,
+): Promise<Obstacle[]> {
+  const { id, host, spec, ctx } = machine;
+  const untried = (why: string): Obstacle => ({
+    ...{ code: 'PATRONI_JOINER_UNTRIED', node: id, acceptAs: 'patroni-untried' },
+    message: `whether Patroni of ${id} would join this cluster, or make one of its own, cannot be tried: ${why}`,
+    remedy:
+      'Let a unit of systemd start patroni itself, with files that its user may read; or see to scope, name, namespace and store yourself.',
+  });
+  const next = await host.nextStart?.(spec, ctx);
+  const given = next && (await givenTo(machine, next));
+  if (!given) return [untried('its service does not show how it starts patroni')];
+  const wrong = await strangeness(cluster, machine, given, joined);
+  const remedy = `Correct ${given.file ?? 'the environment of Patroni'} on the machine of ${id}, or the cluster file.`;
+  const found =
+    wrong.length > 0
+      ? [
+          {
+            code: 'PATRONI_JOINER',
+            node: id,
+            remedy,
+            message: `Patroni of ${id} would not join as that member: ${wrong.join('; ')}`,
+          },
+        ]
+      : await serverObstacles(deps, cluster, machine, given, joined);
+  if (next.unread.length === 0) return found;
+  return [
+    untried(
+      [
+        `${next.unread.map((u) => u.path).join(', ')} may not be read`,
+        ...found.map((o) => `without it, ${o.message}`),
+      ].join('; '),
+    ),
+  ];
+}
+
+async function strangeness(
+  cluster: ClusterSpec,
+  machine: Machine,
+  given: Given,
+  { scope, primary }: Joined,
+): Promise<string[]> {
+  const { id, host, spec, dataDir, ctx } = machine;
+  const { program, file, env } = given;
+  const { addresses, port } = settingsOf(cluster).patroni;
+  const directory = given.word('postgresql.data_dir');
+  const address = given.word('postgresql.connect_address') ?? given.word('postgresql.listen');
+  const compared: (readonly [string, string | undefined, string])[] = [
+    ['scope', given.word('scope'), scope],
+    ['name', given.word('name'), id],
+    [
+      'postgresql.data_dir',
+      directory && (await realPath(machine, directory)),
+      await realPath(machine, dataDir),
+    ],
+    ['postgresql.connect_address', address?.replace(/^[^:]+$/, '$&:5432'), spec.address],
+    ...(id in addresses
+      ? []
+      : [['port of restapi.listen', given.word('restapi.listen')?.split(':').at(-1), String(port)] as const]),
+  ];
+  const wrong = compared.flatMap(([name, seen, needed]) =>
+    seen === needed ? [] : [`its ${name} is ${seen ?? 'not set'}, not ${needed}`],
+  );
+  if (wrong.length > 0) return wrong;
+  const args = [program, ...(file === undefined ? [] : ['-c', file])];
+  const { code, stdout, stderr } = await runScript(host, spec, { script: listMembers, args, env }, ctx);
+  // Lines before the last may quote the file.
+  if (code !== 0)
+    return [
+      `patronictl list fails with its configuration: ${wordsOf(stderr.trim().split('\n').at(-1) ?? '') || 'no answer'}`,
+    ];
+  // The heading has the system identifier that the store knows for the scope.
+  if (stdout.includes(`${primary.identity})`) && stdout.includes(` ${primary.node} `)) return [];
+  return [`in its store and namespace ${scope} is not the cluster of ${primary.node} (${primary.identity})`];
+}
+
+const loginOptions = [
+  'password',
+  'sslmode',
+  'sslcert',
+  'sslkey',
+  'sslrootcert',
+  'sslcrl',
+  'gssencmode',
+  'channel_binding',
+];
+
+async function serverObstacles(
+  { sessions, host }: GrowthDependencies,
+  cluster: ClusterSpec,
+  machine: Machine,
+  given: Given,
+  { primary, replicas, shared }: Joined,
+): Promise<Obstacle[]> {
+  const binDir = given.word('postgresql.bin_dir');
+  const bin = await findPrograms(machine, primary, binDir ? [binDir] : (given.env['PATH'] ?? '').split(':'));
+  if (typeof bin !== 'string') return [bin];
+  const option = (name: string) => given.word(`postgresql.authentication.replication.${name}`);
+  const replicator = option('username') ?? '';
+  const conninfo = new Map([['user', replicator]]);
+  for (const name of loginOptions) {
+    const value = option(name);
+    if (value !== undefined) conninfo.set(name, value);
+  }
+  const rules = {
+    ...(await hostRules(machine, primary, given, shared)),
+    replicator,
+    hasTls: primary.settings['ssl'] === 'on',
+  };
+  const source = machineOf(host(primary.spec), primary.spec, machine.ctx);
+  return [
+    ...(await softwareObstacles(machine, source, primary, { bin, settings: primary.settings })),
+    ...(await hostRuleObstacles(cluster, primary, machine.spec, rules)),
+    ...(await loginObstacles(sessions, machine, { bin, conninfo, env: given.env }, [primary, ...replicas])),
+  ];
+}
+
+/** Patroni writes pg_hba.conf where it has rules, of the node or of all; else the file is what the copy or the machine has. */
+async function hostRules(machine: Machine, primary: Member, given: Given, shared: unknown) {
+  const key = 'postgresql.pg_hba';
+  const lines = z.array(z.string()).safeParse(given.value(key) ?? valueAt(shared, key)).data;
+  if (lines) return { text: lines.join('\n'), place: `${key} of Patroni` };
+  const { hba_file: path = '', data_directory: data = '' } = primary.settings;
+  const own = isBelow(data, path) ? '' : await textOf(machine, path);
+  if (own !== '') return { text: own, place: `${path} on the machine of ${machine.id}` };
+  return { text: await fileOn(primary, path), place: `${path} on ${primary.node}` };
+}

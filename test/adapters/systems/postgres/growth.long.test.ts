@@ -1,0 +1,234 @@
+import {
+  appendFileSync,
+  chownSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
+import { afterEach, expect, it } from 'vitest';
+import { type ClusterSpec, nodeSpec } from '../../../../core/index.js';
+import type { GrowthFacet, WantedGrowth } from '../../../../core/ports/growth.js';
+import { loseLog } from '../../../../lab/postgres/lose-log.js';
+import { layoutOf } from '../../../../platforms/local/layout.js';
+import { without } from '../../../../systems/postgres/growth/members.js';
+import { codesOf, type Real, realCluster, until } from './fixture.js';
+
+let real: Real;
+afterEach(() => real.dispose());
+
+function facet(): GrowthFacet {
+  if (!real.system.growth) throw new Error('PostgreSQL has no growth');
+  return real.system.growth;
+}
+const dataOf = (id: string): string => layoutOf(nodeSpec(real.cluster, id)).dataDir;
+const column = async (node: string, statement: string): Promise<unknown[]> =>
+  (await real.sql<Record<string, unknown>>(node, statement)).flatMap((row) => Object.values(row));
+const rules = async (...ids: string[]) =>
+  (await Promise.all(ids.map((id) => column(id, 'SHOW synchronous_standby_names')))).flat();
+const slots = () => column('pg-1', 'SELECT slot_name FROM pg_replication_slots ORDER BY 1');
+const leaving = { suffix: 'out', forGood: true, stopMs: 30_000 };
+
+function inspect({ add = [], rebuild = [] }: Partial<WantedGrowth>, cluster = real.cluster) {
+  const members = without(cluster, ...add, ...rebuild).nodes.map((n) => n.id);
+  return facet().inspect(cluster, { members, add, rebuild, begun: [], version: '' }, real.ctx);
+}
+
+/** Each effect twice, as after a reply that was lost. */
+async function bringIn(
+  cluster: ClusterSpec,
+  node: string,
+  before: Readonly<Record<string, string>>,
+): Promise<void> {
+  const { host, system, ctx } = real;
+  const version = String(await column('pg-1', 'SHOW server_version'));
+  await host.install(
+    nodeSpec(cluster, node),
+    version,
+    cluster.artifacts[version],
+    system.launch(cluster, node),
+    ctx,
+  );
+  for (const effect of ['fill', 'fill', 'start', 'start', 'admit', 'admit'] as const) {
+    if (effect === 'admit') await real.streaming('pg-1', [node]);
+    await facet()[effect](cluster, { node, before }, ctx);
+  }
+}
+
+function ownedDirectory(path: string): string {
+  const { uid, gid } = statSync(dataOf('pg-1'));
+  mkdirSync(path, { mode: 0o700 });
+  chownSync(path, uid, gid);
+  return path;
+}
+
+it('R-FORM-5: a single node waits for a replica once it has two, and is as it was when they are gone', async () => {
+  real = await realCluster({ nodes: 1, synchronous: null }, ['pg-2', 'pg-3']);
+  const { cluster, ctx } = real;
+  const two = without(cluster, 'pg-3');
+  // Of a restore long ago: a standby would promote itself there.
+  await real.sql('pg-1', "ALTER SYSTEM SET recovery_target = 'immediate'");
+  await real.sql('pg-1', "ALTER SYSTEM SET recovery_target_action = 'promote'");
+  const written = readFileSync(join(dataOf('pg-1'), 'postgresql.auto.conf'), 'utf8');
+  expect((await inspect({ add: ['pg-2'] }, two)).cures).not.toContain('PG_ASYNCHRONOUS');
+  const { before, ...prospect } = await inspect({ add: ['pg-2', 'pg-3'] });
+  expect(prospect.obstacles).toEqual([]);
+  expect(prospect.cures).toContain('PG_ASYNCHRONOUS');
+  expect(JSON.stringify([before, prospect])).not.toContain(
+    readFileSync(join(real.sample.directory, 'replication-password'), 'utf8'),
+  );
+
+  await bringIn(two, 'pg-2', before);
+  expect(await rules('pg-1', 'pg-2')).toEqual(['', '']);
+  await bringIn(cluster, 'pg-3', before);
+  expect(await rules('pg-1', 'pg-2', 'pg-3')).toEqual(Array(3).fill('ANY 1 ("pg-1", "pg-2", "pg-3")'));
+  expect(await column('pg-3', 'SHOW cluster_name')).toEqual(['pg-3']);
+  expect(codesOf(await real.observe())).toEqual([]);
+  await expect(facet().retire(cluster, { node: 'pg-1', before }, leaving, ctx)).rejects.toMatchObject({
+    code: 'PRIMARY_MOVED',
+  });
+
+  for (const [node, of] of [
+    ['pg-3', cluster],
+    ['pg-3', cluster],
+    ['pg-2', two],
+  ] as const) {
+    expect(await facet().retire(of, { node, before }, leaving, ctx)).toEqual({ kept: `${dataOf(node)}.out` });
+    expect(await rules('pg-1')).toEqual(['']);
+  }
+  expect(await slots()).toEqual([]);
+  expect(readFileSync(join(dataOf('pg-1'), 'postgresql.auto.conf'), 'utf8')).toBe(written);
+});
+
+it('R-FORM-5: a rule with names gets the new one, and a replica whose log is gone is made anew where it was', async () => {
+  const former = 'FIRST 1 ("pg-2", "pg-1")';
+  real = await realCluster({ nodes: 2, version: '18.4', artifacts: [], synchronous: former }, ['pg-3']);
+  const { cluster, ctx } = real;
+  const anew = { ...leaving, forGood: false };
+  const two = without(cluster, 'pg-3');
+  const alone = await inspect({ rebuild: ['pg-2'] }, two);
+  expect(alone.obstacles).toMatchObject([{ code: 'COMMITS_WOULD_WAIT' }]);
+  await expect(facet().retire(two, { node: 'pg-2', before: alone.before }, anew, ctx)).rejects.toMatchObject({
+    code: 'GATE_HELD',
+  });
+  const added = await inspect({ add: ['pg-3'] });
+  await bringIn(cluster, 'pg-3', added.before);
+  expect(await rules('pg-1', 'pg-2', 'pg-3')).toEqual(Array(3).fill('FIRST 1 ("pg-2", "pg-1", "pg-3")'));
+
+  await real.stop('pg-2');
+  const disk = ownedDirectory(join(real.sample.directory, 'disk'));
+  for (const [from, to] of [
+    [join(dataOf('pg-2'), 'pg_wal'), join(disk, 'wal')],
+    [dataOf('pg-2'), join(disk, 'data')],
+  ] as const) {
+    renameSync(from, to);
+    symlinkSync(to, from);
+  }
+  appendFileSync(join(disk, 'data/postgresql.conf'), "work_mem = '7MB'\n");
+  await loseLog((statement) => real.sql('pg-1', statement), 'pg_2');
+  await real.start('pg-2');
+  await expect
+    .poll(async () => (await real.observe()).obstacles, { timeout: 60_000 })
+    .toMatchObject([
+      { code: 'PG_LOG_GONE', node: 'pg-2', remedy: 'Make it anew: rollgate grow FILE --rebuild pg-2' },
+    ]);
+  const { obstacles, before } = await inspect({ rebuild: ['pg-2'] });
+  expect(obstacles).toEqual([]);
+  expect(await facet().retire(cluster, { node: 'pg-2', before }, anew, ctx)).toEqual({
+    kept: join(disk, 'data.out'),
+  });
+  expect(readlinkSync(join(disk, 'data.out/pg_wal'))).toBe(join(disk, 'wal.out'));
+  rmSync(join(disk, 'data.out'), { recursive: true });
+  await bringIn(cluster, 'pg-2', before);
+  expect(await column('pg-2', 'SHOW work_mem')).toEqual(['7MB']);
+  expect([dataOf('pg-2'), join(disk, 'data/pg_wal')].map((link) => readlinkSync(link))).toEqual([
+    join(disk, 'data'),
+    join(disk, 'wal'),
+  ]);
+
+  await facet().retire(cluster, { node: 'pg-3', before: added.before }, leaving, ctx);
+  expect(await rules('pg-1', 'pg-2')).toEqual([former, former]);
+});
+
+it('R-FORM-5: a copy outlasts its worker, confirms no commit, is no data directory, and is removed with its node', async () => {
+  real = await realCluster({ nodes: 2, synchronous: '*' }, ['pg-3']);
+  const { cluster, ctx } = real;
+  const { before } = await inspect({ add: ['pg-3'] });
+  const joining = { node: 'pg-3', before, maxRate: 32_768 };
+  const backups = () =>
+    column('pg-1', 'SELECT pid FROM pg_stat_progress_basebackup WHERE backup_streamed > 0');
+  const seen = [];
+  for (const worker of [new AbortController(), new AbortController()]) {
+    let waits = false;
+    const heartbeat = (details: unknown): void =>
+      void (waits ||= JSON.stringify([details]).includes('"job"'));
+    const filling = facet().fill(cluster, joining, { ...ctx, signal: worker.signal, heartbeat });
+    await until('it copies', async () => waits && (await backups()).length > 0);
+    worker.abort(new Error('WORKER_SHUTDOWN'));
+    await expect(filling).rejects.toThrow('WORKER_SHUTDOWN');
+    seen.push(...(await backups()));
+  }
+  expect(seen).toEqual([seen[0], seen[0]]);
+  expect(
+    await column('pg-1', "SELECT application_name FROM pg_stat_replication WHERE state <> 'backup'"),
+  ).toEqual(['pg-2']);
+  expect(existsSync(dataOf('pg-3'))).toBe(false);
+  await expect(facet().start(cluster, joining, ctx)).rejects.toMatchObject({ code: 'HOST_START_FAILED' });
+  expect(await facet().retire(cluster, joining, leaving, ctx)).toEqual({});
+  expect(readdirSync(dirname(dataOf('pg-3'))).sort()).toEqual(['data', 'rollgate']);
+  expect(await slots()).toEqual(['pg_2']);
+  await bringIn(cluster, 'pg-3', before);
+  expect(await rules('pg-1', 'pg-3')).toEqual(['*', '*']);
+});
+
+it('R-FORM-5: what a copy or its node would fail at is refused beforehand', async () => {
+  real = await realCluster({ nodes: 1, synchronous: null }, ['pg-2']);
+  const { cluster } = real;
+  const refusals = async (of = cluster, wanted: Partial<WantedGrowth> = { add: ['pg-2'] }): Promise<string> =>
+    (await inspect(wanted, of)).obstacles.map((o) => `${o.code}: ${o.message} ${o.remedy}`).join('\n');
+  expect(await refusals({ ...cluster, artifacts: {} })).toMatch(/^PG_JOINER_SOFTWARE: .* pg_basebackup/);
+  const ownRole = { ...cluster, settings: { ...cluster.settings, replication: undefined } };
+  expect(await refusals(ownRole)).toMatch(/^REPLICATION_LOGIN: .* host replication rollgate 127.0.0.1\/32/m);
+  const { before } = await inspect({ add: ['pg-2'] });
+  await expect(facet().fill(ownRole, { node: 'pg-2', before }, real.ctx)).rejects.toThrow(
+    /base backup: .*pg_hba.conf/,
+  );
+  expect(await slots()).toEqual([]);
+
+  const data = ownedDirectory(dataOf('pg-2'));
+  writeFileSync(join(data, 'postgresql.conf'), "max_connections = 50\ndata_directory = '/elsewhere'\n");
+  const withRules = (text: string): Promise<string> => {
+    writeFileSync(join(data, 'pg_hba.conf'), text);
+    return refusals(cluster, { rebuild: ['pg-2'] });
+  };
+  const own = await withRules('host all all 127.0.0.0 255.0.0.0 md5\nhost replication all 10.0.0.0/8 md5\n');
+  expect(own).toMatch(/^PG_JOINER_SETTINGS: pg-2 would start with max_connections = '50', port = '5432'/m);
+  expect(own).toMatch(/^PG_JOINER_SETTINGS: pg-2 would be started on \/elsewhere/m);
+  expect(own).toContain('no rule that does for "host replication replicator 127.0.0.1/32" Add');
+  expect(await withRules('host all rollgate all reject\nhost all,replication all all md5')).toContain(
+    'for "host postgres rollgate 127.0.0.1/32" Add',
+  );
+  expect(await withRules('host all,replication +staff all md5')).toMatch(/^PG_HOST_RULES/m);
+  writeFileSync(join(data, 'PG_VERSION'), '17\n');
+  await expect(facet().fill(cluster, { node: 'pg-2', before }, real.ctx)).rejects.toThrow("no standby's");
+  rmSync(data, { recursive: true });
+
+  await real.sql('pg-1', `CREATE TABLESPACE t LOCATION '${ownedDirectory(`${dataOf('pg-1')}-t`)}'`);
+  for (const setting of ['wal_level = minimal', 'max_wal_senders = 0'])
+    await real.sql('pg-1', `ALTER SYSTEM SET ${setting}`);
+  await real.stop('pg-1');
+  await real.start('pg-1');
+  await real.ready('pg-1');
+  writeFileSync(join(dataOf('pg-1'), 'postgresql.conf.bak'), '', { mode: 0 });
+  const found = await refusals();
+  for (const words of ['wal_level', 'max_wal_senders .* needs 2', 'a base backup .*conf.bak'])
+    expect(found).toMatch(new RegExp(`^PG_GROWTH_SOURCE: ${words}`, 'm'));
+  expect(found).toMatch(/^PG_JOINER_DISK: .*pg_tblspc.* holds data/m);
+});

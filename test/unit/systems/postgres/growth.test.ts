@@ -1,0 +1,138 @@
+import { existsSync, mkdirSync, readdirSync, readlinkSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import type { LaunchSpec } from '../../../../core/index.js';
+import { createInstalledHost } from '../../../../platforms/installed/host.js';
+import { configurationOf } from '../../../../systems/postgres/growth/configuration.js';
+import {
+  discardCopy,
+  endWork,
+  keepConfiguration,
+  lookAtDisks,
+  makeCopy,
+  putInPlace,
+  setAside,
+} from '../../../../systems/postgres/growth/directory.js';
+import { type Machine, machineOf } from '../../../../systems/postgres/growth/machine.js';
+import type { Member } from '../../../../systems/postgres/growth/members.js';
+import { placeObstacles } from '../../../../systems/postgres/growth/needs.js';
+import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { installedNode } from '../../../support/machines/installed-node.js';
+
+const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };
+const launch: LaunchSpec = {
+  executable: 'postgres',
+  args: [],
+  env: {},
+  stopSignal: 'SIGINT',
+  pidFile: 'postmaster.pid',
+};
+let desk: Desk;
+let machine: Machine;
+const at = (path: string): string => join(desk.directory, path);
+
+beforeEach(() => {
+  desk = createDesk();
+  machine = machineOf(createInstalledHost(), installedNode(desk, 'data', 'unit'), ctx);
+  desk.stand('systemctl', 'echo 0');
+  desk.stand(
+    'pg_basebackup',
+    `mkdir -p "$2/pg_tblspc" "$2/conf.d" && cd "$2" && touch PG_VERSION postgresql.conf conf.d/primary.conf backup_manifest
+    for word; do
+      case $word in --waldir=*) link=pg_wal ;; --tablespace-mapping=*) link=pg_tblspc/7 ;; *) continue ;; esac
+      mkdir "\${word##*=}" && ln -s "\${word##*=}" $link && echo new >$link/file || exit
+    done`,
+  );
+});
+afterEach(() => desk.remove());
+
+async function copy(): Promise<void> {
+  const tablespaces = [{ link: 'pg_tblspc/7', location: at('theirs') }];
+  const { places } = await lookAtDisks(machine, tablespaces);
+  await makeCopy(machine, { bin: at('bin'), options: [], env: {}, tablespaces, places });
+}
+const leftOver = (): string[] => readdirSync(desk.directory).filter((name) => name.endsWith('-growth'));
+
+it('R-FORM-5: a node that is made anew keeps its configuration and its places, and its former data stays whole', async () => {
+  for (const file of [
+    'data/postgresql.conf',
+    'data/conf.d/own.conf',
+    'data/base/1',
+    'wal/file',
+    'space/file',
+  ])
+    desk.write(file, 'old');
+  mkdirSync(at('data/pg_tblspc'));
+  symlinkSync('../wal', at('data/pg_wal'));
+  symlinkSync(at('space'), at('data/pg_tblspc/7'));
+  for (let attempt = 0; attempt < 2; attempt++) {
+    await keepConfiguration(machine);
+    expect(await setAside(machine, 'was', launch)).toEqual({ kept: at('data.was') });
+    await copy();
+  }
+  expect(desk.calls('pg_basebackup')).toHaveLength(1);
+  expect(readdirSync(at('data'))).toEqual([]);
+  await putInPlace(machine, 'follow');
+  await endWork(machine);
+  expect(readdirSync(at('data')).sort().join(' ')).toBe(
+    'PG_VERSION conf.d pg_tblspc pg_wal postgresql.auto.conf postgresql.conf standby.signal',
+  );
+  expect(readdirSync(at('data/conf.d'))).toEqual(['own.conf']);
+  expect(desk.read('data/postgresql.conf')).toBe('old');
+  for (const [link, place] of Object.entries({ pg_wal: 'wal', 'pg_tblspc/7': 'space' })) {
+    expect(readlinkSync(at(`data/${link}`))).toBe(at(place));
+    expect([desk.read(`data.was/${link}/file`), desk.read(`${place}/file`)]).toEqual(['old', 'new\n']);
+  }
+  expect(leftOver()).toEqual([]);
+});
+
+it('R-FORM-5: a copy that does not verify never takes its place, and is removed on all disks', async () => {
+  desk.stand('pg_verifybackup', 'echo checksum mismatch >&2; exit 1');
+  await expect(copy()).rejects.toThrow('checksum mismatch');
+  await expect(putInPlace(machine, '')).rejects.toThrow('no whole copy');
+  expect(existsSync(at('data'))).toBe(false);
+  expect(leftOver()).toHaveLength(2);
+  await discardCopy(machine);
+  await endWork(machine);
+  expect(leftOver()).toEqual([]);
+});
+
+it('R-FORM-5: a copy replaces no data that has come meanwhile', async () => {
+  await copy();
+  desk.write('data/PG_VERSION', 'of somebody');
+  await expect(putInPlace(machine, '')).rejects.toThrow('could not put the copy in place');
+  expect(desk.read('data/PG_VERSION')).toBe('of somebody');
+});
+
+it('R-FORM-5: a place without room, without a directory above it, or that is a mount point is refused', async () => {
+  const refusals = async (bytes: number, location = at('space')): Promise<string> => {
+    const { places } = await lookAtDisks(machine, [{ link: 'pg_tblspc/7', location }]);
+    return placeObstacles(machine, places, new Map([['.', bytes]]))
+      .map((o) => o.message)
+      .join();
+  };
+  expect(await refusals(1)).toBe('');
+  expect(await refusals(2 ** 52)).toContain('its copy needs');
+  expect(await refusals(1, at('no/disk'))).toContain(`may not write in ${at('no')}`);
+  desk.stand('mountpoint');
+  expect(await refusals(1)).toContain('is a mount point');
+});
+
+it("R-FORM-5: settings are read from the file that Debian's unit names, with the node's own postgresql.auto.conf", async () => {
+  desk.write('data/postgresql.auto.conf', "port = '1'\n");
+  desk.stand(
+    'postgres',
+    'case $2 in port) cut -c 9 "${6#*=}/postgresql.auto.conf" ;; *) echo "$5$6" ;; esac',
+  );
+  const command = '/usr/bin/pg_ctlcluster --skip-systemctl-redirect 17-my-db start'.split(' ');
+  const primary = { spec: machine.spec, settings: {} } as Member;
+  const { settings } = await configurationOf(machine, primary, {
+    bin: at('bin'),
+    own: at('data'),
+    next: { command, env: {}, unread: [] },
+  });
+  expect(settings).toMatchObject({
+    port: '1',
+    data_directory: '--config_file=/etc/postgresql/17/my-db/postgresql.conf',
+  });
+});
