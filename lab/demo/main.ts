@@ -3,6 +3,7 @@ import { parseArgs } from 'node:util';
 import { besideMachines } from '../machines/machine.js';
 import { playEtcd } from './etcd.js';
 import { playFormation } from './formation.js';
+import { playGrow } from './grow.js';
 import { playMachines } from './machines.js';
 import { playMigration } from './migration.js';
 import { playOwnService } from './own-service.js';
@@ -15,7 +16,7 @@ import { onStage, type DemoStage } from './stage.js';
  * `npm run demo` shows PostgreSQL, `npm run demo -- etcd` a version switch and its rollback, `-- formation` how a
  * standalone becomes a cluster, `-- migration` how PostgreSQL 17 becomes 18 on other storage,
  * `-- own-service` a service that a team has written itself, `-- machines` an upgrade over ssh, by apt, under systemd,
- * `-- patroni` one that an application behind PgBouncer does not notice.
+ * `-- patroni` one that an application behind PgBouncer does not notice, `-- grow` how a single PostgreSQL gets its replicas.
  * `--keep` leaves everything running; `--fail` shows PostgreSQL's target not starting.
  */
 const { values: flags, positionals } = parseArgs({
@@ -29,6 +30,7 @@ const plays: Readonly<Record<string, { cluster: string; play: (stage: DemoStage)
   formation: { cluster: 'config', play: playFormation },
   migration: { cluster: 'orders', play: playMigration },
   machines: { cluster: 'orders', play: playMachines },
+  grow: { cluster: 'orders', play: playGrow },
   patroni: { cluster: 'orders', play: playPatroni },
   'own-service': { cluster: 'shelf', play: playOwnService },
 };
@@ -38,7 +40,7 @@ const chosen = plays[name];
 if (!chosen || positionals.length > 1) {
   console.error(`there is no demo "${positionals.join(' ')}"; there are: ${Object.keys(plays).join(', ')}`);
   process.exitCode = 2;
-} else if (['machines', 'patroni'].includes(name) && process.env['LAB_SSH_CONFIG'] === undefined) {
+} else if (['machines', 'patroni', 'grow'].includes(name) && process.env['LAB_SSH_CONFIG'] === undefined) {
   process.exitCode = await besideMachines('dist/lab/demo/main.js', process.argv.slice(2));
 } else {
   const interrupt = new AbortController();

@@ -2,6 +2,7 @@ import { Client } from 'pg';
 import { ClusterSpec, type NodeId } from '../../core/index.js';
 import { sudoers } from '../../platforms/installed/access.js';
 import { InstalledHostSettings } from '../../platforms/installed/settings.js';
+import { columnOf } from '../../systems/postgres/server/query.js';
 import { until } from '../postgres/sample-cluster.js';
 import type { Sample } from '../scenario/run.js';
 import { commandInto, letIn, machineAddress, machineName, onMachine, sshConfig } from './machine.js';
@@ -24,12 +25,15 @@ interface MachineClusterOptions {
   readonly directory: string;
   /** `packages`: ssh as a user with few rights, systemd and apt. `commands`: the user's own for all three. */
   readonly by?: 'packages' | 'commands';
+  /** n1 has never had a replica; the others have its packages and configuration, and no data. */
+  readonly single?: boolean;
 }
 
 export async function createMachineCluster({
   name,
   directory,
   by = 'packages',
+  single = false,
 }: MachineClusterOptions): Promise<MachineCluster> {
   const cluster = await specOf(name, by);
   const sample: MachineCluster = {
@@ -52,10 +56,11 @@ export async function createMachineCluster({
   await Promise.all(
     cluster.nodes.map(({ id, host }) => {
       const rights = sudoers('rollgate', InstalledHostSettings.parse(host), cluster.artifacts);
-      return onMachine(machineOf(id), `${pristine(id)}\n${letIn(rights)}`);
+      return onMachine(machineOf(id), `${pristine(id)}\n${single ? alone(id) : ''}\n${letIn(rights)}`);
     }),
   );
   await onMachine(1, `systemctl start ${unit}`);
+  if (single) return sample;
   const primary = await sample.connect('n1');
   try {
     await primary.query(
@@ -109,6 +114,20 @@ X
   chmod 755 /usr/local/bin/pg-software
   apt-get update >/dev/null 2>&1
   systemctl daemon-reload; systemctl reset-failed ${unit} 2>/dev/null || true`;
+
+const alone = (id: NodeId): string => `
+  sed -i '/^primary_/d; /^synchronous_/d' ${etc}/conf.d/lab.conf
+  [ ${id} = n1 ] || rm -r ${dataDir}`;
+
+/** The first column of each row that a node gives. */
+export async function askNode(
+  sample: Pick<MachineCluster, 'connect'>,
+  node: NodeId,
+  statement: string,
+): Promise<unknown[]> {
+  const client = await sample.connect(node);
+  return columnOf(client, statement).finally(() => client.end());
+}
 
 const ownCommands = {
   service: {

@@ -38,12 +38,15 @@ export interface PatroniClusterOptions {
   readonly directory: string;
   /** Patroni's `synchronous_mode`; default true. */
   readonly synchronous?: boolean;
+  /** Only the Patroni of n1 is started. */
+  readonly single?: boolean;
 }
 
 export async function createPatroniCluster({
   name,
   directory,
   synchronous = true,
+  single = false,
 }: PatroniClusterOptions): Promise<PatroniCluster> {
   await Promise.all(ids.map((id) => onMachine(machineOf(id), `systemctl stop ${unit} ${plainUnit}`)));
   const etcd = await createEtcdMachines({ name, directory, by: 'packages' });
@@ -90,7 +93,7 @@ export async function createPatroniCluster({
     const [first] = await sample.members();
     return first?.role === 'leader' && first.state === 'running';
   });
-  await Promise.all([2, 3].map((n) => onMachine(n, `systemctl start ${unit}`)));
+  if (!single) await Promise.all([2, 3].map((n) => onMachine(n, `systemctl start ${unit}`)));
   const primary = await sample.connect('n1');
   try {
     await primary.query('CREATE ROLE app LOGIN');
@@ -99,7 +102,7 @@ export async function createPatroniCluster({
     await primary.end();
   }
   await setUpRouters(ids.map((id) => ({ id, address: machineAddress(machineOf(id)) })));
-  await untilWhole(sample, synchronous);
+  if (!single) await untilWhole(sample, synchronous);
   return sample;
 }
 

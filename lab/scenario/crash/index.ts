@@ -2,6 +2,7 @@ import { etcdCrashes } from './etcd.js';
 import { migrationCrashes } from './migration.js';
 import { patroniCrashes } from './patroni.js';
 import { postgresStorageCrashes } from './postgres-storage.js';
+import { postgresGrowthCrashes } from './postgres-growth.js';
 import { postgresCrashes } from './postgres.js';
 import { shelfCrashes } from './shelf.js';
 import { shelfNodeCrashes } from './shelf-nodes.js';
@@ -10,6 +11,7 @@ import type { CrashScenario } from './scenario.js';
 export const crashScenarios: Readonly<Record<string, CrashScenario>> = {
   ...postgresCrashes(),
   ...postgresStorageCrashes(),
+  ...postgresGrowthCrashes(),
   ...etcdCrashes(),
   ...migrationCrashes(),
   ...shelfCrashes(),

@@ -1,0 +1,81 @@
+import { mkdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { type NodeId, RollingUpgradeSpec } from '../../core/index.js';
+import { onMachine } from '../machines/machine.js';
+import { askNode, createMachineCluster, unit } from '../machines/postgres-cluster.js';
+import { clusterDocument } from '../postgres/configuration.js';
+import { loseLog } from '../postgres/lose-log.js';
+import { until } from '../postgres/sample-cluster.js';
+import { sampleGrowth } from '../scenario/postgres-growth.js';
+import { say } from './print.js';
+import type { DemoStage } from './stage.js';
+
+const load = { soak: '1s', probe: { writers: 8, interval: '20ms' } };
+const digest = "SELECT count(*) || ' orders, md5 ' || md5(string_agg(item, '' ORDER BY id)) FROM orders";
+
+/** A standalone PostgreSQL under systemd becomes a synchronous cluster of three machines, is upgraded, and has a replica made anew. */
+export async function playGrow(stage: DemoStage): Promise<boolean> {
+  const { client, work } = stage;
+  say(
+    'A standalone PostgreSQL 17.5 under systemd, and two Debian machines that have its packages and no data',
+  );
+  const sample = await createMachineCluster({
+    directory: join(work, 'cluster'),
+    name: 'orders',
+    single: true,
+  });
+  stage.later(() => sample.destroy());
+  const { cluster } = sample;
+  await mkdir(sample.directory, { recursive: true });
+  await writeFile(join(sample.directory, 'cluster.yaml'), clusterDocument(cluster));
+  const ask = async (node: NodeId, statement: string): Promise<string> =>
+    (await askNode(sample, node, statement)).join();
+  await ask(
+    'n1',
+    'CREATE TABLE orders AS SELECT id, md5(random()::text) AS item FROM generate_series(1, 500000) id',
+  );
+  const orders = await ask('n1', digest);
+  console.log(`  n1  ${orders}`);
+
+  stage.plan([{ activity: 'fillNode', nth: 1, at: 'after' }]);
+  const grow = async (how: 'add' | 'rebuild', nodes: readonly NodeId[], kills: number): Promise<boolean> => {
+    say(`rollgate grow cluster.yaml --${how} ${nodes.join(' ')}`);
+    const growth = sampleGrowth(cluster, { ...load, name: how, [how]: nodes });
+    const plan = await stage.show(() => client.planGrowth({ cluster, growth }));
+    say('Run: eight writers write throughout');
+    return stage.follow(await client.startGrowth({ cluster, growth, expectPlan: plan.hash }), {
+      expected: 'completed',
+      kills,
+    });
+  };
+  if (!(await grow('add', ['n2', 'n3'], 1))) return false;
+
+  say('Now it can be upgraded while it serves: 17.5 → 17.10');
+  const upgrade = RollingUpgradeSpec.parse({ ...load, name: 'to-17.10', cluster: 'orders', to: '17.10' });
+  if (!(await stage.follow(await client.start({ cluster, upgrade }), { expected: 'completed', kills: 0 })))
+    return false;
+
+  const primary = (await ask('n2', 'SELECT pg_is_in_recovery()')) === 'false' ? 'n2' : 'n3';
+  say(`n1, a replica by now, is down until ${primary} has removed the log that it needs`);
+  await onMachine(1, `systemctl stop ${unit}`);
+  await loseLog((statement) => askNode(sample, primary, statement), 'n1');
+  await onMachine(1, `systemctl start ${unit}`);
+  await until('a plan says that its log is gone', async () => {
+    const { refusals } = await client.plan(cluster, { ...upgrade, to: '17.5' });
+    const gone = refusals.find((r) => r.code === 'PG_LOG_GONE');
+    if (gone) console.log(`  a plan refuses: ${gone.message}\n  ${gone.remedy}`);
+    return gone !== undefined;
+  });
+  if (!(await grow('rebuild', ['n1'], 0))) return false;
+
+  say('Each node, asked directly');
+  const wanted = `17.10  ANY 1 ("n1", "n2", "n3")  ${orders}`;
+  for (const { id } of cluster.nodes) {
+    const said = await Promise.all(
+      ['SHOW server_version', 'SHOW synchronous_standby_names', digest].map((s) => ask(id, s)),
+    );
+    console.log(`  ${id}  ${said.join('  ')}`);
+    if (said.join('  ') !== wanted) return false;
+  }
+  return true;
+}

@@ -1,0 +1,95 @@
+import { readdir } from 'node:fs/promises';
+import { waitsFor } from '../../../core/index.js';
+import { withOnly } from '../../../core/spec.js';
+import { layoutOf } from '../../../platforms/local/layout.js';
+import { readMode } from '../../../platforms/local/mode.js';
+import { createSampleCluster } from '../../postgres/cluster.js';
+import type { SampleCluster } from '../../postgres/sample-cluster.js';
+import { withSpareNodes } from '../../postgres/spare-nodes.js';
+import { inspectNodes } from '../leftovers.js';
+import { sampleGrowth } from '../postgres-growth.js';
+import { runOn, type ScenarioSteps } from '../run.js';
+import { type CrashEnd, crashScenario, type CrashScenario } from './scenario.js';
+
+interface GrowthCrash extends CrashEnd, Pick<ScenarioSteps, 'during'> {
+  readonly growth: {
+    readonly add: readonly string[];
+    readonly rebuild: readonly string[];
+    readonly approvals?: object;
+  };
+}
+
+const add = ['pg-2', 'pg-3'];
+
+const crashes: Readonly<Record<string, GrowthCrash>> = {
+  'postgres-grows': {
+    title: 'a single PostgreSQL becomes a synchronous cluster of three',
+    activities: ['clearNode', 'installArtifact', 'fillNode', 'startJoiner', 'admitNode', 'noteProven'],
+    growth: { add, rebuild: [] },
+    outcome: 'completed',
+  },
+  'postgres-rebuilt': {
+    title: 'a replica of PostgreSQL is made anew',
+    activities: ['clearNode', 'fillNode'],
+    growth: { add: [], rebuild: ['pg-3'] },
+    outcome: 'completed',
+  },
+  'postgres-grows-back': {
+    title: 'a growth of PostgreSQL is rolled back to the single node',
+    activities: ['withdrawNode'],
+    growth: { add, rebuild: [], approvals: { before: ['restart/pg-2'] } },
+    during: async ({ until, handle }) => {
+      await until('both are members', (s) => waitsFor(s) !== undefined);
+      await handle.rollback({ by: 'the test', reason: 'to be a single node again' });
+    },
+    outcome: 'rolled-back',
+  },
+};
+
+/** Growths of a real PostgreSQL. */
+export const postgresGrowthCrashes = (): Record<string, CrashScenario> =>
+  Object.fromEntries(Object.entries(crashes).map(([name, crash]) => [name, scenarioOf(crash)]));
+
+function scenarioOf(crash: GrowthCrash): CrashScenario {
+  const { growth, during, outcome } = crash;
+  const shape = growth.add.length > 0 ? { nodes: 1, synchronous: null } : {};
+  const isBack = outcome === 'rolled-back';
+  return crashScenario<SampleCluster>(crash, {
+    run: (steps) =>
+      runOn(
+        {
+          make: async (where) =>
+            withSpareNodes(await createSampleCluster({ ...where, ...shape, artifacts: [] }), growth.add),
+          start: (client, cluster) => client.startGrowth({ cluster, growth: sampleGrowth(cluster, growth) }),
+        },
+        { ...steps, during },
+      ),
+    async judge(expect, { sample, cluster }) {
+      for (const fact of await inspectNodes(
+        isBack ? { ...sample, cluster: withOnly(cluster, ['pg-1']) } : sample,
+      )) {
+        expect(`${fact.id} is the primary`, fact.primary, fact.id === 'pg-1');
+        expect(`timeline of ${fact.id}`, fact.timeline, isBack ? 1 : 3);
+        expect(
+          `rule of ${fact.id}`,
+          fact.synchronousStandbyNames,
+          isBack ? '' : 'ANY 1 ("pg-1", "pg-2", "pg-3")',
+        );
+        expect(`left on ${fact.id}`, [...fact.ours, ...fact.idleSlots], []);
+      }
+      for (const layout of withOnly(cluster, [...growth.add, ...growth.rebuild]).nodes.map(layoutOf)) {
+        const { node, directory, dataDir } = layout;
+        expect(`checkpoint of ${node}`, (await readMode(layout))?.checkpoint, isBack ? undefined : 'proven');
+        expect(`${node} has data`, (await readdir(dataDir)).length > 0, !isBack);
+        const beside = (await readdir(directory)).flatMap(
+          (name) => /growth|replaced|withdrawn/.exec(name) ?? [],
+        );
+        expect(
+          `beside the data of ${node}`,
+          beside,
+          isBack ? ['withdrawn'] : growth.rebuild.map(() => 'replaced'),
+        );
+      }
+    },
+  });
+}

@@ -1,0 +1,9 @@
+import { ClusterGrowthSpec, type ClusterSpec } from '../../core/spec.js';
+
+/** A growth under load. @param fields as a user writes them */
+export const sampleGrowth = ({ name }: ClusterSpec, fields: object): ClusterGrowthSpec =>
+  ClusterGrowthSpec.parse({
+    ...{ name: 'g', cluster: name, soak: '200ms', onFailure: 'rollback' },
+    probe: { writers: 4, interval: '50ms' },
+    ...fields,
+  });

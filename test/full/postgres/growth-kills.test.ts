@@ -1,0 +1,7 @@
+import { describe } from 'vitest';
+import { postgresGrowthCrashes } from '../../../lab/scenario/crash/postgres-growth.js';
+import { survivesKills } from '../../support/crash.js';
+
+describe('R-FORM-5, R-SAGA-1: the worker is killed directly before and after every changing activity of a growth', () => {
+  survivesKills(postgresGrowthCrashes());
+});
