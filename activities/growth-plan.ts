@@ -68,17 +68,34 @@ export async function modesOf(
   return Object.fromEntries(await Promise.all(read));
 }
 
+/** A router has to know every node, but cannot log in on one that does not run yet. */
+async function ofRouters(
+  deps: ActivityDependencies,
+  cluster: ClusterSpec,
+  members: readonly NodeId[],
+  ctx: EffectContext,
+) {
+  const isLogin = ({ code }: { readonly code: string }): boolean => code === 'ROUTER_NO_LOGIN';
+  const found = await inRouting(deps, cluster, ctx);
+  if (!found.some(isLogin)) return found;
+  const ofMembers = await inRouting(deps, withOnly(cluster, members), ctx);
+  return [
+    ...found.filter((o) => !isLogin(o)),
+    ...ofMembers.filter((o) => isLogin(o) || o.code === 'ROUTER_UNREACHABLE'),
+  ];
+}
+
 async function hostsOfJoiners(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
-  { add, rebuild, begun, version }: WantedGrowth,
+  { members, add, rebuild, begun, version }: WantedGrowth,
   ctx: EffectContext,
 ) {
   const joining = [...rebuild, ...add];
   const [{ held, installed }, { idle, running }, routing, ...onHosts] = await Promise.all([
     hostsOf(deps, withOnly(cluster, joining), undefined, ctx),
     servicesOf(deps, cluster, joining, ctx),
-    inRouting(deps, cluster, ctx),
+    ofRouters(deps, cluster, members, ctx),
     ...withOnly(cluster, joining).nodes.map((node) => onHost(deps, cluster, node, ctx)),
   ]);
   const lacking = joining.filter(

@@ -35,6 +35,7 @@ it('R-FORM-5: a single node under Patroni grows to three, and a replica is made 
           'it has grown',
           (s) => s.status.kind === 'ended' || s.status.kind === 'blocked',
         );
+        expect(grown.plan?.refusals).toEqual([]);
         expect(outcomeOf(grown), toldOf(grown)).toBe('completed');
         expect((await context.handle.result()).writes).toMatchObject({ lost: 0 });
         await untilAlone(context.sample);
