@@ -70,9 +70,13 @@ async function loginOf(
   own: Configuration,
   { replicas }: Members,
 ): Promise<{ readonly whose: string; readonly options: Conninfo }> {
-  for (const { node, settings } of [{ ...own, node: 'its own' }, ...replicas]) {
+  for (const { node, settings } of [{ ...own, node: undefined }, ...replicas]) {
     const text = settings['primary_conninfo'];
-    if (text) return { whose: `by the primary_conninfo of ${node}`, options: parseConninfo(text) };
+    if (text)
+      return {
+        whose: node === undefined ? 'by its own primary_conninfo' : `by the primary_conninfo of ${node}`,
+        options: parseConninfo(text),
+      };
   }
   const settings = settingsOf(cluster);
   const { user, password } = settings.replication ?? settings;
