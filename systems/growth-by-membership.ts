@@ -190,9 +190,9 @@ function tooFew({ nodes }: ClusterSpec): Obstacle[] {
   ];
 }
 
-function notesOf({ nodes }: ClusterSpec, { members, rebuild, maxRate, synchronous }: WantedGrowth): string[] {
+function notesOf({ nodes }: ClusterSpec, { members, maxRate, synchronous }: WantedGrowth): string[] {
   const notes: string[] = [];
-  if (members.length + Math.max(0, rebuild.length - 1) < fewestVoters)
+  if (members.length < fewestVoters)
     notes.push(
       'on the way there are two voters, and both are needed: if one fails then, nothing is written until it is back',
     );
@@ -215,6 +215,14 @@ function listObstacles({ members, rebuild }: WantedGrowth, seen: Seen): Obstacle
         remedy:
           'Declare it in the cluster file, or remove it. A node that is in the list already is not added: name it under rebuild.',
       });
+    } else if (rebuild.indexOf(node) > 0) {
+      // Gates and effects would not see it, and it counts for the quorum.
+      found.push({
+        ...{ code: 'SECOND_REBUILD', node },
+        message: `${node} would be in the member list, and waiting to be made anew, while ${rebuild[0] ?? ''} joins`,
+        remedy:
+          'Make one member anew in a run. Where several are down, stop all but the first and take them out of the member list.',
+      });
     } else if (role === 'learner' && members.includes(node)) {
       found.push({
         ...{ code: 'LEARNER_LEFT_OVER', node },
@@ -223,7 +231,6 @@ function listObstacles({ members, rebuild }: WantedGrowth, seen: Seen): Obstacle
       });
     }
   }
-  // Those that follow find more voters that serve, never fewer.
   const [first] = rebuild;
   const message = first === undefined ? undefined : whyNeeded(seen, first);
   return message === undefined ? found : [...found, { code: 'NO_QUORUM', message, remedy: bringBack }];

@@ -106,6 +106,22 @@ export const ofEtcd: Codes = {
       'A member would be removed of two, or a growth would end with two: each of them is needed for a write.',
     help: 'Go to three members or more.',
   },
+  JOINER_SETTINGS: {
+    means:
+      'A node that is to join would not start as the member that the cluster file says, or its settings cannot be read.',
+    help: 'Correct the setting that the message names, or the cluster file. Do not start the node.',
+    see: 'docs/systems/etcd-growth.md',
+  },
+  PEER_UNREACHABLE: {
+    means: 'A member and a node that is to join would not reach each other at their peer URLs.',
+    help: 'Open the port; give a member whose peer URL is `localhost` another one, by the lines in the message.',
+    see: 'docs/systems/etcd-growth.md',
+  },
+  SECOND_REBUILD: {
+    means: 'Of the nodes that are to be made anew, another than the first is in the member list.',
+    help: 'Make one anew in a run. Where several are down, stop all but the first and remove them, e.g. by `etcdctl member remove`.',
+    see: 'docs/systems/etcd-growth.md',
+  },
   SEED_UNKNOWN: {
     means:
       'Something of the single node could not be learned: whether its data is whole, its members, version or size, free space, whether it runs.',
@@ -120,5 +136,9 @@ export const ofEtcd: Codes = {
     means: 'The data is of another minor version than `version`.',
     help: 'Make the cluster on that one, and upgrade afterwards.',
   },
-  DISK_TOO_SMALL: { means: 'Less than three times the size of the data is free.', help: 'Make room.' },
+  DISK_TOO_SMALL: {
+    means:
+      'Too little is free: a formation needs three times the size of the data, a node that joins that size once.',
+    help: 'Make room.',
+  },
 };

@@ -129,10 +129,12 @@ function addressesOf({ clientUrls, peerUrls }: ListedMember, asked: string): rea
   const told = clientUrls.map(withoutScheme);
   const port = asked.slice(asked.lastIndexOf(':'));
   const machines = [...told, ...peerUrls.map(withoutScheme)].map((a) => a.slice(0, a.lastIndexOf(':')));
-  const all = [...new Set([...told, ...machines.map((machine) => `${machine}${port}`)])];
+  // A single member may tell nothing but localhost, and listen elsewhere as well.
+  const last = told.length > 0 && machines.every(isLoopback) ? [asked] : [];
+  const all = [...new Set([...told, ...machines.map((machine) => `${machine}${port}`), ...last])];
   return [...all.filter((a) => !isLoopback(a)), ...all.filter(isLoopback)];
 }
 
-const isLoopback = (address: string): boolean => /^(localhost|127\.|\[::1\])/.test(address);
+export const isLoopback = (address: string): boolean => /^(localhost|127\.|\[::1\])/.test(address);
 
-const withoutScheme = (url: string): string => url.replace(/^[a-z]+:\/\//, '').replace(/\/$/, '');
+export const withoutScheme = (url: string): string => url.replace(/^[a-z]+:\/\//, '').replace(/\/$/, '');

@@ -4,6 +4,7 @@ import type { SystemDependencies } from '../../core/ports/data-system.js';
 import { createBackup } from './backup/backup.js';
 import { createEtcdClient } from './client.js';
 import { createFormation } from './formation/formation.js';
+import { createGrowth } from './growth/growth.js';
 import { launch, startAsReplica } from './launch.js';
 import { createMembership } from './membership/membership.js';
 import { logsOfNext, settingsOfNext } from './next-version/next-version.js';
@@ -52,6 +53,7 @@ export function createEtcdSystem(deps: SystemDependencies): DataSystem {
     versionSwitch: createVersionSwitch(client),
     backup: createBackup({ client, host: deps.host }),
     membership: createMembership({ client, host: deps.host }),
+    growth: createGrowth({ client, host: deps.host }),
     formation: createFormation({ client, host: deps.host }),
   };
 }

@@ -22,7 +22,7 @@ export function createMembership(deps: MembershipDeps): MembershipFacet {
   };
 }
 
-const addLearner =
+export const addLearner =
   (deps: MembershipDeps): MembershipFacet['addLearner'] =>
   async (cluster, node, ctx) => {
     const url = peerUrl(settingsOf(cluster), node);

@@ -16,27 +16,7 @@ export const removeMember =
   (deps: MembershipDeps): MembershipFacet['removeMember'] =>
   async (cluster, node, options, ctx) => {
     const { client, host } = deps;
-    const view = await changeMembers(
-      deps,
-      cluster,
-      {
-        what: `remove ${node} from the member list`,
-        remedy:
-          'See that the other members run and have done so for 5 s: etcd removes no member when that could cost the quorum.',
-        done(now) {
-          if (memberOf(now, node) === undefined) return true;
-          if (now.leader === node) throw itLeads(node);
-          return false;
-        },
-        request: (now) => ({
-          path: '/v3/cluster/member/remove',
-          body: { ID: memberOf(now, node)?.id ?? '' },
-        }),
-      },
-      ctx,
-    );
-
-    await requireNotListed(client, cluster, node, view, ctx);
+    const view = await unlist(deps, cluster, node, ctx);
     const spec = nodeSpec(cluster, node);
     const at = host(spec);
     const how = launch(cluster, node);
@@ -51,6 +31,37 @@ export const removeMember =
     const madeFor = await joinOf(at, spec, ctx);
     if (madeFor !== undefined) await at.moveDataAside(spec, `left-${ctx.runId}-${hex(madeFor)}`, how, ctx);
   };
+
+/** Take it out of the list, and leave its process and data alone. @throws NOT_PRIMARY, SYSTEM_REFUSED */
+export async function unlist(
+  deps: MembershipDeps,
+  cluster: ClusterSpec,
+  node: NodeId,
+  ctx: EffectContext,
+): Promise<PrimaryView> {
+  const view = await changeMembers(
+    deps,
+    cluster,
+    {
+      what: `remove ${node} from the member list`,
+      remedy:
+        'See that the other members run and have done so for 5 s: etcd removes no member when that could cost the quorum.',
+      done(now) {
+        if (memberOf(now, node) === undefined) return true;
+        if (now.leader === node) throw itLeads(node);
+        return false;
+      },
+      request: (now) => ({
+        path: '/v3/cluster/member/remove',
+        body: { ID: memberOf(now, node)?.id ?? '' },
+      }),
+    },
+    ctx,
+  );
+
+  await requireNotListed(deps.client, cluster, node, view, ctx);
+  return view;
+}
 
 /**
  * What answers at the address of a removed member, whoever started it, must not be in the list: a wrong peer address

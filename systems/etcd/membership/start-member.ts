@@ -41,10 +41,19 @@ export const startMember =
       await requireItsData(host, spec, member, ctx);
       return host.start(spec, ordinary, ctx);
     }
+    if (host.startsAsBefore) throw hasOwnUnit(node);
     await makeRoom(host, spec, member, ordinary, ctx);
     const peers = initialCluster(view.members, member, node, peerUrl(settings, node));
     await host.start(spec, joining(ordinary, peers), ctx);
   };
+
+/** On an empty directory it would do what its own settings say, such as found a cluster. */
+const hasOwnUnit = (node: NodeId): RollgateError =>
+  new RollgateError(
+    'SPEC_INVALID',
+    `node ${node}: upgrades of etcd by new members work on hosts of kind "local" alone`,
+    'Use a rolling upgrade in place; add members by "rollgate grow".',
+  );
 
 /** One that runs is left alone; one that answers as somebody else is not the member. */
 async function requireSame(
@@ -111,7 +120,7 @@ async function makeRoom(
 }
 
 /** The members as they are in the list, which a joining one must name exactly. Only its own name counts. */
-function initialCluster(
+export function initialCluster(
   members: readonly ListedMember[],
   joiner: ListedMember,
   node: NodeId,
@@ -148,7 +157,7 @@ export async function joinOf(host: Host, node: NodeSpec, ctx: EffectContext): Pr
   return content?.toString('utf8').trim();
 }
 
-const recordJoin = (host: Host, node: NodeSpec, memberId: string, ctx: EffectContext): Promise<void> =>
+export const recordJoin = (host: Host, node: NodeSpec, memberId: string, ctx: EffectContext): Promise<void> =>
   host.writeFile(node, file, `${memberId}\n`, ctx);
 
 /** From its promotion on, the list says that it has joined. */
@@ -156,7 +165,7 @@ async function forgetJoin(host: Host, node: NodeSpec, ctx: EffectContext): Promi
   if ((await joinOf(host, node, ctx)) !== undefined) await host.removeFile(node, file, ctx);
 }
 
-const notAMember = (node: NodeId): RollgateError =>
+export const notAMember = (node: NodeId): RollgateError =>
   new RollgateError(
     'SYSTEM_REFUSED',
     `${node} is not in the member list`,

@@ -50,7 +50,7 @@ export async function nextStartOf(
 }
 
 /** It is read anew at each start. */
-async function withFile(host: Host, node: NodeSpec, given: Given, ctx: EffectContext): Promise<Given> {
+export async function withFile(host: Host, node: NodeSpec, given: Given, ctx: EffectContext): Promise<Given> {
   const file = fileOf(given);
   if (file === undefined) return given;
   const text = await textOf(host, node, ['cat', file], ctx);
@@ -79,9 +79,9 @@ function byService(
   return { args: args.join(' ') === now.args.join(' ') ? now.args : args, env };
 }
 
-const isEtcd = (program = ''): boolean => basename(program).startsWith('etcd');
+export const isEtcd = (program = ''): boolean => basename(program).startsWith('etcd');
 
-const settingsIn = (env: readonly (readonly [string, string])[]): Record<string, string> =>
+export const settingsIn = (env: readonly (readonly [string, string])[]): Record<string, string> =>
   Object.fromEntries(env.filter(([name]) => name.startsWith('ETCD_')));
 
 async function byProcess(host: Host, node: NodeSpec, pid: number, ctx: EffectContext): Promise<Given> {

@@ -111,7 +111,7 @@ const founds = 'force-new-cluster';
  * The one setting by which a member does not go on with the data that it has: it removes all others from its list.
  * `bootstrapWALFromSnapshot` in https://github.com/etcd-io/etcd/blob/main/server/etcdserver/bootstrap.go.
  */
-const founderOf = ({ id }: NodeSpec, given: Given): Obstacle[] =>
+export const founderOf = ({ id }: NodeSpec, given: Given): Obstacle[] =>
   isOn(given, founds)
     ? [
         {

@@ -10,6 +10,7 @@ const deskTests = [
   'platforms/local/obstacles',
   'platforms/local/overtaken',
   'platforms/routing',
+  'systems/etcd/first-start',
   'systems/etcd/from-package',
   'systems/postgres',
 ];

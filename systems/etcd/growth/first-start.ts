@@ -1,0 +1,71 @@
+import {
+  type EffectContext,
+  type Host,
+  type NodeSpec,
+  RollgateError,
+  type ToolRun,
+} from '../../../core/index.js';
+import { program } from '../../../machines/program.js';
+import { DataDirectory } from '../../data-directory.js';
+import { type UnitStart, withSettings } from './unit-settings.js';
+
+const script = program(import.meta.url, './first-start.sh');
+
+/** A member that gets its data writes all the time. */
+export const idleSeconds = 120;
+
+/**
+ * A member that joins must name exactly the members of that moment, and the state `existing`; its unit has what its owners have
+ * written. So its first start is ours, with everything else as the unit has it, in a directory where the unit does not look. With data
+ * etcd passes over its `initial-` settings: https://etcd.io/docs/v3.6/op-guide/configuration/#clustering. Ids are those of members.
+ */
+export function firstStartOn(host: Host, node: NodeSpec, ctx: EffectContext) {
+  const data = DataDirectory.parse(node.host) ?? '';
+  type More = Partial<Pick<ToolRun, 'args' | 'env' | 'input'>>;
+  const run = async (what: string, id: string, more: More = {}): Promise<string[]> => {
+    const args = ['-c', script, 'sh', what, data, id, ...(more.args ?? [])];
+    const tool = { ...more, artifact: '/bin', executable: 'sh', args, timeoutMs: 120_000 };
+    const { code, stdout, stderr } = await host.runTool(node, tool, ctx);
+    if (code === 0) return stdout.split('\n').filter((line) => line !== '');
+    throw new RollgateError(
+      'HOST_UNKNOWN',
+      `node ${node.id}: "${what}" of its first start ended with exit code ${code}: ${stderr.trim()}`,
+      `Look at ${data} on its machine, then retry.`,
+    );
+  };
+  const change = async (what: string, id: string, more?: More): Promise<void> => {
+    await host.claim(node, ctx);
+    await run(what, id, more);
+  };
+  return {
+    /** It goes on without us. */
+    begin(id: string, unit: UnitStart, initialCluster: string): Promise<void> {
+      const own = `${data}/rollgate-joining-${id}`;
+      const { args, env, file } = withSettings(unit, {
+        ...{
+          'data-dir': `${own}/data`,
+          'initial-cluster': initialCluster,
+          'initial-cluster-state': 'existing',
+        },
+        ...{ 'log-outputs': ['stderr'], 'enable-log-rotation': false },
+      });
+      const flags = file ? [`--config-file=${own}/config`] : args;
+      return change('begin', id, {
+        args: [unit.program, ...flags],
+        env,
+        input: file ? JSON.stringify(file) : '',
+      });
+    },
+    /** `ended` is also one that was never begun. */
+    async look(id: string) {
+      const [state, ...said] = await run('look', id, { args: [String(idleSeconds)] });
+      return { state: state as 'works' | 'idle' | 'ended', said: said.join('\n') };
+    },
+    /** End it, and give its data to the unit by one rename. */
+    place: (id: string) => change('place', id),
+    /** End and remove what is not whole. */
+    async dropAll(): Promise<void> {
+      for (const id of await run('list', '')) await change('drop', id);
+    },
+  };
+}

@@ -1,0 +1,191 @@
+import { z } from 'zod';
+import {
+  type ClusterSpec,
+  type EffectContext,
+  type Host,
+  messageOf,
+  type NodeId,
+  nodeSpec,
+  type NodeSpec,
+  notTried,
+  type Obstacle,
+  RollgateError,
+} from '../../../core/index.js';
+import type { GrowthProspect, WantedGrowth } from '../../../core/ports/growth.js';
+import { settingsOf } from '../client.js';
+import { isLoopback, withoutScheme } from '../discover.js';
+import { peerUrl } from '../launch.js';
+import { hex, memberOf, type MembershipDeps, type PrimaryView, readAsPrimary } from '../membership/change.js';
+import { requireLogInside } from '../membership/start-member.js';
+import { settingsOfNext } from '../next-version/next-version.js';
+import { textOf } from '../process.js';
+import { missingRights } from '../rights.js';
+import { unitObstacles } from './unit-obstacles.js';
+
+interface Look extends MembershipDeps {
+  readonly cluster: ClusterSpec;
+  readonly wanted: WantedGrowth;
+  readonly list: PrimaryView;
+  readonly ctx: EffectContext;
+}
+
+/** What would keep a node from joining, or a member from coming back after its restart. */
+export async function inspectGrowth(
+  deps: MembershipDeps,
+  cluster: ClusterSpec,
+  wanted: WantedGrowth,
+  ctx: EffectContext,
+): Promise<Pick<GrowthProspect, 'obstacles' | 'notes' | 'effects'>> {
+  const among = (ids: readonly NodeId[]) => ({
+    ...cluster,
+    nodes: cluster.nodes.filter((n) => ids.includes(n.id)),
+  });
+  const list = await readAsPrimary(
+    deps.client,
+    among([...wanted.members, ...wanted.rebuild, ...wanted.begun]),
+    ctx,
+  );
+  const look = { ...deps, cluster, wanted, list, ctx };
+  const joiners = [...wanted.rebuild, ...wanted.add];
+  const [restarts, ...found] = await Promise.all([
+    settingsOfNext(deps, among(wanted.members), [], ctx),
+    missingRights(deps.client, among(wanted.members), ctx.signal),
+    ...joiners.map((node) => joinerObstacles(look, node)),
+  ]);
+  const fill = ['enters it into the member list as a learner, which has no vote'];
+  if (cluster.nodes.some((node) => deps.host(node).startsAsBefore)) {
+    fill.push(
+      'keeps its unit from starting, and runs etcd with the settings of the unit until it has its data',
+    );
+  }
+  return {
+    obstacles: [...loopbackPeers(look), ...found.flat(), ...restarts.obstacles],
+    notes: restarts.notes,
+    effects: { fill, admit: ['gives it its vote'] },
+  };
+}
+
+const peerOf = ({ cluster }: Look, node: NodeId): string => withoutScheme(peerUrl(settingsOf(cluster), node));
+
+/** A single member has this by default, and nobody notices. */
+function loopbackPeers({ cluster, wanted, list }: Look): Obstacle[] {
+  const { peers, peerTls } = settingsOf(cluster);
+  if (Object.values(peers).every(isLoopback)) return [];
+  return wanted.members.flatMap((node) => {
+    const member = memberOf(list, node);
+    const peer = peers[node] ?? '';
+    if (member === undefined || !isLoopback(peer)) return [];
+    const { address } = nodeSpec(cluster, node);
+    const port = peer.slice(peer.lastIndexOf(':'));
+    const better = `${isLoopback(address) ? 'ITS_ADDRESS' : address.slice(0, address.lastIndexOf(':'))}${port}`;
+    const url = `${peerTls ? 'https' : 'http'}://${better}`;
+    return [
+      {
+        ...{ code: 'PEER_UNREACHABLE', node },
+        message: `the peer URL of ${node} is ${member.peerUrls.join(', ')}, where no other machine reaches it`,
+        remedy: `Let it listen at ${url} (listen-peer-urls, with an IP address) and restart it. Then: etcdctl member update ${hex(member.id)} --peer-urls=${url}; and write "${node}: ${better}" in spec.settings.peers.`,
+      },
+    ];
+  });
+}
+
+async function joinerObstacles(look: Look, node: NodeId): Promise<Obstacle[]> {
+  const { cluster, list, ctx } = look;
+  const spec = nodeSpec(cluster, node);
+  const host = look.host(spec);
+  const names = [
+    ...list.members.filter((m) => m.node !== node).map((m) => m.name),
+    ...cluster.nodes.map((n) => n.id).filter((id) => id !== node),
+  ];
+  try {
+    requireLogInside(settingsOf(cluster));
+    return [
+      ...(host.startsAsBefore ? await unitObstacles(host, cluster, spec, names, ctx) : []),
+      ...(await networkObstacles(look, node)),
+      ...(await diskObstacles(look, node)),
+    ];
+  } catch (error) {
+    ctx.signal.throwIfAborted();
+    if (error instanceof RollgateError && ['HOST_UNKNOWN', 'SYSTEM_UNREACHABLE'].includes(error.code))
+      return [notTried(node, error.message)];
+    const remedy =
+      error instanceof RollgateError
+        ? error.remedy
+        : `Let the user of ${node} run etcd, and read its settings and certificates.`;
+    return [{ code: 'JOINER_SETTINGS', node, message: messageOf(error), remedy }];
+  }
+}
+
+/** What a connection from the machine of a node meets; empty: something listens there. */
+async function connect({ host, cluster, ctx }: Look, from: NodeId, address: string): Promise<string> {
+  const spec = nodeSpec(cluster, from);
+  const path = address.replace(/^\[?(.*?)\]?:(\d+)$/, '/dev/tcp/$1/$2');
+  const args = ['-c', `LC_ALL=C timeout 5 bash -c ': <>"$0"' "$0"`, path];
+  const { code, stderr } = await host(spec).runTool(
+    spec,
+    { artifact: '/bin', executable: 'sh', args, timeoutMs: 20_000 },
+    ctx,
+  );
+  return code === 0
+    ? ''
+    : stderr.replace(/\n.*/s, '').replace(/^\/dev\/tcp\S*: (line \d+: )?/, '') || 'no answer in 5 s';
+}
+
+/** In both directions. A port on which nothing listens yet refuses; a firewall mostly does otherwise. */
+async function networkObstacles(look: Look, node: NodeId): Promise<Obstacle[]> {
+  const { cluster, wanted, list, host } = look;
+  const spec = nodeSpec(cluster, node);
+  const own = peerOf(look, node);
+  const found: Obstacle[] = [];
+  const unreached = (from: NodeId, to: NodeId, why: string): Obstacle => ({
+    ...{ code: 'PEER_UNREACHABLE', node: to },
+    message: `${from} does not reach ${to} at its peer address ${peerOf(look, to)}: ${why}`,
+    remedy: `Open the port between their machines, and see that listen-peer-urls of ${to} has that address.`,
+  });
+  if (wanted.add.includes(node) && !wanted.begun.includes(node)) {
+    for (const address of [own, spec.address]) {
+      if ((await connect(look, list.leader, address)) !== '') continue;
+      const message = `something listens at ${address} already, where ${node} is to`;
+      found.push({
+        code: 'JOINER_SETTINGS',
+        node,
+        message,
+        remedy: `Stop it, or give ${node} another address.`,
+      });
+    }
+  }
+  // Local nodes have no network between them.
+  if (!host(spec).startsAsBefore) return found;
+  for (const member of wanted.members.filter((id) => !isLoopback(peerOf(look, id)))) {
+    const there = await connect(look, node, peerOf(look, member));
+    if (there !== '') found.push(unreached(node, member, there));
+    const back = await connect(look, member, own);
+    if (back !== '' && !back.includes('refused')) found.push(unreached(member, node, back));
+  }
+  return found;
+}
+
+const Sized = z.looseObject({ dbSize: z.coerce.number() });
+/** Two files of the log, which etcd makes at their full size. */
+const logBytes = 128_000_000;
+
+/** What is set aside stays on the same disk. */
+async function diskObstacles(
+  { client, host, cluster, wanted, list, ctx }: Look,
+  node: NodeId,
+): Promise<Obstacle[]> {
+  if (wanted.begun.includes(node)) return [];
+  const spec = nodeSpec(cluster, node);
+  const facts = await host(spec).dataFacts(spec, ctx);
+  const free = facts?.freeBytes ?? (host(spec).startsAsBefore && (await freeBeside(host(spec), spec, ctx)));
+  const { dbSize } = await client.post(cluster, list.leader, '/v3/maintenance/status', {}, Sized, {
+    signal: ctx.signal,
+  });
+  if (free === undefined || free >= dbSize + logBytes) return [];
+  const message = `the disk of ${node} has ${free} bytes free; database and log take ${dbSize + logBytes}`;
+  return [{ code: 'DISK_TOO_SMALL', node, message, remedy: 'Make room there, then plan again.' }];
+}
+
+/** Tools of a node without a data directory run where it will be made. */
+const freeBeside = async (host: Host, node: NodeSpec, ctx: EffectContext): Promise<number> =>
+  Number((await textOf(host, node, ['df', '-B1', '--output=avail', '.'], ctx)).split('\n')[1]);

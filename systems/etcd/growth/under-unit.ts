@@ -1,0 +1,153 @@
+import {
+  type ClusterSpec,
+  type EffectContext,
+  messageOf,
+  type NodeId,
+  nodeSpec,
+  RollgateError,
+} from '../../../core/index.js';
+import { waitUntil } from '../../wait.js';
+import { settingsOf } from '../client.js';
+import { launch, peerUrl } from '../launch.js';
+import { hex, memberOf, type MembershipDeps, readAsPrimary } from '../membership/change.js';
+import { addLearner } from '../membership/membership.js';
+import { unlist } from '../membership/remove-member.js';
+import { initialCluster, joinOf, notAMember, recordJoin } from '../membership/start-member.js';
+import { readStatus } from '../status.js';
+import { firstStartOn, idleSeconds } from './first-start.js';
+import { memberNameOf, unitStartOf } from './unit-settings.js';
+
+/**
+ * On an empty directory a unit may found a cluster of its own, after a reboot for one. etcd starts on none that has a plain file of this
+ * name, with data or without: `identifyDataDirOrDie` in https://github.com/etcd-io/etcd/blob/main/server/etcdmain/etcd.go.
+ */
+export const bar = 'proxy';
+const barText =
+  'rollgate makes this member anew. This file keeps etcd from starting here until its data is whole.\n';
+
+const stopLimits = { timeoutMs: 60_000, pollMs: 100 };
+
+/** A node that its own unit starts, with settings that are not ours to change. */
+interface UnitNode extends MembershipDeps {
+  readonly cluster: ClusterSpec;
+  readonly node: NodeId;
+}
+
+function placeOf({ host, cluster, node }: UnitNode, ctx: EffectContext) {
+  const spec = nodeSpec(cluster, node);
+  return { spec, host: host(spec), first: firstStartOn(host(spec), spec, ctx) };
+}
+
+const listed = async ({ client, cluster, node }: UnitNode, ctx: EffectContext) =>
+  memberOf(await readAsPrimary(client, cluster, ctx), node);
+
+async function putBar(unit: UnitNode, ctx: EffectContext): Promise<void> {
+  const { host, spec } = placeOf(unit, ctx);
+  await host.makeDataDirectory(spec, ctx);
+  await host.writeFile(spec, bar, barText, ctx);
+}
+
+/** The bar comes first: of a member that has lost its data, only its entry in the list keeps the unit from founding a cluster. */
+export async function leave(unit: UnitNode, ctx: EffectContext): Promise<void> {
+  const { host, spec, first } = placeOf(unit, ctx);
+  await putBar(unit, ctx);
+  try {
+    await unlist(unit, unit.cluster, unit.node, ctx);
+  } catch (error) {
+    // A voter that stays has to be able to start again.
+    if ((await listed(unit, ctx))?.role === 'voter') await host.removeFile(spec, bar, ctx);
+    throw error;
+  }
+  await first.dropAll();
+}
+
+/** Make it a learner with whole data, stopped and barred. @throws HOST_START_FAILED */
+export async function join(unit: UnitNode, ctx: EffectContext): Promise<void> {
+  const { host, spec, first } = placeOf(unit, ctx);
+  const member = await listed(unit, ctx);
+  if (member?.role === 'voter') return;
+  if (member && (await joinOf(host, spec, ctx)) === member.id) return first.place(member.id);
+  const goesOn = member !== undefined && (await first.look(member.id)).state === 'works';
+  const id = goesOn ? member.id : await beginAnew(unit, ctx);
+  try {
+    await untilWhole(unit, id, ctx);
+  } catch (error) {
+    // The next attempt has to read the settings anew.
+    if (error instanceof RollgateError && error.code === 'HOST_START_FAILED') await first.dropAll();
+    throw error;
+  }
+  await recordJoin(host, spec, id, ctx);
+  await first.place(id);
+}
+
+/** As another member than before: the leader remembers how much of the log the former one had. @returns its id */
+async function beginAnew(unit: UnitNode, ctx: EffectContext): Promise<string> {
+  const { client, cluster, node } = unit;
+  const { host, spec, first } = placeOf(unit, ctx);
+  const start = await unitStartOf(host, spec, ctx);
+  await leave(unit, ctx);
+  await host.stop(spec, launch(cluster, node), stopLimits, ctx);
+  await addLearner(unit)(cluster, node, ctx);
+  const view = await readAsPrimary(client, cluster, ctx);
+  const member = memberOf(view, node);
+  if (member === undefined) throw notAMember(node);
+  // Its unit may have run before the bar was there.
+  await host.moveDataAside(spec, `replaced-${hex(member.id)}`, launch(cluster, node), ctx, bar);
+  const own = peerUrl(settingsOf(cluster), node);
+  await first.begin(member.id, start, initialCluster(view.members, member, memberNameOf(start), own));
+  return member.id;
+}
+
+/**
+ * A member answers clients only when it has applied the entry by which it has told its name, and so all before that: `ReadyNotify` in
+ * https://github.com/etcd-io/etcd/blob/main/server/embed/serve.go.
+ */
+async function untilWhole(unit: UnitNode, id: string, ctx: EffectContext): Promise<void> {
+  const { client, cluster, node } = unit;
+  const { first } = placeOf(unit, ctx);
+  let answer = 'it answers as another member';
+  let namedAt: number | undefined;
+  const isWhole = async (): Promise<boolean> => {
+    const { state, said } = await first.look(id);
+    const failed = (seen: string) =>
+      new RollgateError(
+        'HOST_START_FAILED',
+        `the first start of ${node} ${seen}. It said last:\n${said}`,
+        'See to its settings, its certificates and the network to the other members, then retry.',
+      );
+    if (state === 'ended') throw failed('has ended');
+    try {
+      const { memberId, applied } = await readStatus(client, cluster, node, { signal: ctx.signal });
+      if (memberId === id && applied > 0 && (await listed(unit, ctx))?.started === true) return true;
+    } catch (error) {
+      ctx.signal.throwIfAborted();
+      answer = messageOf(error);
+    }
+    if (state === 'idle') throw failed(`has received nothing for ${idleSeconds} s (${answer})`);
+    if ((await listed(unit, ctx))?.started === true) namedAt ??= Date.now();
+    if (namedAt !== undefined && Date.now() - namedAt > answersWithinMs)
+      throw failed(`has joined, and does not answer (${answer})`);
+    return false;
+  };
+  await waitUntil(isWhole, { timeoutMs: Infinity, pollMs: 300 }, ctx);
+}
+
+/** One that follows a busy cluster is never idle, also where the worker does not reach it. */
+const answersWithinMs = 1_800_000;
+
+/** Let its unit start. @throws SYSTEM_REFUSED when its data is not whole */
+export async function liftBar(unit: UnitNode, ctx: EffectContext): Promise<void> {
+  const { host, spec, first } = placeOf(unit, ctx);
+  const member = await listed(unit, ctx);
+  if (member === undefined) throw notAMember(unit.node);
+  if (member.role === 'voter') return;
+  if ((await joinOf(host, spec, ctx)) !== member.id) {
+    throw new RollgateError(
+      'SYSTEM_REFUSED',
+      `the data of ${unit.node} is not that of member ${hex(member.id)}`,
+      `Make it anew: rollgate grow --rebuild ${unit.node}.`,
+    );
+  }
+  await first.place(member.id);
+  await host.removeFile(spec, bar, ctx);
+}

@@ -1,0 +1,139 @@
+import { X509Certificate } from 'node:crypto';
+import { isIP, isIPv4 } from 'node:net';
+import type { ClusterSpec, EffectContext, Host, NodeSpec, Obstacle } from '../../../core/index.js';
+import { DataDirectory } from '../../data-directory.js';
+import { settingsOf } from '../client.js';
+import { isLoopback, withoutScheme } from '../discover.js';
+import { peerUrl } from '../launch.js';
+import { founderOf } from '../next-version/next-version.js';
+import { settingsRefused } from '../next-version/settings-refused.js';
+import { textOf } from '../process.js';
+import { memberNameOf, settingOf, type UnitStart, unitStartOf } from './unit-settings.js';
+
+interface Joiner {
+  readonly host: Host;
+  readonly cluster: ClusterSpec;
+  readonly node: NodeSpec;
+  readonly unit: UnitStart;
+  readonly ctx: EffectContext;
+}
+
+/** A setting, and what it has to be. */
+type Wrong = readonly [name: string, needed: string];
+
+/**
+ * Whether the unit of a node starts the member that the cluster file says. Changes nothing.
+ * @param names those that other members have
+ * @throws what {@link unitStartOf} throws
+ */
+export async function unitObstacles(
+  host: Host,
+  cluster: ClusterSpec,
+  node: NodeSpec,
+  names: readonly string[],
+  ctx: EffectContext,
+): Promise<Obstacle[]> {
+  const unit = await unitStartOf(host, node, ctx);
+  const joiner = { host, cluster, node, unit, ctx };
+  const settings = settingsOf(cluster);
+  const peer = peerUrl(settings, node.id);
+  const client = `${settings.tls ? 'https' : 'http'}://${node.address}`;
+  const wrong = [
+    ...(await placesOf(joiner)),
+    ...(await listensAt(joiner, 'peer', peer)),
+    ...(await listensAt(joiner, 'client', client)),
+    ...(settings.peerTls ? await filesOfTls(joiner, 'peer-', peer) : []),
+    ...(settings.tls ? await filesOfTls(joiner, '', undefined) : []),
+  ];
+  if (names.includes(memberNameOf(unit))) wrong.push(['name', `one of its own, such as ${node.id}`]);
+  if (settingOf(unit, 'initial-advertise-peer-urls') !== peer)
+    wrong.push(['initial-advertise-peer-urls', peer]);
+  const others = cluster.nodes.filter(({ id }) => id !== node.id).map(({ address }) => address);
+  if (
+    settingOf(unit, 'advertise-client-urls')
+      .split(',')
+      .some((url) => others.includes(withoutScheme(url)))
+  )
+    wrong.push(['advertise-client-urls', client]);
+  const remedy = `Correct it in what ${node.id} is started with, or the cluster file; do not start it.`;
+  const found: Obstacle[] = wrong.map(([name, needed]) => ({
+    ...{ code: 'JOINER_SETTINGS', node: node.id, remedy },
+    message: `${name} of ${node.id} is ${settingOf(unit, name) || 'not set'}; it has to be ${needed}`,
+  }));
+  const refused = await settingsRefused(
+    host,
+    node,
+    { artifact: '', executable: unit.program, args: [] },
+    unit,
+    ctx,
+  );
+  if (refused !== undefined) {
+    const message = `etcd does not start with the settings of ${node.id}: ${refused}`;
+    found.push({ code: 'JOINER_SETTINGS', node: node.id, message, remedy });
+  }
+  return [...found, ...founderOf(node, unit)];
+}
+
+const holds = async ({ host, node, ctx }: Joiner, test: string, word: string): Promise<boolean> =>
+  (await textOf(host, node, ['sh', '-c', `if ${test}; then echo yes; fi`, 'sh', word], ctx)) !== '';
+
+async function placesOf(joiner: Joiner): Promise<Wrong[]> {
+  const { host, node, unit, ctx } = joiner;
+  const declared = DataDirectory.parse(node.host) ?? '';
+  const given = settingOf(unit, 'data-dir');
+  const real = (path: string) => textOf(host, node, ['readlink', '-m', path], ctx);
+  const wrong: Wrong[] = [];
+  if (!given.startsWith('/') || (await real(given)) !== (await real(declared)))
+    wrong.push(['data-dir', declared]);
+  else if (!(await holds(joiner, '[ -w "$1" ] || { [ ! -e "$1" ] && [ -w "${1%/*}/" ]; }', declared)))
+    wrong.push(['data-dir', 'a directory that the user of the node may write in']);
+  if (settingOf(unit, 'wal-dir') !== '')
+    wrong.push(['wal-dir', 'left out: log and data are put in place as one']);
+  return wrong;
+}
+
+async function listensAt(joiner: Joiner, side: 'peer' | 'client', url: string): Promise<Wrong[]> {
+  const name = `listen-${side}-urls`;
+  const wanted = new URL(url);
+  const given = settingOf(joiner.unit, name) || `http://localhost:${side === 'peer' ? 2380 : 2379}`;
+  const urls = [given, settingOf(joiner.unit, `listen-${side}-http-urls`)]
+    .join()
+    .split(',')
+    .filter((u) => URL.canParse(u))
+    .map((u) => new URL(u));
+  for (const { hostname } of urls) {
+    if (!isIPv4(hostname) || hostname === '0.0.0.0' || isLoopback(hostname)) continue;
+    // A file that was copied from another member.
+    if (await holds(joiner, '[ -r /proc/net/fib_trie ] && ! grep -qwF "$1" /proc/net/fib_trie', hostname))
+      return [[name, `of its own machine, which has not ${hostname}`]];
+  }
+  const fits = ({ protocol, port, hostname }: URL): boolean =>
+    protocol === wanted.protocol &&
+    port === wanted.port &&
+    (!isLoopback(hostname) || isLoopback(wanted.hostname));
+  return urls.some(fits) ? [] : [[name, `such that it is reached at ${url}`]];
+}
+
+/** @param url whose host the certificate has to name */
+async function filesOfTls(joiner: Joiner, side: '' | 'peer-', url: string | undefined): Promise<Wrong[]> {
+  const { host, node, unit, ctx } = joiner;
+  const cert = `${side}cert-file`;
+  if (settingOf(unit, cert) === '' && /^[1tT]/.test(settingOf(unit, `${side}auto-tls`))) return [];
+  const wrong: Wrong[] = [];
+  const ca = `${side}trusted-ca-file`;
+  for (const name of [cert, `${side}key-file`, ...(settingOf(unit, ca) === '' ? [] : [ca])]) {
+    if (!(await holds(joiner, '[ -r "$1" ]', settingOf(unit, name))))
+      wrong.push([name, 'the whole path of a file that the user of the node may read']);
+  }
+  if (wrong.length > 0) return wrong;
+  // The same file may hold the key, which stays on its machine.
+  const part = '/BEGIN CERTIFICATE/,/END CERTIFICATE/p';
+  const shown = new X509Certificate(
+    await textOf(host, node, ['sed', '-n', part, settingOf(unit, cert)], ctx),
+  );
+  if (Date.parse(shown.validTo) < Date.now()) return [[cert, `valid, and has ended on ${shown.validTo}`]];
+  if (url === undefined) return [];
+  const name = new URL(url).hostname.replace(/[[\]]/g, '');
+  const named = isIP(name) === 0 ? shown.checkHost(name) : shown.checkIP(name);
+  return named === undefined ? [[cert, `a certificate for ${name}`]] : [];
+}

@@ -1,0 +1,89 @@
+import type { EffectContext, Host, NodeSpec } from '../../../core/index.js';
+import { RollgateError } from '../../../core/index.js';
+import { type Given, isEtcd, settingsIn, variableOf, withFile } from '../next-version/given.js';
+import { textOf } from '../process.js';
+
+/** What the unit of a node that does not run would start. Each flag is one word: `--name` or `--name=value`. */
+export interface UnitStart extends Given {
+  readonly program: string;
+}
+
+/** @throws SYSTEM_REFUSED when that cannot be learned, HOST_UNKNOWN, and an Error where its configuration file cannot be read */
+export async function unitStartOf(host: Host, node: NodeSpec, ctx: EffectContext): Promise<UnitStart> {
+  const notKnown = (why: string, remedy: string) =>
+    new RollgateError('SYSTEM_REFUSED', `what ${node.id} is started with is not known: ${why}`, remedy);
+  const byUnit = 'Let a unit of systemd start etcd itself, or add this member by hand.';
+  const next = await host.nextStart?.(node, ctx);
+  if (next === undefined) throw notKnown('its service is no unit of systemd', byUnit);
+  const unread = next.unread.map(({ path }) => path).join(' ');
+  if (unread !== '') {
+    throw notKnown(
+      `${unread} may not be read`,
+      `Let the user of the node read it, e.g.: chgrp etcd ${unread}; chmod g+r ${unread}`,
+    );
+  }
+  const [program = '', ...words] = withoutShell(next.command);
+  if (!isEtcd(program)) throw notKnown(`its unit starts ${program || 'nothing'}`, byUnit);
+  // It may pass over what it is given, and start the member when it is only to be tried.
+  const head = await textOf(host, node, ['sh', '-c', 'head -c 2 "$(command -v "$0")"', program], ctx);
+  if (head === '#!') throw notKnown(`${program} is a script`, byUnit);
+  const given = { args: asFlags(words), env: settingsIn(Object.entries(next.env)) };
+  return { program, ...(await withFile(host, node, given, ctx)) };
+}
+
+/** Some packages have `bash -c "GOMAXPROCS=$(nproc) /usr/bin/etcd"`. A shell that does more than that is left as it is. */
+function withoutShell(command: readonly string[]): readonly string[] {
+  const inner = /^\S*\/(?:ba)?sh -c (?:GOMAXPROCS=\S+ )?(?:exec )?([^$`;&|<>\\]+)$/.exec(
+    command.join(' '),
+  )?.[1];
+  return inner?.replace(/["']/g, '').split(' ') ?? command;
+}
+
+/** etcd takes nothing but flags, so a word without a dash is the value of the one before. */
+function asFlags(words: readonly string[]): string[] {
+  const flags: string[] = [];
+  for (const word of words) {
+    const last = word.startsWith('-') ? undefined : flags.pop();
+    flags.push(
+      last === undefined ? word.replace(/^--?/, '--') : `${last}${last.includes('=') ? ' ' : '='}${word}`,
+    );
+  }
+  return flags;
+}
+
+const nameOf = (flag: string): string => flag.slice('--'.length).replace(/=.*/s, '');
+
+/** By the name of its flag; empty: it is not set. https://etcd.io/docs/v3.6/op-guide/configuration/ */
+export function settingOf({ args, env, file }: Given, name: string): string {
+  if (file === undefined) {
+    const flag = args.findLast((arg) => nameOf(arg) === name);
+    return flag === undefined ? (env[variableOf(name)] ?? '') : (/=(.*)/s.exec(flag)?.[1] ?? 'true');
+  }
+  const [, peer, key] = /^(peer-)?(.*-file|auto-tls)$/.exec(name) ?? [];
+  const section = key === undefined ? file : file[`${peer ? 'peer' : 'client'}-transport-security`];
+  const value = (section as Given['file'])?.[key ?? name];
+  return typeof value === 'string' || typeof value === 'number' || value === true ? String(value) : '';
+}
+
+/** The same with other values. Ways to find the members are left out: etcd takes only one, and the list is given. */
+export function withSettings(
+  { args, env, file }: Given,
+  values: Readonly<Record<string, string | boolean | readonly string[]>>,
+): Given {
+  const stays = (name: string): boolean => !(name in values) && !name.startsWith('discovery');
+  if (file) {
+    const kept = Object.entries(file).filter(([name]) => stays(name));
+    return { args: [], env: {}, file: { ...Object.fromEntries(kept), ...values } };
+  }
+  const flagOf = (variable: string): string =>
+    variable.slice('ETCD_'.length).toLowerCase().replaceAll('_', '-');
+  return {
+    args: [
+      ...args.filter((arg) => stays(nameOf(arg))),
+      ...Object.entries(values).map(([name, value]) => `--${name}=${String(value)}`),
+    ],
+    env: Object.fromEntries(Object.entries(env).filter(([name]) => stays(flagOf(name)))),
+  };
+}
+
+export const memberNameOf = (given: Given): string => settingOf(given, 'name') || 'default';

@@ -1,0 +1,82 @@
+import { existsSync, readdirSync, symlinkSync, utimesSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import type { EffectContext, Host, NextStart } from '../../../../core/index.js';
+import { createInstalledHost } from '../../../../platforms/installed/host.js';
+import { firstStartOn } from '../../../../systems/etcd/growth/first-start.js';
+import { settingOf, unitStartOf } from '../../../../systems/etcd/growth/unit-settings.js';
+import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { installedNode } from '../../../support/machines/installed-node.js';
+
+const ctx = (token: number): EffectContext => ({
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r-1',
+  token,
+});
+const unit = {
+  program: 'etcd',
+  args: ['--name=e2', '--initial-cluster=all'],
+  env: { ETCD_INITIAL_CLUSTER_STATE: 'new', ETCD_DISCOVERY_SRV: 'example.org', ETCD_SNAPSHOT_COUNT: '5' },
+};
+
+let desk: Desk;
+let host: Host;
+const first = (token = 5) => firstStartOn(host, installedNode(desk, 'data', 'etcd'), ctx(token));
+const at = (path: string): string => join(desk.directory, 'data', path);
+const begun = async (): Promise<void> => {
+  await first().begin('7', unit, 'e1=a,e2=b');
+  await expect.poll(() => existsSync(at('rollgate-joining-7/data/member')), { timeout: 30_000 }).toBe(true);
+};
+
+beforeEach(() => {
+  desk = createDesk();
+  host = createInstalledHost();
+  desk.write('data/proxy', '');
+  desk.stand('etcd', 'env | grep ^ETCD_; mkdir -p "${2#*=}/member"; exec sleep 120');
+});
+afterEach(async () => {
+  await first().dropAll();
+  desk.remove();
+});
+
+test('R-FORM-5: the first start has the settings of the unit and the members of now, and its data is put in place once', async () => {
+  await begun();
+  expect(desk.calls('etcd')[0]).toMatch(
+    /^--name=e2 --data-dir=\S+ --initial-cluster=e1=a,e2=b --initial-cluster-state=existing /,
+  );
+  expect(await first().look('7')).toEqual({ state: 'works', said: 'ETCD_SNAPSHOT_COUNT=5' });
+  await first().place('7');
+  await first().place('7');
+  expect(readdirSync(at('')).sort()).toEqual(['member', 'proxy']);
+  await expect(first().begin('8', unit, '')).rejects.toThrow('not ready for a first start');
+});
+
+test('R-FORM-5: one that gets nothing is seen, and dropped, but not by a worker that comes late', async () => {
+  await begun();
+  for (const name of ['config', 'lock', 'pid']) utimesSync(at(`rollgate-joining-7/${name}`), 1, 1);
+  await expect(first(1).dropAll()).rejects.toMatchObject({ code: 'EFFECT_OVERTAKEN' });
+  expect(await first().look('7')).toMatchObject({ state: 'idle' });
+  await first().dropAll();
+  expect(readdirSync(at(''))).toEqual(['proxy']);
+  await expect(first().place('7')).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
+});
+
+test('R-FORM-5: the settings of a unit are read as etcd reads them, or said to be unknown', async () => {
+  symlinkSync('/bin/true', at('etcd'));
+  const of = (command: string, unread: NextStart['unread'] = []) => {
+    const nextStart = () => Promise.resolve({ command: command.split(' '), env: { ETCD_NAME: 'v' }, unread });
+    return unitStartOf({ ...host, nextStart }, installedNode(desk, 'data', 'etcd'), ctx(5));
+  };
+  expect((await of(`${at('etcd')} -name a --auto-tls --data-dir /a b`)).args).toEqual([
+    '--name=a',
+    '--auto-tls',
+    '--data-dir=/a b',
+  ]);
+  expect(settingOf(await of(`/bin/bash -c GOMAXPROCS=$(nproc) ${at('etcd')}`), 'name')).toBe('v');
+  await expect(of('etcd')).rejects.toThrow('etcd is a script');
+  await expect(of('/usr/bin/docker run etcd')).rejects.toThrow('its unit starts /usr/bin/docker');
+  await expect(of('/usr/bin/etcd', [{ path: '/etc/etcd.env' }])).rejects.toThrow(
+    '/etc/etcd.env may not be read',
+  );
+});
