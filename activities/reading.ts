@@ -71,6 +71,7 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
       const { verdict, observed, required } = await needed(deps.system(input.cluster), 'backup').compare(
         input.cluster,
         ctx,
+        input.without,
       );
       return { name: 'copies-identical', verdict, observed, required, at: new Date().toISOString() };
     },

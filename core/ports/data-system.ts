@@ -348,8 +348,11 @@ export interface BackupFacet {
     versions: readonly string[],
     ctx: EffectContext,
   ): Promise<readonly Obstacle[]>;
-  /** Compare the copies of all nodes at one cut. An error or a difference in what was compared is `unknown`. */
-  compare(cluster: ClusterSpec, ctx: EffectContext): Promise<Comparison>;
+  /**
+   * Compare the copies of all nodes at one cut. An error or a difference in what was compared is `unknown`.
+   * @param without nodes that are made anew: they are not in `cluster`, and may still be in the system's own list
+   */
+  compare(cluster: ClusterSpec, ctx: EffectContext, without?: readonly NodeSpec[]): Promise<Comparison>;
 }
 
 /** One entry of the system's own list of members. */

@@ -121,7 +121,7 @@ export interface ReadingActivities extends NodeReadingActivities {
     input: Target & { formation: ClusterFormationSpec; stages: readonly FormationStage[] },
   ): Promise<Plan>;
   /** The copies of all nodes at one cut. */
-  compareCopies(input: Target): Promise<GateVerdict>;
+  compareCopies(input: Target & { readonly without?: ClusterSpec['nodes'] }): Promise<GateVerdict>;
 }
 
 /**

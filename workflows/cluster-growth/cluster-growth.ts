@@ -182,6 +182,7 @@ const growthProcedure: Procedure<GrowthRunState> = {
   // The probe, and who watches the writers, begin before the nodes are there that will lead for a while.
   probed: ({ state }) => ({ cluster: state.spec.cluster }),
   writable: ({ state, ending }) => (ending === undefined ? state.spec.cluster : undefined),
+  uncompared: ({ state }) => state.spec.cluster.nodes.filter((n) => !state.members.includes(n.id)),
   leave: {
     objection: () => 'no step of a growth can be skipped: retry, roll back or abort',
     take: () => undefined,

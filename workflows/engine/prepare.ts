@@ -91,7 +91,11 @@ export async function runProbe(run: Run, what: string): Promise<void> {
 export async function compareCopies(run: Run): Promise<void> {
   const { state, target } = run;
   if (!comparesCopies(state.plan?.means)) return;
-  const copies = await act('compareCopies', 'compare the copies of all nodes', target);
+  const without = run.procedure.uncompared?.(run);
+  const copies = await act('compareCopies', 'compare the copies of all nodes', {
+    ...target,
+    ...(without && { without }),
+  });
   requirePass(
     run,
     copies,

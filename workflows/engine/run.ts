@@ -44,6 +44,8 @@ export interface Procedure<S extends RunState = RunState> {
   scratchOn?(run: Run<S>): readonly { readonly what: string; readonly cluster?: ClusterSpec }[];
   /** Node → the versions whose software must be on its machine before any node is touched; default: none. */
   needed?(run: Run<S>): Readonly<Record<NodeId, readonly string[]>>;
+  /** Nodes whose copies are given up, so that they are not compared. */
+  uncompared?(run: Run<S>): ClusterSpec['nodes'];
   /** Where the probe finds the primary, beside what the step in progress sees. */
   probed?(run: Run<S>): { readonly cluster?: ClusterSpec; readonly also?: ClusterSpec };
   /** Why the step in progress does not fit what is seen while it waits for a gate. */

@@ -36,7 +36,7 @@ export function createBackup(deps: BackupDeps): BackupFacet {
   return {
     save: save(deps),
     rehearse: (cluster, versions, ctx) => missingPrograms(deps, cluster, versions, ctx),
-    compare: (cluster, ctx) => compareVoters(deps.client, cluster, ctx),
+    compare: (cluster, ctx, without = []) => compareVoters(deps.client, cluster, without, ctx),
   };
 }
 
@@ -123,13 +123,14 @@ const required = 'the same hash on every voter, at one revision and one compact 
 async function compareVoters(
   client: EtcdClient,
   cluster: ClusterSpec,
+  without: Readonly<ClusterSpec['nodes']>,
   ctx: EffectContext,
 ): Promise<Comparison> {
   let last = inconclusive('nobody was asked');
   let held: Comparison | undefined;
   for (let attempt = 0; attempt < comparisons; attempt++) {
     if (attempt > 0) await delay(pauseMs, undefined, { signal: ctx.signal });
-    last = await compareOnce(client, cluster, attempt % 2 === 0 ? 'lowest' : 'current', ctx);
+    last = await compareOnce(client, cluster, without, attempt % 2 === 0 ? 'lowest' : 'current', ctx);
     ctx.heartbeat({ comparing: last.observed });
     if (last.verdict === 'pass' || (last.verdict === 'hold' && held !== undefined)) return last;
     if (last.verdict === 'hold') held = last;
@@ -144,13 +145,18 @@ async function compareVoters(
 async function compareOnce(
   client: EtcdClient,
   cluster: ClusterSpec,
+  without: Readonly<ClusterSpec['nodes']>,
   at: 'lowest' | 'current',
   ctx: EffectContext,
 ): Promise<Comparison> {
   const options = { signal: ctx.signal };
   try {
-    const { members } = await readAsPrimary(client, cluster, ctx);
-    const voters = members.filter((m) => m.role === 'voter');
+    const { members } = await readAsPrimary(
+      client,
+      { ...cluster, nodes: [...cluster.nodes, ...without] },
+      ctx,
+    );
+    const voters = members.filter((m) => m.role === 'voter' && !without.some((n) => n.id === m.node));
     const nodes = voters.flatMap((m): NodeId[] => (m.node === undefined ? [] : [m.node]));
     if (nodes.length < voters.length) {
       const names = voters.filter((m) => m.node === undefined).map((m) => m.name || m.id);
