@@ -12,14 +12,13 @@ import {
   RollgateError,
 } from '../../../core/index.js';
 import type { GrowthProspect, WantedGrowth } from '../../../core/ports/growth.js';
+import { withOnly } from '../../../core/spec.js';
 import { settingsOf } from '../client.js';
 import { isLoopback, withoutScheme } from '../discover.js';
 import { peerUrl } from '../launch.js';
 import { hex, memberOf, type MembershipDeps, type PrimaryView, readAsPrimary } from '../membership/change.js';
 import { requireLogInside } from '../membership/start-member.js';
-import { settingsOfNext } from '../next-version/next-version.js';
 import { textOf } from '../process.js';
-import { missingRights } from '../rights.js';
 import { unitObstacles } from './unit-obstacles.js';
 
 interface Look extends MembershipDeps {
@@ -29,29 +28,18 @@ interface Look extends MembershipDeps {
   readonly ctx: EffectContext;
 }
 
-/** What would keep a node from joining, or a member from coming back after its restart. */
+/** What would keep a node from joining. Rights, and the restart of the members, are tried for every plan. */
 export async function inspectGrowth(
   deps: MembershipDeps,
   cluster: ClusterSpec,
   wanted: WantedGrowth,
   ctx: EffectContext,
-): Promise<Pick<GrowthProspect, 'obstacles' | 'notes' | 'effects'>> {
-  const among = (ids: readonly NodeId[]) => ({
-    ...cluster,
-    nodes: cluster.nodes.filter((n) => ids.includes(n.id)),
-  });
-  const list = await readAsPrimary(
-    deps.client,
-    among([...wanted.members, ...wanted.rebuild, ...wanted.begun]),
-    ctx,
-  );
+): Promise<Pick<GrowthProspect, 'obstacles' | 'effects'>> {
+  const known = withOnly(cluster, [...wanted.members, ...wanted.rebuild, ...wanted.begun]);
+  const list = await readAsPrimary(deps.client, known, ctx);
   const look = { ...deps, cluster, wanted, list, ctx };
   const joiners = [...wanted.rebuild, ...wanted.add];
-  const [restarts, ...found] = await Promise.all([
-    settingsOfNext(deps, among(wanted.members), [], ctx),
-    missingRights(deps.client, among(wanted.members), ctx.signal),
-    ...joiners.map((node) => joinerObstacles(look, node)),
-  ]);
+  const found = await Promise.all(joiners.map((node) => joinerObstacles(look, node)));
   const fill = ['enters it into the member list as a learner, which has no vote'];
   if (cluster.nodes.some((node) => deps.host(node).startsAsBefore)) {
     fill.push(
@@ -59,8 +47,7 @@ export async function inspectGrowth(
     );
   }
   return {
-    obstacles: [...loopbackPeers(look), ...found.flat(), ...restarts.obstacles],
-    notes: restarts.notes,
+    obstacles: [...loopbackPeers(look), ...found.flat()],
     effects: { fill, admit: ['gives it its vote'] },
   };
 }
