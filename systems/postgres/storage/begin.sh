@@ -10,5 +10,7 @@ rm -f "$data/rollgate-new" "$data/rollgate-old" && mkdir -m 700 "$state" || exit
 [ ! -e "$place" ] || note found "$place"
 note bin "$bin"; note libraries "$libraries"; note configuration "$4"; note wanted "$2"; note pivot "$pivot"
 [ "$place" = "$other" ] || ln -s "$place" "$other" || exit
-mkdir -p "$place" && chmod --reference="$real" "$place" && sync "${other%/*}/" "${state%/*}/" || exit
+# Debian starts a server with the group of its directory.
+mkdir -p "$place" && { chgrp --reference="$real" "$place" || chgrp "$(id -g)" "$place"; } || exit
+chmod --reference="$real" "$place" && sync "${other%/*}/" "${state%/*}/" || exit
 note run "$3"
