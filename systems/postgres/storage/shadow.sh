@@ -26,7 +26,7 @@ gives_up() { fail "the server on $other $1: $(grep -E 'FATAL|PANIC' "$state/log"
 reach() {
   before='' since=$(date +%s)
   while :; do
-    said=$(ask -c "SELECT pg_is_in_recovery(), l >= '$1', l FROM pg_last_wal_replay_lsn() l" 2>&1); at=${said##*|}
+    said=$(ask -c "SELECT pg_is_in_recovery(), l >= '$1', l FROM pg_last_wal_replay_lsn() l" 2>&1 | tail -n 1); at=${said##*|}
     case $said in 't|t|'*) return ;; 'f|'*) stop_shadow; gives_up 'has left its recovery' ;; esac
     [ -e "/proc/$pid/cwd" ] || gives_up 'has ended'
     ! grep -qE 'has already been removed|can no longer access' "$state/log" || gives_up 'lacks log that the node has removed'

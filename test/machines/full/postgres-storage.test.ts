@@ -98,7 +98,10 @@ it('R-MIG-6: under Patroni the storage changes once pg_rewind is off, and nothin
         async start(client, cluster) {
           // Its pages have checksums from the start.
           const change = changeOf(cluster, false);
-          expect(JSON.stringify(await client.planStorageChange(change))).toContain('PATRONI_REWIND');
+          let plan = '';
+          const isPlanned = async () => (plan = JSON.stringify(await client.planStorageChange(change))) !== '';
+          await until('the worker is there', isPlanned, 180_000);
+          expect(plan).toContain('PATRONI_REWIND');
           await askPatroni('n1', 'config', { postgresql: { use_pg_rewind: false } });
           return client.startStorageChange(change);
         },
