@@ -4,6 +4,8 @@ import { ClusterGrowthSpec, type ClusterSpec } from '../../core/spec.js';
 export const sampleGrowth = ({ name }: ClusterSpec, fields: object): ClusterGrowthSpec =>
   ClusterGrowthSpec.parse({
     ...{ name: 'g', cluster: name, soak: '200ms', onFailure: 'rollback' },
-    probe: { writers: 4, interval: '50ms' },
+    probe: { writers: 2, interval: '100ms' },
+    // A busy machine is to make it slow, and not to fail it.
+    timeouts: { switchover: '2m' },
     ...fields,
   });

@@ -2,8 +2,6 @@
 # its link and where that leads there. A node keeps the places that it has had.
 . ./work.sh
 say() { (IFS=$(printf '\t'); printf '%s\n' "$*"); }
-own=$work/own
-[ -d "$own" ] || own=$data
 say own "$own"
 place() {
   real=$(readlink -m "$2"); above=${real%/*}/

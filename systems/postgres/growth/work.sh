@@ -3,6 +3,8 @@
 # shellcheck disable=SC2034
 data=$(readlink -m "$1") && shift && cd / || exit
 work=$data.rollgate-growth
+# Somebody may have given the node data by hand since its configuration was kept.
+if [ -d "$work/own" ] && [ ! -e "$data/PG_VERSION" ]; then own=$work/own; else own=$data; fi
 # What people put into a data directory, below the present one; then what `find` is to do with it.
 configuration() {
   find . -maxdepth 3 \( -path ./base -o -path ./global -o -path './pg_*' -type d \) -prune -o ! -type d \

@@ -62,6 +62,9 @@ it('R-FORM-5: a node that is made anew keeps its configuration and its places, a
     'space/file',
   ])
     desk.write(file, 'old');
+  // Of a run that was given up long ago.
+  desk.write('data.rollgate-growth/own/postgresql.conf', 'stale');
+  desk.write('data/PG_VERSION', '17');
   mkdirSync(at('data/pg_tblspc'));
   symlinkSync('../wal', at('data/pg_wal'));
   symlinkSync(at('space'), at('data/pg_tblspc/7'));
