@@ -32,7 +32,14 @@ export async function makeGrowthPlan(
   const view = [0, cluster.nodes.length].includes(known.nodes.length)
     ? all
     : await system.observe(known, ctx);
-  const groups = view.groups.map((g) => ({ ...g, nodes: g.nodes.filter((n) => members.includes(n.id)) }));
+  // Where each node says its feature level, one that is down and made anew would leave that of its group unknown.
+  const isDark = members.length > 0 && view.groups.some((g) => g.featureLevel?.active.kind === 'unknown');
+  const levels = isDark ? await system.observe(withOnly(cluster, members), ctx) : view;
+  const groups = view.groups.map((g) => ({
+    ...g,
+    featureLevel: (levels.groups.find(({ id }) => id === g.id) ?? g).featureLevel,
+    nodes: g.nodes.filter((n) => members.includes(n.id)),
+  }));
   const { synchronous, maxRate } = growth;
   const wanted = { ...standing, synchronous, maxRate, version: versionOfPrimary(view) };
   // Routers are asked about all nodes at once, with the hosts of those that join.

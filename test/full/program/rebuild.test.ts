@@ -1,0 +1,30 @@
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { outcomeOf } from '../../../core/index.js';
+import { runShelfScenario } from '../../../lab/scenario/shelf.js';
+import { toldOf } from '../../machines/upgrade.js';
+
+it('R-FORM-5: a dead node whose log is gone is made anew from a snapshot, by an adapter that runs on the nodes', async () => {
+  await runShelfScenario({
+    sample: { version: '2.0.0' },
+    growth: { rebuild: ['n1'] },
+    before: async (sample) => {
+      await sample.admin('n2', 'transfer', 'n2');
+      await sample.admin('n2', 'put', 'color', 'green');
+      // From here on a newcomer gets a snapshot.
+      await sample.admin('n2', 'level', '2');
+      await sample.node('n1', 'stop');
+      await writeFile(join(sample.directory, 'n1/data/raft.db'), 'damaged');
+      return { ...sample.cluster, settings: { ...sample.cluster.settings, runs: 'node' } };
+    },
+    after: async ({ sample }, { state }) => {
+      expect(state.plan?.refusals).toEqual([]);
+      expect(outcomeOf(state), toldOf(state)).toBe('completed');
+      expect(state.writes).toMatchObject({ lost: 0, linearizability: { verdict: 'linearizable' } });
+      expect(await sample.admin('n1', 'get', '--stale', 'color')).toBe('green\n');
+      const kept = state.nodes.find((n) => n.id === 'n1')?.kept ?? '';
+      expect(await readFile(join(kept, 'raft.db'), 'utf8')).toBe('damaged');
+    },
+  });
+});
