@@ -8,6 +8,7 @@ const look = program(import.meta.url, './look.sh');
 const copy = program(import.meta.url, './copy.sh');
 const inPlace = program(import.meta.url, './put-in-place.sh');
 const keepOwn = program(import.meta.url, './keep-own.sh');
+const backupsEnd = program(import.meta.url, './end-backups.sh');
 const linksAside = program(import.meta.url, './links-aside.sh');
 
 /** A tablespace outside of the data directory of the primary. */
@@ -106,6 +107,12 @@ export async function endWork(machine: Machine): Promise<void> {
 
 export const keepConfiguration = (machine: Machine): Promise<void> =>
   onCopy(machine, 'keep its configuration', { script: keepOwn, args: [] });
+
+/** A Patroni that is stopped during its copy may leave the process behind that streams the log, and that never ends. */
+export async function endBackups(machine: Machine): Promise<void> {
+  await machine.host.claim(machine.spec, machine.ctx);
+  await outputOf(machine, 'end a base backup', { script: backupsEnd, args: [machine.dataDir] });
+}
 
 /** Set the data of a stopped node aside, on all its disks. @returns where it is, if there was any */
 export async function setAside(

@@ -3,7 +3,7 @@ import { type ClusterSpec, type EffectContext, type Obstacle, RollgateError } fr
 import type { GrowthFacet, GrowthProspect, WantedGrowth } from '../../../core/ports/growth.js';
 import { waitUntil } from '../../wait.js';
 import { beforeOf, noteBefore } from '../growth/before.js';
-import { lookAtDisks, setAside } from '../growth/directory.js';
+import { endBackups, lookAtDisks, setAside } from '../growth/directory.js';
 import { isNeeded, joinerOf, primaryBeside } from '../growth/growth.js';
 import type { GrowthDependencies } from '../growth/joiner.js';
 import type { Machine } from '../growth/machine.js';
@@ -54,6 +54,7 @@ export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
 
       const launch = deps.launch(cluster, node);
       await machine.host.stop(machine.spec, launch, { timeoutMs: stopMs, pollMs: 200, wholly: true }, ctx);
+      await endBackups(machine);
       const kept = await setAside(machine, suffix, launch);
       if (forGood) {
         const isForgotten = async () => !(await membersOf(client, primary)).some((m) => m.name === node);

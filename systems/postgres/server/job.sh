@@ -27,6 +27,7 @@ else
   forget && mkdir -m 700 "$job" && echo "$which" >"$job/which" && cd / || exit
   exec 8>"$job/alive"; flock 8
   # It keeps the others out until they can find its process.
+  # shellcheck disable=SC2016
   setsid sh -c '
     job=$1 text=$2; shift 2
     echo $$ >"$job/pid" || exit; exec 9<&-

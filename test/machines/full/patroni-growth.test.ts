@@ -29,7 +29,7 @@ it('R-FORM-5: a single node under Patroni grows to three, and a replica is made 
   await runOn(
     single(() => fields),
     {
-      faults: (['startJoiner', 'admitNode'] as const).map((activity) => ({ activity, nth: 2, at: 'after' })),
+      faults: (['startJoiner', 'admitNode'] as const).map((activity) => ({ activity, nth: 2, at: 'reply' })),
       async during(context) {
         const grown = await context.until(
           'it has grown',

@@ -1,3 +1,5 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readlinkSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
@@ -6,6 +8,7 @@ import { createInstalledHost } from '../../../../platforms/installed/host.js';
 import { configurationOf } from '../../../../systems/postgres/growth/configuration.js';
 import {
   discardCopy,
+  endBackups,
   endWork,
   keepConfiguration,
   lookAtDisks,
@@ -138,4 +141,15 @@ it("R-FORM-5: settings are read from the file that Debian's unit names, with the
     port: '1',
     data_directory: '--config_file=/etc/postgresql/17/my-db/postgresql.conf',
   });
+});
+
+it('R-FORM-5: a base backup into the data directory is ended, and no other one', async () => {
+  desk.stand('pg_basebackup', 'read -r _');
+  const backups = ['data/', 'data2'].map((into) =>
+    spawn(at('bin/pg_basebackup'), [`--pgdata=${at(into)}`], { env: { desk: desk.directory } }),
+  );
+  const signals = backups.map((backup) => once(backup, 'exit').then(() => backup.signalCode));
+  await endBackups(machine);
+  for (const backup of backups) backup.kill();
+  expect(await Promise.all(signals)).toEqual(['SIGKILL', 'SIGTERM']);
 });
