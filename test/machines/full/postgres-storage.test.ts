@@ -34,14 +34,16 @@ async function withDisks(body: () => Promise<unknown>): Promise<void> {
 const changeOf = (cluster: ClusterSpec, checksums: boolean) => ({
   cluster,
   storageChange: StorageChangeSpec.parse({
-    ...{ name: 's', cluster: cluster.name, feedFor: '1s', soak: '500ms', onFailure: 'rollback' },
+    ...{ name: 's', cluster: cluster.name, feedFor: '1s', soak: '500ms', onFailure: 'wait' },
     to: { directory: '/mnt/fast/data', checksums },
-    probe: { writers: 2, interval: '50ms' },
+    probe: { writers: 2, interval: '100ms' },
   }),
 });
 
 /** Once each old storage has shown that it follows its node, after all restarts and switchovers. */
 async function accept(run: ScenarioContext<Sample>): Promise<void> {
+  // Each wait is bounded.
+  await run.until('two have changed', (s) => s.status.kind === 'blocked' || s.switchovers.length > 0);
   const state = await run.until(
     'it waits to be accepted',
     (s) => waitsFor(s) !== undefined || s.status.kind === 'blocked',
@@ -99,7 +101,8 @@ it('R-MIG-6: under Patroni the storage changes once pg_rewind is off, and nothin
           // Its pages have checksums from the start.
           const change = changeOf(cluster, false);
           let plan = '';
-          const isPlanned = async () => (plan = JSON.stringify(await client.planStorageChange(change))) !== '';
+          const isPlanned = async () =>
+            (plan = JSON.stringify(await client.planStorageChange(change))) !== '';
           await until('the worker is there', isPlanned, 180_000);
           expect(plan).toContain('PATRONI_REWIND');
           await askPatroni('n1', 'config', { postgresql: { use_pg_rewind: false } });
