@@ -31,7 +31,7 @@ interface Dependencies extends Pick<DataSystem, 'observe' | 'launch'> {
   readonly bar?: string;
 }
 
-export interface Seen {
+interface Seen {
   readonly listed: readonly Member[];
   readonly view: ClusterView;
 }
@@ -74,7 +74,7 @@ const look = async (deps: Dependencies, cluster: ClusterSpec, ctx: EffectContext
   view: await deps.observe(cluster, ctx),
 });
 
-export function serves({ view }: Seen, node: NodeId | undefined): boolean {
+function serves({ view }: Seen, node: NodeId | undefined): boolean {
   const found = node === undefined ? undefined : findNode(view, node);
   return found !== undefined && valueOf(found.serving) === true;
 }

@@ -60,11 +60,14 @@ export async function createEtcdMachines({
   directory,
   version = '3.5.35',
   by = 'directories',
+  single = false,
 }: {
   readonly name: string;
   readonly directory: string;
   readonly version?: (typeof versions)[number];
   readonly by?: keyof typeof installations;
+  /** Only the first runs, as a cluster of its own that has etcd's default as its peer URL. The others have the list of all three. */
+  readonly single?: boolean;
 }): Promise<Sample> {
   const { installer, dataDir, artifactOf, install } = installations[by];
   const artifacts: Record<string, unknown> = {};
@@ -92,10 +95,12 @@ export async function createEtcdMachines({
       return onMachine(i + 1, `${pristine(i + 1, dataDir)}\n${install(version)}\n${letIn(rights)}`);
     }),
   );
+  const members = single ? [1] : numbers;
+  if (single) await onMachine(1, "sed -i '/PEER_URLS\\|INITIAL/d' /etc/default/etcd");
   // The first member waits for the others.
-  await Promise.all(numbers.map((n) => onMachine(n, 'systemctl start etcd')));
+  await Promise.all(members.map((n) => onMachine(n, 'systemctl start etcd')));
   const level = `${version.split('.').slice(0, 2).join('.')}.0`;
-  for (const n of numbers) {
+  for (const n of members) {
     const address = `${machineAddress(n)}:2379`;
     for (
       let i = 0;

@@ -1,4 +1,10 @@
-import { ClusterFormationSpec, formationStages, PipelineSpec, RollingUpgradeSpec } from '../../core/spec.js';
+import {
+  ClusterFormationSpec,
+  ClusterGrowthSpec,
+  formationStages,
+  PipelineSpec,
+  RollingUpgradeSpec,
+} from '../../core/spec.js';
 import { prepareGoTool } from '../etcd/binaries.js';
 import { createEtcdSampleCluster, type EtcdSampleClusterOptions } from '../etcd/cluster.js';
 import type { EtcdSampleCluster } from '../etcd/sample-cluster.js';
@@ -10,6 +16,8 @@ export interface EtcdScenario extends ScenarioSteps<EtcdSampleCluster> {
   readonly upgrade?: Record<string, unknown>;
   /** Fields of the ClusterFormation: then the run is one, from a standalone. */
   readonly formation?: Record<string, unknown>;
+  /** Fields of the ClusterGrowth: then the run is one. */
+  readonly growth?: Record<string, unknown>;
   /** Fields of the Pipeline: then the run is one, 3.5.35 → 3.6.16 → 3.7.3; `upgrade` is of every stage. */
   readonly pipeline?: Record<string, unknown>;
 }
@@ -25,7 +33,7 @@ const common = {
 export async function runEtcdScenario(scenario: EtcdScenario): Promise<ScenarioResult> {
   const { program } = await prepareGoTool('linearizability');
   const env = { ROLLGATE_HISTORY_CHECKER: program };
-  const { formation, upgrade, pipeline, sample } = scenario;
+  const { formation, growth, upgrade, pipeline, sample } = scenario;
   const stage: Stage<EtcdSampleCluster> = {
     env,
     make: (where) =>
@@ -45,6 +53,10 @@ export async function runEtcdScenario(scenario: EtcdScenario): Promise<ScenarioR
           ...common,
           ...upgrade,
         });
+      if (growth) {
+        const fields = { name: 'g', cluster: cluster.name, ...common, ...growth };
+        return client.startGrowth({ cluster, growth: ClusterGrowthSpec.parse(fields) });
+      }
       if (formation) {
         const fields = { name: 'f', cluster: cluster.name, seed: 'etcd-1', version: '3.6.16', ...common };
         return client.startFormation({

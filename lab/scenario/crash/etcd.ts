@@ -11,7 +11,7 @@ import { type CrashEnd, crashScenario, type CrashScenario, type Expect } from '.
 
 type Activity = keyof ChangingActivities;
 
-interface EtcdCrash extends CrashEnd {
+export interface EtcdCrash extends CrashEnd {
   readonly scenario: EtcdScenario;
   /** What every member runs at the end, and the feature level. */
   readonly version: string;
@@ -184,9 +184,11 @@ const crashes: Readonly<Record<string, EtcdCrash>> = {
 };
 
 /** Runs on a real etcd cluster, and from a real standalone. */
-export const etcdCrashes = (): Record<string, CrashScenario> =>
+export const etcdCrashes = (): Record<string, CrashScenario> => onEtcd(crashes);
+
+export const onEtcd = (all: Readonly<Record<string, EtcdCrash>>): Record<string, CrashScenario> =>
   Object.fromEntries(
-    Object.entries(crashes).map(([name, crash]) => [
+    Object.entries(all).map(([name, crash]) => [
       name,
       crashScenario<EtcdSampleCluster>(crash, {
         run: (steps) =>
@@ -247,12 +249,12 @@ async function judge(
 const keys = 50;
 
 /** Some data that the standalone has before anything begins. */
-async function withData(sample: EtcdSampleCluster): Promise<ClusterSpec> {
+export async function withData(sample: EtcdSampleCluster): Promise<ClusterSpec> {
   for (let i = 0; i < keys; i++) await sample.put('etcd-1', `before/${i}`, `value ${i}`);
   return sample.cluster;
 }
 
-function hasData(node: string): NonNullable<EtcdScenario['after']> {
+export function hasData(node: string): NonNullable<EtcdScenario['after']> {
   return async ({ sample }) => {
     for (let i = 0; i < keys; i++) {
       const seen = await sample.get(node, `before/${i}`, { local: true });

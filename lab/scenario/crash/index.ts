@@ -1,4 +1,5 @@
 import { etcdCrashes } from './etcd.js';
+import { etcdGrowthCrashes } from './etcd-growth.js';
 import { migrationCrashes } from './migration.js';
 import { patroniCrashes } from './patroni.js';
 import { postgresStorageCrashes } from './postgres-storage.js';
@@ -13,6 +14,7 @@ export const crashScenarios: Readonly<Record<string, CrashScenario>> = {
   ...postgresStorageCrashes(),
   ...postgresGrowthCrashes(),
   ...etcdCrashes(),
+  ...etcdGrowthCrashes(),
   ...migrationCrashes(),
   ...shelfCrashes(),
   ...shelfNodeCrashes(),
