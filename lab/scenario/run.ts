@@ -81,24 +81,21 @@ export interface ScenarioResult {
   readonly artifacts: string;
 }
 
+/** To 17.10 under load. @param fields as a user writes them */
+export const sampleUpgrade = ({ name }: ClusterSpec, fields?: object): RollingUpgradeSpec =>
+  RollingUpgradeSpec.parse({
+    ...{ name: 'u', cluster: name, to: '17.10', soak: '500ms', onFailure: 'rollback' },
+    probe: { writers: 4, interval: '50ms' },
+    ...fields,
+  });
+
 /** A real PostgreSQL cluster and its rolling upgrade: for the tests and the crash matrix. */
 export const runScenario = (scenario: Scenario): Promise<ScenarioResult> =>
   runOn(
     {
       make: (where) => createSampleCluster({ ...where, ...scenario.sample }),
       start: (client, cluster) =>
-        client.start({
-          cluster,
-          upgrade: RollingUpgradeSpec.parse({
-            name: 'u',
-            cluster: cluster.name,
-            to: '17.10',
-            soak: '500ms',
-            onFailure: 'rollback',
-            probe: { writers: 4, interval: '50ms' },
-            ...scenario.upgrade,
-          }),
-        }),
+        client.start({ cluster, upgrade: sampleUpgrade(cluster, scenario.upgrade) }),
     },
     scenario,
   );

@@ -19,7 +19,7 @@ import {
   startAgain,
   until,
 } from '../../lab/postgres/sample-cluster.js';
-import { runScenario, type ScenarioContext } from '../../lab/scenario/run.js';
+import { runOn, type ScenarioContext } from '../../lab/scenario/run.js';
 import { makeSmallDisk, type SmallDisk } from '../../lab/small-disk.js';
 import { createLocalHost } from '../../platforms/local/host.js';
 import { readJournal } from '../../platforms/local/journal.js';
@@ -30,12 +30,12 @@ import { createSwitchover } from '../../systems/postgres/upgrade/switchover/swit
 import { createSecretResolver } from '../../worker/secrets.js';
 import type { MortalTemporal } from '../support/mortal-temporal.js';
 import { type Mishap, mostRefusals, type RandomRun } from './generate.js';
+import { stageOf } from './stage.js';
 
 /** Real servers and workers take about as many times longer than models. */
 const slower = 20;
 
 const MiB = 1024 ** 2;
-const rules = { any: undefined, first: 'FIRST 1 (*)', nobody: null };
 
 /** What is around the servers of a run, by the node's id. */
 interface Surroundings {
@@ -62,43 +62,37 @@ export async function runOnCluster(plan: RandomRun, temporal: MortalTemporal): P
 
 async function runAmong(plan: RandomRun, around: Surroundings): Promise<string[]> {
   const found = new Set<string>();
-  const { nodes, commits, approvals, onFailure } = plan;
-  const { disks } = around;
-  const { state } = await runScenario({
-    before: async (sample) => {
-      const cluster = await prepared(sample, plan, around.links);
-      return plan.swapped ? swapped(cluster) : cluster;
-    },
-    sample: {
-      nodes,
-      ...(rules[commits] !== undefined && { synchronous: rules[commits] }),
-      ...(disks.size > 0 && { dataOf: (id: string) => disks.get(id)?.path }),
-    },
-    workers: 2,
-    upgrade: {
-      approvals: { before: approvals },
-      onFailure,
-      timeouts: { gate: '30s', drain: '20s', start: '30s', rejoin: '30s' },
-      ...(commits === 'nobody' && { accept: ['asynchronous-replication'] }),
-    },
-    async during(context) {
-      const world = new World(context, plan, around);
-      while (!(await world.isOver())) {
+  const { state } = await runOn(
+    stageOf(plan, (id) => around.disks.get(id)?.path),
+    {
+      before: async (sample) => {
+        const cluster = await prepared(sample, plan, around.links);
+        return plan.swapped ? swapped(cluster) : cluster;
+      },
+      workers: 2,
+      async during(context) {
+        const world = new World(context, plan, around);
+        while (!(await world.isOver())) {
+          const primaries = await primariesOf(context);
+          if (primaries.length > 1) found.add(`${primaries.join(' and ')} take writes at the same time`);
+          await world.goOn();
+          await delay(100);
+        }
+      },
+      async after(context) {
         const primaries = await primariesOf(context);
-        if (primaries.length > 1) found.add(`${primaries.join(' and ')} take writes at the same time`);
-        await world.goOn();
-        await delay(100);
-      }
+        if (primaries.length !== 1) found.add(`primaries at the end: ${primaries.join(', ') || 'none'}`);
+      },
     },
-    async after(context) {
-      const primaries = await primariesOf(context);
-      if (primaries.length !== 1) found.add(`primaries at the end: ${primaries.join(', ') || 'none'}`);
-    },
-  });
+  );
   const { writes, borrowed, leftUndone } = state;
   if (writes && writes.lost > 0)
     found.add(`${writes.lost} of ${writes.acknowledged} acknowledged writes are lost`);
-  if (borrowed.length > 0 && leftUndone.length === 0)
+  const why = (failedWith(state) ?? state.cause)?.message ?? '';
+  process.stderr.write(`  ${outcomeOf(state)}, ${writes?.acknowledged ?? 0} writes ${why}\n`);
+  // A second storage outlasts a run that has neither accepted it nor gone back.
+  const isSettled = ['completed', 'rolled-back'].includes(outcomeOf(state));
+  if (borrowed.some((b) => b.kind !== 'storage' || isSettled) && leftUndone.length === 0)
     found.add(`borrowed: ${borrowed.map((b) => b.id).join(', ')}`);
   if (outcomeOf(state) === 'running') found.add('the run does not end');
   return [...found];
@@ -107,13 +101,15 @@ async function runAmong(plan: RandomRun, around: Surroundings): Promise<string[]
 /** Everybody reaches the nodes by links that can be cut. */
 async function prepared(
   sample: SampleCluster,
-  { settings }: RandomRun,
+  { settings, add }: RandomRun,
   links: Surroundings['links'],
 ): Promise<ClusterSpec> {
   const { cluster } = sample;
-  for (const { id, address } of cluster.nodes) links.set(id, await openLink(address));
+  // A node that joins takes its port from its address, which is therefore its own.
+  const members = cluster.nodes.filter((_, i) => !add.includes(i));
+  for (const { id, address } of members) links.set(id, await openLink(address));
   const upstream = links.get(cluster.nodes[0]?.id ?? '')?.address.split(':')[1] ?? '';
-  for (const { id } of cluster.nodes) {
+  for (const { id } of members) {
     const client = new Client(sample.connection(id));
     await client.connect();
     try {
