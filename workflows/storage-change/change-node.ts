@@ -59,7 +59,7 @@ export async function changeBack(run: StorageRun, open: OpenNode, view: ClusterV
   }
   await startAgain(run, step);
   // The new storage goes only when the old one has shown that it serves.
-  if (open.cutsOver) await catchUp(run, step);
+  if (outOfService(run.state).includes(node)) await catchUp(run, step);
   await drop(run, node, 'new');
   await rejoin(run, step);
 }

@@ -24,7 +24,7 @@ export const postgresStorageCrashes = (
 ): Record<'storage-back' | 'storage', CrashScenario> => ({
   'storage-back': scenario(
     {
-      title: 'a change of storage that is rolled back in place of its acceptance',
+      title: 'a change of storage that is aborted before its acceptance, and rolled back by the next run',
       activities,
       outcome: 'rolled-back',
     },
@@ -46,13 +46,22 @@ function scenario(end: CrashEnd, nodes: readonly string[] | undefined): CrashSce
     run: (steps) =>
       runChange(nodes, {
         ...steps,
-        async during({ until, handle }) {
+        async during(context) {
+          const { until } = context;
           // Each wait is bounded, and kills take their time.
           for (let count = 1; count <= (nodes?.length ?? 3); count++)
             await until(`${count} have changed`, (s) => 'changed' in s && s.changed.length >= count);
           const { plan } = await until('the change waits to be accepted', (s) => waitsFor(s) !== undefined);
-          if (isKept) await handle.approve({ by: 'the test', planHash: plan?.hash });
-          else await handle.rollback({ by: 'the test', reason: 'to go back from the last step' });
+          if (isKept) {
+            await context.handle.approve({ by: 'the test', planHash: plan?.hash });
+            return;
+          }
+          // The way back outlasts the run that has made it.
+          await context.handle.abort({ by: 'the test' });
+          await context.handle.result();
+          await context.startAgain();
+          await until('another run waits for that', (s) => waitsFor(s) !== undefined);
+          await context.handle.rollback({ by: 'the test', reason: 'to go back from the last step' });
         },
       }),
     judge: (expect, { sample }) =>

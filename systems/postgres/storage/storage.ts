@@ -73,10 +73,19 @@ export function createStorage(
     },
     async feed(cluster, { node, to }, ctx) {
       const site = siteOf(deps, cluster, node, ctx);
+      // A run that takes over may find a node leading that was cut over. Its slot keeps the log, and a way back moves the primary first.
+      const { isCutOver } = await readDisks(site, to);
+      if (isCutOver && !(await factsOf(await answering(site))).isReplica) {
+        if (await site.on((client) => finds(client, `${slot} AND wal_status <> 'lost'`))) return;
+        throw new RollgateError(
+          'SYSTEM_REFUSED',
+          `${node} keeps no log for its old storage: the slot ${shadowName} is gone or lost`,
+          'Move the primary to another node, then retry.',
+        );
+      }
       await feed(site);
       // Switchovers follow, and at the end of its timeline it would connect again and again. The slot keeps the log for it.
-      if ((await wouldCount(site, await factsOf(site))) && (await readDisks(site, to)).isCutOver)
-        await site.job('rest', []);
+      if ((await wouldCount(site, await factsOf(site))) && isCutOver) await site.job('rest', []);
     },
     async cutOver(cluster, { node, to }, use, ctx) {
       const site = siteOf(deps, cluster, node, ctx);

@@ -20,7 +20,7 @@ describe('R-SAGA-1, R-MIG-6: the worker is killed in each step of a change of st
 
   it(back.title, () => {
     // The first call of each on the way back.
-    const calls = Object.entries({ feedStorage: 7, cutOverStorage: 4, dropStorage: 1 });
+    const calls = Object.entries({ feedStorage: 10, cutOverStorage: 4, dropStorage: 1 });
     return survives(
       back,
       calls.flatMap(([activity, nth]) => (['before', 'after'] as const).map((at) => ({ activity, nth, at }))),
