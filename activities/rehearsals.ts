@@ -35,7 +35,11 @@ const ways = {
   /** The machine, the service and the package of each node. */
   host: async (deps, cluster, { nodes }, ctx) => {
     const touched = cluster.nodes.filter((n) => nodes.includes(n.id));
-    return (await Promise.all(touched.map((node) => onHost(deps, cluster, node, ctx)))).flat();
+    const found = touched.flatMap((node) => [
+      onHost(deps, cluster, node, ctx),
+      leftPreparing(deps, node, ctx),
+    ]);
+    return (await Promise.all(found)).flat();
   },
   routing: (deps, cluster, _, ctx) => inRouting(deps, cluster, ctx),
   system: async ({ system }, cluster, of, ctx) => (await system(cluster).rehearse?.(cluster, of, ctx)) ?? [],
@@ -258,6 +262,25 @@ export async function onHost(
       node: node.id,
       message: `whether the machine of ${node.id} is fit for a run cannot be learned: ${found.reason}`,
       remedy: 'Let the worker reach it as the cluster file says, then plan again.',
+    },
+  ];
+}
+
+/** A node that a run has left half made, and somebody has mended by hand, would be stopped and not started again. */
+async function leftPreparing(
+  { host }: Dependencies,
+  node: NodeSpec,
+  ctx: EffectContext,
+): Promise<readonly Obstacle[]> {
+  // A host that does not answer is refused by `onHost`.
+  const found = await observed(() => host(node).readMode(node, ctx), ctx);
+  if (found.kind === 'unknown' || found.value?.mode !== 'preparing') return [];
+  const { runId, resumeHint } = found.value;
+  return [
+    {
+      ...{ code: 'HOST_PREPARING', node: node.id },
+      message: `run ${runId} has left the data of ${node.id} in mode preparing, in which it is not started`,
+      remedy: `If the node is whole by now, remove the file DATA.rollgate-mode.json beside its data. Otherwise: ${resumeHint}`,
     },
   ];
 }

@@ -126,9 +126,18 @@ describe.concurrent('R-FORM-5: a running cluster grows', () => {
     expect((await grown(model, { rebuild: ['c'] })).nodes.at(-1)?.kept).toBe(state.nodes.at(-1)?.kept);
   });
 
+  it('R-PLAN-2: no upgrade stops a node that was mended by hand and is still noted as half made', async () => {
+    const model = new Model();
+    model.modes.set('c', { mode: 'preparing', checkpoint: 'cleared', runId: 'r', at: '', resumeHint: '' });
+    const { plan } = await (await harness.start(model)).result();
+    expect(plan?.refusals).toMatchObject([{ code: 'HOST_PREPARING', node: 'c' }]);
+  });
+
   it('data that has come onto a new node since the plan is left alone', async () => {
     const model = single();
-    model.afterEffect = (effect) => void (effect === 'admit b' && model.disks.empty.delete('c'));
+    model.afterEffect = (effect) => {
+      if (effect === 'admit b') model.disks.empty.delete('c');
+    };
     const state = await grown(model, { add, onFailure: 'rollback' });
     expect(state.cause).toMatchObject({ code: 'REHEARSAL_FAILED', node: 'c' });
     expect(did(model, /^(mode|retire|fill) c/)).toEqual([]);
