@@ -6,10 +6,10 @@ import {
   isBegun,
 } from '../core/kinds/cluster-growth/checkpoints.js';
 import type { EffectContext } from '../core/ports/context.js';
-import type { Target } from '../core/run/activities.js';
-import type { JoiningNode } from '../core/run/node-activities.js';
-import { nodeSpec, withOnly } from '../core/spec.js';
+import type { JoiningNode, OfRun } from '../core/run/node-activities.js';
+import { nodeSpec } from '../core/spec.js';
 import { valueOf } from '../core/view.js';
+import { withOnly } from '../core/with-only.js';
 import { type ActivityDependencies, changing, looking, needed } from './effect.js';
 import { makeGrowthPlan, modesOf } from './growth-plan.js';
 import { outliveStart } from './outlive-start.js';
@@ -88,7 +88,7 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
 /** A node that joins, and the record beside its data. */
 async function joinerOf(
   deps: ActivityDependencies,
-  { cluster, runId, joining, stopMs, resumeHint }: Target & JoiningNode,
+  { cluster, runId, joining, stopMs, resumeHint }: OfRun & JoiningNode,
   ctx: EffectContext,
 ) {
   const system = deps.system(cluster);

@@ -38,3 +38,4 @@ export * from './run/status.js';
 export * from './spec.js';
 export * from './switchover/next-step.js';
 export * from './view.js';
+export * from './with-only.js';

@@ -499,9 +499,3 @@ export function nodeSpec(cluster: ClusterSpec, id: string): NodeSpec {
   if (!node) throw new RangeError(`cluster ${cluster.name} has no node ${id}`);
   return node;
 }
-
-/** The cluster with these of its nodes. */
-export const withOnly = (cluster: ClusterSpec, ids: readonly string[]): ClusterSpec => ({
-  ...cluster,
-  nodes: cluster.nodes.filter((n) => ids.includes(n.id)),
-});

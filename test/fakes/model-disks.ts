@@ -18,7 +18,7 @@ interface Storage {
 }
 
 /** What lies on the disks of a model's nodes, for growth and changes of storage. */
-interface ModelDisks {
+export interface ModelDisks {
   /** The system has neither facet. */
   areFixed: boolean;
   readonly empty: Set<string>;

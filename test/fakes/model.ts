@@ -24,7 +24,7 @@ import {
   type WriteLedger,
 } from '../../core/index.js';
 import { ClusterSpec as ClusterSchema } from '../../core/spec.js';
-import { newDisks } from './model-disks.js';
+import { type ModelDisks, newDisks } from './model-disks.js';
 import { modelHost } from './model-host.js';
 import {
   followLevel,
@@ -116,7 +116,7 @@ export class Model {
   copies: Pick<GateVerdict, 'verdict' | 'observed'> | undefined;
   linearizability: Linearizability | undefined;
   readonly modes = new Map<string, ModeRecord>();
-  readonly disks = newDisks();
+  readonly disks: ModelDisks = newDisks();
   /** `routing` of its cluster file. */
   routing: { readonly kind: string } = { kind: 'none' };
   /** Who writes and waits; `undefined`: nobody looks. */

@@ -30,7 +30,7 @@ export type Mishap =
 /** A run that was terminated is started again so many times. */
 export const mostRefusals = 20;
 
-export const kindsOfRun = ['upgrade', 'growth', 'storage'] as const;
+const kindsOfRun = ['upgrade', 'growth', 'storage'] as const;
 export type KindOfRun = (typeof kindsOfRun)[number];
 
 /** Those that `--kind` leaves. */

@@ -1,8 +1,8 @@
 import type { GrowthInput, GrowthRunState } from '../../core/kinds/cluster-growth/run.js';
 import type { RunState } from '../../core/kinds/registry.js';
 import type { Plan } from '../../core/plan/plan.js';
-import { withOnly } from '../../core/spec.js';
 import type { ClusterView, NodeId } from '../../core/view.js';
+import { withOnly } from '../../core/with-only.js';
 import { act } from '../engine/activities.js';
 import { type Answer, approvalFor, attempt, attemptApproved } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';

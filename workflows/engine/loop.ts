@@ -1,7 +1,7 @@
 import type { MembersView } from '../../core/run/activities.js';
 import type { Ending, Work } from '../../core/run/status.js';
-import { withOnly } from '../../core/spec.js';
 import { type NodeId, valueOf } from '../../core/view.js';
+import { withOnly } from '../../core/with-only.js';
 import { type Answer, turn } from './attempt.js';
 import { Interrupted } from './failure.js';
 import type { Run } from './run.js';

@@ -9,7 +9,7 @@ import { restartSteps, withNodes } from '../../plan/restarts.js';
 import { clientNotes, proofRefusals, sameSoftware } from '../../plan/same-software.js';
 import { approved, type Draft, finish, prepare } from '../../plan/steps.js';
 import type { GrowthProspect, WantedGrowth } from '../../ports/growth.js';
-import { type ClusterGrowthSpec, type ClusterSpec, nodeSpec } from '../../spec.js';
+import type { ClusterGrowthSpec, ClusterSpec } from '../../spec.js';
 import { duration } from '../../text.js';
 import { type NodeId, type Obstacle, valueOf } from '../../view.js';
 import { cutOffGroups, cutOffRefusal } from '../rolling-upgrade/plan.js';
@@ -79,6 +79,8 @@ export function planGrowth(seen: SeenGrowth): Plan {
   return { ...plan, growth: prospect && { joinsAs: prospect.joinsAs, before: prospect.before, install } };
 }
 
+const groupOf = ({ nodes }: ClusterSpec, id: NodeId): string => nodes.find((n) => n.id === id)?.group ?? '';
+
 /** The members, then the others in the order in which they join. */
 function nodesOf(input: PlanInput, { cluster, wanted }: SeenGrowth): PlanNode[] {
   const { version } = wanted;
@@ -86,7 +88,7 @@ function nodesOf(input: PlanInput, { cluster, wanted }: SeenGrowth): PlanNode[] 
     ...planNodes(input).map((n): PlanNode => ({ ...n, to: n.from, joins: 'no' })),
     ...(['rebuild', 'add'] as const).flatMap((joins) =>
       wanted[joins].map((id) => ({
-        ...{ id, group: nodeSpec(cluster, id).group, role: 'none', from: version, to: version, joins },
+        ...{ id, group: groupOf(cluster, id), role: 'none', from: version, to: version, joins },
         aside: declaredAside(cluster)[id],
       })),
     ),
@@ -168,7 +170,7 @@ function stepsOf(
     reversibility: how === 'add' ? 'take-out' : 'none',
     gates: gateNames(
       growthGates(
-        { node, group: nodeSpec(cluster, node).group, to: wanted.version, joinsAs: prospect.joinsAs },
+        { node, group: groupOf(cluster, node), to: wanted.version, joinsAs: prospect.joinsAs },
         growth,
       ),
     ),

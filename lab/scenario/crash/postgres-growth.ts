@@ -1,6 +1,6 @@
 import { readdir } from 'node:fs/promises';
 import { waitsFor } from '../../../core/index.js';
-import { withOnly } from '../../../core/spec.js';
+import { withOnly } from '../../../core/with-only.js';
 import { layoutOf } from '../../../platforms/local/layout.js';
 import { readMode } from '../../../platforms/local/mode.js';
 import { createSampleCluster } from '../../postgres/cluster.js';

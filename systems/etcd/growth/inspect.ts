@@ -12,7 +12,7 @@ import {
   RollgateError,
 } from '../../../core/index.js';
 import type { GrowthProspect, WantedGrowth } from '../../../core/ports/growth.js';
-import { withOnly } from '../../../core/spec.js';
+import { withOnly } from '../../../core/with-only.js';
 import { settingsOf } from '../client.js';
 import { isLoopback, withoutScheme } from '../discover.js';
 import { peerUrl } from '../launch.js';

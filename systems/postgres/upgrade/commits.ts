@@ -1,8 +1,7 @@
 import type { ClientBase } from 'pg';
 import { type EffectContext, RollgateError } from '../../../core/index.js';
 import { waitUntil } from '../../wait.js';
-import { senders } from '../server/objects.js';
-import { streamName } from '../server/objects.js';
+import { senders, streamName } from '../server/objects.js';
 import { takesWrites } from '../server/primary.js';
 import { columnOf, scalar } from '../server/query.js';
 import { counted, parseStandbyNames, type StandbyRule } from '../server/standby-names.js';

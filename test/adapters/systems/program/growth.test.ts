@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type EffectContext, nodeSpec } from '../../../../core/index.js';
 import type { GrowthFacet } from '../../../../core/ports/growth.js';
-import { withOnly } from '../../../../core/spec.js';
+import { withOnly } from '../../../../core/with-only.js';
 import { freePort } from '../../../../lab/free-port.js';
 import { createShelfCluster, type ShelfCluster } from '../../../../lab/shelf/cluster.js';
 import { createHosts } from '../../../../platforms/registry.js';

@@ -1,0 +1,7 @@
+import type { ClusterSpec } from './spec.js';
+
+/** The cluster with these of its nodes. It stands apart from the schemas, which replayed code must not load. */
+export const withOnly = (cluster: ClusterSpec, ids: readonly string[]): ClusterSpec => ({
+  ...cluster,
+  nodes: cluster.nodes.filter((n) => ids.includes(n.id)),
+});
