@@ -176,7 +176,7 @@ function approval(state: RunState): ViewLine[] {
   const meaning = kindOf(state).approval?.(state);
   return [
     line(
-      `waits for approval of ${waiting.step} (${waiting.title}); rejected at ${waiting.expiresAt}`,
+      `waits for approval of ${waiting.step} (${waiting.title}); no answer by ${waiting.expiresAt} is a rejection`,
       'attention',
     ),
     ...(meaning === undefined ? [] : [line(`  ${meaning}`)]),

@@ -103,7 +103,7 @@ function requireNodes({ name, nodes }: ClusterSpec, named: readonly string[], re
     throw new RollgateError(
       'USAGE',
       `${name} has no node ${unknown.join(', ')}; it has ${ids.join(', ')}`,
-      remedy,
+      unknown.some((id) => id.includes(',')) ? 'Put spaces between nodes, not commas.' : remedy,
     );
 }
 

@@ -47,6 +47,6 @@ export const storageChange: RunKind<StorageRunState> = {
   nodes: ({ nodes }) => restartTable(nodes, 'storage', (n) => n.storage),
   approval: (state) =>
     waitsFor(state)?.step === 'accept'
-      ? 'approve removes the old storage for good; until then rollback goes back to it, with every write'
+      ? 'approve removes the old storage for good; rollback goes back to it, with every write; reject fails the step'
       : undefined,
 };

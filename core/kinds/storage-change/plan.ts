@@ -3,7 +3,7 @@ import { finished } from '../../plan/hash.js';
 import { acceptedWindows, notLearned, type PlanFacts, type PlanInput, planNodes } from '../../plan/input.js';
 import type { Plan, PlanStep, Refusal } from '../../plan/plan.js';
 import { refusalsOfDone, stateRefusals } from '../../plan/preconditions.js';
-import { unknownNodeRefusals } from '../../plan/refusals.js';
+import { obstacleRefusals, unknownNodeRefusals } from '../../plan/refusals.js';
 import { restartSteps } from '../../plan/restarts.js';
 import { clientNotes, proofRefusals, sameSoftware } from '../../plan/same-software.js';
 import { approved, type Draft, finish, prepare, switchOver, windowEffects } from '../../plan/steps.js';
@@ -42,7 +42,8 @@ export function planStorageChange(seen: SeenStorage): Plan {
   const steps = stepsOf(input, seen, open);
   const begun = open.filter((o) => o.cutsOver && o.storage.hasOther).map((o) => o.node.id);
   const ofCluster = isDone
-    ? refusalsOfDone(input)
+    ? // What the system cannot be asked for is not done already.
+      [...obstacleRefusals(prospect?.obstacles ?? [], storageChange.accept), ...refusalsOfDone(input)]
     : [
         ...stateRefusals(input, nodes)
           .filter((r) => r.code !== 'SWITCHOVER_UNSUPPORTED')

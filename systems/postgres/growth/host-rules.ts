@@ -138,7 +138,7 @@ export async function hostRuleObstacles(
   ];
   const both = {
     node: spec.id,
-    remedy: `Add such lines to ${place}, each with the method that ${primary.node} asks of them.`,
+    remedy: `Add such lines to ${place}, each followed by the method that ${primary.node} asks of them (for passwords: scram-sha-256).`,
   };
   if (refused.length > 0) {
     const message = `${spec.id} has to let in the worker, and the other nodes while it is the primary; it would have no rule that does for ${linesFor([...refused, ...doubted])}`;

@@ -11,8 +11,8 @@ import { groupsOf, withReaders } from './read-node.js';
 import { countsAnybody, factsOf, logIn, type ServerFacts } from './shadow.js';
 
 const notes = [
-  'Do not run pg_rewind until all nodes are alike: it would mix pages with and without checksums, and leave the old storage of a node on another history.',
-  "Until the old storage is removed, a second server with 128 MB of buffers keeps it current on each node's machine.",
+  'do not run pg_rewind until all nodes are alike: it would mix pages with and without checksums, and leave the old storage of a node on another history.',
+  "until the old storage is removed, a second server with 128 MB of buffers keeps it current on each node's machine.",
 ];
 
 /** @param isStrict the manager of the cluster may let any replica confirm commits */
@@ -35,9 +35,8 @@ export async function inspect(
       return [unfinished(node, wanted)];
     if (view.serves === 'new') return [];
     const facts = await factsOf(site);
-    for (const group of await site.on((client) => groupsOf(site, client)))
-      await withReaders(site, group, () => Promise.resolve());
     return [
+      ...(await ofDatabases(site)),
       ...(await ofDisks(site, to, facts)),
       ...(await ofSettings(site, facts)),
       ...(await ofLogIn(site, facts, at)),
@@ -144,6 +143,20 @@ const findings: Readonly<Record<string, (node: string, seen: string) => Obstacle
     remedy: 'Make room there, or name a directory on another disk.',
   }),
 };
+
+/** Other runs need one database only, so that the worker is often let into no other. */
+async function ofDatabases(site: Site): Promise<Obstacle[]> {
+  try {
+    for (const group of await site.on((client) => groupsOf(site, client)))
+      await withReaders(site, group, () => Promise.resolve());
+    return [];
+  } catch (error) {
+    const rule = "SELECT format('host all %I %s scram-sha-256', current_user, inet_client_addr()::text)";
+    const line = await site.on((client) => scalar<string>(client, rule));
+    const remedy = `The worker reads every database, to compare it. Add to pg_hba.conf of ${site.node}, and reload: ${line ?? ''}`;
+    return asObstacle(error).map((o) => (o.message.includes('pg_hba.conf') ? { ...o, remedy } : o));
+  }
+}
 
 async function ofDisks(site: Site, to: WantedStorage, { settings }: ServerFacts): Promise<Obstacle[]> {
   const lines = await site.read('inspect', [directoryOf(to)], { timeoutMs: 600_000 });

@@ -149,6 +149,15 @@ describe.concurrent('R-MIG-6: nodes change their storage one by one', () => {
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
+  it('R-PLAN-2: a storage that the system has not is not said to be there', async () => {
+    const model = new Model();
+    for (const { id } of model.nodes) storageAt(model, id).serves = 'new';
+    model.disks.obstacles = [
+      { code: 'NO_ENGINE', message: 'there is no such engine', remedy: 'Name another.' },
+    ];
+    expect((await changed(model)).plan).toMatchObject({ kind: 'refused', refusals: [{ code: 'NO_ENGINE' }] });
+  });
+
   it('R-PLAN-2: a system that cannot feed two storages is refused', async () => {
     const model = new Model();
     model.disks.areFixed = true;

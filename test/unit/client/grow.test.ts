@@ -61,6 +61,7 @@ describe('R-SPEC-1: a growth and a change of storage, by flags or as documents',
 describe('R-SPEC-2: mistakes are named, and nothing is started', () => {
   it.each([
     ['no node is named', ['grow', cluster]],
+    ['not commas', ['grow', cluster, '--add', 'pg-2,pg-3']],
     ['has no node pg-9', ['grow', cluster, '--add', 'pg-9']],
     ['"pg-2" is named twice', ['grow', cluster, '--add', 'pg-2', '--rebuild', 'pg-2']],
     ['--max-rate is "fast"; needs a size', ['grow', cluster, '--add', 'pg-2', '--max-rate', 'fast']],
