@@ -1,4 +1,5 @@
 import { RollgateError, type RunState } from '../core/index.js';
+import { kindOf } from '../core/kinds/registry.js';
 import type { ClusterSpec, RollingUpgradeSpec } from '../core/spec.js';
 
 /**
@@ -10,6 +11,12 @@ export function wayBack(state: RunState): {
   readonly cluster: ClusterSpec;
   readonly upgrade: RollingUpgradeSpec;
 } {
+  if (state.kind === 'StorageChange' || state.kind === 'ClusterGrowth') {
+    throw noWay(
+      `the last run of this cluster was a ${kindOf(state).title}, and is over`,
+      `${afterTheEnd[state.kind]} To an earlier version: rollgate upgrade FILE --to VERSION --downgrade`,
+    );
+  }
   if (
     state.kind !== 'RollingUpgrade' ||
     state.status.kind !== 'ended' ||
@@ -40,6 +47,12 @@ export function wayBack(state: RunState): {
   }
   return { cluster, upgrade: { ...upgrade, name: `back-to-${to}`, to, downgrade: true } };
 }
+
+const afterTheEnd = {
+  StorageChange:
+    'If it was not accepted, start it again and roll that run back; if it was, the way back is another rollgate change-storage.',
+  ClusterGrowth: 'Nodes that have joined are taken out by the tools of the system.',
+};
 
 const noWay = (
   why: string,

@@ -18,9 +18,13 @@ export function restartSteps(input: PlanInput, group: GroupView, isMoved: boolea
     ...{ id: `restart-primary/${group.id}`, title: 'Switch over, so that the primary can be restarted' },
     ...{ action, gates, reversibility: 'free' },
     effects: [
-      ...(isMoved ? ['moves the primary once more, by the same switchover'] : effects),
+      ...(isMoved
+        ? [
+            `moves the primary once more${group.nodes.some((n) => n.id === home) ? `, back to ${home}` : ''}, by the same switchover`,
+          ]
+        : effects),
       isFenced
-        ? 'the node that has led is restarted by this, and not again'
+        ? 'the node that has led is restarted by this, and by no step of its own'
         : 'the node that has led is restarted after this',
     ],
   };

@@ -1,3 +1,4 @@
+import { comparisonsIn } from '../../core/kinds/storage-change/kind.js';
 import { aligned } from '../../core/text.js';
 import {
   byManager,
@@ -39,6 +40,7 @@ export function renderText(summary: Summary): string {
     failure('cause', summary.cause),
     labelled('waiting', waiting(summary)),
     nodes(summary),
+    labelled('compared', comparisonsIn(summary.gates)),
     labelled('formation', formationLines(summary)),
     labelled('migration', migrationLines(summary)),
     labelled('cuts', cutLines(summary)),

@@ -18,7 +18,13 @@ export const describe = (state: RunState, at: string = new Date().toISOString())
 
 function markdownOf(block: ViewBlock): string {
   if (block.kind === 'table') {
-    const rows = [block.head, block.head.map(() => '---'), ...block.rows.map((row) => row.cells)];
+    // The UI leaves no room between columns; an em space is not trimmed as others are.
+    const spaced = (cells: readonly string[]): string[] => cells.map((cell) => `${cell}\u2003`);
+    const rows = [
+      spaced(block.head),
+      block.head.map(() => '---'),
+      ...block.rows.map((row) => spaced(row.cells)),
+    ];
     return rows.map((cells) => `| ${cells.map((c) => c.replaceAll('|', '\\|')).join(' | ')} |`).join('\n');
   }
   const [first, ...others] = block.lines;

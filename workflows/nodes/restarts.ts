@@ -30,6 +30,7 @@ export function proveRestarts(run: Run, view: ClusterView): Promise<Answer> | un
     const [primary] = left;
     if (primary === undefined) continue;
     return attemptApproved(run, `restart-primary/${id}`, `Switch over from ${primary}`, primary, async () => {
+      progressOf(run, primary).startedAt ??= now();
       await rehearseRestart(run, primary);
       await movePrimary(run, primary, view);
       // A fence has stopped it, and it has come back as a replica.

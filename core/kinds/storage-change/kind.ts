@@ -1,5 +1,6 @@
 import { workflowTypes } from '../../run/control.js';
 import { waitsFor } from '../../run/status.js';
+import { line } from '../../run/view-block.js';
 import type { WantedStorage } from '../../spec.js';
 import { columnsOfAll, type RunKind } from '../kind.js';
 import { restartTable } from '../restart-table.js';
@@ -12,6 +13,12 @@ export const storageWords = ({ engine, directory, checksums }: WantedStorage): s
     ...(directory === undefined ? [] : [`in ${directory}`]),
     ...(checksums === undefined ? [] : [checksums ? 'with checksums' : 'without checksums']),
   ].join(' ');
+
+/** The last comparison of each node. */
+export const comparisonsIn = (
+  gates: readonly { name: string; node?: string; observed: string }[],
+): string[] =>
+  gates.flatMap(({ name, node = '', observed }) => (name === 'storage-equal' ? [`${node} ${observed}`] : []));
 
 export const storageChange: RunKind<StorageRunState> = {
   title: 'change of storage',
@@ -45,6 +52,7 @@ export const storageChange: RunKind<StorageRunState> = {
       : `${changed.join(', ')} back to the old storage, one at a time; point of no return: accept`;
   },
   nodes: ({ nodes }) => restartTable(nodes, 'storage', (n) => n.storage),
+  details: ({ gates }) => comparisonsIn(gates).map((text) => line(`compared ${text}`)),
   approval: (state) =>
     waitsFor(state)?.step === 'accept'
       ? 'approve removes the old storage for good; rollback goes back to it, with every write; reject fails the step'

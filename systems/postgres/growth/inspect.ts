@@ -98,14 +98,14 @@ export async function inspect(
     joinsAs: 'replica',
     effects: {
       fill: [
-        'make a replication slot for it on the primary',
-        'take a base backup beside its data directory, verify it, make it a standby, and rename it into place',
+        'makes a replication slot for it on the primary',
+        'takes a base backup beside its data directory, verifies it, makes it a standby, and renames it into place',
       ],
       admit: [
         ...(becomesSynchronous
-          ? ['once two replicas stream, set synchronous_standby_names to ANY 1 on every node']
+          ? ['once two replicas stream, sets synchronous_standby_names to ANY 1 on every node']
           : []),
-        ...(rule && wanted.add.length > 0 ? ['let synchronous_standby_names count it, on every node'] : []),
+        ...(rule && wanted.add.length > 0 ? ['lets synchronous_standby_names count it, on every node'] : []),
       ],
     },
     before: noteBefore({ added: [...wanted.add], becomesSynchronous, rules: await rulesOf(members), slots }),

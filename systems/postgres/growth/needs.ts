@@ -120,7 +120,7 @@ export function placeObstacles(
     if (how !== 'free')
       return refusal(
         `${it} cannot be renamed: the user of its server may not write in ${dirname(path)}`,
-        `Make ${dirname(path)} there, and give it to that user.`,
+        `The copy is made beside it. There, as root and with the user of the server: install -d -o postgres ${dirname(path)}`,
       );
     if (link === '.' && typeof record === 'string' && isBelow(dataDir, record))
       return refusal(

@@ -236,8 +236,8 @@ async function inspect(
         : [],
     joinsAs: 'replica',
     effects: {
-      fill: ['leave its data directory empty: Patroni makes the replica once its unit is started'],
-      admit: becomesSynchronous ? ['once two replicas stream, turn synchronous_mode on'] : [],
+      fill: ['leaves its data directory empty: Patroni makes the replica once its unit is started'],
+      admit: becomesSynchronous ? ['once two replicas stream, turns synchronous_mode on'] : [],
     },
     before: noteBefore({ added: [...add], becomesSynchronous }),
   };

@@ -43,7 +43,14 @@ export function storageUnderPatroni(deps: Dependencies): StorageFacet {
     async inspect(cluster, nodes, ctx) {
       const found = await own.inspect(cluster, nodes, ctx);
       if (!isManaged(cluster)) return found;
-      const rewinding = await rewinds(deps, cluster, cluster.nodes, ctx).catch(asObstacle);
+      const look = async (): Promise<Obstacle[]> => {
+        const views = await Promise.all(nodes.map((of) => own.look(cluster, of, ctx)));
+        // Once the change is over it may be on again.
+        return views.every((v) => v.serves === 'new' && !v.hasOther)
+          ? []
+          : rewinds(deps, cluster, cluster.nodes, ctx);
+      };
+      const rewinding = await look().catch(asObstacle);
       return { ...found, obstacles: [...found.obstacles, ...rewinding] };
     },
     async export(cluster, of, ctx) {

@@ -6,6 +6,8 @@ import {
   type StorageComparison,
   waitsFor,
 } from '../../../core/index.js';
+import { summarize } from '../../../worker/report/summarize.js';
+import { renderText } from '../../../worker/report/text.js';
 import { storageAt } from '../../fakes/model-disks.js';
 import { Model } from '../../fakes/model.js';
 import { createHarness, type Harness, type TestRun } from './harness.js';
@@ -52,6 +54,7 @@ describe.concurrent('R-MIG-6: nodes change their storage one by one', () => {
       'fence b',
     ]);
     expect(storages(model)).toEqual(['new+fed', 'new+fed', 'new+fed']);
+    expect(renderText(summarize(await run.status()))).toMatch(/compared +b at entry 9: 5 keys/);
     await run.update('approve', { planHash: (await run.status()).plan?.hash });
     expect(await run.result()).toMatchObject({
       borrowed: [],

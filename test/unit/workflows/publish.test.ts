@@ -12,10 +12,12 @@ import {
 import { copyingRun, differingRun, migratedRun, waitingRun } from '../worker/report/migration-fixture.js';
 import { over, running } from '../../support/status.js';
 
+const row = (...cells: string[]): string => `| ${cells.join('\u2003 | ')}\u2003 |\n`;
+
 it('R-SAGA-6: what the Temporal UI shows: phase, step, nodes, what is held, what waits, what can be undone', () => {
   const text = page(waiting());
   expect(text).toContain('**phase waiting-for-approval, step switchover/default**');
-  expect(text).toMatch(/\| pg-2 \| draining \| replica \| 17\.5 \| 17\.10 \| 4096 \| ■□□□□ \|/);
+  expect(text).toContain(row('pg-2', 'draining', 'replica', '17.5', '17.10', '4096', '■□□□□'));
   expect(text).toContain('gate lag-zero pg-2: hold');
   expect(text).toContain('**waits for approval of switchover/default');
   expect(text).toContain('rollback from here:');
@@ -40,8 +42,8 @@ it('R-SAGA-6: of a migration the first lines say phase, side and how far it is',
 
 it('R-SAGA-6: the nodes of both sides, what was compared and each move of the writes', () => {
   const text = page(migratedRun());
-  expect(text).toContain('| a-1 | source | 17.10 |  |\n');
-  expect(text).toContain('| b-1 | destination | 18.4 | its side takes the writes |\n');
+  expect(text).toContain(row('a-1', 'source', '17.10', ''));
+  expect(text).toContain(row('b-1', 'destination', '18.4', 'its side takes the writes'));
   expect(text).toContain('cut export@0/300000E: 1450000 rows of 3 tables, equal');
   expect(text).toContain('write gap 39 ms');
   expect(text).not.toMatch(/ranges|pending|undefined/);
