@@ -15,6 +15,10 @@ missing=
 for need in systemd-nspawn:systemd-container mmdebstrap:mmdebstrap nft:nftables psql:postgresql-client dpkg-scanpackages:dpkg-dev pip3:python3-pip ssh:openssh-client; do
   command -v "${need%%:*}" >/dev/null || missing+=" ${need#*:}"
 done
+# For the tests of Red Hat's packages: beside the machines no repository is reached.
+for need in dnf dnf-plugins-core rpm createrepo-c; do
+  ! command -v dpkg-query >/dev/null || dpkg-query -W -f '${Status}' "$need" 2>/dev/null | grep -q 'ok installed' || missing+=" $need"
+done
 if [ -n "$missing" ]; then
   command -v apt-get >/dev/null || cannot "these packages of Debian are missing:$missing"
   echo "installing Debian's packages for test machines:$missing" >&2

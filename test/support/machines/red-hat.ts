@@ -56,8 +56,6 @@ export interface RedHat {
   close(): void;
 }
 
-const packages = ['dnf', 'dnf-plugins-core', 'rpm', 'createrepo-c'];
-
 /**
  * For rpmrebuild, which Debian has not, and which would look for the files outside the tree: packages of what is installed there, by the
  * real rpmbuild. Unlike the real ones they have no scripts.
@@ -73,13 +71,6 @@ for word; do case $word in --directory=*) into=\${word#*=} ;; esac; name=$word; 
 } >"$desk/remade.spec"
 exec rpmbuild -bb --quiet -D "_topdir $desk/build" -D "_rpmdir ${root}$into" -D 'debug_package %{nil}' "$desk/remade.spec"`;
 
-/** They are Debian's, like whatever else the machines of the tests need. */
-function installPrograms(run: (program: string, ...args: string[]) => void): void {
-  if (['dnf', 'rpmbuild', 'createrepo_c'].every((name) => existsSync(`/usr/bin/${name}`))) return;
-  run('apt-get', 'update', '-q');
-  run('apt-get', 'install', '-q', '-y', '--no-install-recommends', ...packages);
-}
-
 /** Has the dnf and rpm of this machine work on a tree of their own, whose repository has these versions of PostgreSQL 17. */
 export async function createRedHat(desk: Desk, versions: readonly string[]): Promise<RedHat> {
   const [root, repository] = ['red-hat', 'repository'].map((name) => join(desk.directory, name)) as [
@@ -90,7 +81,6 @@ export async function createRedHat(desk: Desk, versions: readonly string[]): Pro
   const run = (program: string, ...args: string[]): void => {
     execFileSync(program, args, { stdio: ['ignore', 'ignore', 'inherit'] });
   };
-  installPrograms(run);
   const source = desk.write('postgresql17.spec', spec);
   for (const version of versions) {
     const places = [`_topdir ${desk.directory}/build`, `_rpmdir ${repository}`, `exact ${version}`];
