@@ -1,3 +1,4 @@
+import { asObstacle } from '../core/as-obstacle.js';
 import {
   asidesOf,
   type ChangingActivities,
@@ -237,9 +238,7 @@ export async function inRouting(
     return (await router(cluster).obstacles?.(cluster, ctx, migrates)) ?? [];
   } catch (error) {
     ctx.signal.throwIfAborted();
-    if (!(error instanceof RollgateError)) throw error;
-    const { code, message, remedy } = error;
-    return [{ code, message, remedy }];
+    return [asObstacle(error)];
   }
 }
 

@@ -95,6 +95,6 @@ export async function startAsReplica(
   throw new RollgateError(
     'SYSTEM_REFUSED',
     `the data directory of ${node} is ${facts ? `empty (${facts.path})` : 'absent'}: a member cannot come back without its data`,
-    `Remove ${node} from the cluster and add it again as a new member: rollgate grow --rebuild ${node}.`,
+    `Remove ${node} from the cluster and add it again as a new member: rollgate grow FILE --rebuild ${node}.`,
   );
 }

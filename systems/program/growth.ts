@@ -28,7 +28,7 @@ const neededVerbs: readonly Verb[] = ['add', 'promote', 'remove'];
 const limits = { timeoutMs: 60_000, pollMs: 100 };
 
 const ownStart =
-  'a node that joins is started by its own service on an empty directory: it must wait for its cluster then, and found none (docs/your-own-service.md)';
+  'a node that joins is started by its own service on an empty directory: it must wait for its cluster then, and must not start a new one (docs/your-own-service.md)';
 
 /** Growth by the verbs that change the list of members. */
 export function createGrowth(deps: Dependencies): GrowthFacet {

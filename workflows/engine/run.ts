@@ -8,6 +8,7 @@ import type { RunRecord } from '../../core/run/state.js';
 import type { Ending } from '../../core/run/status.js';
 import type { ClusterSpec, RunSettings } from '../../core/spec.js';
 import type { ClusterView, NodeId } from '../../core/view.js';
+import { withOnly } from '../../core/with-only.js';
 import { Interrupted, now } from './failure.js';
 
 /** What the operator has asked for that ends the procedure in progress. */
@@ -222,6 +223,5 @@ export async function shielded<T>(run: Run, body: () => Promise<T>): Promise<T> 
 /** The target of an activity that is about a node which the step in progress may not see any more. */
 export const targetWith = (run: Run, node: NodeId): Target => {
   const seen = [node, ...run.target.cluster.nodes.map((n) => n.id)];
-  const { cluster } = run.state.spec;
-  return { ...run.target, cluster: { ...cluster, nodes: cluster.nodes.filter((n) => seen.includes(n.id)) } };
+  return { ...run.target, cluster: withOnly(run.state.spec.cluster, seen) };
 };

@@ -52,6 +52,7 @@ export async function changeBack(run: StorageRun, open: OpenNode, view: ClusterV
   if (open.cutsOver) {
     const isUp = answers(open.node) === undefined;
     if (isUp) await feed(run, node, 'old');
+    // No restart is rehearsed: that would try the storage which is being left.
     if (isUp && !outOfService(run.state).includes(node))
       await takeOut(run, step, view, () => Promise.resolve());
     else borrowRouting(run, node);

@@ -7,16 +7,13 @@ import type { SampleCluster } from '../../postgres/sample-cluster.js';
 import { checkPages, dataOf, leftOfChange, newDisk } from '../../postgres/storage.js';
 import { inspectNodes } from '../leftovers.js';
 import { runOn, type ScenarioSteps } from '../run.js';
-import { type CrashEnd, crashScenario, type CrashScenario, type Expect } from './scenario.js';
-
-const activities = [
-  'exportStorage',
-  'makeStorage',
-  'compareStorage',
-  'feedStorage',
-  'cutOverStorage',
-  'dropStorage',
-] as const;
+import {
+  type CrashEnd,
+  crashScenario,
+  type CrashScenario,
+  type Expect,
+  storageActivities as activities,
+} from './scenario.js';
 
 /** Three nodes of PostgreSQL under load. @param nodes those that change; default: all */
 export const postgresStorageCrashes = (

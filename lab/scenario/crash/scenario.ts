@@ -16,6 +16,15 @@ export interface Disturbed {
   readonly switchover?: { readonly from: NodeId; readonly steps: readonly SwitchoverStep['kind'][] };
 }
 
+export const storageActivities = [
+  'exportStorage',
+  'makeStorage',
+  'compareStorage',
+  'feedStorage',
+  'cutOverStorage',
+  'dropStorage',
+] as const;
+
 /** A run that is disturbed around each of its activities, and how it must end whatever happens. */
 export interface CrashScenario extends Disturbed {
   readonly title: string;

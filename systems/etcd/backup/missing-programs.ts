@@ -1,13 +1,13 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { asObstacle } from '../../../core/as-obstacle.js';
 import {
   type ClusterSpec,
   type EffectContext,
   type Host,
   type NodeSpec,
   type Obstacle,
-  RollgateError,
 } from '../../../core/index.js';
 import type { EtcdClient } from '../client.js';
 import { askStatuses, seriesOf } from '../status.js';
@@ -36,8 +36,7 @@ export async function missingPrograms(
       await host(node).programsFor(node, version, artifact, { names: programNames, directory }, ctx);
     } catch (error) {
       ctx.signal.throwIfAborted();
-      if (!(error instanceof RollgateError)) throw error;
-      found.push({ code: error.code, message: error.message, remedy: error.remedy });
+      found.push(asObstacle(error));
     } finally {
       await rm(directory, { recursive: true });
     }

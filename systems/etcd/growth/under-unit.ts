@@ -145,7 +145,7 @@ export async function liftBar(unit: UnitNode, ctx: EffectContext): Promise<void>
     throw new RollgateError(
       'SYSTEM_REFUSED',
       `the data of ${unit.node} is not that of member ${hex(member.id)}`,
-      `Make it anew: rollgate grow --rebuild ${unit.node}.`,
+      `Make it anew: rollgate grow FILE --rebuild ${unit.node}.`,
     );
   }
   await first.place(member.id);

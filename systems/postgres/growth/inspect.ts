@@ -13,7 +13,7 @@ import { loginObstacles } from './login.js';
 import { type Machine, machineOf, outputOf } from './machine.js';
 import { askMembers, type Members, streamingFrom, without } from './members.js';
 import {
-  asObstacle,
+  obstacleOf,
   causedByJoiners,
   placeObstacles,
   sizesOf,
@@ -69,7 +69,7 @@ export async function inspect(
           `pg_wal of ${primary.node} is a link; ${id} will have its log inside of its data directory`,
         );
     } catch (error) {
-      obstacles.push(asObstacle(error, id));
+      obstacles.push(obstacleOf(error, id));
     }
   }
 

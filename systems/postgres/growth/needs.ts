@@ -1,5 +1,6 @@
 import { dirname, relative, resolve } from 'node:path';
-import { listed, type Obstacle, RollgateError } from '../../../core/index.js';
+import { asObstacle } from '../../../core/as-obstacle.js';
+import { listed, type Obstacle } from '../../../core/index.js';
 import type { GrowthProspect, WantedGrowth } from '../../../core/ports/growth.js';
 import { sqlState } from '../server/query.js';
 import { isManaged } from '../server/sessions.js';
@@ -11,7 +12,7 @@ import { backupName } from './slots.js';
 /* What a base backup needs of the primary and of the machine that takes it, whoever begins it. */
 
 /** What could not be learned is an obstacle. */
-export function asObstacle(error: unknown, node?: string): Obstacle {
+export function obstacleOf(error: unknown, node?: string): Obstacle {
   if (sqlState(error) === '42501') {
     return {
       code: 'PG_PRIVILEGES',
@@ -19,13 +20,11 @@ export function asObstacle(error: unknown, node?: string): Obstacle {
       remedy: 'Use a superuser.',
     };
   }
-  if (!(error instanceof RollgateError)) throw error;
-  const { code, message, remedy } = error;
-  return { code, message, remedy, ...(node !== undefined && { node }) };
+  return asObstacle(error, node);
 }
 
 export const noProspect = (error: unknown): GrowthProspect => ({
-  ...{ obstacles: [asObstacle(error)], cures: [], notes: [], before: {} },
+  ...{ obstacles: [obstacleOf(error)], cures: [], notes: [], before: {} },
   ...{ joinsAs: 'replica', effects: { fill: [], admit: [] } },
 });
 

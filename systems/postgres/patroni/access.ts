@@ -1,5 +1,6 @@
+import { asObstacle } from '../../../core/as-obstacle.js';
 import type { ClusterSpec, EffectContext, NodeId, RehearsalObstacle } from '../../../core/index.js';
-import { nodeSpec, RollgateError } from '../../../core/index.js';
+import { nodeSpec } from '../../../core/index.js';
 import { settingsOf } from '../server/sessions.js';
 import type { SwitchoverDependencies } from '../upgrade/switchover/control-file.js';
 import type { PatroniClient } from './client.js';
@@ -45,9 +46,7 @@ async function refusalOf(node: NodeId, attempt: () => Promise<unknown>): Promise
     await attempt();
     return [];
   } catch (error) {
-    if (!(error instanceof RollgateError)) throw error;
-    const { code, message, remedy } = error;
-    return [{ code, node, message, remedy }];
+    return [asObstacle(error, node)];
   }
 }
 

@@ -9,7 +9,7 @@ import type { GrowthDependencies } from '../growth/joiner.js';
 import type { Machine } from '../growth/machine.js';
 import { askMembers, askPrimary, type Member, streamingFrom, without } from '../growth/members.js';
 import {
-  asObstacle,
+  obstacleOf,
   causedByJoiners,
   noProspect,
   placeObstacles,
@@ -203,7 +203,7 @@ async function inspect(
         });
       }
     } catch (error) {
-      obstacles.push(asObstacle(error, id));
+      obstacles.push(obstacleOf(error, id));
     }
   }
   if (wanted.maxRate !== undefined) {

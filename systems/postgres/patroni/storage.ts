@@ -1,3 +1,4 @@
+import { asObstacle } from '../../../core/as-obstacle.js';
 import {
   type ClusterSpec,
   type EffectContext,
@@ -12,7 +13,6 @@ import { runScript } from '../server/job.js';
 import { shadowName } from '../server/objects.js';
 import { isManaged } from '../server/sessions.js';
 import type { StorageDependencies } from '../storage/disks.js';
-import { asObstacle } from '../storage/inspect.js';
 import { createStorage } from '../storage/storage.js';
 import type { PatroniClient } from './client.js';
 import { ignoreSlots } from './ignore-slots.js';
@@ -50,7 +50,7 @@ export function storageUnderPatroni(deps: Dependencies): StorageFacet {
           ? []
           : rewinds(deps, cluster, cluster.nodes, ctx);
       };
-      const rewinding = await look().catch(asObstacle);
+      const rewinding = await look().catch((error: unknown) => [asObstacle(error)]);
       return { ...found, obstacles: [...found.obstacles, ...rewinding] };
     },
     async export(cluster, of, ctx) {

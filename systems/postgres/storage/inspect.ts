@@ -1,5 +1,6 @@
 import { isAbsolute } from 'node:path';
-import { type ClusterSpec, type EffectContext, type Obstacle, RollgateError } from '../../../core/index.js';
+import { asObstacle } from '../../../core/as-obstacle.js';
+import type { ClusterSpec, EffectContext, Obstacle } from '../../../core/index.js';
 import type { ChangingNode, StorageProspect } from '../../../core/ports/storage.js';
 import type { WantedStorage } from '../../../core/spec.js';
 import { endpointOf } from '../server/conninfo.js';
@@ -44,16 +45,13 @@ export async function inspect(
     ];
   };
   const found = nodes.map(async (of) =>
-    (await ofNode(of).catch(asObstacle)).map((obstacle) => ({ ...obstacle, node: of.node })),
+    (await ofNode(of).catch((error: unknown) => [asObstacle(error)])).map((obstacle) => ({
+      ...obstacle,
+      node: of.node,
+    })),
   );
   const obstacles = (await Promise.all(found)).flat();
   return { obstacles, cures: [...cures], notes, stopsNode: true };
-}
-
-/** What cannot be tried does not pass. */
-export function asObstacle(error: unknown): Obstacle[] {
-  if (!(error instanceof RollgateError)) throw error;
-  return [{ code: error.code, message: error.message, remedy: error.remedy }];
 }
 
 function wrongWish({ engine, directory }: WantedStorage, isShared: boolean) {
@@ -154,7 +152,8 @@ async function ofDatabases(site: Site): Promise<Obstacle[]> {
     const rule = "SELECT format('host all %I %s scram-sha-256', current_user, inet_client_addr()::text)";
     const line = await site.on((client) => scalar<string>(client, rule));
     const remedy = `The worker reads every database, to compare it. Add to pg_hba.conf of ${site.node}, and reload: ${line ?? ''}`;
-    return asObstacle(error).map((o) => (o.message.includes('pg_hba.conf') ? { ...o, remedy } : o));
+    const obstacle = asObstacle(error);
+    return [obstacle.message.includes('pg_hba.conf') ? { ...obstacle, remedy } : obstacle];
   }
 }
 

@@ -2,7 +2,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { failedWith, isOver, outcomeOf, phaseOf, type RunState, waitsFor } from '../../../core/index.js';
-import { everyReply } from '../../../lab/scenario/crash/scenario.js';
+import { everyReply, storageActivities } from '../../../lab/scenario/crash/scenario.js';
 import { runShelfScenario } from '../../../lab/scenario/shelf.js';
 import { toldOf } from '../../machines/upgrade.js';
 import { adapterWith } from '../../support/adapter-with.js';
@@ -13,14 +13,7 @@ const all = ['n1', 'n2', 'n3', 'n4', 'n5'];
 const faults = everyReply({
   activities: [
     ...(['clearNode', 'fillNode', 'startJoiner', 'admitNode', 'noteProven'] as const),
-    ...([
-      'exportStorage',
-      'makeStorage',
-      'compareStorage',
-      'feedStorage',
-      'cutOverStorage',
-      'dropStorage',
-    ] as const),
+    ...storageActivities,
   ],
 });
 
