@@ -265,16 +265,24 @@ export async function onHost(
   ];
 }
 
-/** A node that a run has left half made, and somebody has mended by hand, would be stopped and not started again. */
+/** A node whose mode file says `preparing`, or cannot be understood, would be stopped and not started again. */
 async function leftPreparing(
   { host }: Dependencies,
   node: NodeSpec,
   ctx: EffectContext,
 ): Promise<readonly Obstacle[]> {
-  // A host that does not answer is refused by `onHost`.
-  const found = await observed(() => host(node).readMode(node, ctx), ctx);
-  if (found.kind === 'unknown' || found.value?.mode !== 'preparing') return [];
-  const { runId, resumeHint } = found.value;
+  let record;
+  try {
+    record = await host(node).readMode(node, ctx);
+  } catch (error) {
+    ctx.signal.throwIfAborted();
+    // A host that does not answer is refused by `onHost`, and that of a plugin may know no modes.
+    return error instanceof RollgateError && error.code === 'FORMAT_UNKNOWN'
+      ? [asObstacle(error, node.id)]
+      : [];
+  }
+  if (record?.mode !== 'preparing') return [];
+  const { runId, resumeHint } = record;
   return [
     {
       ...{ code: 'HOST_PREPARING', node: node.id },

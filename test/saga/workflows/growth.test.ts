@@ -133,6 +133,16 @@ describe.concurrent('R-FORM-5: a running cluster grows', () => {
     expect(plan?.refusals).toMatchObject([{ code: 'HOST_PREPARING', node: 'c' }]);
   });
 
+  it('R-PLAN-2: no upgrade stops a node whose mode file cannot be understood', async () => {
+    const model = new Model();
+    model.modes.get = (id) => {
+      if (id === 'c') throw new RollgateError('FORMAT_UNKNOWN', 'it is no JSON', 'put it back');
+      return undefined;
+    };
+    const { plan } = await (await harness.start(model)).result();
+    expect(plan?.refusals).toMatchObject([{ code: 'FORMAT_UNKNOWN', node: 'c' }]);
+  });
+
   it('data that has come onto a new node since the plan is left alone', async () => {
     const model = single();
     model.afterEffect = (effect) => {
