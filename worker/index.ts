@@ -130,6 +130,8 @@ function installRuntime(logger: Logger): void {
     logger: new DefaultLogger('WARN', ({ level, message, meta }) => {
       logger[level === 'ERROR' ? 'error' : 'warn']({ ...meta }, message);
     }),
+    // Its native part would write to stdout.
+    telemetryOptions: { logging: { forward: {} } },
     shutdownSignals: [],
   });
 }
