@@ -9,6 +9,9 @@ import { outliveStart } from './outlive-start.js';
 import { requireRehearsed } from './rehearsals.js';
 import { settlePrimary } from './settle-primary.js';
 
+/** For a node to hand over what it leads, where the step names no time, ms. */
+const handOverMs = 30_000;
+
 /** Activities that change something: each observes first, acts only if needed and verifies after. */
 export const createChangingActivities = (deps: ActivityDependencies) =>
   changing(deps, {
@@ -30,7 +33,7 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
     stopProbe: ({ runId, place }, ctx) => deps.probe.stop(runId, ctx, place),
 
     proveReplication: async ({ cluster, token, from, on, timeoutMs, pollMs }, ctx) => {
-      const { seenOn, ms } = await deps
+      const { seenOn, ms, why } = await deps
         .system(cluster)
         .scratch.prove(cluster, { token, from, on, timeoutMs, pollMs }, ctx);
       const missing = on.filter((id) => !seenOn.includes(id));
@@ -40,21 +43,21 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
         observed:
           missing.length === 0
             ? `read on ${on.join(', ')} after ${ms} ms`
-            : `not read on ${missing.join(', ')}`,
+            : `not read on ${missing.join(', ')}${why === undefined ? '' : `: ${deps.secrets.redact(why)}`}`,
         required: `a row written on ${from} is read on ${on.join(', ')} within ${timeoutMs} ms`,
         at: new Date().toISOString(),
       };
     },
 
-    drainNode: ({ cluster, node }, ctx) => drain(deps, cluster, node, ctx),
+    drainNode: ({ cluster, node, timeoutMs = handOverMs }, ctx) => drain(deps, cluster, node, timeoutMs, ctx),
 
     restoreNode: async ({ cluster, node }, ctx) => {
       const spec = nodeSpec(cluster, node);
       const router = deps.router(cluster);
       const state = await router.state(cluster, spec, ctx);
-      if (state === 'routed') return;
-      await requireServing(deps, cluster, node, ctx);
-      if (state === 'not-managed') return;
+      if (state !== 'routed') await requireServing(deps, cluster, node, ctx);
+      await deps.system(cluster).leadership?.allow(cluster, node, ctx);
+      if (state === 'routed' || state === 'not-managed') return;
       await router.restore(cluster, spec, ctx);
       await verifyRouting(deps, cluster, node, ['routed'], ctx);
     },
@@ -80,7 +83,7 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       if (status.kind === 'stopped') return;
       await untilNotNeeded(deps, cluster, node, accept, timeoutMs, ctx);
       // Somebody may have given the node its clients back while the run was blocked.
-      await drain(deps, cluster, node, ctx);
+      await drain(deps, cluster, node, timeoutMs, ctx);
       const limits = { timeoutMs, pollMs };
       const { switchover } = system;
       // Somebody may promote the node at this very moment: then the guard says that it is ours to start again.
@@ -285,6 +288,7 @@ async function drain(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
   node: NodeId,
+  timeoutMs: number,
   ctx: EffectContext,
 ): Promise<void> {
   const spec = nodeSpec(cluster, node);
@@ -292,6 +296,7 @@ async function drain(
   // A node that is out is drained again: of several routers the last may not have done its part.
   await router.drain(cluster, spec, ctx);
   await verifyRouting(deps, cluster, node, ['drained', 'not-managed'], ctx);
+  await deps.system(cluster).leadership?.handOver(cluster, node, timeoutMs, ctx);
 }
 
 async function verifyRouting(

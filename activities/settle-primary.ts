@@ -57,7 +57,8 @@ export async function settlePrimary(
   attemptMs: number,
 ): Promise<SettledPrimary> {
   const { cluster, group, move, pollMs } = input;
-  const { switchover } = deps.system(cluster);
+  const system = deps.system(cluster);
+  const { switchover } = system;
   const clients = clientsOf(deps.router(cluster), cluster, ctx);
   if (switchover?.kind === 'fence') {
     try {
@@ -66,10 +67,16 @@ export async function settlePrimary(
       clients.leave();
     }
   }
-  if (!switchover || !move) return { did: [] };
+  const attach = async () => (await system.attach?.(cluster, group, input.leave ?? [], ctx)) ?? [];
+  if (!switchover || !move) return { did: await attach() };
   const { node, epoch, at } = await switchover.transfer(cluster, move.from, { ...move, group, pollMs }, ctx);
   await clients.sendTo(node);
-  return { primary: node, epoch, promotedAt: at, did: [{ node, text: `leads, epoch ${epoch}` }] };
+  return {
+    primary: node,
+    epoch,
+    promotedAt: at,
+    did: [{ node, text: `leads, epoch ${epoch}` }, ...(await attach())],
+  };
 }
 
 /** What Temporal's UI shows, and the next attempt needs when this one dies. */

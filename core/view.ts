@@ -92,6 +92,10 @@ export interface NodeView {
   /** When the running server process started, ISO 8601. */
   readonly startedAt: Observed<string>;
   readonly stop: StopSafety;
+  /** How many groups it leads beside its own, which it has to hand over before it stops; absent: there is nothing to hand over. */
+  readonly leads?: Observed<number>;
+  /** That its answer took nearly as long as is allowed, in words; absent: it came in good time. */
+  readonly slow?: string;
   /** Absent: it is a replica like others, or the primary. */
   readonly aside?: Aside;
   /** The feature level of behaviour that this node itself is on (etcd: cluster and storage version); absent: it has none. */

@@ -5,3 +5,8 @@ export const withOnly = (cluster: ClusterSpec, ids: readonly string[]): ClusterS
   ...cluster,
   nodes: cluster.nodes.filter((n) => ids.includes(n.id)),
 });
+
+/** The replication groups of a cluster, in the order of its file. */
+export const groupsIn = ({ nodes }: Pick<ClusterSpec, 'nodes'>): string[] => [
+  ...new Set(nodes.map((n) => n.group)),
+];

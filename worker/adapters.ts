@@ -19,6 +19,7 @@ interface AdapterOptions {
   /** Directory of the worker for copies of data that lies on other machines. */
   readonly scratch?: string;
   readonly effect?: SystemDependencies['effect'];
+  readonly onSlow?: SystemDependencies['onSlow'];
 }
 
 interface Adapters {
@@ -28,7 +29,13 @@ interface Adapters {
 }
 
 /** Every system, host and router that a process can use: those of rollgate and those of plugins. */
-export function createAdapters({ secrets, plugins = noPlugins, scratch, effect }: AdapterOptions): Adapters {
+export function createAdapters({
+  secrets,
+  plugins = noPlugins,
+  scratch,
+  effect,
+  onSlow,
+}: AdapterOptions): Adapters {
   const host = createHosts(
     { scratch },
     mapped(plugins.hosts, (part) => ({
@@ -36,7 +43,7 @@ export function createAdapters({ secrets, plugins = noPlugins, scratch, effect }
       create: () => part.create({ secrets, installed: createInstalledHost({ scratch }) }),
     })),
   );
-  const deps = { host, secrets, effect };
+  const deps = { host, secrets, effect, onSlow };
   const ownSystem = createSystems(deps);
   return {
     host,

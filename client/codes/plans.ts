@@ -178,6 +178,18 @@ export const ofPlans: Codes = {
     help: 'Bring a quorum back. For an adapter: let it say `voters`.',
     accept: 'members-unknown',
   },
+  ASYNCHRONOUS: {
+    means:
+      'The adapter says that the primary alone acknowledges a write. A move of the primary that holds writes loses nothing; but if a primary is lost by accident, its last writes are lost too.',
+    help: 'Try the adapter with `rollgate adapter test --break-nodes`, and accept it.',
+    accept: 'asynchronous-replication',
+  },
+  LEADERS_STAY: {
+    means:
+      'Nodes lead further groups, and would be stopped without handing them over: the adapter says `leads` and has no `drain`, or the other way round.',
+    help: 'Let it do both; or accept that these groups elect a leader at each stop.',
+    accept: 'leaders-stay',
+  },
   PROCESS_UNPROVEN: {
     means:
       'The adapter does not say which process answers, so it may be another one than the machine would stop.',

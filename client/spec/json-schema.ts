@@ -1,7 +1,14 @@
 import { z, type ZodType } from 'zod';
 import type { Kind } from '../../core/spec.js';
 import type { Verb } from '../../systems/program/protocol.js';
-import { answers, Question, Refusal, requests, requiredVerbs } from '../../systems/program/protocol.js';
+import {
+  answers,
+  Doubt,
+  Question,
+  Refusal,
+  requests,
+  requiredVerbs,
+} from '../../systems/program/protocol.js';
 import { noPlugins, type Plugins } from '../../worker/plugins.js';
 import { documentSchemas } from './document-schemas.js';
 import { formerKeys } from './former-spellings.js';
@@ -47,7 +54,7 @@ export function adapterSchema(): JsonSchema {
   const verbs = Object.keys(answers) as Verb[];
   const exchange = (verb: Verb): ZodType => {
     const request = Question.extend({ verb: z.literal(verb) }).extend(requests[verb].shape);
-    const both = z.object({ request, answer: z.union([answers[verb], Refusal]) });
+    const both = z.object({ request, answer: z.union([answers[verb], Refusal, Doubt]) });
     const text = answers[verb].description ?? '';
     const isRequired = requiredVerbs.some((required) => required === verb);
     return isRequired ? both.describe(text) : both.optional().describe(text);

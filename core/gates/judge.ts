@@ -54,7 +54,12 @@ function judgeGroup(gate: GroupGate, group: GroupView, view: ClusterView): Findi
   const unit = view.positionUnit;
   switch (gate.gate) {
     case 'cluster-healthy':
-      return everyNode(group, gate.except, healthy, (ids) => `${ids} answer and serve`);
+      return everyNode(
+        group,
+        gate.except,
+        healthy,
+        (ids) => `${ids} answer and serve${slowness(group.nodes)}`,
+      );
     case 'one-primary':
       return onePrimary(group);
     case 'no-obstacles':
@@ -133,7 +138,7 @@ function judgeNode(
       if (node.aside?.late) return answers(node) ?? pass(notWaitedFor(node));
       return answers(node) ?? lagsAtMost(node, 0, unit) ?? pass(`${node.id} lags 0 ${unit}`);
     case 'node-healthy':
-      return healthy(node) ?? pass(`${node.id} answers and serves`);
+      return healthy(node) ?? pass(`${node.id} answers and serves${slowness([node])}`);
     case 'version-reported':
       return answers(node) ?? runs(node, [gate.version]) ?? pass(`${node.id} reports ${gate.version}`);
     case 'caught-up':
@@ -153,6 +158,10 @@ function judgeNode(
       );
   }
 }
+
+/** An answer that comes just in time passes; whoever reads the verdict shall know before one comes too late. */
+const slowness = (nodes: readonly NodeView[]): string =>
+  nodes.map(({ slow }) => (slow === undefined ? '' : `; but ${slow}`)).join('');
 
 /** A node that does not answer may hide what forbids the run. */
 function noObstacles(group: GroupView, view: ClusterView, accepted: readonly string[]): Finding {

@@ -103,7 +103,16 @@ export function nothingElseDrained(node: NodeId, view: ClusterView, ctx: GateCon
 
 /** Transactions begun after the drain are not waited for: they are not ours to end, and more always come. */
 export function inFlightFinished(node: NodeView, since: string, view: ClusterView): Finding {
-  const { inFlight, id } = node;
+  const { inFlight, leads, id } = node;
+  const leading =
+    leads &&
+    objectionTo(
+      leads,
+      `what ${id} leads`,
+      (count) => count === 0,
+      (count) => `${id} still leads ${count} ${count === 1 ? 'group' : 'groups'}`,
+    );
+  if (leading) return leading;
   if (inFlight.kind === 'unknown') {
     return notKnown(`the client transactions on ${id} are unknown: ${inFlight.reason}`);
   }

@@ -17,15 +17,27 @@ export interface Capabilities {
   readonly versionSwitch?: { readonly kind: VersionSwitchFacet['kind']; readonly lowers: boolean };
   readonly probe?: boolean;
   readonly membership?: boolean;
+  /** Replicas are told whom to follow, after each start and each move of the primary. */
+  readonly attaches?: true;
+  /** A node that is drained hands over the further groups that it leads. */
+  readonly handsOver?: true;
 }
 
 type Saving = Pick<Capabilities, 'backup' | 'compare'>;
 
 /** The capabilities that a plan keeps for its run. */
-export const keptFor = ({ switchover, backup, compare }: Capabilities): Capabilities => ({
+export const keptFor = ({
   switchover,
   backup,
   compare,
+  attaches,
+  handsOver,
+}: Capabilities): Capabilities => ({
+  switchover,
+  backup,
+  compare,
+  ...(attaches && { attaches }),
+  ...(handsOver && { handsOver }),
 });
 
 /** Whether a run must see that a group has its primary, and that what was stopped for a switchover comes back. */

@@ -238,7 +238,7 @@ function goesDown({ change, rules }: PlanInput, group: GroupView, node: NodeId):
 }
 
 function replaceReplica(input: PlanInput, group: GroupView, node: NodeId, active: string | undefined): Draft {
-  const { change, cluster } = input;
+  const { change, cluster, capabilities } = input;
   const routers = routersOf(cluster).join(', ');
   const byCaller = isByCaller(change);
   const late = group.nodes.some((n) => n.id === node && n.aside?.late);
@@ -259,10 +259,12 @@ function replaceReplica(input: PlanInput, group: GroupView, node: NodeId, active
     effects: [
       ...windowEffects(input, node),
       routers === '' ? unmanaged : `takes ${node} out of client routing (${routers})`,
+      ...(capabilities.handsOver ? [`lets ${node} hand over every group that it leads`] : []),
       `waits up to ${duration(change.timeouts.drain)} for its client transactions${late ? '' : ' and for lag 0'}`,
       byCaller
         ? `leaves ${node} to its caller, who installs ${change.to} and says when it is up again`
         : `stops ${node} cleanly, verifies and installs ${change.to}, starts it`,
+      ...(capabilities.attaches ? ['tells it to follow the primary'] : []),
       `waits up to ${duration(change.timeouts.rejoin)} until it ${late ? 'serves' : 'has caught up and shows a canary'}`,
       ...(routers === '' ? [] : [`puts ${node} back into client routing`]),
       `lets it hold for ${duration(change.soak)}`,
@@ -293,7 +295,8 @@ export function switchOver(input: PlanInput, group: GroupView, from: NodeId): Dr
     effects: [
       ...windowEffects(input, from),
       `proves replication with a canary from ${from}`,
-      ...movingEffects(input, from, [...candidates].sort().join(', ')),
+      ...movingEffects(input, group, from, [...candidates].sort().join(', ')),
+      ...(input.capabilities.attaches ? ['tells the other nodes to follow it'] : []),
       routers === ''
         ? unmanaged
         : `sends clients to the new primary (${routers}); where a router can hold them, they wait until then and see no error`,
@@ -301,11 +304,18 @@ export function switchOver(input: PlanInput, group: GroupView, from: NodeId): Dr
   };
 }
 
-function movingEffects({ capabilities, change }: PlanInput, from: NodeId, candidates: string): string[] {
+function movingEffects(
+  { capabilities, change }: PlanInput,
+  group: GroupView,
+  from: NodeId,
+  candidates: string,
+): string[] {
   switch (capabilities.switchover) {
     case 'transfer':
       return [
-        `transfers the primary to the one of ${candidates} that has every entry and runs ${change.to}: one committed operation, whose new epoch fences ${from}`,
+        valueOf(group.durability) === 'asynchronous'
+          ? `transfers the primary to one of ${candidates} that is in sync and runs ${change.to}: ${from} has to hold writes until that one has the last`
+          : `transfers the primary to the one of ${candidates} that has every entry and runs ${change.to}: one committed operation, whose new epoch fences ${from}`,
         'verifies by asking every node that it leads; clients write again',
       ];
     case 'handover':

@@ -44,6 +44,19 @@ export interface DataSystem {
     ctx: EffectContext,
   ): Promise<void>;
   /**
+   * Where replicas do not find their primary by themselves (`Capabilities.attaches`): let each node of the group that answers
+   * follow it. Does nothing unless there is one primary. Idempotent.
+   * @param started nodes that were started just now: one of them that says that it is a primary has only not been told yet
+   * @returns what was done
+   * @throws SYSTEM_REFUSED, SYSTEM_UNREACHABLE
+   */
+  attach?(
+    cluster: ClusterSpec,
+    group: GroupId,
+    started: readonly NodeId[],
+    ctx: EffectContext,
+  ): Promise<readonly { readonly node: NodeId; readonly text: string }[]>;
+  /**
    * Who needs this cluster to go on themselves, as far as it can tell. Asked when a plan is made, and by no step. Changes
    * nothing; what cannot be learned is a note.
    * @param targets the versions that the cluster is to run
@@ -65,6 +78,7 @@ export interface DataSystem {
   readonly settings: SettingsFacet;
   /** The one way to move the primary. */
   readonly switchover?: Switchover;
+  readonly leadership?: LeadershipFacet;
   readonly probe?: ProbeFacet;
   readonly versionSwitch?: VersionSwitchFacet;
   readonly backup?: BackupFacet;
@@ -73,6 +87,17 @@ export interface DataSystem {
   readonly migration?: MigrationFacet;
   readonly growth?: GrowthFacet;
   readonly storage?: StorageFacet;
+}
+
+/** Of nodes that lead further groups than their own, such as the raft groups of streams or ranges (`NodeView.leads`). */
+export interface LeadershipFacet {
+  /**
+   * Let a node hand over all of them, and see that it leads none. One that does not answer is left alone. Idempotent.
+   * @throws GATE_HELD when it leads some still after `timeoutMs`
+   */
+  handOver(cluster: ClusterSpec, node: NodeId, timeoutMs: number, ctx: EffectContext): Promise<void>;
+  /** Let it lead again. Idempotent. @throws SYSTEM_REFUSED, SYSTEM_UNREACHABLE */
+  allow(cluster: ClusterSpec, node: NodeId, ctx: EffectContext): Promise<void>;
 }
 
 /** What a run is going to do, for a rehearsal of it. */
@@ -102,13 +127,14 @@ export interface ScratchFacet {
   drop(cluster: ClusterSpec, ctx: EffectContext): Promise<void>;
   /**
    * Write `token` on `from` and read it on each of `on`.
-   * @returns the nodes that showed it within `timeoutMs`, and how long it took on the slowest.
+   * @returns the nodes that showed it within `timeoutMs`, and how long it took on the slowest; `why`: what was said last
+   * of those that could not be read.
    */
   prove(
     cluster: ClusterSpec,
     canary: { token: string; from: NodeId; on: readonly NodeId[]; timeoutMs: number; pollMs: number },
     ctx: EffectContext,
-  ): Promise<{ readonly seenOn: readonly NodeId[]; readonly ms: number }>;
+  ): Promise<{ readonly seenOn: readonly NodeId[]; readonly ms: number; readonly why?: string }>;
 }
 
 export interface SettingsFacet {
@@ -454,4 +480,6 @@ export interface SystemDependencies {
   readonly secrets: SecretResolver;
   /** The effect whose code is running, when it changes something: a system refuses it when a newer one has begun. */
   readonly effect?: () => EffectContext | undefined;
+  /** To be told, in words, of a call that took nearly as long as it may. */
+  readonly onSlow?: (what: string) => void;
 }

@@ -1,5 +1,6 @@
 import type { WriteLedger } from '../run/ledger.js';
 import type { ClusterSpec } from '../spec.js';
+import type { GroupId } from '../view.js';
 import type { EffectContext } from './context.js';
 
 export type WriteOutcome =
@@ -34,9 +35,17 @@ export interface ProbeFacet {
    * its key, in one atomic operation, so that the history of writes and reads can be checked for linearizability.
    */
   registers?(cluster: ClusterSpec): Promise<number | undefined>;
-  /** `also`: the writes may move to this cluster; the client is an ordinary one then, which a fence shuts out. */
-  connect(cluster: ClusterSpec, options: { name: string; also?: ClusterSpec }): ProbeClient;
-  /** Every key of the run that is in the cluster now, read from its primary. */
+  /**
+   * Whether a client can keep to one replication group. Where there are several, each has writers, a reader, registers and gaps of
+   * its own then. Absent: all clients are one crowd.
+   */
+  readonly byGroup?: true;
+  /**
+   * @param options.also the writes may move to this cluster; the client is an ordinary one then, which a fence shuts out
+   * @param options.group with `byGroup`: the client writes to this group alone, and reads from it; absent: the first one
+   */
+  connect(cluster: ClusterSpec, options: { name: string; also?: ClusterSpec; group?: GroupId }): ProbeClient;
+  /** Every key of the run that is in the cluster now, read from the primary of each group. */
   readBack(cluster: ClusterSpec, runId: string): AsyncIterable<ProbeKey>;
 }
 

@@ -143,7 +143,8 @@ export interface ChangingActivities extends NodeChangingActivities {
   proveReplication(
     input: Target & { token: string; from: NodeId; on: readonly NodeId[]; timeoutMs: number; pollMs: number },
   ): Promise<GateVerdict>;
-  drainNode(input: Target & { node: NodeId }): Promise<void>;
+  /** @param input.timeoutMs for the node to hand over the further groups that it leads */
+  drainNode(input: Target & { node: NodeId; timeoutMs?: number }): Promise<void>;
   restoreNode(input: Target & { node: NodeId }): Promise<void>;
   borrowSetting(input: Target & { borrowed: BorrowedSetting }): Promise<void>;
   giveBackSetting(input: Target & { borrowed: BorrowedSetting }): Promise<void>;

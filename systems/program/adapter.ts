@@ -3,12 +3,22 @@ import type { ClusterSpec, EffectContext, Host, NodeId, NodeSpec, SecretResolver
 import { nodeSpec, RollgateError } from '../../core/index.js';
 import { type ProgramCall, runProgram, type Said } from './run-program.js';
 import type { Answer, Arguments, Question, Verb } from './protocol.js';
-import { answers, protocolVersion, Refusal } from './protocol.js';
+import { answers, Doubt, protocolVersion, Refusal } from './protocol.js';
 import { ProgramSettings } from './settings.js';
 
 export interface AdapterDependencies {
   readonly host: (node: NodeSpec) => Host;
   readonly secrets: SecretResolver;
+  /** Told of an answer that took more than half of its time: on a worse day it will be none. */
+  readonly onSlow?: (what: string) => void;
+}
+
+export interface Limits {
+  readonly signal: AbortSignal;
+  readonly timeoutMs?: number;
+  readonly endsAlone?: boolean;
+  /** Carries the question, in place of a process of its own. */
+  readonly by?: (call: ProgramCall, signal: AbortSignal) => Promise<Said>;
 }
 
 /**
@@ -17,16 +27,12 @@ export interface AdapterDependencies {
  * @throws SYSTEM_REFUSED when it says that nothing was changed, SYSTEM_UNREACHABLE when the outcome is unknown
  */
 export async function askAdapter<V extends Verb>(
-  { host, secrets }: AdapterDependencies,
+  { host, secrets, onSlow }: AdapterDependencies,
   cluster: ClusterSpec,
   node: NodeId,
   verb: V,
   args: Arguments[V],
-  {
-    signal,
-    timeoutMs,
-    endsAlone,
-  }: { readonly signal: AbortSignal; readonly timeoutMs?: number; readonly endsAlone?: boolean },
+  { signal, timeoutMs, endsAlone, by = runProgram }: Limits,
 ): Promise<Answer<V>> {
   const settings = settingsOf(cluster);
   const spec = nodeSpec(cluster, node);
@@ -36,8 +42,8 @@ export async function askAdapter<V extends Verb>(
     protocol: protocolVersion,
     verb,
     withinMs,
-    cluster: { name: cluster.name, nodes: cluster.nodes.map(({ id, address }) => ({ id, address })) },
-    node: { id: spec.id, address: spec.address },
+    cluster: { name: cluster.name, nodes: cluster.nodes.map(toldOf) },
+    node: toldOf(spec),
     parameters: settings.parameters,
     ...args,
   } satisfies z.infer<typeof Question>;
@@ -50,10 +56,10 @@ export async function askAdapter<V extends Verb>(
     mostBytes: verb === 'read' ? 64 * 2 ** 20 : 2 ** 20,
     ...(endsAlone === true && { endsAlone }),
   };
+  const began = performance.now();
   const said =
-    settings.runs === 'worker'
-      ? await runProgram(call, signal)
-      : await runOnNode(host(spec), spec, call, signal);
+    settings.runs === 'worker' ? await by(call, signal) : await runOnNode(host(spec), spec, call, signal);
+  const tookMs = Math.round(performance.now() - began);
   signal.throwIfAborted();
   const unknown = (seen: string): RollgateError =>
     new RollgateError(
@@ -63,6 +69,10 @@ export async function askAdapter<V extends Verb>(
     );
   // Before anything is cut off: the rest of a secret would not be known as one.
   if (said.kind === 'failed') throw unknown(shown(secrets.redact(said.reason), false));
+  if (tookMs > withinMs / 2) {
+    const limit = timeoutMs === undefined ? 'settings.answerWithin allows' : 'it may take';
+    onSlow?.(`${verb} for ${node} took ${tookMs} ms of the ${withinMs} that ${limit}`);
+  }
   let answer: unknown;
   try {
     answer = JSON.parse(said.output);
@@ -77,15 +87,23 @@ export async function askAdapter<V extends Verb>(
       'Remove the cause, then retry.',
     );
   }
+  const doubt = Doubt.safeParse(answer);
+  if (doubt.success) throw unknown(shown(secrets.redact(doubt.data.unknown), false));
   const parsed = answers[verb].safeParse(answer);
   if (parsed.success) return parsed.data as Answer<V>;
   const issues = parsed.error.issues.map((i) => `${i.path.join('.') || 'the answer'}: ${i.message}`);
   throw unknown(`its answer does not fit protocol ${protocolVersion} (${issues.slice(0, 3).join('; ')})`);
 }
 
+const toldOf = ({ id, address, group }: NodeSpec) => ({ id, address, group });
+
 /** Each argument once more for shells, which have no JSON: a list has a line for each entry, its parts apart by a space. */
-function asEnvironment({ id, address }: NodeSpec, args: object): Record<string, string> {
-  const environment: Record<string, string> = { ROLLGATE_NODE: id, ROLLGATE_ADDRESS: address };
+function asEnvironment({ id, address, group }: NodeSpec, args: object): Record<string, string> {
+  const environment: Record<string, string> = {
+    ROLLGATE_NODE: id,
+    ROLLGATE_ADDRESS: address,
+    ROLLGATE_GROUP: group,
+  };
   for (const [name, value] of Object.entries(args as Record<string, unknown>)) {
     const lines = [value].flat().map((entry) => [entry].flat().join(' '));
     environment[`ROLLGATE_${name.replaceAll(/[A-Z]/g, (c) => `_${c}`).toUpperCase()}`] = lines.join('\n');
@@ -93,7 +111,10 @@ function asEnvironment({ id, address }: NodeSpec, args: object): Record<string, 
   return environment;
 }
 
-async function resolved(secrets: SecretResolver, settings: ProgramSettings): Promise<Record<string, string>> {
+export async function resolved(
+  secrets: SecretResolver,
+  settings: ProgramSettings,
+): Promise<Record<string, string>> {
   const pairs = Object.entries(settings.secrets).map(
     async ([name, ref]) => [name, await secrets.resolve(ref)] as const,
   );
@@ -121,12 +142,6 @@ function shown(text: string, begins = true): string {
   if (!begins) return trimmed.length > 700 ? `${trimmed.slice(0, 150)} … ${trimmed.slice(-500)}` : trimmed;
   if (trimmed === '') return 'nothing';
   return JSON.stringify(trimmed.length > 150 ? `${trimmed.slice(0, 150)}…` : trimmed);
-}
-
-/** Below it there is nothing but what a run has written: the prefix of the settings may hold keys of others. */
-export function ownKeys(cluster: ClusterSpec): string {
-  const { keyPrefix } = settingsOf(cluster);
-  return keyPrefix.endsWith('rollgate/') ? keyPrefix : `${keyPrefix}rollgate/`;
 }
 
 /** @throws SPEC_INVALID */

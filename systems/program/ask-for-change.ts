@@ -3,7 +3,7 @@ import { claimHosts } from '../claim-hosts.js';
 import { type AdapterDependencies, askAdapter } from './adapter.js';
 import type { Arguments } from './protocol.js';
 
-type Changing = 'transfer' | 'raise' | 'lower' | 'add' | 'promote' | 'remove';
+type Changing = 'transfer' | 'attach' | 'drain' | 'rejoin' | 'raise' | 'lower' | 'add' | 'promote' | 'remove';
 
 /**
  * Ask for what the whole cluster changes by, unless a newer effect has begun.

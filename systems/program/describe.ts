@@ -81,5 +81,7 @@ export function offersOf(found: Description, { runs }: Pick<ProgramSettings, 'ru
     compare: has('compare'),
     probe: true,
     membership: has('add') && has('promote') && has('remove'),
+    ...(has('attach') && { attaches: true }),
+    ...(has('drain') && { handsOver: true }),
   };
 }

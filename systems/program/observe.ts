@@ -3,79 +3,103 @@ import {
   type ClusterView,
   type EffectContext,
   type FeatureLevelView,
+  type GroupId,
+  groupsIn,
   type GroupView,
-  type HostStatus,
   known,
-  messageOf,
   type NodeSpec,
   type NodeView,
   type Observed,
   type Obstacle,
-  otherServerAt,
   RollgateError,
   type StopSafety,
   unknown,
+  valueOf,
 } from '../../core/index.js';
 import { type AdapterDependencies, askAdapter, settingsOf } from './adapter.js';
 import type { Description } from './describe.js';
-import { launch } from './launch.js';
+import {
+  durabilityObstacles,
+  type KnownProcesses,
+  leadObstacles,
+  obstaclesOf,
+  type Seen,
+  voterObstacles,
+} from './obstacles.js';
 import type { Answer } from './protocol.js';
 
 type Said = Answer<'observe'>;
 
-interface Seen {
-  readonly spec: NodeSpec;
-  readonly said: Said | undefined;
-  /** Why there is no answer. */
-  readonly failure: string;
-}
+/** A look at the nodes of one group, or of all. */
+export type Look = (cluster: ClusterSpec, ctx: EffectContext, only?: GroupId) => Promise<ClusterView>;
 
-/**
- * Whether the process that answers is the one that the host would stop, by all that the cluster file says of a node: as long as
- * both are the same, it is not asked again.
- */
-export type KnownProcesses = Map<string, number>;
+type Dependencies = AdapterDependencies & { readonly known: KnownProcesses };
 
-/** One fresh look at every node, in parallel. */
+/** One fresh look at every node, or at those of one group, in parallel. */
 export async function observe(
-  deps: AdapterDependencies & { readonly known: KnownProcesses },
+  deps: Dependencies,
   cluster: ClusterSpec,
   description: Description,
   ctx: EffectContext,
+  only?: GroupId,
 ): Promise<ClusterView> {
+  const groups = await Promise.all(
+    (only === undefined ? groupsIn(cluster) : [only]).map((id) =>
+      observeGroup(deps, cluster, description, id, ctx),
+    ),
+  );
+  return {
+    cluster: cluster.name,
+    system: cluster.system,
+    observedAt: new Date().toISOString(),
+    positionUnit: description.lagUnit,
+    groups: groups.map((g) => g.view),
+    obstacles: [...distinct(groups.flatMap((g) => g.obstacles)), ...durabilityObstacles(description)],
+  };
+}
+
+/** What every node says of the whole cluster is said once. */
+const distinct = (all: readonly Obstacle[]): Obstacle[] =>
+  all.filter((o, i) => all.findIndex((first) => first.code === o.code && first.message === o.message) === i);
+
+async function observeGroup(
+  deps: Dependencies,
+  cluster: ClusterSpec,
+  description: Description,
+  id: GroupId,
+  ctx: EffectContext,
+): Promise<{ view: GroupView; obstacles: Obstacle[] }> {
   const look = async (spec: NodeSpec): Promise<Seen> => {
+    let slow: string | undefined;
+    const onSlow = (what: string): void => {
+      slow = what;
+      deps.onSlow?.(what);
+    };
     try {
-      return { spec, said: await askAdapter(deps, cluster, spec.id, 'observe', {}, ctx), failure: '' };
+      const said = await askAdapter({ ...deps, onSlow }, cluster, spec.id, 'observe', {}, ctx);
+      return { spec, said, failure: '', slow };
     } catch (error) {
       ctx.signal.throwIfAborted();
       if (!(error instanceof RollgateError)) throw error;
       return { spec, said: undefined, failure: error.message };
     }
   };
-  const first = ofOneCluster(await Promise.all(cluster.nodes.map(look)));
-  const ends = new Map([...new Set(cluster.nodes.map((n) => n.group))].map((id) => [id, endOf(first, id)]));
+  const first = ofOneCluster(await Promise.all(cluster.nodes.filter((n) => n.group === id).map(look)));
+  const leading = primariesOf(first, description)[0]?.said;
+  const end = leading?.committed ?? leading?.applied;
   // What the primary had is known now: whoever seemed behind may only have been asked before it.
-  const again = await Promise.all(
-    first.map(async (s) => {
-      const end = ends.get(s.spec.group);
-      return s.said && end !== undefined && s.said.applied < end ? look(s.spec) : s;
-    }),
-  );
-  const seen = ofOneCluster(again);
+  const seemsBehind = ({ said }: Seen): boolean =>
+    said?.inSync === undefined && said?.applied !== undefined && end !== undefined && said.applied < end;
+  const seen = ofOneCluster(await Promise.all(first.map(async (s) => (seemsBehind(s) ? look(s.spec) : s))));
+  const context = { cluster, description, end };
   const obstacles = await Promise.all(seen.map((s) => obstaclesOf(deps, cluster, s, ctx)));
   return {
-    cluster: cluster.name,
-    system: cluster.system,
-    observedAt: new Date().toISOString(),
-    positionUnit: 'entries',
-    groups: [...ends].map(([id, end]) =>
-      groupView(
-        id,
-        seen.filter((s) => s.spec.group === id),
-        { cluster, description, end },
-      ),
-    ),
-    obstacles: [...obstacles.flat(), ...voterObstacles(cluster, description, seen)],
+    view: groupView(id, seen, context),
+    obstacles: [
+      ...obstacles.flat(),
+      ...voterObstacles(cluster, description, primariesOf(seen, description)),
+      ...leadObstacles(seen, description),
+    ],
   };
 }
 
@@ -91,21 +115,21 @@ function ofOneCluster(seen: readonly Seen[]): Seen[] {
   const own = isTie ? undefined : first;
   return seen.map((s) => {
     if (s.said === undefined || s.said.cluster === own) return s;
-    const failure = `${s.spec.address} answers for the cluster ${s.said.cluster}, the other nodes are of ${own ?? 'different ones'}`;
+    const failure = `${s.spec.address} answers for the cluster ${s.said.cluster}, the other nodes ${own === undefined ? 'of its group are of different ones; if they are shards, give each node its group in the cluster file' : `are of ${own}`}`;
     return { ...s, said: undefined, failure };
   });
 }
 
-/** Those that say they are the primary, of the latest epoch: an older one can acknowledge nothing any more. */
-function primariesOf(seen: readonly Seen[]): Seen[] {
+/**
+ * Those that say they are the primary, the latest first. One of an older epoch does not count where it needs others to acknowledge
+ * anything; where it needs nobody, it takes writes that will be lost.
+ */
+function primariesOf(seen: readonly Seen[], { acknowledges }: Description): Seen[] {
   const latest = Math.max(0, ...seen.map((s) => s.said?.epoch ?? 0));
-  return seen.filter((s) => s.said?.role === 'primary' && (s.said.epoch ?? latest) === latest);
+  const all = seen.filter((s) => s.said?.role === 'primary');
+  const present = all.filter((s) => (s.said?.epoch ?? latest) === latest);
+  return acknowledges === 'primary' ? [...new Set([...present, ...all])] : present;
 }
-
-const endOf = (seen: readonly Seen[], group: string): number | undefined => {
-  const [primary] = primariesOf(seen.filter((s) => s.spec.group === group));
-  return primary?.said && (primary.said.committed ?? primary.said.applied);
-};
 
 interface Context {
   readonly cluster: ClusterSpec;
@@ -115,7 +139,7 @@ interface Context {
 }
 
 function groupView(id: string, seen: readonly Seen[], context: Context): GroupView {
-  const primaries = primariesOf(seen);
+  const primaries = primariesOf(seen, context.description);
   const [primary] = primaries;
   const { acknowledges } = context.description;
   const epoch = primary?.said?.serving === true ? primary.said.epoch : undefined;
@@ -145,34 +169,36 @@ function levelOf(seen: readonly Seen[]): FeatureLevelView | undefined {
   };
 }
 
-function nodeView({ spec, said, failure }: Seen, seen: readonly Seen[], context: Context): NodeView {
-  const { end, cluster } = context;
+function nodeView(node: Seen, seen: readonly Seen[], context: Context): NodeView {
+  const { spec, said, failure, slow } = node;
   const silent = unknown(failure);
   const when = <T>(read: (s: Said) => Observed<T>): Observed<T> => (said ? read(said) : silent);
   const told = <T>(value: T | undefined, what: string): Observed<T> =>
     value === undefined ? unknown(`the adapter does not say ${what}`) : known(value);
   const asMember = <T>(read: (s: Said) => Observed<T>): Observed<T> =>
     when((s) => (s.role === 'none' ? unknown(`${spec.id} is no member now, or sees no primary`) : read(s)));
-  const lag = asMember((s) =>
-    end === undefined ? unknown('no primary says how far it is') : known(Math.max(0, end - s.applied)),
-  );
-  const { maxLag } = settingsOf(cluster);
+  const { lag, inSync } = syncOf(node, context);
   return {
-    ...{ id: spec.id, group: spec.group, address: spec.address, lag },
+    ...{ id: spec.id, group: spec.group, address: spec.address },
+    lag: asMember(() => lag),
     reachable: when(() => known(true)),
     role: asMember((s) => (s.role === 'none' ? unknown('') : known(s.role))),
     version: when((s) => known(s.version)),
     serving: asMember((s) => known(s.serving)),
-    position: asMember((s) => known({ offset: s.applied, text: `entry ${s.applied}` })),
-    inSync: asMember((s) =>
-      s.role === 'learner' ? known(false) : lag.kind === 'unknown' ? lag : known(lag.value <= maxLag),
+    position: asMember(({ applied: offset }) =>
+      told(offset === undefined ? undefined : { offset, text: `entry ${offset}` }, 'how far it has applied'),
     ),
+    inSync: asMember((s) => (s.role === 'learner' ? known(false) : inSync)),
     upstream: asMember((s) => (s.role === 'primary' ? known(undefined) : told(s.follows, 'whom it follows'))),
     epoch: asMember((s) => told(s.epoch, 'the epoch')),
     identity: when((s) => known(s.cluster)),
     inFlight: asMember((s) => known(s.inFlight ?? { count: 0, oldestMs: 0, counted: false })),
     startedAt: unknown('adapters do not say it'),
     stop: stopSafety(spec.id, seen, context),
+    ...(context.description.verbs.includes('drain') && {
+      leads: when((s) => told(s.leads, 'what it leads')),
+    }),
+    ...(slow !== undefined && { slow }),
     ...(said?.level !== undefined && { featureLevel: known(said.level) }),
     ...(said?.understands && { understands: known(said.understands) }),
     ...(said?.levelSince !== undefined && {
@@ -181,12 +207,28 @@ function nodeView({ spec, said, failure }: Seen, seen: readonly Seen[], context:
   };
 }
 
+/** How far a node is from its primary: by its own word where it has one, else by the log that they share. */
+function syncOf({ said, failure }: Seen, { cluster, end }: Context): Pick<NodeView, 'lag' | 'inSync'> {
+  if (!said) return { lag: unknown(failure), inSync: unknown(failure) };
+  if (said.inSync !== undefined) {
+    if (said.role === 'primary') return { lag: known(0), inSync: known(true) };
+    const why = said.inSync ? 'the adapter does not say it' : 'it is not in sync';
+    return { lag: said.lag === undefined ? unknown(why) : known(said.lag), inSync: known(said.inSync) };
+  }
+  if (end === undefined || said.applied === undefined) {
+    const dark = unknown('no primary says how far it is');
+    return { lag: dark, inSync: dark };
+  }
+  const lag = Math.max(0, end - said.applied);
+  return { lag: known(lag), inSync: known(lag <= settingsOf(cluster).maxLag) };
+}
+
 /** Would the voters keep a quorum of nodes that answer, serve and are up to date? Where there are none, the adapter says it. */
-function stopSafety(id: string, seen: readonly Seen[], { cluster, end }: Context): StopSafety {
-  const [primary] = primariesOf(seen);
+function stopSafety(id: string, seen: readonly Seen[], context: Context): StopSafety {
+  const [primary] = primariesOf(seen, context.description);
   const voters = primary?.said?.voters;
   const own = seen.find((s) => s.spec.id === id)?.said?.stop;
-  if (!primary || end === undefined) return { verdict: 'unknown', evidence: 'no primary answers' };
+  if (!primary) return { verdict: 'unknown', evidence: 'no primary answers' };
   if (!voters) {
     if (!own)
       return {
@@ -195,79 +237,13 @@ function stopSafety(id: string, seen: readonly Seen[], { cluster, end }: Context
       };
     return { verdict: own.safe ? 'pass' : 'hold', evidence: own.why };
   }
-  const { maxLag } = settingsOf(cluster);
   const quorum = Math.floor(voters.length / 2) + 1;
   const left = voters.filter((voter) => {
-    const said = seen.find((s) => s.spec.id === voter)?.said;
-    return voter !== id && said?.serving === true && end - said.applied <= maxLag;
+    const found = seen.find((s) => s.spec.id === voter);
+    return voter !== id && found?.said?.serving === true && valueOf(syncOf(found, context).inSync) === true;
   });
   return {
     verdict: left.length >= quorum ? 'pass' : 'hold',
     evidence: `of ${voters.length} voters a write needs ${quorum}; without ${id} there are ${left.length} that serve and are up to date${left.length === 0 ? '' : ` (${left.join(', ')})`}`,
   };
-}
-
-/** Who votes and is not in the cluster file is not looked at, upgraded or asked what it understands. */
-function voterObstacles(cluster: ClusterSpec, { verbs }: Description, seen: readonly Seen[]): Obstacle[] {
-  return primariesOf(seen).flatMap(({ spec, said }): Obstacle[] => {
-    if (said?.voters) {
-      const foreign = said.voters.filter((voter) => !cluster.nodes.some((n) => n.id === voter));
-      return foreign.map((voter) => ({
-        code: 'FOREIGN_MEMBER',
-        message: `${voter} has a vote, and is no node of the cluster file`,
-        remedy: 'Add it to the cluster file, or remove it from the cluster.',
-      }));
-    }
-    if (!verbs.includes('raise')) return [];
-    return [
-      {
-        ...{ code: 'MEMBERS_UNKNOWN', node: spec.id },
-        message: `the adapter does not say who votes, so a node that does not understand a feature level may be overlooked`,
-        remedy: 'Let it say the voters, or accept this by name once you have looked.',
-        acceptAs: 'members-unknown',
-      },
-    ];
-  });
-}
-
-/** What the system says, and whether what answers is what the host would stop. */
-async function obstaclesOf(
-  { host, known: processes }: AdapterDependencies & { readonly known: KnownProcesses },
-  cluster: ClusterSpec,
-  { spec, said }: Seen,
-  ctx: EffectContext,
-): Promise<Obstacle[]> {
-  if (!said) return [];
-  const own = said.obstacles.map((o) => ({ ...o, node: spec.id }));
-  const { pid } = said;
-  if (pid === undefined) {
-    return [
-      ...own,
-      {
-        code: 'PROCESS_UNPROVEN',
-        node: spec.id,
-        message: `the adapter does not say which process answers at ${spec.address}, so it may be another one than the host would stop`,
-        remedy: 'Let it say the pid, or accept this by name once you have looked.',
-        acceptAs: 'process-unproven',
-      },
-    ];
-  }
-  const key = JSON.stringify([cluster.name, spec]);
-  if (processes.get(key) === pid) return own;
-  const status = await host(spec)
-    .status(spec, launch(cluster, spec.id), ctx)
-    .catch((error: unknown): HostStatus => {
-      ctx.signal.throwIfAborted();
-      return { kind: 'unknown', reason: messageOf(error) };
-    });
-  if (status.kind === 'running' && status.pid === pid) {
-    processes.set(key, pid);
-    return own;
-  }
-  const there =
-    status.kind === 'unknown' ? status.reason : status.kind === 'stopped' ? 'none' : `process ${status.pid}`;
-  return [
-    ...own,
-    otherServerAt(spec.id, `process ${pid} answers at ${spec.address}, and its host runs: ${there}`),
-  ];
 }

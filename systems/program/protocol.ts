@@ -8,7 +8,11 @@ const Text = z.string().min(1).max(2000);
 const Count = z.int().min(0);
 const Id = z.string().min(1).max(200);
 
-const Node = z.object({ id: z.string(), address: z.string().describe('host:port') });
+const Node = z.object({
+  id: z.string(),
+  address: z.string().describe('host:port'),
+  group: z.string().describe('Its shard: `group` of the cluster file.'),
+});
 
 /** What the system says against a run, in its own words. */
 const Objection = z.strictObject({
@@ -35,6 +39,11 @@ export const answers = {
         .describe(
           'Who must have a write before it is acknowledged: most of the voters, or the primary alone.',
         ),
+      lagUnit: z
+        .string()
+        .regex(/^[a-z]{1,20}$/, 'a word such as bytes')
+        .default('entries')
+        .describe('What `lag` and `applied` count.'),
       atomicWrites: z
         .boolean()
         .default(false)
@@ -69,15 +78,25 @@ export const answers = {
     .describe('What the adapter can do; asked once by each worker.'),
   observe: z
     .strictObject({
-      cluster: Id.describe('The same on all nodes of one cluster, and never the same for two.'),
+      cluster: Id.describe('The same on all nodes of one group, and never the same for two clusters.'),
       pid: z.int().min(1).optional().describe('Process ID of the node on its host.'),
       version: VersionText.describe('Of the release that runs.'),
       role: z
         .enum(['primary', 'replica', 'learner', 'none'])
         .describe('learner: follows without a vote; none: no member now, or it knows of no primary.'),
       epoch: Count.optional().describe('Grows whenever the primary changes: term, view, ballot.'),
-      applied: Count.describe('The last entry of the log that it has applied.'),
+      applied: Count.optional().describe('The last entry of the log that it has applied.'),
       committed: Count.optional().describe('The last entry that it knows to be committed. Default: applied.'),
+      inSync: z
+        .boolean()
+        .optional()
+        .describe('In place of `applied`: whether it has a whole copy, and gets what its primary writes.'),
+      lag: Count.optional().describe(
+        'Beside `inSync`: how much it lacks of what its primary had when this question began.',
+      ),
+      leads: Count.optional().describe(
+        'How many groups it leads beside the one that `role` speaks of: raft groups, partitions.',
+      ),
       serving: z.boolean().describe('Whether it does for clients what a node of its role does.'),
       follows: Id.optional().describe('The node that it sees as the primary.'),
       voters: z.array(Id).max(1000).optional().describe('Nodes that have a vote, itself included.'),
@@ -102,6 +121,10 @@ export const answers = {
         .describe('Requests that would be cut off by a stop. Default: a stop lets them end.'),
       obstacles: z.array(Objection).max(100).default([]).describe('What forbids an upgrade now.'),
     })
+    .refine((said) => said.applied !== undefined || said.inSync !== undefined, {
+      error: 'is needed; or inSync and lag, where positions begin anew with each primary',
+      path: ['applied'],
+    })
     .describe('How one node is now, by its own word. Changes nothing.'),
   write: z.strictObject({ acknowledged: z.literal(true) }).describe('Write entries, once.'),
   read: z
@@ -109,6 +132,9 @@ export const answers = {
     .describe('All entries whose key begins with a prefix.'),
   erase: z.strictObject({}).describe('Remove all entries whose key begins with a prefix.'),
   transfer: z.strictObject({}).describe('Make another node the primary.'),
+  attach: z.strictObject({}).describe('Let one node follow the primary.'),
+  drain: z.strictObject({}).describe('Let one node hand over all that it leads, and lead nothing new.'),
+  rejoin: z.strictObject({}).describe('Let a node that was drained lead again.'),
   raise: z.strictObject({}).describe('Commit the entry by which all nodes go to a feature level.'),
   lower: z.strictObject({}).describe('The same to a level below.'),
   add: z.strictObject({}).describe('Enter a node in the list, without a vote.'),
@@ -124,7 +150,9 @@ export const answers = {
     .describe('What one node held at one entry of the log, by its own word.'),
   backup: z
     .strictObject({
-      applied: Count.describe('The last entry of the log that is in it.'),
+      applied: Count.optional().describe(
+        'The last entry of the log that is in it; needed where `observe` says one.',
+      ),
       content: Text.describe('What it holds, for people, such as `1042 keys`.'),
     })
     .describe('Save everything that the node holds to a file.'),
@@ -168,6 +196,14 @@ export const Refusal = z
   .strictObject({ refused: Text.describe('Why.') })
   .describe('Nothing was changed, for sure.');
 
+/** In a session there is no exit code that could say it. */
+export const Doubt = z
+  .strictObject({ unknown: Text.describe('Why.') })
+  .describe('Nobody knows what came of it.');
+
+/** No question, but the last argument of a process that answers `write` and `read`, a line for a line, until its input ends. */
+export const sessionVerb = 'session';
+
 /** What stands in every question. */
 export const Question = z.object({
   protocol: z.literal(protocolVersion),
@@ -208,6 +244,12 @@ export const requests = {
   transfer: z.object({
     to: z.string().describe('The node that shall be the primary. Asked of the present one.'),
   }),
+  attach: z.object({
+    to: z.string().describe('The primary. Asked of the node that shall follow it.'),
+    at: z.string().describe('Its address in the cluster file.'),
+  }),
+  drain: z.object({}),
+  rejoin: z.object({}),
   raise: z.object({ level: z.string() }),
   lower: z.object({ level: z.string() }),
   add: Change,

@@ -19,7 +19,7 @@ export type Said =
 /** How long a child of the program may hold its output open after its end, ms. */
 const drainMs = 200;
 /** Of what it says on standard error, characters: shortened once secrets have been taken out. */
-const keptWords = 16_384;
+export const keptWords = 16_384;
 
 /** Nothing else of the worker's environment, which may hold the secrets of other clusters. */
 const inherited = ['PATH', 'HOME', 'LANG', 'TZ', 'TMPDIR', 'SSL_CERT_FILE', 'SSL_CERT_DIR'];
@@ -35,16 +35,18 @@ function commandOf({ program, args, timeoutMs, endsAlone }: ProgramCall): [strin
   return ['/bin/sh', ['-c', guarded, 'rollgate', seconds, program, ...args]];
 }
 
+/** In a process group of its own, so that its children end with it. */
+export const startProgram = (program: string, args: readonly string[], env: ProgramCall['env']) =>
+  spawn(program, args, {
+    env: { ...Object.fromEntries(inherited.map((name) => [name, process.env[name]])), ...env },
+    detached: true,
+    stdio: 'pipe',
+  });
+
 /** Run a program on this host to its end. One that takes or says too much is killed, with what it has started. */
 export function runProgram(call: ProgramCall, signal: AbortSignal): Promise<Said> {
-  const env = Object.fromEntries(inherited.map((name) => [name, process.env[name]]));
   return new Promise((resolve) => {
-    const child = spawn(...commandOf(call), {
-      env: { ...env, ...call.env },
-      // A group of its own, so that its children end with it.
-      detached: true,
-      stdio: 'pipe',
-    });
+    const child = startProgram(...commandOf(call), call.env);
     const output: Buffer[] = [];
     let bytes = 0;
     let words = '';
@@ -95,7 +97,7 @@ export function runProgram(call: ProgramCall, signal: AbortSignal): Promise<Said
   });
 }
 
-function endGroup(pid: number | undefined): void {
+export function endGroup(pid: number | undefined): void {
   try {
     if (pid !== undefined) process.kill(-pid, 'SIGKILL');
   } catch {

@@ -1,8 +1,9 @@
 import type { ClusterSpec, EffectContext, NodeId, ScratchFacet } from '../../core/index.js';
-import { RollgateError } from '../../core/index.js';
+import { groupsIn, messageOf, nodeSpec } from '../../core/index.js';
 import { waitUntil } from '../wait.js';
-import { type AdapterDependencies, askAdapter, ownKeys } from './adapter.js';
+import { type AdapterDependencies, askAdapter } from './adapter.js';
 import type { Description } from './describe.js';
+import { nodesIn, onAny, ownKeys } from './groups.js';
 
 /** Keys below `keyPrefix`. Where the adapter cannot erase them they stay. */
 export const createScratch = (
@@ -14,24 +15,36 @@ export const createScratch = (
 
   async drop(cluster, ctx) {
     if (!(await describe(cluster, ctx)).verbs.includes('erase')) return;
-    const prefix = ownKeys(cluster);
-    await onAny(cluster, ctx, (node) =>
-      askAdapter(deps, cluster, node, 'erase', { prefix }, { ...ctx, timeoutMs: 30_000 }),
-    );
+    const erase = (group: string) =>
+      onAny(nodesIn(cluster, group), ctx, (node) =>
+        askAdapter(
+          deps,
+          cluster,
+          node,
+          'erase',
+          { prefix: ownKeys(cluster, group) },
+          { ...ctx, timeoutMs: 30_000 },
+        ),
+      );
+    // A group that is dark does not keep the others from it.
+    const erased = await Promise.allSettled(groupsIn(cluster).map(erase));
+    for (const one of erased) if (one.status === 'rejected') throw one.reason;
   },
 
   async prove(cluster, { token, from, on, timeoutMs, pollMs }, ctx) {
     const began = performance.now();
-    const key = `${ownKeys(cluster)}canary`;
+    const key = `${ownKeys(cluster, nodeSpec(cluster, from).group)}canary`;
     const value = token.replaceAll(/[^A-Za-z0-9._/:-]/g, '-');
     await askAdapter(deps, cluster, from, 'write', { entries: [[key, value]] }, ctx);
+    const errors = new Map<NodeId, string>();
     const shows = async (node: NodeId): Promise<boolean> => {
       try {
         const { entries } = await askAdapter(deps, cluster, node, 'read', { prefix: key, stale: true }, ctx);
+        errors.delete(node);
         return entries.some(([found, content]) => found === key && content === value);
-      } catch {
+      } catch (error) {
         ctx.signal.throwIfAborted();
-        // It has not shown it: that is the answer.
+        errors.set(node, messageOf(error));
         return false;
       }
     };
@@ -40,25 +53,7 @@ export const createScratch = (
         (await waitUntil(() => shows(node), { timeoutMs, pollMs }, ctx)) ? [node] : [],
       ),
     );
-    return { seenOn: seen.flat(), ms: Math.round(performance.now() - began) };
+    const why = [...errors.values()].join('; ');
+    return { seenOn: seen.flat(), ms: Math.round(performance.now() - began), ...(why !== '' && { why }) };
   },
 });
-
-/** Through the first node that does it. @throws what one said whose outcome is unknown, else what the last one said */
-export async function onAny<T>(
-  cluster: ClusterSpec,
-  { signal }: Pick<EffectContext, 'signal'>,
-  act: (node: NodeId) => Promise<T>,
-): Promise<T> {
-  let failure: unknown = new RangeError('a cluster has at least one node');
-  for (const { id } of cluster.nodes) {
-    try {
-      return await act(id);
-    } catch (error) {
-      signal.throwIfAborted();
-      const isUnknown = failure instanceof RollgateError && failure.code === 'SYSTEM_UNREACHABLE';
-      if (!isUnknown) failure = error;
-    }
-  }
-  throw failure;
-}

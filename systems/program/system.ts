@@ -1,13 +1,16 @@
-import type { ClusterSpec, DataSystem, EffectContext, SystemDependencies } from '../../core/index.js';
+import type { DataSystem, SystemDependencies } from '../../core/index.js';
 import { RollgateError } from '../../core/index.js';
 import { settingsOf } from './adapter.js';
+import { createAttach } from './attach.js';
 import { createSave } from './backup.js';
 import { createCompare } from './compare.js';
 import { createDescriptions, offersOf } from './describe.js';
 import { createGrowth } from './growth.js';
 import { launch } from './launch.js';
+import { createLeadership } from './leadership.js';
 import { createMembership } from './membership.js';
-import { type KnownProcesses, observe } from './observe.js';
+import { type Look, observe } from './observe.js';
+import type { KnownProcesses } from './obstacles.js';
 import { createProbe } from './probe.js';
 import { createScratch } from './scratch.js';
 import { createStorage } from './storage/facet.js';
@@ -18,8 +21,8 @@ import { createVersionSwitch } from './version-switch.js';
 export function createProgramSystem(deps: SystemDependencies): DataSystem {
   const describe = createDescriptions(deps);
   const known: KnownProcesses = new Map();
-  const look = async (cluster: ClusterSpec, ctx: EffectContext) =>
-    observe({ ...deps, known }, cluster, await describe(cluster, ctx), ctx);
+  const look: Look = async (cluster, ctx, only) =>
+    observe({ ...deps, known }, cluster, await describe(cluster, ctx), ctx, only);
   const membership = createMembership(deps, look);
   return {
     name: 'program',
@@ -27,10 +30,12 @@ export function createProgramSystem(deps: SystemDependencies): DataSystem {
     versionRules: noRules,
     // All facets are here; which of them the adapter has is asked for when a plan is made.
     offers: async (cluster, ctx) => offersOf(await describe(cluster, ctx), settingsOf(cluster)),
-    observe: look,
+    observe: (cluster, ctx) => look(cluster, ctx),
     launch,
-    // It finds its primary by itself.
+    // It finds its primary by itself, or is attached once it answers.
     startAsReplica: () => Promise.resolve(),
+    attach: createAttach(deps, describe, look),
+    leadership: createLeadership(deps, describe),
     scratch: createScratch(deps, describe),
     settings: {
       read: (_cluster, node, setting) => Promise.reject(noSettings(node, setting)),

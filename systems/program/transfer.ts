@@ -1,35 +1,42 @@
-import {
-  type ClusterSpec,
-  type ClusterView,
-  type EffectContext,
-  findNode,
-  messageOf,
-  type Promotion,
-  RollgateError,
-  type TransferSwitchover,
-  valueOf,
-} from '../../core/index.js';
+import type { GroupView, NodeId, NodeView, Promotion, TransferSwitchover } from '../../core/index.js';
+import { messageOf, RollgateError, valueOf } from '../../core/index.js';
 import { waitUntil } from '../wait.js';
 import type { AdapterDependencies } from './adapter.js';
 import { askForChange } from './ask-for-change.js';
+import type { Look } from './observe.js';
+
+/** A call with less time than this may end only because the time is over, which says less than the error before it, ms. */
+const fairMs = 2000;
 
 /** The adapter asks for it, and what has come of it is seen: its word alone moves nothing. */
-export const createTransfer = (
-  deps: AdapterDependencies,
-  observe: (cluster: ClusterSpec, ctx: EffectContext) => Promise<ClusterView>,
-): TransferSwitchover => ({
+export const createTransfer = (deps: AdapterDependencies, look: Look): TransferSwitchover => ({
   kind: 'transfer',
   async transfer(cluster, from, { group, candidates, epoch, timeoutMs, pollMs }, ctx) {
     const end = performance.now() + timeoutMs;
     let seen = 'no primary was seen';
+    let said: string | undefined;
     let promotion: Promotion | undefined;
+    const ask = async (to: NodeId): Promise<void> => {
+      const timeoutMs = Math.max(100, end - performance.now());
+      try {
+        await askForChange(deps, cluster, from, 'transfer', { to }, { ctx, timeoutMs });
+        seen = `the adapter has moved it to ${to}, and ${from} is the primary still`;
+      } catch (error) {
+        ctx.signal.throwIfAborted();
+        if (error instanceof RollgateError && error.code === 'EFFECT_OVERTAKEN') throw error;
+        seen = `${from} is the primary still`;
+        if (said === undefined || timeoutMs >= fairMs) said = messageOf(error);
+      }
+    };
     const isDone = async (): Promise<boolean> => {
-      const view = await observe(cluster, ctx);
-      const found = view.groups.find((g) => g.id === group);
-      const [node, ...others] = found?.primaries ?? [];
-      const now = found && valueOf(found.epoch);
+      const [found] = (await look(cluster, ctx, group)).groups;
+      if (!found) return false;
+      const [node, ...others] = found.primaries;
+      const now = valueOf(found.epoch);
       if (node === undefined || others.length > 0 || now === undefined) {
-        seen = `primaries: ${found?.primaries.join(', ') || 'none'}; ${found?.epoch.kind === 'unknown' ? found.epoch.reason : ''}`;
+        const heir = halfWayTo(found, from, candidates);
+        if (heir !== undefined) await ask(heir);
+        seen = withoutPrimary(found);
         return false;
       }
       if (node !== from) {
@@ -43,31 +50,51 @@ export const createTransfer = (
         promotion = { group, node, epoch: now, at: new Date().toISOString() };
         return true;
       }
-      const to = candidates.find((id) => {
-        const candidate = findNode(view, id);
-        return candidate && valueOf(candidate.role) === 'replica' && valueOf(candidate.lag) === 0;
-      });
-      if (to === undefined) {
-        seen = `none of ${candidates.join(', ')} has every entry of ${from}`;
-        return false;
-      }
-      const timeoutMs = Math.max(100, end - performance.now());
-      try {
-        await askForChange(deps, cluster, from, 'transfer', { to }, { ctx, timeoutMs });
-        seen = `the adapter has moved it to ${to}, and ${from} is the primary still`;
-      } catch (error) {
-        ctx.signal.throwIfAborted();
-        if (error instanceof RollgateError && error.code === 'EFFECT_OVERTAKEN') throw error;
-        seen = messageOf(error);
-      }
+      const to = heirIn(found, candidates);
+      if (to === undefined)
+        seen = `none of ${candidates.join(', ')} has every entry of ${from}${silences(found)}`;
+      else await ask(to);
       return false;
     };
     await waitUntil(isDone, { timeoutMs, pollMs }, ctx);
     if (promotion) return promotion;
     throw new RollgateError(
       'PROMOTION_UNVERIFIED',
-      `the primary was not moved from ${from} within ${timeoutMs} ms: ${seen}`,
+      `the primary was not moved from ${from} within ${timeoutMs} ms: ${seen}${said === undefined ? '' : `; ${said}`}`,
       'Remove the cause, then retry.',
     );
   },
 });
+
+/**
+ * The first candidate that has everything. Where nobody votes it is the first one in sync, or none: the adapter of a worker that has
+ * died may still be at work, and two calls with two heirs would make two primaries.
+ */
+function heirIn({ nodes, durability }: GroupView, candidates: readonly NodeId[]): NodeId | undefined {
+  const replicas = candidates.flatMap((id) =>
+    nodes.filter((n) => n.id === id && valueOf(n.role) === 'replica'),
+  );
+  const isSynced = (n: NodeView): boolean => valueOf(n.inSync) === true;
+  const chosen = valueOf(durability) === 'asynchronous' ? replicas.filter(isSynced).slice(0, 1) : replicas;
+  return chosen.find((n) => valueOf(n.lag) === 0)?.id;
+}
+
+/** The heir of a move that was cut off between its halves: the old primary follows it already, and nobody elects anybody. */
+function halfWayTo(group: GroupView, from: NodeId, candidates: readonly NodeId[]): NodeId | undefined {
+  if (valueOf(group.durability) !== 'asynchronous' || group.primaries.length > 0) return undefined;
+  // One that does not answer may lead.
+  if (group.nodes.some((n) => n.reachable.kind === 'unknown')) return undefined;
+  const old = group.nodes.find((n) => n.id === from);
+  return candidates.find((id) => old && valueOf(old.upstream) === id);
+}
+
+function withoutPrimary(group: GroupView): string {
+  const { primaries, epoch } = group;
+  if (primaries.length > 1) return `${primaries.join(' and ')} each say that they are the primary`;
+  const why =
+    primaries.length === 0 ? 'no node is the primary' : epoch.kind === 'unknown' ? epoch.reason : '';
+  return `${why}${silences(group)}`;
+}
+
+const silences = ({ nodes }: GroupView): string =>
+  nodes.map(({ reachable }) => (reachable.kind === 'unknown' ? `; ${reachable.reason}` : '')).join('');

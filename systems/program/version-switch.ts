@@ -1,8 +1,8 @@
 import type { ClusterSpec, ClusterView, CommandedSwitch, EffectContext } from '../../core/index.js';
-import { nodesOf, valueOf } from '../../core/index.js';
+import { valueOf } from '../../core/index.js';
 import type { AdapterDependencies } from './adapter.js';
 import { askForChange } from './ask-for-change.js';
-import { onAny } from './scratch.js';
+import { onAny } from './groups.js';
 
 /** How long the adapter may take for it, ms. */
 const commitMs = 30_000;
@@ -14,12 +14,12 @@ export function createVersionSwitch(
   const change =
     (verb: 'raise' | 'lower') => async (cluster: ClusterSpec, to: string, ctx: EffectContext) => {
       const view = await observe(cluster, ctx);
-      const levels = nodesOf(view).map((n) => n.featureLevel && valueOf(n.featureLevel));
-      if (levels.every((level) => level === to)) return;
       const ask = (node: string) =>
         askForChange(deps, cluster, node, verb, { level: to }, { ctx, timeoutMs: commitMs });
-      const [primary] = view.groups.flatMap((g) => g.primaries);
-      await (primary === undefined ? onAny(cluster, ctx, ask) : ask(primary));
+      for (const { primaries, nodes } of view.groups) {
+        if (nodes.every((n) => n.featureLevel && valueOf(n.featureLevel) === to)) continue;
+        await onAny(primaries.length > 0 ? primaries.slice(0, 1) : nodes.map((n) => n.id), ctx, ask);
+      }
     };
   return { kind: 'by-command', raise: change('raise'), lower: change('lower') };
 }

@@ -9,7 +9,7 @@ import { addEvent, progressOf, setStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
 import { awaitCaller } from '../engine/safe-point.js';
 import { borrow, withdraw } from '../engine/saga.js';
-import { gatesOf, rejoin, type Replace, takeOut } from './replace.js';
+import { attach, gatesOf, rejoin, type Replace, takeOut } from './replace.js';
 
 /** How soon a node that could not be taken out again is tried once more, ms. */
 const againMs = 10_000;
@@ -55,6 +55,7 @@ export async function takeBack(
   }
   await awaitCaller(run, node);
   try {
+    await attach(run, step, run.settings.timeouts.rejoin);
     await check();
     await rejoin(run, step);
   } catch (error) {

@@ -72,7 +72,7 @@ export async function takeOut(
 
   setStatus(run, node, 'draining');
   if (!isByCaller(run) || (await isRouted(run, node))) borrowRouting(run, node);
-  await act('drainNode', `drain ${node}`, { ...run.target, node });
+  await act('drainNode', `drain ${node}`, { ...run.target, node, timeoutMs: settings.timeouts.drain });
   const { draining } = gatesOf(run, step, now());
   const drained = await passGates(run, {
     what: `${node} drains`,
@@ -105,7 +105,8 @@ async function isRouted(run: Run, node: NodeId): Promise<boolean> {
     const remedy = 'Let the router answer, then try again.';
     failStep('HOST_UNKNOWN', `the router does not say whether it sends clients to ${node}`, remedy, node);
   }
-  return routing === 'routed';
+  // A node that has handed over what it led has to be told that it may lead again.
+  return routing === 'routed' || (routing === 'not-managed' && run.state.plan?.means?.handsOver === true);
 }
 
 export function borrowRouting(run: Run, node: NodeId): void {
@@ -187,12 +188,26 @@ export async function startAgain(run: Run, step: Replace): Promise<void> {
     ...{ ...run.target, node, replica: true },
     ...(upstream !== undefined && { upstream }),
   });
+  await attach(run, step, settings.timeouts.start);
   await passGates(run, {
     what: `${node} comes up on ${to}`,
     timeoutMs: settings.timeouts.start,
     node,
     gates: gatesOf(run, step).started,
   });
+}
+
+/** Where replicas do not find their primary by themselves, a node that was started is told of it as soon as it answers. */
+export async function attach(run: Run, { node, group, to }: Replace, timeoutMs: number): Promise<void> {
+  const { settings, state, target } = run;
+  if (state.plan?.means?.attaches !== true) return;
+  const gates = [{ gate: 'version-reported', node, version: to } as const];
+  await passGates(run, { what: `${node} answers on ${to}`, timeoutMs, node, gates });
+  const { did } = await act('settlePrimary', `let ${node} follow the primary of ${group}`, {
+    ...{ ...target, group, leave: [node], pollMs: settings.poll },
+    ...{ stopMs: settings.timeouts.stop, startMs: settings.timeouts.start },
+  });
+  for (const { node: told, text } of did) addEvent(run, 'step', `${told} ${text}`, told);
 }
 
 /** Bring a node back: it catches up, then gets its clients, then has to be healthy for a while. */

@@ -16,7 +16,7 @@ import { confirmSwitchover, settlePrimary } from './switchover.js';
 /** Writes come first: whatever has happened, each group has its primary, and what was stopped for it is back. */
 export async function settleGroups(run: Run, leave = outOfService(run.state)): Promise<void> {
   const { nodes, plan } = run.state;
-  if (!seesToPrimary(plan?.means)) return;
+  if (!seesToPrimary(plan?.means) && plan?.means?.attaches !== true) return;
   for (const group of new Set(nodes.map((n) => n.group))) {
     await shielded(run, () => settlePrimary(run, group, undefined, leave));
   }

@@ -15,7 +15,7 @@ import { levelsOf, stepsOf } from '../../plan/steps.js';
 import { understoodLevels } from '../../plan/understands.js';
 import { knownBad, series } from '../../plan/version-path.js';
 import type { RollingUpgradeSpec } from '../../spec.js';
-import { findNode, type GroupId, valueOf } from '../../view.js';
+import { findNode, type GroupId, nodesOf, valueOf } from '../../view.js';
 
 export interface UpgradePlanInput extends PlanFacts {
   readonly upgrade: RollingUpgradeSpec;
@@ -95,6 +95,7 @@ export function notesOf(
     ...windowNotes(input, steps),
     ...transactionNotes(input, changes),
     ...asideNotes(input),
+    ...slowNotes(input),
     ...durabilityNotes(input),
     ...acceptNotes(input, changes),
   ];
@@ -178,6 +179,11 @@ function windowNotes(input: PlanInput, steps: readonly PlanStep[]): string[] {
   }
   return [...open].map(([name, ids]) => `the window ${name} is open during ${ids.join(', ')}`);
 }
+
+const slowNotes = ({ view }: PlanInput): string[] =>
+  nodesOf(view).flatMap(({ slow }) =>
+    slow === undefined ? [] : [`${slow}: an answer that comes later holds the run`],
+  );
 
 const asideNotes = ({ view }: PlanInput): string[] =>
   view.groups.flatMap(({ nodes, primaries }) =>

@@ -27,6 +27,13 @@ export async function compareStorages(
   ctx: EffectContext,
 ): Promise<StorageComparison> {
   const least = at ?? (await askAdapter(deps, cluster, node, 'observe', {}, ctx)).applied;
+  if (least === undefined) {
+    throw new RollgateError(
+      'SYSTEM_REFUSED',
+      `the adapter does not say which entry ${node} has applied, and storages are compared at an entry`,
+      'Let it say applied.',
+    );
+  }
   const unknown = (why: string): StorageComparison => ({
     verdict: 'unknown',
     observed: `inconclusive: ${why}`,

@@ -1,0 +1,63 @@
+import type { ClusterSpec, EffectContext, LeadershipFacet, NodeId } from '../../core/index.js';
+import { messageOf, RollgateError } from '../../core/index.js';
+import { waitUntil } from '../wait.js';
+import { type AdapterDependencies, askAdapter } from './adapter.js';
+import { askForChange } from './ask-for-change.js';
+import type { Describe } from './describe.js';
+
+const rejoinMs = 30_000;
+const pollMs = 200;
+
+/** The adapter asks for it, and `leads` shows what has come of it. */
+export function createLeadership(deps: AdapterDependencies, describe: Describe): LeadershipFacet {
+  const offers = async (cluster: ClusterSpec, verb: 'drain' | 'rejoin', ctx: EffectContext) =>
+    (await describe(cluster, ctx)).verbs.includes(verb);
+  /** @returns why not, where the node does not say it */
+  const leads = async (cluster: ClusterSpec, node: NodeId, ctx: EffectContext): Promise<number | string> => {
+    try {
+      return (
+        (await askAdapter(deps, cluster, node, 'observe', {}, ctx)).leads ?? 'the adapter does not say it'
+      );
+    } catch (error) {
+      ctx.signal.throwIfAborted();
+      return messageOf(error);
+    }
+  };
+  return {
+    async handOver(cluster, node, timeoutMs, ctx) {
+      if (!(await offers(cluster, 'drain', ctx))) return;
+      let seen = await leads(cluster, node, ctx);
+      // A release that does not start has to be stopped all the same.
+      if (typeof seen === 'string') return;
+      const end = performance.now() + timeoutMs;
+      let said = '';
+      // Also of a node that leads nothing now: it shall not be elected until it stops.
+      const isFree = async (): Promise<boolean> => {
+        const limits = { ctx, timeoutMs: Math.max(1000, end - performance.now()) };
+        try {
+          await askForChange(deps, cluster, node, 'drain', {}, limits);
+        } catch (error) {
+          ctx.signal.throwIfAborted();
+          if (error instanceof RollgateError && error.code === 'EFFECT_OVERTAKEN') throw error;
+          said = `; ${messageOf(error)}`;
+          return false;
+        }
+        seen = await leads(cluster, node, ctx);
+        return seen === 0;
+      };
+      if (await waitUntil(isFree, { timeoutMs, pollMs }, ctx)) return;
+      const left =
+        typeof seen === 'string' ? `what it leads is unknown: ${String(seen)}` : `it leads ${seen}`;
+      throw new RollgateError(
+        'GATE_HELD',
+        `${node} has not handed over all groups within ${timeoutMs} ms: ${left}${said}`,
+        'Nothing was stopped. Let other nodes take them, or raise timeouts.drain, then retry.',
+      );
+    },
+
+    async allow(cluster, node, ctx) {
+      if (await offers(cluster, 'rejoin', ctx))
+        await askForChange(deps, cluster, node, 'rejoin', {}, { ctx, timeoutMs: rejoinMs });
+    },
+  };
+}

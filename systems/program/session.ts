@@ -1,0 +1,94 @@
+import { type ClusterSpec, messageOf } from '../../core/index.js';
+import { type AdapterDependencies, resolved, settingsOf } from './adapter.js';
+import { sessionVerb } from './protocol.js';
+import { endGroup, keptWords, type ProgramCall, type Said, startProgram } from './run-program.js';
+
+export interface Session {
+  /** One question at a time. A process that has left one unanswered is ended: its late answer would be taken for the next one's. */
+  readonly ask: (call: ProgramCall, signal: AbortSignal) => Promise<Said>;
+  end(): void;
+}
+
+/** One process of the adapter for all questions of a client, started when the first one comes and whenever it has ended. */
+export function createSession({ secrets }: AdapterDependencies, cluster: ClusterSpec): Session {
+  let talk: Talk | undefined;
+  return {
+    async ask(call, signal) {
+      if (!talk?.isOpen()) {
+        const settings = settingsOf(cluster);
+        const [program = '', ...words] = settings.adapter;
+        const env = await resolved(secrets, settings);
+        signal.throwIfAborted();
+        talk = startTalk(program, [...words, sessionVerb], env);
+      }
+      return talk.ask(call, signal);
+    },
+    end: () => talk?.end('it is not needed any more'),
+  };
+}
+
+interface Talk {
+  readonly ask: Session['ask'];
+  isOpen(): boolean;
+  end(why: string): void;
+}
+
+/** How long the last words of a process that has ended are waited for, ms: a child of it may hold its output open. */
+const drainMs = 200;
+
+function startTalk(program: string, args: readonly string[], env: ProgramCall['env']): Talk {
+  const child = startProgram(program, args, env);
+  let isOpen = true;
+  let asked: { readonly mostBytes: number; readonly answer: (said: Said) => void } | undefined;
+  let [output, words] = ['', ''];
+  const end = (why: string): void => {
+    // Once it has been waited for, its number may be another process's.
+    if (isOpen && child.exitCode === null && child.signalCode === null) endGroup(child.pid);
+    isOpen = false;
+    child.stdout.destroy();
+    child.stderr.destroy();
+    const last = words.trim();
+    asked?.answer({ kind: 'failed', reason: last === '' ? why : `${why}; its last words: ${last}` });
+  };
+  child.stdout.setEncoding('utf8').on('data', (text: string) => {
+    output += text;
+    const lineEnd = output.indexOf('\n');
+    // Whatever is said beyond one line for one question would shift every answer after it.
+    if (!asked || (lineEnd !== -1 && lineEnd < output.length - 1)) end('its session said more than one line');
+    else if (output.length > asked.mostBytes) end(`it answered with more than ${asked.mostBytes} bytes`);
+    else if (lineEnd !== -1) {
+      const line = output;
+      asked.answer({ kind: 'answered', output: line });
+      // Words that are no answer: the answer may still follow.
+      if (!line.trimStart().startsWith('{')) end('its session is out of step');
+    }
+  });
+  child.stderr
+    .setEncoding('utf8')
+    .on('data', (text: string) => (words = `${words}${text}`.slice(-keptWords)));
+  // Its end says more than the broken pipe.
+  child.stdin.on('error', () => undefined);
+  child.once('error', (error) => end(`it cannot be run: ${messageOf(error)}`));
+  const ended = (code: number | null, by: string | null): void =>
+    end(`its session ended with ${by ?? `exit code ${String(code)}`}`);
+  child.once('exit', (code, by) => setTimeout(ended, drainMs, code, by).unref());
+  child.once('close', ended);
+  return {
+    isOpen: () => isOpen && child.exitCode === null && child.signalCode === null,
+    end,
+    ask: ({ input, timeoutMs, mostBytes }, signal) =>
+      new Promise((resolve) => {
+        const timer = setTimeout(end, timeoutMs, `it did not answer within ${timeoutMs} ms`);
+        const abort = (): void => end('it is not waited for any more');
+        signal.addEventListener('abort', abort, { once: true });
+        const answer = (said: Said): void => {
+          clearTimeout(timer);
+          signal.removeEventListener('abort', abort);
+          [asked, output, words] = [undefined, '', ''];
+          resolve(said);
+        };
+        asked = { mostBytes, answer };
+        child.stdin.write(input);
+      }),
+  };
+}
