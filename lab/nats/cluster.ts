@@ -4,11 +4,11 @@ import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { ClusterSpec, type NodeId } from '../../core/index.js';
-import { fileErrorCode } from '../../platforms/local/durable-file.js';
 import { inCheckout } from '../checkout.js';
 import { freePort } from '../free-port.js';
 import { newReachableDirectory, prepareGoModule } from '../kept-artifact.js';
 import { until } from '../postgres/sample-cluster.js';
+import { findPython } from '../python.js';
 
 /** Version → the folder below `lab/programs/` whose go.mod pins it. */
 const folders = { '2.11.17': 'nats-2.11', '2.12.15': 'nats-2.12' } as const;
@@ -46,7 +46,7 @@ export async function createNatsCluster({
   readonly directory?: string;
   readonly onProgress?: (line: string) => void;
 } = {}): Promise<NatsCluster> {
-  await requirePython();
+  await findPython('NATS');
   const directory = given ?? (await newReachableDirectory('rollgate-nats-'));
   const releaseOf = (of: string): string => join(directory, `nats-server-${of}`);
   for (const [each, folder] of Object.entries(folders)) {
@@ -134,16 +134,6 @@ export async function createNatsCluster({
     await sample.destroy();
     throw error;
   }
-}
-
-async function requirePython(): Promise<void> {
-  await run('python3', ['--version']).catch((error: unknown) => {
-    const why =
-      fileErrorCode(error) === 'ENOENT' ? 'there is no program "python3" on the PATH' : String(error);
-    throw new Error(`the adapter of NATS is written in Python 3, and ${why}: install it and try again`, {
-      cause: error,
-    });
-  });
 }
 
 /** What `nats kv add config --replicas=3` asks for, by the adapter's own client. */
