@@ -1,4 +1,4 @@
-import type { NodeId } from '../view.js';
+import type { GroupId, NodeId } from '../view.js';
 
 /**
  * Anything of the user's that a run changes for a while. It enters the run's ledger with its former value
@@ -26,6 +26,8 @@ export interface Gap {
   readonly ms: number;
   readonly from: string;
   readonly to: string;
+  /** Whose clients saw it, where each group has its own. */
+  readonly group?: GroupId;
 }
 
 /** One second of the probe's record, for the report's timeline. */
@@ -33,7 +35,7 @@ export interface ProbeBucket {
   readonly at: string;
   readonly acknowledged: number;
   readonly failed: number;
-  /** Longest pause between two acknowledgements that ended in this second, ms. */
+  /** Longest pause between two acknowledgements that ended in this second, ms; with groups, of any one of them. */
   readonly longestGapMs: number;
 }
 
@@ -45,6 +47,20 @@ export interface Linearizability {
   readonly operations: number;
   readonly registers: number;
   readonly reason?: string;
+}
+
+/** What the clients of one replication group saw. Its gaps do not name it again. */
+export interface GroupLedger {
+  readonly id: GroupId;
+  readonly writers: number;
+  readonly acknowledged: number;
+  readonly lost: number;
+  readonly unknown: number;
+  /** The longest, longest first: 3 to 20, the fewer the more groups there are. */
+  readonly writeGaps: readonly Gap[];
+  /** The longest one. */
+  readonly readGaps: readonly Gap[];
+  readonly longestWait?: Gap & { readonly client: string };
 }
 
 /** The record of the probe's writes, read back from the cluster at the end. */
@@ -60,13 +76,18 @@ export interface WriteLedger {
   readonly lostKeys: readonly string[];
   /** When the first and the last of the lost writes were acknowledged, by the probe's clock. Absent: none is lost. */
   readonly lostBetween?: { readonly from: string; readonly to: string };
-  /** Longest pauses between acknowledged writes over all clients, longest first, at most 20. */
+  /**
+   * Longest pauses between acknowledged writes over all clients, longest first, at most 20. With `groups`, each is a
+   * pause of one group, whatever the others did meanwhile.
+   */
   readonly writeGaps: readonly Gap[];
   readonly readGaps: readonly Gap[];
   /** The longest wait of any one client, from its first attempt to the acknowledgement. */
   readonly longestWait?: Gap & { readonly client: string };
   readonly reads: number;
   readonly writers: number;
+  /** In the order of the cluster's file. Absent: there is one, or the system's clients cannot keep to one. */
+  readonly groups?: readonly GroupLedger[];
   readonly startedAt: string;
   readonly endedAt: string;
   /** When no probe was alive between its first start and its stop: nothing is known of clients then. */

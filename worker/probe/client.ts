@@ -91,7 +91,7 @@ function closeQuietly(client: ProbeClient, { log, name }: ClientLoop): void {
   });
 }
 
-/** `opens`: no write acknowledged yet; `works`; `ended`: it has finished its journals. */
+/** `opens`: some group has acknowledged no write yet; `works`; `ended`: it has finished its journals. */
 export type Stage = 'opens' | 'works' | 'ended';
 
 /** A session's last sign of life. */

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { RollgateError } from '../../core/index.js';
 import { ClusterSpec } from '../../core/spec.js';
+import type { Assignment } from './groups.js';
 
 /** Where the probe of one run keeps what it is told and what it has seen. */
 export interface ProbeLayout {
@@ -18,7 +19,8 @@ export interface ProbeLayout {
   readonly stopped: string;
   readonly sessions: string;
   readonly writer: (writer: number) => string;
-  readonly reader: string;
+  /** One for each group, in their order; without groups, one. */
+  readonly readers: (assigned: Pick<Assignment, 'groups'>) => string[];
 }
 
 /** @throws INTERNAL for a run id that is no plain file name */
@@ -43,7 +45,8 @@ export function probeLayoutAt(directory: string): ProbeLayout {
     stopped: join(directory, 'stopped'),
     sessions: join(directory, 'sessions'),
     writer: (writer) => join(directory, `writer-${writer}.journal`),
-    reader: join(directory, 'reader.journal'),
+    readers: ({ groups }) =>
+      (groups?.map((_, i) => `reader-${i}`) ?? ['reader']).map((name) => join(directory, `${name}.journal`)),
   };
 }
 
@@ -54,6 +57,8 @@ export const ProbeConfig = z.object({
   /** A second cluster, to which the writes may move. */
   also: ClusterSpec.optional(),
   writers: z.int().min(1),
+  /** See {@link Assignment}. */
+  groups: z.array(z.string()).min(2).readonly().optional(),
   interval: z.number().min(0),
   timeout: z.number().min(1),
 });

@@ -1,4 +1,5 @@
 import type { EffectContext, Linearizability } from '../../core/index.js';
+import { registerOf } from './groups.js';
 import type { Step } from './journal.js';
 import type { StepBatches } from './keys.js';
 
@@ -26,7 +27,8 @@ export type HistoryChecker = (history: History, ctx: EffectContext) => Promise<L
 /** What the clients of the probe have written down. Can be gone through more than once. */
 export interface Journals {
   readonly writers: readonly StepBatches[];
-  readonly reader: StepBatches;
+  /** One for each group; without groups, one. */
+  readonly readers: readonly StepBatches[];
 }
 
 /**
@@ -41,13 +43,13 @@ export interface Journals {
  * @param timeOf ms of a step on a clock that all sessions share
  */
 export function historyOf(journals: Journals, registers: number, timeOf: (step: Step) => number): History {
-  const reader = journals.writers.length;
+  const { writers, readers } = journals;
   const micros = (step: Step): number => Math.round(timeOf(step) * 1000);
   return {
     registers,
     operations: {
       async *[Symbol.asyncIterator]() {
-        for (const [writer, batches] of journals.writers.entries()) {
+        for (const [writer, batches] of writers.entries()) {
           const base = { client: writer, register: writer % registers, kind: 'write' } as const;
           for await (const { intent, outcome } of attemptsOf(batches)) {
             if (outcome?.kind === 'refused') continue;
@@ -55,16 +57,18 @@ export function historyOf(journals: Journals, registers: number, timeOf: (step: 
             yield outcome?.kind === 'acknowledged' ? { ...write, return: micros(outcome) } : write;
           }
         }
-        for await (const { intent, outcome } of attemptsOf(journals.reader)) {
-          if (outcome?.kind !== 'acknowledged' || outcome.saw === undefined) continue;
-          yield {
-            client: reader,
-            register: intent.seq % registers,
-            kind: 'read',
-            value: outcome.saw === '-' ? '' : outcome.saw,
-            call: micros(intent),
-            return: micros(outcome),
-          };
+        for (const [reader, batches] of readers.entries()) {
+          for await (const { intent, outcome } of attemptsOf(batches)) {
+            if (outcome?.kind !== 'acknowledged' || outcome.saw === undefined) continue;
+            yield {
+              client: writers.length + reader,
+              register: registerOf(reader, intent.seq, readers.length, registers),
+              kind: 'read',
+              value: outcome.saw === '-' ? '' : outcome.saw,
+              call: micros(intent),
+              return: micros(outcome),
+            };
+          }
         }
       },
     },

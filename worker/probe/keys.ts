@@ -6,7 +6,8 @@ export interface KeyTable {
   record(writer: number, seq: number, kind: AttemptKind): void;
   /** The cluster holds it. @returns false for a key that no journal knows */
   present(key: ProbeKey): boolean;
-  tally(): Tally;
+  /** @param counts which writers; absent: all */
+  tally(counts?: (writer: number) => boolean): Tally;
   /** Acknowledged and not there, once everything that is there is known. */
   isLost(writer: number, seq: number): boolean;
 }
@@ -49,10 +50,11 @@ export function createKeyTable(runId: string, writers: number): KeyTable {
       table.codes[seq] = code | presentBit;
       return true;
     },
-    tally() {
+    tally(counts = () => true) {
       let [acknowledged, lost, unknown, resurrected] = [0, 0, 0, 0];
       const lostKeys: string[] = [];
       tables.forEach((table, writer) => {
+        if (!counts(writer)) return;
         for (let seq = 1; seq <= table.last; seq++) {
           const code = table.codes[seq] ?? 0;
           const isPresent = (code & presentBit) !== 0;

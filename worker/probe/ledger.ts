@@ -1,12 +1,21 @@
-import { type Linearizability, type ProbeKey, RollgateError, type WriteLedger } from '../../core/index.js';
+import {
+  type Gap,
+  type GroupId,
+  type Linearizability,
+  type ProbeKey,
+  RollgateError,
+  type WriteLedger,
+} from '../../core/index.js';
 import { createSessionClock, type History, historyOf, type Journals } from './history.js';
 import type { Step } from './journal.js';
 import { createKeyTable, inOrder, type KeyTable, type Tally } from './keys.js';
-import { createBuckets, createPauses, gapOf, type Span } from './pauses.js';
+import { createBuckets, createPauses, gapOf, kept, type Span } from './pauses.js';
 
 /** What the probe has left behind, and what the cluster holds. */
 export interface ProbeRecord extends Journals {
   readonly runId: string;
+  /** Writer `w` kept to `groups[w % groups.length]`, reader `r` to `groups[r]`. Absent: all clients were one crowd. */
+  readonly groups?: readonly GroupId[];
   /** Session → the last moment at which it was seen alive, ms since 1970. */
   readonly seenAlive: ReadonlyMap<number, number>;
   /** When the probe was told to stop, or now: until then it should have been alive. ms since 1970. */
@@ -40,7 +49,7 @@ export async function computeLedger(record: ProbeRecord): Promise<WriteLedger> {
   const keys = createKeyTable(record.runId, record.writers.length);
   const view = createClientView(record);
   const clock = createSessionClock();
-  await inOrder([...record.writers, record.reader], (client, step) => {
+  await inOrder([...record.writers, ...record.readers], (client, step) => {
     if (client < record.writers.length && step.kind !== 'end') keys.record(client, step.seq, step.kind);
     view.see(client, step);
     clock.see(step);
@@ -67,8 +76,32 @@ export async function computeLedger(record: ProbeRecord): Promise<WriteLedger> {
     ...tally,
     ...(tally.lost > 0 && { lostBetween: await lostBetween(record, keys) }),
     ...view.seen(),
+    ...(record.groups && { groups: groupsOf(record.groups, record.writers.length, keys, view.crowds) }),
     linearizability,
   };
+}
+
+/** Write gaps of all groups together. The ledger is part of the state of a run, which must stay small. */
+const gapsOfGroups = 200;
+const fewestGaps = 3;
+
+function groupsOf(
+  ids: readonly GroupId[],
+  writers: number,
+  keys: KeyTable,
+  crowds: readonly Crowd[],
+): WriteLedger['groups'] {
+  const most = Math.max(fewestGaps, Math.floor(gapsOfGroups / ids.length));
+  return ids.map((id, i) => {
+    const { acknowledged, lost, unknown } = keys.tally((writer) => writer % ids.length === i);
+    const { writes, reads, longestWait } = crowdOf(crowds, i);
+    return {
+      ...{ id, writers: Math.ceil((writers - i) / ids.length), acknowledged, lost, unknown },
+      writeGaps: writes.longest.slice(0, most).map(gapOf),
+      readGaps: reads.longest.slice(0, 1).map(gapOf),
+      longestWait: longestWait && waitOf(longestWait),
+    };
+  });
 }
 
 /** Gone through once more: when every write was acknowledged is not kept, and seldom is one lost. */
@@ -89,14 +122,46 @@ async function lostBetween(
   return { from: new Date(from).toISOString(), to: new Date(to).toISOString() };
 }
 
+type Wait = Span & { readonly client: number };
+
+/** Clients that stand in for each other: while one of them is answered, there is no pause. */
+interface Crowd {
+  readonly group: GroupId | undefined;
+  readonly writes: ReturnType<typeof createPauses>;
+  readonly reads: ReturnType<typeof createPauses>;
+  longestWait?: Wait;
+}
+
+/** @param client the number of a writer, or that of a reader */
+function crowdOf(crowds: readonly Crowd[], client: number): Crowd {
+  const crowd = crowds[client % crowds.length];
+  if (!crowd) throw new RangeError('a record of the probe has no reader');
+  return crowd;
+}
+
+const lengthOf = ({ from, to }: Span): number => to - from;
+const waitOf = (wait: Wait) => ({ ...gapOf(wait), client: `writer-${wait.client}` });
+const named = ({ group }: Crowd): Pick<Gap, 'group'> => (group === undefined ? {} : { group });
+
+/** The longest pauses that any one crowd saw, the longest first. */
+const longestOf = (crowds: readonly Crowd[], what: 'writes' | 'reads'): Gap[] =>
+  crowds
+    .flatMap((crowd) => crowd[what].longest.map((span) => ({ span, crowd })))
+    .sort((a, b) => lengthOf(b.span) - lengthOf(a.span))
+    .slice(0, kept)
+    .map(({ span, crowd }) => ({ ...gapOf(span), ...named(crowd) }));
+
 /** What the clients saw: pauses, waits and seconds, session by session. */
-function createClientView({ writers, seenAlive, until, running }: ProbeRecord) {
-  const writes = createPauses();
-  const reading = createPauses();
+function createClientView({ writers, readers, groups, seenAlive, until, running }: ProbeRecord) {
+  const crowds = readers.map((_, i): Crowd => ({
+    group: groups?.[i],
+    writes: createPauses(),
+    reads: createPauses(),
+  }));
   const buckets = createBuckets();
   const waiting: (number | undefined)[] = writers.map(() => undefined);
   const observed: Span[] = [];
-  let longestWait: (Span & { client: number }) | undefined;
+  let longestWait: Wait | undefined;
   let reads = 0;
   let session = 0;
   let first: number | undefined;
@@ -107,15 +172,20 @@ function createClientView({ writers, seenAlive, until, running }: ProbeRecord) {
     const from = waiting[client];
     waiting[client] = undefined;
     if (from === undefined) return;
-    if (!longestWait || to - from > longestWait.to - longestWait.from) longestWait = { client, from, to };
+    const crowd = crowdOf(crowds, client);
+    if (!crowd.longestWait || to - from > lengthOf(crowd.longestWait))
+      crowd.longestWait = { client, from, to };
+    if (!longestWait || to - from > lengthOf(longestWait)) longestWait = { client, from, to };
   };
 
   const stop = (at: number): void => {
     if (stopping) return;
     stopping = true;
-    const ms = writes.over(at);
-    if (ms > 0) buckets.paused(at, ms);
-    reading.over(at);
+    for (const crowd of crowds) {
+      const ms = crowd.writes.over(at);
+      if (ms > 0) buckets.paused(at, ms);
+      crowd.reads.over(at);
+    }
   };
 
   const endSession = (): void => {
@@ -136,6 +206,7 @@ function createClientView({ writers, seenAlive, until, running }: ProbeRecord) {
   };
 
   const seeWriter = (client: number, step: Step): void => {
+    const { writes } = crowdOf(crowds, client);
     switch (step.kind) {
       case 'intent':
         waiting[client] ??= step.at;
@@ -156,7 +227,8 @@ function createClientView({ writers, seenAlive, until, running }: ProbeRecord) {
     }
   };
 
-  const seeReader = (step: Step): void => {
+  const seeReader = (reader: number, step: Step): void => {
+    const reading = crowdOf(crowds, reader).reads;
     if (step.kind === 'intent' && !stopping) reading.attempted(step.at);
     if (step.kind === 'end') stop(step.at);
     if (step.kind !== 'acknowledged') return;
@@ -178,13 +250,14 @@ function createClientView({ writers, seenAlive, until, running }: ProbeRecord) {
       if (step.session !== session) beginSession(step);
       last = Math.max(last, step.at);
       if (client < writers.length) seeWriter(client, step);
-      else seeReader(step);
+      else seeReader(client - writers.length, step);
     },
     endOfRecord: endSession,
+    crowds,
     seen: (): Omit<WriteLedger, keyof Tally | 'lostBetween'> => ({
-      writeGaps: writes.longest.map(gapOf),
-      readGaps: reading.longest.map(gapOf),
-      longestWait: longestWait && { ...gapOf(longestWait), client: `writer-${longestWait.client}` },
+      writeGaps: longestOf(crowds, 'writes'),
+      readGaps: longestOf(crowds, 'reads'),
+      longestWait: longestWait && { ...waitOf(longestWait), ...named(crowdOf(crowds, longestWait.client)) },
       reads,
       writers: writers.length,
       startedAt: new Date(observed[0]?.from ?? until).toISOString(),

@@ -12,7 +12,7 @@ export const gapOf = ({ from, to }: Span): Gap => ({
   to: new Date(to).toISOString(),
 });
 
-const kept = 20;
+export const kept = 20;
 
 /** The longest spans seen, the longest first, at most twenty. */
 export function createLongest() {

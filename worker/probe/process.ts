@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { type Logger, pino } from 'pino';
@@ -6,6 +7,7 @@ import { messageOf, RollgateError } from '../../core/index.js';
 import type { AttemptOutcome, ClientLoop, Stage } from './client.js';
 import { anchoredClock, beatEvery, openBeat, readBeat, runClient } from './client.js';
 import { type ProbeConfig, type ProbeLayout, probeLayoutAt, readConfig } from './files.js';
+import { registerOf } from './groups.js';
 import { type Journal, openJournal, type Saw } from './journal.js';
 import { claimSession } from './sessions.js';
 
@@ -22,7 +24,7 @@ interface ProbeProcess {
 const closingGrace = 100;
 
 /**
- * The probe's process: writers and one reader, until it is told to stop (by the signal or the stop file), its
+ * The probe's process: writers and a reader for each group, until it is told to stop (by the signal or the stop file), its
  * lease runs out, or its directory is removed.
  * @returns the exit code
  */
@@ -60,7 +62,7 @@ interface SessionRun {
 }
 
 async function runSession({ layout, config, probe, session, stop, log }: SessionRun): Promise<void> {
-  const { runId, cluster, also, writers, interval, timeout } = config;
+  const { runId, cluster, also, writers, groups, interval, timeout } = config;
   const now = anchoredClock();
   const journals: Journal[] = [];
   const open = (path: string): Journal => {
@@ -69,9 +71,16 @@ async function runSession({ layout, config, probe, session, stop, log }: Session
     return journal;
   };
   const writing = Array.from({ length: writers }, (_, writer) => open(layout.writer(writer)));
-  const reading = open(layout.reader);
+  const reading = layout.readers(config).map(open);
 
   const registers = await probe.registers?.(cluster);
+  if (registers !== undefined && registers % reading.length !== 0) {
+    throw new Error(
+      `the probe of ${cluster.system} has ${registers} registers; ${reading.length} groups need a multiple of ${reading.length}`,
+    );
+  }
+  /** The groups, by their number, that have not acknowledged a write in this session. */
+  const silent = new Set(reading.keys());
   let stage: Stage = 'opens';
   const beat = openBeat(layout, session);
   beat.write(stage, now());
@@ -91,41 +100,52 @@ async function runSession({ layout, config, probe, session, stop, log }: Session
   if (early !== undefined) end(early);
   log.info({ session, pid: process.pid, writers, interval }, 'probe writes');
 
-  const client = (name: string, journal: Journal): Omit<ClientLoop, 'attempt' | 'acknowledged'> => ({
-    name,
-    journal,
-    now,
-    interval,
-    timeout,
-    log,
-    stop: over.signal,
-    connect: () => probe.connect(cluster, { name: `probe ${name}`, also }),
-  });
-  const loops = writing.map((journal, writer) =>
+  const client = (
+    name: string,
+    journal: Journal,
+    number: number,
+  ): Omit<ClientLoop, 'attempt' | 'acknowledged'> => {
+    const group = groups?.[number % groups.length];
+    return {
+      name,
+      journal,
+      now,
+      interval,
+      timeout,
+      log: log.child({ group }),
+      stop: over.signal,
+      connect: () => probe.connect(cluster, { name: `probe ${name}`, also, group }),
+    };
+  };
+  const writes = writing.map((journal, writer) =>
     runClient({
-      ...client(`writer-${writer}`, journal),
-      attempt: (writes, seq) => writes.write({ runId, writer, seq }, timeout),
+      ...client(`writer-${writer}`, journal, writer),
+      attempt: (connected, seq) => connected.write({ runId, writer, seq }, timeout),
       acknowledged: () => {
-        if (stage !== 'opens') return;
+        silent.delete(writer % reading.length);
+        if (stage !== 'opens' || silent.size > 0) return;
         stage = 'works';
         beat.write(stage, now());
       },
     }),
   );
-  loops.push(
+  const reads = reading.map((journal, reader) =>
     runClient({
-      ...client('reader', reading),
-      attempt: async (reads, seq): Promise<AttemptOutcome> => {
+      ...client(groups ? `reader-${reader}` : 'reader', journal, reader),
+      attempt: async (connected, seq): Promise<AttemptOutcome> => {
         if (registers === undefined) {
-          await reads.read(timeout, 0);
+          await connected.read(timeout, 0);
           return { kind: 'acknowledged' };
         }
-        const seen = await reads.read(timeout, seq % registers);
+        const seen = await connected.read(timeout, registerOf(reader, seq, reading.length, registers));
         return { kind: 'acknowledged', saw: sawOf(seen, runId) };
       },
       acknowledged: () => undefined,
     }),
   );
+  const loops = [...writes, ...reads];
+  // Every client listens to it while it pauses.
+  setMaxListeners(loops.length + 1, over.signal);
   // When one client cannot go on (its journal cannot be written), the others end in order.
   for (const loop of loops) loop.catch((error: unknown) => end(messageOf(error)));
   const results = await Promise.allSettled(loops);

@@ -1,5 +1,5 @@
 import { stat } from 'node:fs/promises';
-import { messageOf, RollgateError } from '../../core/index.js';
+import { type GroupId, messageOf, RollgateError } from '../../core/index.js';
 import { readBeat } from './client.js';
 import { isAbsent, type ProbeLayout, readConfig, textOf } from './files.js';
 import { readJournal } from './journal.js';
@@ -15,7 +15,7 @@ export async function readRecord(
   layout: ProbeLayout,
   now: number,
 ): Promise<Omit<ProbeRecord, 'runId' | 'readBack'>> {
-  const { writers } = await readConfig(layout);
+  const { writers, groups } = await readConfig(layout);
   const latest = await latestSession(layout);
   const running = latest !== undefined && latest.state !== 'gone';
   const seenAlive = new Map<number, number>();
@@ -30,13 +30,27 @@ export async function readRecord(
       `Read ${layout.log}.`,
     );
   }
-  // All lengths before anything is read: what is appended later is not part of this record. That of the reader first:
+  // All lengths before anything is read: what is appended later is not part of this record. Those of the readers first:
   // what a read saw was sent before, and so its intent is in the record as well.
-  const reader = await journalOf(layout.reader);
+  const readers = await Promise.all(layout.readers({ groups }).map(journalOf));
   const paths = Array.from({ length: writers }, (_, writer) => layout.writer(writer));
   const journals = await Promise.all(paths.map(journalOf));
   const stopped = Number(await textOf(layout.stopped)) || now;
-  return { writers: journals, reader, seenAlive, running, until: stopped };
+  return { writers: journals, readers, groups, seenAlive, running, until: stopped };
+}
+
+/** The groups that have acknowledged no write in a session which has opened its journals. */
+export async function silentGroups(layout: ProbeLayout, session: number): Promise<GroupId[]> {
+  const { writers, groups } = await readConfig(layout);
+  if (!groups) return [];
+  const heard = new Set<number>();
+  for (let writer = 0; writer < writers; writer++) {
+    for await (const steps of await journalOf(layout.writer(writer))) {
+      if (steps.some((s) => s.session === session && s.kind === 'acknowledged'))
+        heard.add(writer % groups.length);
+    }
+  }
+  return groups.filter((_, i) => !heard.has(i));
 }
 
 /** The journal as long as it is now, however often it is read. */

@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { constants } from 'node:fs';
+import { constants, existsSync } from 'node:fs';
 import { mkdir, open, rm, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
@@ -14,11 +14,20 @@ import {
   type ProbeRunner,
   RollgateError,
 } from '../../core/index.js';
-import { isAbsent, probeLayout, type ProbeLayout, textOf, writeConfig, writeLease } from './files.js';
+import {
+  isAbsent,
+  probeLayout,
+  type ProbeLayout,
+  readConfig,
+  textOf,
+  writeConfig,
+  writeLease,
+} from './files.js';
+import { assign } from './groups.js';
 import { createHistoryChecker } from './history-checker.js';
 import type { HistoryChecker } from './history.js';
 import { computeLedger } from './ledger.js';
-import { readRecord } from './record.js';
+import { readRecord, silentGroups } from './record.js';
 import { latestSession, type Session } from './sessions.js';
 
 export interface ProbeRunnerDependencies {
@@ -107,15 +116,16 @@ interface Wanted {
   readonly ctx: EffectContext;
 }
 
-/** Adopt the living probe or start one, and wait until a write of it has been acknowledged. */
+/** Adopt the living probe or start one, and wait until each group has acknowledged a write of it. */
 async function untilWriting(
   deps: ProbeRunnerDependencies,
   layout: ProbeLayout,
   wanted: Wanted,
 ): Promise<void> {
   const { cluster, runId, options, place, ctx } = wanted;
-  if (!deps.system(cluster.system).probe) throw withoutProbe(cluster);
-  const { writers, interval, timeout, also } = options;
+  const { probe } = deps.system(cluster.system);
+  if (!probe) throw withoutProbe(cluster);
+  const { interval, timeout, also } = options;
   const readyWithin = deps.readyWithinMs ?? 30_000;
   const deadline = performance.now() + readyWithin;
   let launched: LaunchedProbe | undefined;
@@ -128,11 +138,18 @@ async function untilWriting(
     const ended = launched?.ended();
     if (!alive && ended !== undefined) throw await failed(layout, ended);
     if (session?.state !== 'alive' && !launched) {
-      await writeConfig(layout, { cluster, also, runId, writers, interval, timeout });
+      // Journals that are there go on as they were begun, whichever release began them.
+      const { writers, groups } = existsSync(layout.config)
+        ? await readConfig(layout)
+        : assign(probe, cluster, options.writers);
+      await writeConfig(layout, { cluster, also, runId, writers, groups, interval, timeout });
       launched = await launchProbe(deps, layout);
     }
     if (performance.now() > deadline) {
-      throw await failed(layout, `no write was acknowledged within ${readyWithin} ms`);
+      const silent = session?.beat ? await silentGroups(layout, session.session) : [];
+      const where =
+        silent.length === 0 ? '' : ` by ${silent.length === 1 ? 'shard' : 'shards'} ${silent.join(', ')}`;
+      throw await failed(layout, `no write was acknowledged${where} within ${readyWithin} ms`);
     }
     ctx.heartbeat({ probe: session?.beat?.stage ?? 'starting', place });
     await sleep(pollMs);

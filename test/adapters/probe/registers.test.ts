@@ -76,7 +76,7 @@ test('R-PROOF-2: the reader goes round the registers and writes down what it saw
   const result = await ledger();
   expect(result).toMatchObject({ lost: 0, linearizability: { verdict: 'linearizable', registers: 3 } });
   expect(result.linearizability?.operations).toBe(result.acknowledged + result.unknown + result.reads);
-  const text = await readFile(layout.reader, 'utf8');
+  const text = await readFile(join(layout.directory, 'reader.journal'), 'utf8');
   const seen = [...text.matchAll(/^a (\d+) \S+ (\d+):\d+;$/gm)];
   expect(seen.length).toBeGreaterThan(50);
   for (const [, seq, writer] of seen) expect(Number(writer) % 3).toBe(Number(seq) % 3);
@@ -146,10 +146,13 @@ test('R-PROOF-2: what a reader without registers wrote down is left out', async 
   await start();
   await stop();
   const { linearizability } = await ledger();
-  const text = await readFile(layout.reader, 'utf8');
+  const text = await readFile(join(layout.directory, 'reader.journal'), 'utf8');
   const [, last] = /(\d+) \S+ ?\S*;\ne \S+;\n$/.exec(text) ?? [];
   const seq = Number(last) + 1;
   const at = (Date.now() + 1000).toFixed(3);
-  await appendFile(layout.reader, `s 2 ${seq} ${at};\ni ${seq} ${at};\na ${seq} ${at};\n`);
+  await appendFile(
+    join(layout.directory, 'reader.journal'),
+    `s 2 ${seq} ${at};\ni ${seq} ${at};\na ${seq} ${at};\n`,
+  );
   expect((await ledger()).linearizability).toEqual(linearizability);
 });

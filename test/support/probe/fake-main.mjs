@@ -1,6 +1,7 @@
 // The probe's process with a system that is a file: keys are appended to <directory>/store; `outage` in the
 // directory makes it refuse, `hang` makes it not answer, `drop` makes it acknowledge and forget, `stale` makes it read
-// what was there before. With FAKE_REGISTERS it has registers; what they hold is what the file says.
+// what was there before. With FAKE_REGISTERS it has registers; what they hold is what the file says. Its clients
+// can keep to a group: `outage-<group>` and `drop-<group>` are for that one alone, and a register is in one group only.
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -23,18 +24,21 @@ if (is('store')) {
 }
 const probe = {
   registers: () => Promise.resolve(registers),
-  connect: () => ({
+  byGroup: true,
+  connect: ({ nodes }, { group }) => ({
     async write({ writer, seq }) {
       await answer();
-      if (is('outage')) return { kind: 'refused', reason: 'outage, said canary-secret' };
-      if (!is('drop')) {
+      if (is('outage') || is(`outage-${group}`))
+        return { kind: 'refused', reason: 'outage, said canary-secret' };
+      if (!is('drop') && !is(`drop-${group}`)) {
         appendFileSync(join(directory, 'store'), `${writer} ${seq}\n`);
         set(writer, seq);
       }
       return { kind: 'acknowledged' };
     },
     async read(_, register) {
-      if (is('outage')) throw new Error('outage');
+      if (is('outage') || is(`outage-${group}`)) throw new Error('outage');
+      if (group !== undefined && nodes[register % nodes.length].group !== group) return undefined;
       return history[register]?.at(is('stale') ? -20 : -1);
     },
     close: async () => undefined,

@@ -106,10 +106,15 @@ export function batchesOf(steps: readonly Step[], size: number): StepBatches {
 /** The ledger of journals, as the runner computes it. */
 export function ledgerOf(
   writers: readonly (readonly Step[])[],
-  rest: Partial<ProbeRecord> & { reader?: never; reading?: readonly Step[]; batch?: number } = {},
+  rest: Partial<ProbeRecord> & {
+    readers?: never;
+    reading?: readonly Step[]; /** With groups: of each. */
+    readings?: readonly (readonly Step[])[];
+    batch?: number;
+  } = {},
 ): Promise<WriteLedger> {
-  const { reading = [], batch = 7, ...record } = rest;
-  const all = [...writers.flat(), ...reading];
+  const { reading = [], readings = [reading], batch = 7, ...record } = rest;
+  const all = [...writers.flat(), ...readings.flat()];
   const last = all.reduce((latest, step) => Math.max(latest, step.at), start);
   return computeLedger({
     runId,
@@ -121,6 +126,6 @@ export function ledgerOf(
     }),
     ...record,
     writers: writers.map((steps) => batchesOf(steps, batch)),
-    reader: batchesOf(reading, batch),
+    readers: readings.map((steps) => batchesOf(steps, batch)),
   });
 }

@@ -12,7 +12,7 @@ const step = (kind: Step['kind'], seq: number, at: number, rest: Partial<Step> =
 });
 
 async function operations(writers: Step[][], reading: Step[] = [], registers = 3): Promise<Operation[]> {
-  const journals = { writers: writers.map((w) => batchesOf(w, 2)), reader: batchesOf(reading, 3) };
+  const journals = { writers: writers.map((w) => batchesOf(w, 2)), readers: [batchesOf(reading, 3)] };
   const history = historyOf(journals, registers, (s) => s.at);
   const found: Operation[] = [];
   for await (const operation of history.operations) found.push(operation);

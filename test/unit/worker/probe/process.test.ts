@@ -6,6 +6,7 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import {
+  type ClusterSpec,
   type EffectContext,
   type ProbeFacet,
   RollgateError,
@@ -13,6 +14,7 @@ import {
 } from '../../../../core/index.js';
 import { processFacts } from '../../../../platforms/local/running-process.js';
 import { probeLayout, type ProbeLayout, writeLease } from '../../../../worker/probe/files.js';
+import type { Operation } from '../../../../worker/probe/history.js';
 import { createProbeRunner, type ProbeRunnerDependencies } from '../../../../worker/probe/runner.js';
 import { latestSession } from '../../../../worker/probe/sessions.js';
 import { cluster, runId } from '../../../support/probe/simulated-probe.js';
@@ -49,7 +51,7 @@ function runner(rest: Partial<ProbeRunnerDependencies> = {}) {
     throw new Error('only the process connects');
   };
   return createProbeRunner({
-    system: () => ({ probe: { ...facet, connect } }),
+    system: () => ({ probe: { ...facet, connect, byGroup: true } }),
     directory,
     entry: fileURLToPath(new URL('../../../support/probe/fake-main.mjs', import.meta.url)),
     readyWithinMs: 60_000,
@@ -170,6 +172,86 @@ describe('R-PROOF-2: the probe writes in a process of its own', () => {
     expect(result.unknown).toBeGreaterThanOrEqual(3);
     expect(result.lost).toBe(0);
     expect(result.writeGaps[0]?.ms).toBeGreaterThan(1900);
+  });
+});
+
+describe('R-OWN-3: each shard has writers, a reader and gaps of its own', () => {
+  const sharded: ClusterSpec = {
+    ...cluster,
+    nodes: ['a', 'b', 'c'].flatMap((group) => cluster.nodes.map((n) => ({ ...n, id: `${group}1`, group }))),
+  };
+  const begin = (rest?: Partial<ProbeRunnerDependencies>) =>
+    runner(rest).start(sharded, runId, { ...options, writers: 1 }, ctx);
+  const of = (l: WriteLedger, id: string) => l.groups?.find((g) => g.id === id);
+
+  test('one that is dark has the gap, one that drops writes has the loss, and the others have neither', async () => {
+    await begin();
+    await create('outage-b');
+    await create('drop-c');
+    await shown(
+      (l) =>
+        (of(l, 'b')?.writeGaps[0]?.ms ?? 0) > 1500 && (of(l, 'b')?.readGaps[0]?.ms ?? 0) > 1500 && l.lost > 0,
+    );
+    await stop();
+    const result = await ledger();
+    const dark = of(result, 'b')?.writeGaps[0];
+    expect(result.writeGaps[0]).toEqual({ ...dark, group: 'b' });
+    expect(result.readGaps[0]?.group).toBe('b');
+    expect(result.longestWait).toMatchObject({ client: 'writer-1', group: 'b' });
+    for (const id of ['a', 'c']) expect(of(result, id)?.writeGaps[0]?.ms).toBeLessThan(dark?.ms ?? 0);
+    expect(result.writers).toBe(3);
+    expect(result.groups?.map((g) => [g.id, g.writers, g.lost])).toEqual([
+      ['a', 1, 0],
+      ['b', 1, 0],
+      ['c', 1, result.lost],
+    ]);
+  });
+
+  test('the probe does not count as writing while one takes no write, and says which', async () => {
+    await create('outage-b');
+    let error: RollgateError;
+    // The first time it may not have begun to write.
+    do error = await failureOf(begin({ readyWithinMs: 300 }));
+    while (!error.message.includes('by shard '));
+    expect(error.message).toContain('no write was acknowledged by shard b within 300 ms');
+    await remove('outage-b');
+    await begin();
+  });
+
+  test('in the history each read has the register that it was made of, in its own shard', async () => {
+    process.env['FAKE_REGISTERS'] = '6';
+    await runner()
+      .start(sharded, runId, { ...options, writers: 6 }, ctx)
+      .finally(() => delete process.env['FAKE_REGISTERS']);
+    await shown((l) => l.reads > 60);
+    await stop();
+    const seen: Operation[] = [];
+    const connect = () => expect.unreachable('only the process connects');
+    await runner({
+      system: () => ({ probe: { ...facet, connect, registers: () => Promise.resolve(6) } }),
+      async history({ operations, registers }) {
+        for await (const o of operations) if (o.kind === 'read' && o.value !== '') seen.push(o);
+        return { verdict: 'unchecked', operations: seen.length, registers };
+      },
+    }).ledger(sharded, runId, ctx);
+    // Client 6 is the first reader; writer w alone sets register w.
+    expect(new Set(seen.map((o) => `${o.client} ${o.register} ${o.value.split(':')[0]}`))).toEqual(
+      new Set(['6 0 0', '6 3 3', '7 1 1', '7 4 4', '8 2 2', '8 5 5']),
+    );
+  });
+
+  test('R-KEEP-2: journals that were begun without groups go on without them', async () => {
+    const connect = () => expect.unreachable('only the process connects');
+    await begin({ system: () => ({ probe: { ...facet, connect } }) });
+    await stop();
+    const config = await readFile(layout.config, 'utf8');
+    expect(config).not.toContain('"groups"');
+    await begin();
+    await stop();
+    expect(await readFile(layout.config, 'utf8')).toBe(config);
+    const result = await ledger();
+    expect(result).toMatchObject({ writers: 1, lost: 0 });
+    expect(result).not.toHaveProperty('groups');
   });
 });
 

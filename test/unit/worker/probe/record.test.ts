@@ -43,9 +43,11 @@ test('R-PROOF-1: in the record of a probe that goes on, what was read is never a
   const beat = openBeat(layout, 1);
   beat.write('works', 1000);
   beat.close();
-  const [writer, other, reader] = [layout.writer(0), layout.writer(1), layout.reader].map((path) =>
-    openJournal(path, 1, 1000),
-  ) as [Journal, Journal, Journal];
+  const [writer, other, reader] = [
+    layout.writer(0),
+    layout.writer(1),
+    join(layout.directory, 'reader.journal'),
+  ].map((path) => openJournal(path, 1, 1000)) as [Journal, Journal, Journal];
   // Each time that a length is looked at, one more write is acknowledged and read.
   const names: string[] = [];
   looked = (name) => {
