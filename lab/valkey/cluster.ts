@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { mkdir, rm, symlink, writeFile } from 'node:fs/promises';
+import { cp, mkdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -63,11 +63,13 @@ export const valkeyExample = async (file: string): Promise<string[]> => [
 export async function createValkeyCluster(options: ValkeyOptions = {}): Promise<ValkeyCluster> {
   const { name = 'sessions', mode = 'cluster', shards = 3, nodesEach = 3, version = '9.0.3' } = options;
   const adapter = options.adapter ?? (await valkeyExample('adapter.py'));
-  const artifacts: Record<string, { path: string }> = {};
-  for (const each of valkeyVersions)
-    artifacts[each] = { path: (await prepareValkey(each, options.onProgress)).directory };
-  const release = artifacts[version]?.path ?? '';
   const directory = options.directory ?? (await newReachableDirectory('rollgate-valkey-'));
+  // The name of a release's directory says its version.
+  const releaseOf = (of: string): string => join(directory, `valkey-${of}`);
+  for (const each of valkeyVersions)
+    await cp((await prepareValkey(each, options.onProgress)).directory, releaseOf(each), { recursive: true });
+  const artifacts = Object.fromEntries(valkeyVersions.map((each) => [each, { path: releaseOf(each) }]));
+  const release = releaseOf(version);
   const groups = mode === 'cluster' ? 'abcdefghijklm'.split('').slice(0, shards) : ['n'];
   const places: Place[] = [];
   for (const group of groups) {
