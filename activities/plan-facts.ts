@@ -8,6 +8,7 @@ import {
   describeHolder,
   type EffectContext,
   type GroupId,
+  groupsIn,
   type Host,
   isAnothers,
   isCutOff,
@@ -55,7 +56,9 @@ export async function factsOf(
   const around = [...held, ...rehearsed.others, ...(dependents?.obstacles ?? [])];
   const against = withoutEchoes(view, around);
   const pinned = pinArtifacts(cluster.artifacts, artifacts);
-  const { versionRules: rules, ...capabilities } = await offersOf(system, cluster, ctx);
+  const { versionRules: rules, ...offered } = await offersOf(system, cluster, ctx);
+  const groups = system.probe?.byGroup ? groupsIn(cluster).length : 1;
+  const capabilities = { ...offered, ...(groups > 1 && { probedGroups: groups }) };
   return {
     cluster: { ...cluster, artifacts: pinned.artifacts },
     view: { ...view, obstacles: [...view.obstacles, ...against] },

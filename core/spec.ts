@@ -203,7 +203,12 @@ const runFields = {
         .boolean()
         .default(true)
         .describe('Write throughout the run and read back at its end. Default true.'),
-      writers: z.int().min(1).max(64).default(1).describe('Clients that write at once. Default 1.'),
+      writers: z
+        .int()
+        .min(1)
+        .max(64)
+        .default(1)
+        .describe('Clients that write at once; each shard gets at least one. Default 1.'),
       interval: Duration.default(50).describe('Pause between two writes of one writer. Default 50ms.'),
       timeout: Duration.default(5000).describe('A write not answered by then is unknown. Default 5s.'),
     })

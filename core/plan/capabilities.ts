@@ -16,6 +16,8 @@ export interface Capabilities {
   readonly compare?: boolean;
   readonly versionSwitch?: { readonly kind: VersionSwitchFacet['kind']; readonly lowers: boolean };
   readonly probe?: boolean;
+  /** How many groups have writers of their own in the probe; absent: its clients are one crowd. */
+  readonly probedGroups?: number;
   readonly membership?: boolean;
   /** Replicas are told whom to follow, after each start and each move of the primary. */
   readonly attaches?: true;
@@ -32,10 +34,12 @@ export const keptFor = ({
   compare,
   attaches,
   handsOver,
+  probedGroups,
 }: Capabilities): Capabilities => ({
   switchover,
   backup,
   compare,
+  ...(probedGroups !== undefined && { probedGroups }),
   ...(attaches && { attaches }),
   ...(handsOver && { handsOver }),
 });

@@ -49,7 +49,12 @@ export type Draft = Omit<PlanStep, 'approval'>;
 
 export function prepare({ change, capabilities }: PlanInput): Draft {
   const { probe } = change;
-  const writers = probe.writers === 1 ? '1 writer' : `${probe.writers} writers`;
+  const { probedGroups } = capabilities;
+  const crowd = probe.writers === 1 ? '1 writer' : `${probe.writers} writers`;
+  const writers =
+    probedGroups === undefined
+      ? crowd
+      : `${Math.max(probe.writers, probedGroups)} writers spread over ${probedGroups} shards`;
   return {
     id: 'prepare',
     title: 'Prepare',

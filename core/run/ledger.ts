@@ -97,3 +97,7 @@ export interface WriteLedger {
   /** At most 1000 seconds; longer runs are thinned by merging neighbours. */
   readonly buckets: readonly ProbeBucket[];
 }
+
+/** `14 in shard b, 2 in shard c`; empty when none is lost, or there are no groups. */
+export const lostByGroup = (groups: readonly Pick<GroupLedger, 'id' | 'lost'>[] = []): string =>
+  groups.flatMap(({ id, lost }) => (lost > 0 ? [`${lost} in shard ${id}`] : [])).join(', ');

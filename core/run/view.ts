@@ -2,6 +2,7 @@ import type { GateVerdict } from '../gates/gate.js';
 import { kindOf, type RunState } from '../kinds/registry.js';
 import { chaptersOf, clusterOfRun, isOver } from '../pipeline/chapter.js';
 import { chapterName, stageText, undoAcrossStages } from '../pipeline/next-stage.js';
+import { lostByGroup } from './ledger.js';
 import type { NodeStatus, Stall, SwitchoverRecord, SwitchRecord } from './state.js';
 import { drainedIn, endedAtOf, failedWith, isToPause, outcomeOf, phaseOf, waitsFor } from './status.js';
 import { describeUndo } from './undo.js';
@@ -23,13 +24,13 @@ export function viewOf(state: RunState, at: string): ViewBlock[] {
     ],
     stages(state),
     kindOf(state).details?.(state, at) ?? [],
-    nodes(state),
+    withShards(nodes(state), state),
     approval(state),
     caller(state),
     failure(state),
     gates(state),
     [
-      ...state.switchovers.map((h) => line(switchoverText(h))),
+      ...state.switchovers.map((h) => line(switchoverText(h, groupsOf(state).length > 1))),
       ...state.switches.map((s) => line(switchText(s))),
     ],
     leftOver(state),
@@ -161,6 +162,22 @@ function nodes(state: RunState): ViewBlock {
   };
 }
 
+/** Where there are several groups, a table of nodes names that of each, and those of one stand together. */
+function withShards(block: ViewBlock, state: RunState): ViewBlock {
+  const groups = groupsOf(state);
+  if (block.kind !== 'table' || groups.length < 2) return block;
+  const groupOf = (id: string | undefined): string => state.nodes.find((n) => n.id === id)?.group ?? '';
+  return {
+    kind: 'table',
+    head: ['shard', ...block.head],
+    rows: block.rows
+      .map((row) => ({ ...row, cells: [groupOf(row.cells[0]), ...row.cells] }))
+      .sort((a, b) => groups.indexOf(a.cells[0] ?? '') - groups.indexOf(b.cells[0] ?? '')),
+  };
+}
+
+const groupsOf = (state: RunState): string[] => [...new Set(state.nodes.map((n) => n.group))];
+
 /** The command that lets the step that waits begin. */
 export function approveCommand(state: RunState): string | undefined {
   const waiting = waitsFor(state);
@@ -257,8 +274,8 @@ function gates(state: RunState): ViewLine[] {
 const gateText = ({ name, node, verdict, observed, required }: GateVerdict): string =>
   `gate ${name}${node === undefined ? '' : ` ${node}`}: ${verdict}; observed: ${observed}; required: ${required}`;
 
-function switchoverText(h: SwitchoverRecord): string {
-  const parts = [`switchover ${h.from} → ${h.to ?? '?'}: ${h.result}`];
+function switchoverText(h: SwitchoverRecord, named: boolean): string {
+  const parts = [`switchover ${named ? `in shard ${h.group}, ` : ''}${h.from} → ${h.to ?? '?'}: ${h.result}`];
   if (h.epochBefore !== undefined) parts.push(`epoch ${h.epochBefore} → ${h.epochAfter ?? '?'}`);
   if (h.fencePosition) parts.push(`fenced at ${h.fencePosition.text}`);
   if (h.candidatePosition) parts.push(`candidate at ${h.candidatePosition.text}`);
@@ -284,9 +301,11 @@ function switchText({ from, to, how, predicates, clearedAt, at, ...seen }: Switc
 }
 
 export function writesText(writes: NonNullable<RunState['writes']>): string {
-  const gap = writes.writeGaps[0]?.ms;
+  const [gap] = writes.writeGaps;
+  const longest = gap ? `${gap.ms} ms${gap.group === undefined ? '' : ` (shard ${gap.group})`}` : 'none';
+  const where = lostByGroup(writes.groups);
   const dark = (writes.unobserved ?? []).reduce((sum, g) => sum + g.ms, 0);
-  return `writes acknowledged ${writes.acknowledged}, lost ${writes.lost}, unknown ${writes.unknown}, longest gap ${gap === undefined ? 'none' : `${gap} ms`}${dark > 0 ? `, NOT OBSERVED for ${dark} ms` : ''}`;
+  return `writes acknowledged ${writes.acknowledged}, lost ${writes.lost}${where === '' ? '' : ` (${where})`}, unknown ${writes.unknown}, longest gap ${longest}${dark > 0 ? `, NOT OBSERVED for ${dark} ms` : ''}`;
 }
 
 function leftOver(state: RunState): ViewLine[] {

@@ -27,12 +27,13 @@ export function printEnd(state: RunState, wanted: { expected: Outcome; kills: nu
   const summary = summarize(state);
   console.log(`\n${renderText(summary)}`);
   const lost = state.writes?.lost;
+  const shard = state.writes?.writeGaps[0]?.group;
   const history = state.writes?.linearizability;
   const promises: [boolean, string][] = [
     [outcomeOf(state) === wanted.expected, `outcome ${outcomeOf(state)} (expected ${wanted.expected})`],
     [
       lost === 0,
-      `acknowledged ${state.writes?.acknowledged ?? 'unknown'}, lost ${lost ?? 'unknown'}, longest write gap ${state.writes?.writeGaps[0]?.ms ?? 'unknown'} ms`,
+      `acknowledged ${state.writes?.acknowledged ?? 'unknown'}, lost ${lost ?? 'unknown'}, longest write gap ${state.writes?.writeGaps[0]?.ms ?? 'unknown'} ms${shard === undefined ? '' : ` (shard ${shard})`}`,
     ],
     [(state.writes?.acknowledged ?? 0) > 0, 'writes were acknowledged at all'],
     [

@@ -37,9 +37,9 @@ export const formatValue = (value: string): string => (value === '' ? '(empty)' 
 
 export const msBetween = (from: string, to: string): number => Math.max(0, Date.parse(to) - Date.parse(from));
 
-/** `during switchover/default`, `between steps`. */
-export const formatDuring = (step: string | null): string =>
-  step === null || step === betweenSteps ? betweenSteps : `during ${step}`;
+/** `during switchover/default`, `between steps`, `in shard b, during replace/b2`. */
+export const formatDuring = (step: string | null, group?: string): string =>
+  `${group === undefined ? '' : `in shard ${group}, `}${step === null || step === betweenSteps ? betweenSteps : `during ${step}`}`;
 
 /** `17.5 → 17.10`, the way the run really went; one version where it never was to change. */
 export function formatVersions(node: Summary['nodes'][number], direction: Summary['direction']): string {

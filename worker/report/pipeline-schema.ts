@@ -29,9 +29,15 @@ const Writes = z.strictObject({
   lost: Count.describe('Each looked for at the end of its own chapter.'),
   unknown: Count,
   resurrected: Count,
-  longestGapMs: Ms.nullable().describe('Within a chapter, over all clients.'),
+  longestGapMs: Ms.nullable().describe(
+    'Within a chapter, over all clients; with shards, of any one of them.',
+  ),
   longestGapDuring: z
-    .strictObject({ chapter: z.string().describe('Its run id.'), step: z.string() })
+    .strictObject({
+      chapter: z.string().describe('Its run id.'),
+      step: z.string(),
+      group: z.string().optional().describe('Its shard, where there are several.'),
+    })
     .nullable(),
   between: z
     .array(

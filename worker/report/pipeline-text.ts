@@ -193,6 +193,6 @@ export function formatLongestGap(
   { longestGapMs, longestGapDuring }: NonNullable<PipelineSummary['writes']>,
 ): string {
   if (longestGapMs === null || longestGapDuring === null) return 'not known';
-  const { chapter, step } = longestGapDuring;
-  return `${Math.round(longestGapMs)} ms (${nameOfChapter(pipeline, chapter)}, ${formatDuring(step)})`;
+  const { chapter, step, group } = longestGapDuring;
+  return `${Math.round(longestGapMs)} ms (${nameOfChapter(pipeline, chapter)}, ${formatDuring(step, group)})`;
 }

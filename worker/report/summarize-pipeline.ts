@@ -71,7 +71,16 @@ function writesOver(chapters: readonly Summary[]): PipelineSummary['writes'] {
   const gaps = measured.flatMap(({ chapter, writes }) =>
     writes.longestGapMs === null || writes.longestGapDuring === null
       ? []
-      : [{ ms: writes.longestGapMs, during: { chapter, step: writes.longestGapDuring } }],
+      : [
+          {
+            ms: writes.longestGapMs,
+            during: {
+              chapter,
+              step: writes.longestGapDuring,
+              ...(writes.longestGapGroup !== undefined && { group: writes.longestGapGroup }),
+            },
+          },
+        ],
   );
   const longest = gaps.reduce<(typeof gaps)[number] | undefined>(
     (a, b) => (a && a.ms >= b.ms ? a : b),

@@ -1,6 +1,7 @@
 import {
   documentOf,
   type Gap,
+  type GroupLedger,
   lossWindowOf,
   type MigrationState,
   type RunState,
@@ -35,26 +36,67 @@ export function writesOf(
   { steps }: RunState,
   asOf: string,
 ): NonNullable<Summary['writes']> {
-  const when = (gap: Gap | undefined): string | null => (gap ? during(gap, steps, asOf) : null);
-  const write = longest(writes.writeGaps);
-  const read = longest(writes.readGaps);
-  const { writeGaps, longestWait, unobserved = [] } = writes;
   const { acknowledged, lost, unknown, resurrected, lostKeys, lostBetween, reads, writers } = writes;
-  const { linearizability, startedAt, endedAt } = writes;
+  const { linearizability, startedAt, endedAt, groups, unobserved = [] } = writes;
+  const when = (gap: Gap | undefined): string | null => (gap ? during(gap, steps, asOf) : null);
   const named = (gaps: readonly Gap[]) => gaps.map((gap) => ({ ...gap, during: during(gap, steps, asOf) }));
-  return {
-    ...{ acknowledged, lost, unknown, resurrected, lostKeys, lostBetween, reads, writers },
-    ...{ linearizability, startedAt, endedAt },
-    longestGapMs: write?.ms ?? null,
-    longestGapDuring: when(write),
-    longestReadGapMs: read?.ms ?? null,
-    longestReadGapDuring: when(read),
+  const pauses = ({ writeGaps, readGaps, longestWait }: GroupLedger | WriteLedger) => ({
+    longestGapMs: longest(writeGaps)?.ms ?? null,
+    longestGapDuring: when(longest(writeGaps)),
+    longestReadGapMs: longest(readGaps)?.ms ?? null,
+    longestReadGapDuring: when(longest(readGaps)),
     longestWaitMs: longestWait?.ms ?? null,
     longestWaitDuring: when(longestWait),
     gaps: named(writeGaps),
+  });
+  return {
+    ...{ acknowledged, lost, unknown, resurrected, lostKeys, lostBetween, reads, writers },
+    ...{ linearizability, startedAt, endedAt },
+    ...pauses(writes),
     unobserved: named(unobserved),
+    ...(groups && {
+      longestGapGroup: longest(writes.writeGaps)?.group,
+      longestReadGapGroup: longest(writes.readGaps)?.group,
+      longestWaitGroup: writes.longestWait?.group,
+      groups: groups.map((g) => ({
+        ...{ id: g.id, writers: g.writers, acknowledged: g.acknowledged, lost: g.lost, unknown: g.unknown },
+        ...pauses({ ...g, writeGaps: keptGaps(g, writes) }),
+      })),
+    }),
   };
 }
+
+/** The longest write gaps of a group. Of one among very many, those of the whole run may have more than its own list. */
+function keptGaps({ id, writeGaps }: GroupLedger, writes: WriteLedger): readonly Gap[] {
+  const ofRun = writes.writeGaps.filter((g) => g.group === id);
+  return ofRun.length > writeGaps.length ? ofRun : writeGaps.map((gap) => ({ ...gap, group: id }));
+}
+
+/**
+ * What a switchover has cost the writers of its own group. With several groups the seconds of the probe's record say
+ * nothing about that, and neither do the gaps of clients that did not keep to one.
+ */
+export function gapOfSwitchover(
+  switchover: SwitchoverRecord,
+  { writes, nodes }: RunState,
+  asOf: string,
+): Pick<Summary['switchovers'][number], 'writeGapMs' | 'writeGapAtMostMs'> {
+  const { group, writeGapMs, startedAt, endedAt = asOf } = switchover;
+  if (!writes) return { writeGapMs };
+  if (nodes.every((n) => n.group === group))
+    return { writeGapMs: gapDuring(switchover, writes, asOf) ?? writeGapMs };
+  const own = writes.groups?.find((g) => g.id === group);
+  const span = { from: startedAt, to: endedAt };
+  const watched = overlapMs({ from: writes.startedAt, to: writes.endedAt }, span) > 0;
+  if (!own || !watched || isUnobserved(span, writes)) return { writeGapMs };
+  const gaps = keptGaps(own, writes);
+  const gap = longest(gaps.filter((g) => overlapMs(g, span) > 0));
+  return gap ? { writeGapMs: gap.ms } : { writeGapAtMostMs: gaps.at(-1)?.ms };
+}
+
+/** What nobody watched has no figure, however short the pauses were that somebody saw. */
+const isUnobserved = (span: Span, { unobserved = [] }: WriteLedger): boolean =>
+  unobserved.some((g) => overlapMs(g, span) > 0);
 
 const longest = (gaps: readonly Gap[]): Gap | undefined =>
   gaps.reduce<Gap | undefined>((best, gap) => (best && best.ms >= gap.ms ? best : gap), undefined);
@@ -64,14 +106,13 @@ const longest = (gaps: readonly Gap[]): Gap | undefined =>
  * longest gaps only: when none of them overlaps, the seconds of the probe's record say how long the pauses were that
  * ended in that time.
  */
-export function gapDuring(
+function gapDuring(
   pause: Pick<SwitchoverRecord, 'startedAt' | 'endedAt'>,
   writes: WriteLedger,
   asOf: string,
 ): number | undefined {
   const span = { from: pause.startedAt, to: pause.endedAt ?? asOf };
-  // What nobody watched has no figure, however short the pauses were that somebody saw.
-  if (writes.unobserved?.some((g) => overlapMs(g, span) > 0) === true) return undefined;
+  if (isUnobserved(span, writes)) return undefined;
   const gap = longest(writes.writeGaps.filter((g) => overlapMs(g, span) > 0));
   if (gap) return gap.ms;
   const ended = writes.buckets.filter((bucket, i) => {

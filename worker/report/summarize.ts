@@ -1,7 +1,7 @@
 import { type FormationRunState, migrationIn, type NodeProgress, type RunState } from '../../core/index.js';
 import { kindOfSpec } from '../../core/kinds/registry.js';
 import { endedAtOf, failedWith, outcomeOf, phaseOf, waitsFor } from '../../core/run/status.js';
-import { gapDuring, measurementOf, migrationOf, writesOf } from './summarize-writes.js';
+import { gapOfSwitchover, measurementOf, migrationOf, writesOf } from './summarize-writes.js';
 import type { Summary } from './summary-schema.js';
 
 /**
@@ -45,7 +45,7 @@ export function summarize(state: RunState): Summary {
       how: plan?.means?.switchover,
       fencePosition: h.fencePosition?.text,
       candidatePosition: h.candidatePosition?.text,
-      writeGapMs: state.writes ? (gapDuring(h, state.writes, asOf) ?? h.writeGapMs) : h.writeGapMs,
+      ...gapOfSwitchover(h, state, asOf),
     })),
     switch: switches.at(-1),
     switches,

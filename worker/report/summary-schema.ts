@@ -257,7 +257,10 @@ const Switchover = z.strictObject({
     'How long the clients of a router that holds them have waited at most, their connections to the new primary included.',
   ),
   writeGapMs: Ms.optional().describe(
-    'The longest write gap that overlaps the switchover; absent if not measured.',
+    'The longest write gap of its group that overlaps the switchover; absent if not measured.',
+  ),
+  writeGapAtMostMs: Ms.optional().describe(
+    'In place of writeGapMs, with several groups: its gap is not among the longest that were kept of its group, and so not longer than this.',
   ),
   startedAt: Time,
   fencedAt: Time.optional(),
@@ -274,7 +277,25 @@ const Gate = z.strictObject({
   at: Time,
 });
 
-const Gap = z.strictObject({ ms: Ms, from: Time, to: Time, during: z.string() });
+const OfGroup = z.string().optional().describe('Whose clients saw it; absent: there are no `groups`.');
+
+const Gap = z.strictObject({ ms: Ms, from: Time, to: Time, during: z.string(), group: OfGroup });
+
+/** What the clients of one replication group saw (R-OWN-3). */
+const GroupWrites = z.strictObject({
+  id: z.string(),
+  writers: Count,
+  acknowledged: Count,
+  lost: Count,
+  unknown: Count,
+  longestGapMs: Ms.nullable(),
+  longestGapDuring: z.string().nullable(),
+  longestReadGapMs: Ms.nullable(),
+  longestReadGapDuring: z.string().nullable(),
+  longestWaitMs: Ms.nullable(),
+  longestWaitDuring: z.string().nullable(),
+  gaps: z.array(Gap).describe('Its longest write gaps, longest first.'),
+});
 
 const Linearizability = z.strictObject({
   verdict: z.enum(['linearizable', 'violated', 'unchecked']),
@@ -293,18 +314,27 @@ const Writes = z.strictObject({
     .strictObject({ from: Time, to: Time })
     .optional()
     .describe('When the first and the last of them were acknowledged; absent: none is lost.'),
-  longestGapMs: Ms.nullable().describe('Between two acknowledged writes over all clients.'),
+  longestGapMs: Ms.nullable().describe(
+    'Between two acknowledged writes over all clients; with `groups`, of any one group.',
+  ),
   longestGapDuring: z.string().nullable(),
+  longestGapGroup: OfGroup,
   longestReadGapMs: Ms.nullable(),
   longestReadGapDuring: z.string().nullable(),
+  longestReadGapGroup: OfGroup,
   longestWaitMs: Ms.nullable().describe('Of any one client, from its first attempt to the acknowledgement.'),
   longestWaitDuring: z.string().nullable(),
+  longestWaitGroup: OfGroup,
   gaps: z.array(Gap).describe('The longest write gaps, longest first.'),
   unobserved: z
     .array(Gap)
     .describe('When no probe was alive: nothing is known of clients then, and no gap is told.'),
   reads: Count,
   writers: Count,
+  groups: z
+    .array(GroupWrites)
+    .optional()
+    .describe('Each shard by itself; absent: there is one, or the clients of the system cannot keep to one.'),
   linearizability: Linearizability.optional().describe(
     "Whether one order of all writes and reads explains every read; absent: the system's probe has no registers.",
   ),

@@ -1,4 +1,5 @@
 import { comparisonsIn } from '../../core/kinds/storage-change/kind.js';
+import { lostByGroup } from '../../core/run/ledger.js';
 import { aligned } from '../../core/text.js';
 import {
   byManager,
@@ -21,6 +22,7 @@ import {
   whyNotMeasured,
 } from './format.js';
 import { cutLines, formatLossWindow, formatSide, migrationLines, moveLines } from './migration-text.js';
+import { formatGapOf, formatSwitchover, nodesByShard, shardsOf } from './shards.js';
 import type { Summary } from './summary-schema.js';
 
 const labelWidth = 11;
@@ -45,10 +47,14 @@ export function renderText(summary: Summary): string {
     labelled('migration', migrationLines(summary)),
     labelled('cuts', cutLines(summary)),
     labelled('switches', moveLines(summary)),
-    labelled('switchover', summary.switchovers.flatMap(switchover)),
+    labelled(
+      'switchover',
+      summary.switchovers.flatMap((h) => switchover(h, summary)),
+    ),
     labelled('level', switchLines(summary)),
     labelled('backups', backupLines(summary)),
     labelled('writes', writes(summary)),
+    shards(summary),
     labelled(
       'gates',
       summary.gates
@@ -112,6 +118,7 @@ function lostWrites(measured: NonNullable<Summary['writes']>, migration: Summary
   const window = migration && formatLossWindow(migration);
   return [
     `!! ${measured.lost} ACKNOWLEDGED ${measured.lost === 1 ? 'WRITE IS' : 'WRITES ARE'} LOST (of ${measured.acknowledged})`,
+    ...(measured.groups ? [`!! ${lostByGroup(measured.groups)}`] : []),
     ...(measured.lostBetween
       ? [`!! acknowledged ${formatSpan(measured.lostBetween.from, measured.lostBetween.to)} UTC`]
       : []),
@@ -172,7 +179,9 @@ function nodes(summary: Summary): string[] {
       ]),
     ]);
   }
-  const rows = summary.nodes.map((n) => [
+  const sharded = shardsOf(summary).length > 0;
+  const rows = nodesByShard(summary).map((n) => [
+    ...(sharded ? [n.group] : []),
     n.id,
     formatRole(n),
     formatVersions(n, summary.direction),
@@ -180,12 +189,13 @@ function nodes(summary: Summary): string[] {
     n.startedAt === undefined ? '' : formatMs(msBetween(n.startedAt, n.endedAt ?? summary.asOf)),
     formatRemarks(n),
   ]);
-  return aligned([['node', 'role', 'version', 'status', 'took', ''], ...rows]);
+  return aligned([[...(sharded ? ['shard'] : []), 'node', 'role', 'version', 'status', 'took', ''], ...rows]);
 }
 
-function switchover(h: Summary['switchovers'][number]): string[] {
+function switchover(h: Summary['switchovers'][number], summary: Summary): string[] {
   const epoch = h.epochBefore === undefined ? '' : `  epoch ${h.epochBefore} → ${h.epochAfter ?? '?'}`;
-  const gap = h.writeGapMs === undefined ? '' : `  write gap ${Math.round(h.writeGapMs)} ms`;
+  const measured = formatGapOf(h);
+  const gap = measured === undefined ? '' : `  write gap ${measured}`;
   const waited = h.clientsWaitedMs === undefined ? '' : `  clients waited ${h.clientsWaitedMs} ms`;
   const positions =
     h.fencePosition === undefined
@@ -195,19 +205,33 @@ function switchover(h: Summary['switchovers'][number]): string[] {
             `transferred at ${formatClock(h.promotedAt)}: ${h.how === 'transfer' ? 'the new epoch is the fence, nothing was stopped' : byManager}`,
           ]
       : [`fenced at ${h.fencePosition}, the candidate had applied ${h.candidatePosition ?? 'nothing known'}`];
-  return [`${h.from} → ${h.to ?? '?'}  ${h.result}${epoch}${gap}${waited}`, ...positions];
+  return [`${formatSwitchover(h, summary)}  ${h.result}${epoch}${gap}${waited}`, ...positions];
+}
+
+const figure = (ms: number | null, step: string | null, group?: string): string =>
+  ms === null ? 'not known' : `${Math.round(ms)} ms (${formatDuring(step, group)})`;
+
+function shards({ writes: measured }: Summary): string[] {
+  if (!measured?.groups) return [];
+  return aligned([
+    ['shard', 'acknowledged', 'lost', 'unknown', 'longest write gap', 'longest read gap'],
+    ...measured.groups.map((g) => [
+      g.id,
+      ...[g.acknowledged, g.lost, g.unknown].map(String),
+      figure(g.longestGapMs, g.longestGapDuring),
+      g.longestReadGapMs === null ? 'not known' : `${Math.round(g.longestReadGapMs)} ms`,
+    ]),
+  ]);
 }
 
 function writes(summary: Summary): string[] {
   const w = summary.writes;
   if (!w) return [whyNotMeasured(summary.measurement)];
-  const figure = (ms: number | null, step: string | null): string =>
-    ms === null ? 'not known' : `${Math.round(ms)} ms (${formatDuring(step)})`;
   return [
-    `acknowledged ${w.acknowledged}, lost ${w.lost}, longest write gap ${figure(w.longestGapMs, w.longestGapDuring)}`,
+    `acknowledged ${w.acknowledged}, lost ${w.lost}, longest write gap ${figure(w.longestGapMs, w.longestGapDuring, w.longestGapGroup)}`,
     `unknown ${w.unknown}, resurrected ${w.resurrected}`,
-    `longest wait of one client ${figure(w.longestWaitMs, w.longestWaitDuring)}`,
-    `longest read gap ${figure(w.longestReadGapMs, w.longestReadGapDuring)}`,
+    `longest wait of one client ${figure(w.longestWaitMs, w.longestWaitDuring, w.longestWaitGroup)}`,
+    `longest read gap ${figure(w.longestReadGapMs, w.longestReadGapDuring, w.longestReadGapGroup)}`,
     ...(w.linearizability ? [`linearizable: ${formatLinearizability(w.linearizability)}`] : []),
     ...w.unobserved.map(
       (g) =>

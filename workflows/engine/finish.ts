@@ -1,6 +1,7 @@
 import { CancellationScope } from '@temporalio/workflow';
 import { endGates } from '../../core/gates/of-step.js';
 import { kindOf, type RunState } from '../../core/kinds/registry.js';
+import { lostByGroup } from '../../core/run/ledger.js';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
 import { nextStage } from '../../core/pipeline/next-stage.js';
 import type { Stall } from '../../core/run/state.js';
@@ -82,10 +83,10 @@ export async function finish(run: Run, wanted: Ending): Promise<void> {
     }
     if (state.writes && state.writes.lost > 0) {
       outcome = 'failed';
-      const { acknowledged, lost } = state.writes;
+      const { acknowledged, lost, groups } = state.writes;
       const found = kindOf(state).acceptedLoss?.(state) ?? {
         code: 'WRITES_LOST',
-        message: `${lost} of ${acknowledged} acknowledged writes are not in the cluster`,
+        message: `${lost} of ${acknowledged} acknowledged writes are not in the cluster${groups ? `: ${lostByGroup(groups)}` : ''}`,
         remedy:
           'Stop relying on this cluster, keep every data directory, and compare the keys in lostKeys with the nodes.',
       };

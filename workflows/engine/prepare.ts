@@ -74,8 +74,9 @@ export async function startProbe(run: Run): Promise<void> {
     },
     { kind: 'stop-probe' },
   );
-  await runProbe(run, `start the probe with ${probe.writers} writers`);
-  addEvent(run, 'probe', `the probe writes with ${probe.writers} writers`);
+  const writers = Math.max(probe.writers, run.state.plan?.means?.probedGroups ?? 1);
+  await runProbe(run, `start the probe with ${writers} writers`);
+  addEvent(run, 'probe', `the probe writes with ${writers} writers`);
 }
 
 /** Start the probe, or see that it still writes: it may have died, or its time was over during a long approval. */

@@ -13,6 +13,7 @@ const badges: readonly (readonly [keyof typeof pages, string])[] = [
   ['a run', green],
   ['a run that failed', red],
   ['a run in progress', blue],
+  ['a run on three shards', green],
   ['a migration', green],
   ['a pipeline', green],
 ];

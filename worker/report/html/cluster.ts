@@ -9,6 +9,7 @@ import {
   msBetween,
 } from '../format.js';
 import { formatSide } from '../migration-text.js';
+import { nodesByShard, shardsOf } from '../shards.js';
 import type { Summary } from '../summary-schema.js';
 import { html, type Markup, table } from './markup.js';
 
@@ -16,11 +17,13 @@ export function nodesSection(summary: Summary): Markup | undefined {
   const { migration } = summary;
   if (summary.nodes.length === 0) return undefined;
   if (migration) return nodesOfBoth(summary.nodes, migration);
+  const sharded = shardsOf(summary).length > 0;
   return html`<section>
     <h2>Nodes</h2>
     ${table(
-      ['node', 'role', 'version', 'reports', 'status', 'took'],
-      summary.nodes.map((n) => [
+      [...(sharded ? ['shard'] : []), 'node', 'role', 'version', 'reports', 'status', 'took'],
+      nodesByShard(summary).map((n, i, all) => [
+        ...(sharded ? [html`${all[i - 1]?.group !== n.group && html`<b>${n.group}</b>`}`] : []),
         html`<b>${n.id}</b>`,
         html`${formatRole(n)}`,
         html`${formatVersions(n, summary.direction)}`,

@@ -1,4 +1,5 @@
 import { kindNamed } from '../../../core/kinds/registry.js';
+import { lostByGroup } from '../../../core/run/ledger.js';
 import {
   formatAim,
   formatAmount,
@@ -59,7 +60,7 @@ export function figures(summary: Summary): Markup {
       tile(
         'acknowledged writes',
         formatCount(writes.acknowledged),
-        `by ${writes.writers} ${writes.writers === 1 ? 'writer' : 'writers'}`,
+        `by ${writes.writers} ${writes.writers === 1 ? 'writer' : 'writers'}${writes.groups ? ` on ${writes.groups.length} shards` : ''}`,
       ),
     writes &&
       tile(
@@ -79,13 +80,13 @@ export function figures(summary: Summary): Markup {
       tile(
         'longest write gap',
         ms(writes.longestGapMs),
-        writes.longestGapMs === null ? '' : formatDuring(writes.longestGapDuring),
+        writes.longestGapMs === null ? '' : formatDuring(writes.longestGapDuring, writes.longestGapGroup),
       ),
     writes &&
       tile(
         'longest wait of a client',
         ms(writes.longestWaitMs),
-        writes.longestWaitMs === null ? '' : formatDuring(writes.longestWaitDuring),
+        writes.longestWaitMs === null ? '' : formatDuring(writes.longestWaitDuring, writes.longestWaitGroup),
       ),
     !writes && tile('writes', '—', whyNotMeasured(summary.measurement)),
     !writes && gap.length > 0 ? tile('write gap of the switchover', ms(Math.max(...gap)), '') : undefined,
@@ -158,6 +159,7 @@ export function lossAlarm({ writes, migration }: Summary): Markup | undefined {
   const window = migration && formatLossWindow(migration);
   return html`<section class="alarm" role="alert">
     <h2>${formatCount(writes.lost)} acknowledged ${writes.lost === 1 ? 'write is' : 'writes are'} lost</h2>
+    ${writes.groups && html`<p><b>${lostByGroup(writes.groups)}.</b></p>`}
     <p>
       Clients were told that ${writes.lost === 1 ? 'it was' : 'they were'} safe, and the cluster does not hold
       ${writes.lost === 1 ? 'it' : 'them'}. Keep every data directory as it is.

@@ -53,8 +53,9 @@ export function guaranteesSection(summary: Summary): Markup {
       ${
         measured
           ? html`<li>
-                Every write that a probe client had acknowledged was looked for at the end, in the cluster's
-                primary. Lost means acknowledged and not there.
+                Every write that a probe client had acknowledged was looked for at the end, in the
+                ${measured.groups ? 'primary of its shard' : html`cluster's primary`}. Lost means acknowledged
+                and not there.
               </li>
               <li>
                 Unknown writes were sent and never answered. They may be there or not; an application must be
@@ -71,7 +72,8 @@ export function guaranteesSection(summary: Summary): Markup {
               }
               <li>
                 Gaps are what ${measured.writers} ${measured.writers === 1 ? 'client' : 'clients'} saw from
-                the host of the probe. Yours may connect and retry otherwise.
+                the host of the probe${measured.groups && ', each keeping to one shard'}. Yours may connect
+                and retry otherwise.
               </li>`
           : html`<li>Writes were ${whyNotMeasured(summary.measurement)}.</li>`
       }

@@ -121,7 +121,9 @@ function pipelineFigures(pipeline: PipelineSummary): Markup {
             tile(
               'longest write gap',
               ms(writes.longestGapMs),
-              during ? `${nameOfChapter(pipeline, during.chapter)}, ${during.step}` : '',
+              during
+                ? `${nameOfChapter(pipeline, during.chapter)}, ${during.group === undefined ? '' : `shard ${during.group}, `}${during.step}`
+                : '',
             ),
           ]
         : [tile('writes', '—', unmeasuredLines(pipeline)[0] ?? 'no stage took a step')]

@@ -16,6 +16,7 @@ import { eventsSection, guaranteesSection, logSection } from './log.js';
 import { html, type Markup } from './markup.js';
 import { formationSection, migrationSection } from './migration.js';
 import { page } from './page.js';
+import { shardsSection } from './shards.js';
 import { switchesSection, switchoversSection, writesSection } from './switchovers.js';
 import { timelineSection } from './timeline/timeline.js';
 
@@ -25,11 +26,12 @@ import { timelineSection } from './timeline/timeline.js';
  */
 export const runSections = (summary: Summary, state: RunState): Markup =>
   html`${stallAlarm(summary)} ${lossAlarm(summary)} ${violationAlarm(summary)} ${failureBox(summary)}
-  ${causeBox(summary)} ${waitingBox(summary)} ${unobservedBox(summary)} ${figures(summary)}
-  ${timelineSection(summary, state)} ${nodesSection(summary)} ${formationSection(summary)}
-  ${migrationSection(summary)} ${switchoversSection(summary)} ${switchesSection(summary)}
-  ${backupsSection(summary)} ${writesSection(summary)} ${gatesSection(summary)} ${borrowedSection(summary)}
-  ${planSection(summary)} ${eventsSection(summary)} ${logSection(summary)} ${guaranteesSection(summary)}`;
+  ${causeBox(summary)} ${waitingBox(summary)} ${unobservedBox(summary)}
+  ${figures(summary)}${shardsSection(summary)} ${timelineSection(summary, state)} ${nodesSection(summary)}
+  ${formationSection(summary)} ${migrationSection(summary)} ${switchoversSection(summary)}
+  ${switchesSection(summary)} ${backupsSection(summary)} ${writesSection(summary)} ${gatesSection(summary)}
+  ${borrowedSection(summary)} ${planSection(summary)} ${eventsSection(summary)} ${logSection(summary)}
+  ${guaranteesSection(summary)}`;
 
 /** `report.html` of a run. `state` is what the summary leaves out: lag samples and the probe's seconds. */
 export const renderHtml = (summary: Summary, state: RunState): string =>

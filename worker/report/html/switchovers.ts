@@ -13,6 +13,7 @@ import {
   wasFenced,
   whyNotMeasured,
 } from '../format.js';
+import { formatGapOf, formatSwitchover, gapsOf } from '../shards.js';
 import type { Summary } from '../summary-schema.js';
 import { fact, html, type Markup, ms, table } from './markup.js';
 
@@ -23,10 +24,10 @@ export function switchoversSection(summary: Summary): Markup | undefined {
     ${summary.switchovers.map(
       (h) =>
         html`<article class="card">
-          <h3>${h.from} → ${h.to ?? '?'} <span class="chip h-${h.result}">${h.result}</span></h3>
+          <h3>${formatSwitchover(h, summary)} <span class="chip h-${h.result}">${h.result}</span></h3>
           ${switchoverChart(h, summary)}
           <dl>
-            ${fact('epoch', `${h.epochBefore ?? 'unknown'} → ${h.epochAfter ?? 'unknown'}`)}${how(h)}${fact('write gap', h.writeGapMs === undefined ? 'not measured' : `${Math.round(h.writeGapMs)} ms`)}${h.clientsWaitedMs !== undefined && fact('clients waited at most', `${h.clientsWaitedMs} ms`)}
+            ${fact('epoch', `${h.epochBefore ?? 'unknown'} → ${h.epochAfter ?? 'unknown'}`)}${how(h)}${fact('write gap', formatGapOf(h) ?? 'not measured')}${h.clientsWaitedMs !== undefined && fact('clients waited at most', `${h.clientsWaitedMs} ms`)}
           </dl>
         </article>`,
     )}
@@ -62,7 +63,7 @@ function switchoverChart(h: Summary['switchovers'][number], summary: Summary): M
   const phases = (wasFenced(h) ? byFence : byTransfer).flatMap((p) =>
     p.from === undefined ? [] : [{ ...p, from: p.from }],
   );
-  const gap = (summary.writes?.gaps ?? [])
+  const gap = gapsOf(summary, h.group)
     .filter((g) => Date.parse(g.to) > Date.parse(h.startedAt) && Date.parse(g.from) < Date.parse(end))
     .sort((a, b) => b.ms - a.ms)[0];
   return html`<svg
@@ -130,9 +131,9 @@ export function writesSection(summary: Summary): Markup {
       ${fact('acknowledged', formatCount(w.acknowledged))} ${fact('lost', formatCount(w.lost))}
       ${fact('unknown', `${formatCount(w.unknown)} (sent, never answered)`)}
       ${fact('resurrected', `${formatCount(w.resurrected)} (refused, yet there)`)}
-      ${fact('longest write gap', spell(w.longestGapMs, w.longestGapDuring))}
-      ${fact('longest read gap', spell(w.longestReadGapMs, w.longestReadGapDuring))}
-      ${fact('longest wait of one client', spell(w.longestWaitMs, w.longestWaitDuring))}
+      ${fact('longest write gap', spell(w.longestGapMs, w.longestGapDuring, w.longestGapGroup))}
+      ${fact('longest read gap', spell(w.longestReadGapMs, w.longestReadGapDuring, w.longestReadGapGroup))}
+      ${fact('longest wait of one client', spell(w.longestWaitMs, w.longestWaitDuring, w.longestWaitGroup))}
       ${fact('reads', formatCount(w.reads))}
       ${w.linearizability && fact('linearizable', formatLinearizability(w.linearizability))}
     </dl>
@@ -145,12 +146,12 @@ export function writesSection(summary: Summary): Markup {
           .map((g) => [
             html`${Math.round(g.ms)} ms`,
             html`${formatClock(g.from)}`,
-            html`${formatDuring(g.during)}`,
+            html`${formatDuring(g.during, g.group)}`,
           ]),
       )
     }
   </section>`;
 }
 
-const spell = (figure: number | null, step: string | null): string =>
-  figure === null ? ms(figure) : `${ms(figure)} ${formatDuring(step)}`;
+const spell = (figure: number | null, step: string | null, group?: string): string =>
+  figure === null ? ms(figure) : `${ms(figure)} ${formatDuring(step, group)}`;

@@ -7,6 +7,7 @@ import { formedRun, switchedRun } from './etcd-fixture.js';
 import { failedRun, finishedRun, runInProgress } from './fixture.js';
 import { copyingRun, differingRun, migratedRun } from './migration-fixture.js';
 import { betweenStages, completedPipeline, pipelineBack, pipelineGoingBack } from './pipeline-fixture.js';
+import { shardedRun } from './shards-fixture.js';
 
 const run = (state: RunState): string => renderHtml(summarize(state), state);
 const pipeline = (state: ReturnType<typeof completedPipeline>): string =>
@@ -17,6 +18,7 @@ export const pages = {
   'a run': run(finishedRun()),
   'a run in progress': run(runInProgress()),
   'a run that failed': run(failedRun()),
+  'a run on three shards': run(shardedRun()),
   'a version switch': run(switchedRun()),
   'a formation': run(formedRun()),
   'a migration': run(migratedRun()),

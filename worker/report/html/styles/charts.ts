@@ -41,6 +41,10 @@ export const charts = css`
     display: block;
     font-size: 13px;
   }
+  .chart-labels .shard {
+    color: var(--accent);
+    white-space: nowrap;
+  }
   .chart-labels span {
     color: var(--soft);
     font-size: 11px;
@@ -66,6 +70,10 @@ export const charts = css`
   }
   svg .lane {
     stroke: var(--line);
+  }
+  svg .shard {
+    stroke: var(--soft);
+    stroke-width: 1.5;
   }
   svg .floor {
     stroke: var(--grid);

@@ -71,7 +71,7 @@ export function switchoverBand(
   h: Summary['switchovers'][number],
   x: Time,
   end: string,
-  bottom: number,
+  { top, bottom, named }: { top: number; bottom: number; named: boolean },
 ): Markup {
   const fenced = wasFenced(h);
   const marks = [
@@ -82,21 +82,19 @@ export function switchoverBand(
   const from = x(h.startedAt);
   const wide = Math.max(3, x(h.endedAt ?? end) - from);
   return html`<g class="switchover"
-    ><rect x="${px(from)}" y="${lanesTop - 14}" width="${px(wide)}" height="${bottom - lanesTop + 14}"
+    ><rect x="${px(from)}" y="${top}" width="${px(wide)}" height="${bottom - top}"
       ><title>switchover ${h.from} → ${h.to ?? '?'}: ${h.result}</title></rect
     >${marks.map(
       (m) =>
-        html`<line
-          class="${m.name}"
-          x1="${px(x(m.at))}"
-          x2="${px(x(m.at))}"
-          y1="${lanesTop - 14}"
-          y2="${bottom}"
+        html`<line class="${m.name}" x1="${px(x(m.at))}" x2="${px(x(m.at))}" y1="${top}" y2="${bottom}"
           ><title>${m.name} at ${formatClock(m.at)}</title></line
         >`,
-    )}<text x="${px(Math.min(right - 60, from + wide / 2))}" y="${lanesTop - 17}" text-anchor="middle"
-      >switchover</text
-    ></g
+    )}${
+      named &&
+      html`<text x="${px(Math.min(right - 60, from + wide / 2))}" y="${top - 3}" text-anchor="middle"
+        >switchover</text
+      >`
+    }</g
   >`;
 }
 

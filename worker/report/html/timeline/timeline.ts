@@ -6,7 +6,6 @@ import { html, type Markup } from '../markup.js';
 import {
   axis,
   events,
-  laneHeight,
   lanesTop,
   left,
   right,
@@ -19,6 +18,7 @@ import {
 } from './axis.js';
 import { heightOf, milestoneIcon, milestonesLane, milestonesOf, placed } from './milestones.js';
 import { lane, nodeSpans } from './nodes.js';
+import { lanesOf, shardHead } from './shards.js';
 import { migrationLaneHeight, migrationLanes, writesLane } from './writes.js';
 
 /**
@@ -35,9 +35,8 @@ function timeline(summary: Summary, state: RunState): Markup {
     .range([left, right]);
   const x: Time = (iso) => Math.min(right, Math.max(left, scale(Date.parse(iso))));
   const { migration } = summary;
-  // The nodes of a migration are what they are throughout: its lanes are its phases and who takes the writes.
-  const nodes = migration ? [] : summary.nodes;
-  const lanesEnd = lanesTop + nodes.length * laneHeight + (migration ? 2 * migrationLaneHeight : 0);
+  const { nodes, shards, end: nodesEnd } = lanesOf(summary);
+  const lanesEnd = nodesEnd + (migration ? 2 * migrationLaneHeight : 0);
   const milestones = placed(milestonesOf(summary), x);
   const milestonesTop = lanesEnd + 8;
   const eventsTop = milestones.length > 0 ? milestonesTop + heightOf(milestones) : lanesEnd + 6;
@@ -45,13 +44,15 @@ function timeline(summary: Summary, state: RunState): Markup {
   const bottom = writesTop + (state.writes ? writesHeight : 26);
   const height = bottom + 34;
   const maxLag = Math.max(1, ...state.samples.map((s) => s.lag));
+  // A switchover of one shard crosses the lanes of that one alone.
+  const bandOf = (group: string) => {
+    const shard = shards.find(({ id }) => id === group);
+    return shard ? { ...shard, named: false } : { top: lanesTop - 14, bottom, named: true };
+  };
   const labels = [
     { y: stepsTop + 13, name: 'steps', note: '' },
-    ...nodes.map((n, i) => ({
-      y: lanesTop + i * laneHeight + 18,
-      name: n.id,
-      note: formatRole(n),
-    })),
+    ...shards.map(({ id, top }) => ({ y: top + 15, name: `shard ${id}`, note: '', isShard: true })),
+    ...nodes.map(({ node, top }) => ({ y: top + 18, name: node.id, note: formatRole(node) })),
     ...(migration
       ? [
           { y: lanesTop + 18, name: 'phases', note: '' },
@@ -60,7 +61,11 @@ function timeline(summary: Summary, state: RunState): Markup {
       : []),
     ...(milestones.length > 0 ? [{ y: milestonesTop + 10, name: milestonesName(summary), note: '' }] : []),
     { y: eventsTop + 14, name: 'events', note: '' },
-    { y: writesTop + 14, name: 'writes', note: state.writes ? 'per second' : '' },
+    {
+      y: writesTop + 14,
+      name: 'writes',
+      note: state.writes ? `per second${shards.length > 0 ? ', all shards' : ''}` : '',
+    },
   ];
   return html`<div class="chart" role="region" aria-label="Timeline, can be scrolled sideways" tabindex="0">
     <div class="chart-inner">
@@ -69,9 +74,10 @@ function timeline(summary: Summary, state: RunState): Markup {
         role="img"
         aria-label="Timeline of the run: ${summary.nodes.map((n) => n.id).join(', ')}"
       >
-        ${axis(scale, bottom)} ${summary.switchovers.map((h) => switchoverBand(h, x, end, bottom))}
+        ${axis(scale, bottom)}
+        ${summary.switchovers.map((h) => switchoverBand(h, x, end, bandOf(h.group)))}${shards.map((shard) => shardHead(summary, shard, x))}
         ${summary.steps.map((s) => stepBar(s, x, end))}
-        ${nodes.map((n, i) => lane(state, n.id, { top: lanesTop + i * laneHeight, x, end, maxLag }))}
+        ${nodes.map(({ node, top }) => lane(state, node.id, { top, x, end, maxLag }))}
         ${migration && migrationLanes(migration, summary.run, { x, end, top: lanesTop })}
         ${milestones.length > 0 && milestonesLane(milestones, x, milestonesTop)}
         ${events(summary, x, eventsTop, bottom)} ${writesLane(summary, state, x, writesTop)}
@@ -79,7 +85,7 @@ function timeline(summary: Summary, state: RunState): Markup {
       <div class="chart-labels" aria-hidden="true">
         ${labels.map(
           (l) =>
-            html`<div style="top:${((l.y / height) * 100).toFixed(2)}%">
+            html`<div class="${'isShard' in l && 'shard'}" style="top:${((l.y / height) * 100).toFixed(2)}%">
               <b>${l.name}</b>${l.note !== '' && html`<span>${l.note}</span>`}
             </div>`,
         )}

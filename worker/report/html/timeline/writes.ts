@@ -10,6 +10,10 @@ import { barHeight, fit, left, px, right, type Time, writesHeight } from './axis
 /** ms */
 const noticed = 50;
 
+/** The longest, and what a client would notice: among twenty the rest are pauses like any other second's. */
+export const noticeable = <T extends { readonly ms: number }>(gaps: readonly T[]): T[] =>
+  gaps.filter((gap, i) => i === 0 || gap.ms >= noticed);
+
 export function writesLane(summary: Summary, state: RunState, x: Time, top: number): Markup {
   const { writes } = state;
   const rule = html`<line class="lane" x1="0" x2="${right}" y1="${top - 6}" y2="${top - 6}" />`;
@@ -28,8 +32,8 @@ export function writesLane(summary: Summary, state: RunState, x: Time, top: numb
     .y0(floor)
     .y1((p) => y(p.rate))
     .curve(curveStepAfter);
-  // The longest, drawn last for its name's sake, and what a client would notice: among twenty the rest are pauses like any other second's.
-  const shown = (summary.writes?.gaps ?? []).filter((gap, i) => i === 0 || gap.ms >= noticed);
+  // The longest is drawn last, for its name's sake. Those of shards stand at their heads: this lane is the sum of all.
+  const shown = writes.groups ? [] : noticeable(summary.writes?.gaps ?? []);
   const gaps = shown.map((gap, i) => {
     const from = x(gap.from);
     const wide = Math.max(2, x(gap.to) - from);

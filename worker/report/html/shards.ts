@@ -1,0 +1,36 @@
+import { formatCount, formatDuring } from '../format.js';
+import type { Summary } from '../summary-schema.js';
+import { html, type Markup, ms, table } from './markup.js';
+
+/** What the clients of each shard saw. */
+export function shardsSection({ writes }: Summary): Markup | undefined {
+  if (!writes?.groups) return undefined;
+  return html`<section>
+    <h2>Shards</h2>
+    <p class="meta">
+      Each has writers and a reader of its own. Its gaps are its own, whatever the others did meanwhile.
+    </p>
+    ${table(
+      [
+        'shard',
+        'writers',
+        'acknowledged',
+        'lost',
+        'unknown',
+        'longest write gap',
+        'when',
+        'longest read gap',
+      ],
+      writes.groups.map((g) => [
+        html`<b>${g.id}</b>`,
+        html`${g.writers}`,
+        html`${formatCount(g.acknowledged)}`,
+        g.lost > 0 ? html`<b class="bad">${formatCount(g.lost)}</b>` : html`0`,
+        html`${formatCount(g.unknown)}`,
+        g.id === writes.longestGapGroup ? html`<b>${ms(g.longestGapMs)}</b>` : html`${ms(g.longestGapMs)}`,
+        html`${g.longestGapMs !== null && formatDuring(g.longestGapDuring)}`,
+        html`${ms(g.longestReadGapMs)}`,
+      ]),
+    )}
+  </section>`;
+}
