@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { PlanInput } from '../../../core/index.js';
+import type { PlanInput } from '../../../core/plan/input.js';
 import { prepare } from '../../../core/plan/steps.js';
 
 test.each([
