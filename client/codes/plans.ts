@@ -178,7 +178,7 @@ export const ofPlans: Codes = {
     help: 'Bring a quorum back. For an adapter: let it say `voters`.',
     accept: 'members-unknown',
   },
-  ASYNCHRONOUS: {
+  ASYNCHRONOUS_STORE: {
     means:
       'The adapter says that the primary alone acknowledges a write. A move of the primary that holds writes loses nothing; but if a primary is lost by accident, its last writes are lost too.',
     help: 'Try the adapter with `rollgate adapter test --break-nodes`, and accept it.',

@@ -125,6 +125,8 @@ export interface ScratchFacet {
   create(cluster: ClusterSpec, ctx: EffectContext): Promise<void>;
   /** Removes it all, idempotent. */
   drop(cluster: ClusterSpec, ctx: EffectContext): Promise<void>;
+  /** What `drop` cannot remove, in words; absent, or `undefined`: nothing. */
+  kept?(cluster: ClusterSpec, ctx: EffectContext): Promise<string | undefined>;
   /**
    * Write `token` on `from` and read it on each of `on`.
    * @returns the nodes that showed it within `timeoutMs`, and how long it took on the slowest; `why`: what was said last

@@ -110,7 +110,7 @@ export const durabilityObstacles = ({ acknowledges, system }: Description): Obst
   acknowledges === 'primary'
     ? [
         {
-          code: 'ASYNCHRONOUS',
+          code: 'ASYNCHRONOUS_STORE',
           message: `${system} acknowledges a write before a replica has it: if a primary is lost by accident, its last writes are lost`,
           remedy: 'Say that you know.',
           acceptAs: 'asynchronous-replication',

@@ -31,6 +31,12 @@ export const createScratch = (
     for (const one of erased) if (one.status === 'rejected') throw one.reason;
   },
 
+  async kept(cluster, ctx) {
+    if ((await describe(cluster, ctx)).verbs.includes('erase')) return undefined;
+    const prefixes = groupsIn(cluster).map((group) => ownKeys(cluster, group));
+    return `the keys below ${prefixes.join(', ')} stay, because the adapter has no verb erase`;
+  },
+
   async prove(cluster, { token, from, on, timeoutMs, pollMs }, ctx) {
     const began = performance.now();
     const key = `${ownKeys(cluster, nodeSpec(cluster, from).group)}canary`;

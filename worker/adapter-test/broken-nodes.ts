@@ -1,4 +1,4 @@
-import { healthy, lagsAtMost } from '../../core/gates/facts.js';
+import { healthy, isReplica, lagsAtMost } from '../../core/gates/facts.js';
 import type { ClusterView, NodeId } from '../../core/index.js';
 import { findNode, nodesOf, RollgateError, valueOf } from '../../core/index.js';
 import { comparesCopies } from '../../core/plan/capabilities.js';
@@ -145,13 +145,19 @@ export const deadNode: Check = {
     await trial.requireDown(id);
     if (found.kind !== 'holds') return found;
     await trial.bringBack(id);
+    let against = 'it is not seen';
     const isBack = await trial.until((view) => {
       const node = findNode(view, id);
-      return node !== undefined && !healthy(node) && !lagsAtMost(node, 0, '');
+      if (!node) return false;
+      against = (healthy(node) ?? isReplica(node) ?? lagsAtMost(node, 0, view.positionUnit))?.observed ?? '';
+      return against === '';
     });
-    return isBack
-      ? holds(`${found.seen}; then back at lag 0`)
-      : fails(`${id} was started again, and is not seen to serve`, `See the log of ${id}.`);
+    if (isBack) return holds(`${found.seen}; then back at lag 0`);
+    const isTold = (await trial.offers()).attaches === true;
+    return fails(
+      `${id} was started again, and is not back: ${against}`,
+      `See the log of ${id}.${isTold ? '' : ' If it has to be told whom to follow after a start, answer to attach.'}`,
+    );
   },
 };
 
@@ -171,7 +177,8 @@ export const deadPrimary: Check = {
     trial.announce(`${primary}, the primary, is killed, and started again`);
     const key = await trial.write();
     await trial.kill(primary);
-    const leader = (view: ClusterView): NodeId | undefined => view.groups[0]?.primaries[0];
+    const leader = (view: ClusterView): NodeId | undefined =>
+      view.groups.find((g) => g.id === group.id)?.primaries[0];
     let heir: NodeId | undefined;
     // Of the others nobody need take over by himself: then it is there when the primary is back.
     if ((await trial.offers()).switchover === 'transfer') {

@@ -1,7 +1,8 @@
 import type { Trial } from './trial.js';
 
 export type Finding =
-  | { readonly kind: 'holds' | 'not-offered' | 'not-tried'; readonly seen: string }
+  /** `not-put-back`: something is otherwise than before, and needs nothing done. */
+  | { readonly kind: 'holds' | 'not-offered' | 'not-tried' | 'not-put-back'; readonly seen: string }
   /** `blocked`: it should have been tried, and the cluster was not fit for it. */
   | { readonly kind: 'fails' | 'blocked'; readonly seen: string; readonly remedy: string };
 

@@ -20,14 +20,27 @@ export async function testAdapter({
   ...options
 }: AdapterTestOptions): Promise<readonly Tried[]> {
   const secrets = createSecretResolver();
-  const { host, system: systemOf } = createAdapters({ secrets, plugins: await loadPlugins(plugins) });
-  const system = systemOf(cluster.system);
-  // The last words of a program may hold what it was given.
-  const redacted = (tried: Tried): Tried => ({ ...tried, seen: secrets.redact(tried.seen) });
-  const tried = await runChecks({
-    ...{ ...options, cluster, host, system },
-    patience: { look: 10_000, recovery: 60_000, poll: 100 },
-    onTried: (one) => onTried(redacted(one)),
+  const slow: string[] = [];
+  const { host, system: systemOf } = createAdapters({
+    ...{ secrets, plugins: await loadPlugins(plugins) },
+    onSlow: (what) => void slow.push(what),
   });
-  return tried.map(redacted);
+  const tried: Tried[] = [];
+  await runChecks({
+    ...{ ...options, cluster, host, system: systemOf(cluster.system) },
+    patience: { look: 10_000, recovery: 60_000, poll: 100 },
+    onTried(found) {
+      const [last, ...more] = slow.splice(0).reverse();
+      const others = more.length === 0 ? '' : ` (and ${more.length} more calls over half of their time)`;
+      // The last words of a program may hold what it was given.
+      const one = {
+        ...found,
+        seen: secrets.redact(found.seen),
+        ...(last !== undefined && { slow: `${last}${others}` }),
+      };
+      tried.push(one);
+      onTried(one);
+    },
+  });
+  return tried;
 }

@@ -26,8 +26,8 @@ export const answersFit: Check = {
   },
 };
 
-const neededOf = ({ reachable, role, version, serving, position, lag, epoch, identity }: NodeView) =>
-  ({ reachable, role, version, serving, position, lag, epoch, identity }) satisfies Record<
+const neededOf = ({ reachable, role, version, serving, inSync, lag, epoch, identity }: NodeView) =>
+  ({ reachable, role, version, serving, inSync, lag, epoch, identity }) satisfies Record<
     string,
     Observed<unknown>
   >;
@@ -60,18 +60,19 @@ export const steady: Check = {
 
 export const oneCluster: Check = {
   name: 'one-cluster',
-  claim: 'all nodes say that they are of one cluster, and follow its one primary',
+  claim: 'the nodes of a group say that they are of one cluster, and follow its one primary',
   async run({ look }) {
     const { view } = await look();
-    const identities = new Set(nodesOf(view).map((n) => valueOf(n.identity)));
-    if (identities.size !== 1) {
-      const said = nodesOf(view).map((n) => `${n.id} ${valueOf(n.identity) ?? 'unknown'}`);
-      return fails(
-        `they name ${identities.size} clusters: ${said.join(', ')}`,
-        'Let it be an ID that the cluster was given when it was made, the same on all nodes.',
-      );
-    }
+    const leads: string[] = [];
     for (const { id, primaries, nodes, epoch } of view.groups) {
+      const identities = new Set(nodes.map((n) => valueOf(n.identity)));
+      if (identities.size !== 1) {
+        const said = nodes.map((n) => `${n.id} ${valueOf(n.identity) ?? 'unknown'}`);
+        return fails(
+          `they name ${identities.size} clusters: ${said.join(', ')}`,
+          'Let it be an ID that the cluster was given when it was made, the same on all nodes of a group.',
+        );
+      }
       const [primary, ...others] = primaries;
       if (primary === undefined || others.length > 0) {
         const seen = primaries.length === 0 ? 'no node' : primaries.join(' and ');
@@ -83,9 +84,10 @@ export const oneCluster: Check = {
       if (epoch.kind === 'unknown') against.push(`the epoch is unknown: ${epoch.reason}`);
       if (against.length > 0)
         return fails(against.join('; '), 'A run could not move the primary: let the adapter say it.');
+      const named = view.groups.length > 1 ? `${id}: ` : '';
+      leads.push(`${named}${[...identities].join()}, led by ${primary} in epoch ${valueOf(epoch) ?? ''}`);
     }
-    const leads = view.groups.map((g) => `${g.primaries.join()} in epoch ${valueOf(g.epoch) ?? ''}`);
-    return holds(`${[...identities].join()}, led by ${leads.join(', ')}`);
+    return holds(leads.join('; '));
   },
 };
 

@@ -1,24 +1,32 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
-import { type EffectContext, messageOf, RollgateError } from '../../core/index.js';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type ClusterView, type EffectContext, messageOf, RollgateError } from '../../core/index.js';
+import { asBefore, notPutBack } from './as-before.js';
 import { deadNode, deadPrimary, frozenNode } from './broken-nodes.js';
-import { level, switchover } from './changes.js';
 import { type Check, fails, type Finding, notTried, Unfit } from './check.js';
 import { backup, copies } from './copies.js';
+import { drain } from './drain.js';
+import { level } from './level.js';
 import { answersFit, oneCluster, sameProcess, steady } from './looks.js';
 import { members } from './members.js';
 import { storage } from './storage.js';
+import { switchover } from './switchover.js';
 import { createTrial, type Tested, type Trial } from './trial.js';
 import { ledger, writes } from './writes.js';
 
 /** Those that break nothing come first: a node is broken only where all of them hold. */
 const checks: readonly Check[] = [
   ...[answersFit, steady, oneCluster, sameProcess, writes, ledger, copies, backup],
-  ...[frozenNode, deadNode, switchover, deadPrimary, level, members, storage],
+  ...[frozenNode, deadNode, drain, switchover, deadPrimary, level, members, storage],
 ];
 
 /** One check and how it ended. */
-export type Tried = Pick<Check, 'name' | 'claim'> & Finding;
+export type Tried = Pick<Check, 'name' | 'claim'> &
+  Finding & {
+    /** The last call of it that took more than half of its time. */
+    readonly slow?: string;
+  };
 
 export interface RunChecks extends Tested {
   /** Whether nodes may be frozen and killed, and the primary moved. */
@@ -49,8 +57,9 @@ export async function runChecks(options: RunChecks): Promise<readonly Tried[]> {
   };
   const putBack = async (): Promise<void> => {
     const failed = await trial.undoAll();
-    if (failed.length > 0) tell(asBefore, fails(failed.join('; '), 'Do it by hand.'));
+    if (failed.length > 0) tell(asBefore, fails(`not put back: ${failed.join('; ')}`, 'Do it by hand.'));
   };
+  let before: ClusterView | undefined;
   const isBroken = await leftBroken(options, breakNodes, ctx);
   try {
     const holder = { cluster: cluster.name, temporal: holderOf(), runId, since: new Date().toISOString() };
@@ -65,14 +74,18 @@ export async function runChecks(options: RunChecks): Promise<readonly Tried[]> {
     }
     for (const check of checks) {
       signal.throwIfAborted();
-      const before = tried.filter((t) => t.kind === 'fails' || t.kind === 'blocked');
-      const first = before.find(
+      const failed = tried.filter((t) => t.kind === 'fails' || t.kind === 'blocked');
+      const first = failed.find(
         (t) => t.name === answersFit.name || (check.breaks !== undefined && isCalm(t)),
       );
       if (check.breaks !== undefined && !breakNodes)
         tell(check, notTried(`needs --break-nodes: ${check.breaks}`));
       else if (first) tell(check, blocked(`"${first.name}" does not hold`, 'See there.'));
-      else tell(check, await findingOf(check, trial));
+      else {
+        // Until here there were only looks.
+        if (check === writes) before = (await trial.look()).view;
+        tell(check, await findingOf(check, trial));
+      }
       await putBack();
     }
   } finally {
@@ -82,11 +95,27 @@ export async function runChecks(options: RunChecks): Promise<readonly Tried[]> {
       trial.undoLater(`let runs work on ${node.id} again`, (by) => host(node).release(node, runId, by));
     trial.undoLater('remove the canaries', (by) => system.scratch.drop(cluster, by));
     await putBack();
+    const left =
+      before && (await leftBehind(options, before, { ...ctx, signal: new AbortController().signal }));
+    if (left) tell(asBefore, left);
   }
   return tried;
 }
 
-const asBefore = { name: 'as-before', claim: 'everything is as it was' };
+/** What comes back by itself has the time of a look for it. */
+async function leftBehind(
+  { system, cluster, patience }: RunChecks,
+  before: ClusterView,
+  ctx: EffectContext,
+): Promise<Finding | undefined> {
+  const kept = await system.scratch.kept?.(cluster, ctx);
+  const end = performance.now() + patience.look;
+  for (;;) {
+    const found = notPutBack(before, await system.observe(cluster, ctx), kept);
+    if (found?.kind !== 'fails' || performance.now() >= end) return found;
+    await sleep(patience.poll);
+  }
+}
 
 const blocked = (seen: string, remedy: string): Finding => ({ kind: 'blocked', seen, remedy });
 

@@ -6,10 +6,13 @@ import {
   type ClusterView,
   type DataSystem,
   type EffectContext,
+  type GroupId,
+  groupsIn,
   type GroupView,
   type Host,
   type HostStatus,
   messageOf,
+  findNode,
   type NodeId,
   nodesOf,
   nodeSpec,
@@ -44,22 +47,22 @@ export interface Trial extends Tested {
   readonly ctx: EffectContext;
   offers(): Promise<OfferedCapabilities>;
   look(): Promise<{ readonly view: ClusterView; readonly ms: number }>;
-  /** Waits until every node serves and is in sync. @throws Unfit */
-  whole(): Promise<Whole>;
+  /** Waits until every node serves and is in sync. @param group default: the first @throws Unfit */
+  whole(group?: GroupId): Promise<Whole>;
   /** A look at every 100 ms or so until it holds; false when the time for a recovery is over. */
   until(holds: (view: ClusterView) => boolean | Promise<boolean>): Promise<boolean>;
   /** All processes of a node stand still. */
   freeze(node: NodeId): Promise<void>;
   /** SIGKILL to all processes of a node. */
   kill(node: NodeId): Promise<void>;
-  /** Let it go on, or start it. Idempotent. */
+  /** Let it go on, or start it; and tell it whom to follow, where it must be told. Idempotent. */
   bringBack(node: NodeId, by?: EffectContext): Promise<void>;
   /** @throws Unfit when a node that was killed runs again */
   requireDown(node: NodeId): Promise<void>;
   /** Noted before something is changed; idempotent. */
   undoLater(what: string, run: (ctx: EffectContext) => Promise<void>): void;
-  /** One write that was acknowledged. @throws Unfit */
-  write(): Promise<ProbeKey>;
+  /** One write that was acknowledged. @param group default: the first @throws Unfit */
+  write(group?: GroupId): Promise<ProbeKey>;
   /** Whether a client reads it. */
   has(key: ProbeKey): Promise<boolean>;
 }
@@ -115,6 +118,14 @@ export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoA
     const found = await on.status(spec, launch, by);
     if (found.kind === 'running') await signalNode(on, spec, found.pid, 'CONT', by);
     else await on.start(spec, launch, by);
+    if (!system.attach || (await offersOf(system, cluster, by)).attaches !== true) return;
+    const end = performance.now() + patience.recovery;
+    while (
+      findNode(await system.observe(cluster, by), node)?.reachable.kind !== 'known' &&
+      performance.now() < end
+    )
+      await sleep(patience.poll, undefined, { signal: by.signal });
+    await system.attach(cluster, spec.group, [node], by);
   };
   const requireDown: Trial['requireDown'] = async (node) => {
     if ((await status(node, ctx)).kind === 'stopped') return;
@@ -129,11 +140,11 @@ export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoA
     ...{ ...tested, ctx, look, until, undoLater },
     offers: () => offersOf(system, cluster, ctx),
 
-    async whole() {
+    async whole(id = groupsIn(cluster)[0]) {
       let seen = '';
       let found: Whole | undefined;
       await until((view) => {
-        const [group] = view.groups;
+        const group = view.groups.find((g) => g.id === id);
         const [primary, ...others] = group?.primaries ?? [];
         const epoch = group && valueOf(group.epoch);
         seen = nodesOf(view)
@@ -160,8 +171,8 @@ export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoA
     bringBack,
     requireDown,
 
-    async write() {
-      const client = system.probe?.connect(cluster, { name: 'adapter-test' });
+    async write(group) {
+      const client = system.probe?.connect(cluster, { name: 'adapter-test', group });
       if (!client) throw new Unfit(`${system.name} has no probe`, '');
       try {
         const end = performance.now() + patience.recovery;

@@ -1,38 +1,53 @@
-import { messageOf, RollgateError, type WriteOutcome } from '../../core/index.js';
-import { type Check, fails, holds, Unfit } from './check.js';
+import { groupsIn, type GroupView, messageOf, RollgateError, type WriteOutcome } from '../../core/index.js';
+import { type Check, fails, type Finding, holds, Unfit } from './check.js';
+import type { Trial } from './trial.js';
 
 const doneMeansDone =
   'Acknowledge a write only once it is done, and refuse it only if it will never be done.';
 
+const ownShard = 'Write to the shard of the node that is asked, whatever the key is.';
+
 export const writes: Check = {
   name: 'writes',
   claim: 'a write is read on every node, through whichever node it was made',
-  async run({ look, cluster, system, patience, ctx }) {
-    const { view } = await look();
-    const [primary] = view.groups.flatMap((g) => g.primaries);
-    if (primary === undefined) throw new Unfit('there is no primary', 'Bring the cluster to health first.');
-    const on = cluster.nodes.map((n) => n.id);
-    await system.scratch.create(cluster, ctx);
-    const through: string[] = [];
-    for (const from of [primary, ...on.filter((id) => id !== primary)]) {
-      const canary = { token: `${ctx.runId}-${from}`, from, on };
-      try {
-        const limits = { timeoutMs: patience.look, pollMs: patience.poll };
-        const { seenOn } = await system.scratch.prove(cluster, { ...canary, ...limits }, ctx);
-        const missing = on.filter((id) => !seenOn.includes(id));
-        if (missing.length > 0) {
-          return fails(`a write through ${from} was not read on ${missing.join(', ')}`, doneMeansDone);
-        }
-        through.push(from);
-      } catch (error) {
-        ctx.signal.throwIfAborted();
-        // Replicas need not take writes.
-        if (from === primary) throw error;
-      }
+  async run(trial) {
+    const { groups } = (await trial.look()).view;
+    await trial.system.scratch.create(trial.cluster, trial.ctx);
+    const seen: string[] = [];
+    for (const group of groups) {
+      const found = await writesIn(trial, group);
+      if (found.kind !== 'holds') return found;
+      seen.push(found.seen);
     }
-    return holds(`written through ${through.join(', ')}, read on ${on.join(', ')}`);
+    return holds(seen.join('; '));
   },
 };
+
+async function writesIn({ cluster, system, patience, ctx }: Trial, group: GroupView): Promise<Finding> {
+  const [primary] = group.primaries;
+  if (primary === undefined) throw new Unfit('there is no primary', 'Bring the cluster to health first.');
+  const on = group.nodes.map((n) => n.id);
+  const through: string[] = [];
+  for (const from of [primary, ...on.filter((id) => id !== primary)]) {
+    const canary = { token: `${ctx.runId}-${from}`, from, on };
+    try {
+      const limits = { timeoutMs: patience.look, pollMs: patience.poll };
+      const { seenOn, why } = await system.scratch.prove(cluster, { ...canary, ...limits }, ctx);
+      const missing = on.filter((id) => !seenOn.includes(id));
+      const unread = `a write through ${from} was not read on ${missing.join(', ')}`;
+      if (missing.length > 0 && why !== undefined)
+        return fails(`${unread}: ${why}`, 'Let each node answer a stale read, a replica too.');
+      if (missing.length > 0)
+        return fails(unread, groupsIn(cluster).length > 1 ? `${ownShard} ${doneMeansDone}` : doneMeansDone);
+      through.push(from);
+    } catch (error) {
+      ctx.signal.throwIfAborted();
+      // Replicas need not take writes.
+      if (from === primary) throw error;
+    }
+  }
+  return holds(`written through ${through.join(', ')}, read on ${on.join(', ')}`);
+}
 
 export const ledger: Check = {
   name: 'ledger',
@@ -42,12 +57,14 @@ export const ledger: Check = {
     if (!probe) return { kind: 'not-offered', seen: `${system.name} has no probe` };
     const outcomes: WriteOutcome['kind'][] = [];
     let reason = '';
-    for (const writer of cluster.nodes.keys()) {
-      const client = probe.connect(cluster, { name: 'adapter-test' });
+    for (const [writer, { group }] of cluster.nodes.entries()) {
+      const client = probe.connect(cluster, { name: 'adapter-test', group });
       try {
         const outcome = await client.write({ runId: ctx.runId, writer: writer + 1, seq: 1 }, patience.look);
         if (outcome.kind !== 'acknowledged') reason = outcome.reason;
         outcomes.push(outcome.kind);
+        // As the probe reads: in the same session, where there is one.
+        if (outcome.kind === 'acknowledged') await client.read(patience.look, 0);
       } finally {
         await client.close();
       }

@@ -73,16 +73,18 @@ const words: Readonly<Record<Tried['kind'], string>> = {
   blocked: 'could not be tried',
   'not-offered': 'not offered',
   'not-tried': 'not tried',
+  'not-put-back': 'not put back',
 };
 
 function triedLines(tried: Tried, paint: Paint): string[] {
   const mark = {
     ...{ holds: paint('green', 'ok  '), fails: paint('red', 'FAIL'), blocked: paint('red', 'FAIL') },
-    ...{ 'not-offered': '-   ', 'not-tried': '-   ' },
+    ...{ 'not-offered': '-   ', 'not-tried': '-   ', 'not-put-back': paint('yellow', 'note') },
   }[tried.kind];
   return [
     `${mark}  ${tried.name}: ${tried.claim}`,
     `      ${tried.kind === 'holds' ? '' : `${words[tried.kind]}: `}${tried.seen}`,
+    ...(tried.slow === undefined ? [] : [`      ${paint('yellow', 'slow')}: ${tried.slow}`]),
     ...('remedy' in tried && tried.remedy !== '' ? [`      do: ${tried.remedy}`] : []),
   ];
 }

@@ -35,7 +35,7 @@ async function failing(cluster: ClusterSpec): Promise<Record<string, string>> {
 test('R-OWN-2: the command ends with 0 where everything holds, with 1 where something does not', async () => {
   const file = join(sample.directory, 'cluster.yaml');
   const honest = await rollgate(['adapter', 'test', '-f', file]);
-  expect(honest, honest.stdout).toMatchObject({ code: 0, stderr: '8 ok, 7 not tried\n' });
+  expect(honest, honest.stdout).toMatchObject({ code: 0, stderr: '8 ok, 8 not tried\n' });
 
   // Its pid is that of another process.
   const { settings } = await adapterThat(

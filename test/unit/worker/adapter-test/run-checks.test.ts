@@ -88,6 +88,16 @@ describe('R-OWN-2: each check finds what it is for, and nothing else does', () =
     else expect(ended(tried, 'blocked')).toEqual([]);
   });
 
+  it('switchover: a replica does not follow, which is said so, and that it stays so', async () => {
+    const says: Flaws['says'] = ({ id }, s) => (id === 'b' && s.epoch > 1 ? { upstream: known('a') } : {});
+    const tried = await run(new SmallService({ says }));
+    expect(tried.find((t) => t.name === 'switchover')).toMatchObject({
+      kind: 'fails',
+      seen: 'moved to c, but b did not follow: b follows a, not c',
+      remedy: expect.stringContaining('attach') as string,
+    });
+  });
+
   it('switchover: the epoch stays', async () => {
     const tried = await run(new SmallService({ epochStays: true }));
     expect(ended(tried, 'fails')).toEqual(['switchover']);
@@ -108,7 +118,7 @@ describe('R-OWN-2: what a test may do', () => {
     const service = new SmallService();
     const tried = await run(service, { breakNodes: false });
     expect(ended(tried, 'holds')).toEqual(calm);
-    expect(ended(tried, 'not-tried')).toEqual([...breaking, 'members', 'storage']);
+    expect(ended(tried, 'not-tried')).toEqual([...breaking.toSpliced(2, 0, 'drain'), 'members', 'storage']);
     expect(service).toMatchObject({ epoch: 1, level: { since: 0 } });
     expect(service.nodes.map((n) => n.pid)).toEqual([1, 2, 3]);
   });
@@ -154,6 +164,11 @@ describe('R-OWN-2: what a test may do', () => {
     heldBy(service, process.pid);
     await expect(run(service)).rejects.toMatchObject({ code: 'DATA_HELD' });
     expect(service.holders.size).toBe(3);
+  });
+
+  it('a primary that is another one afterwards is told, and fails nothing', async () => {
+    const tried = await run(new SmallService());
+    expect(tried.at(-1)).toMatchObject({ kind: 'not-put-back', seen: 'the primary was a, and is b' });
   });
 
   it('what cannot be put back is told', async () => {

@@ -1,0 +1,156 @@
+import { settlePrimary } from '../../activities/settle-primary.js';
+import { replicasFollow } from '../../core/gates/primary.js';
+import { type EffectContext, type GroupId, groupsIn, type NodeId, valueOf } from '../../core/index.js';
+import { createNoRouter } from '../../platforms/routing/none.js';
+import { type Check, fails, type Finding, holds, notOffered } from './check.js';
+import { whileWriting } from './fast-writers.js';
+import type { Trial, Whole } from './trial.js';
+
+/** As a run does it, ms. */
+const moveMs = 20_000;
+/** A move that does not hold writes loses those of a few milliseconds, and not each time: so many are made at least. */
+const asynchronousMoves = 6;
+
+const holdWrites =
+  'Hold writes while the primary moves: stop the old one from acknowledging any, wait until the new one has the last, and only then promote it. The recipe is in docs/shards.md.';
+
+/** The check has failed. */
+class Failed extends Error {
+  constructor(
+    message: string,
+    readonly remedy: string,
+  ) {
+    super(message);
+  }
+}
+
+export const switchover: Check = {
+  name: 'switchover',
+  claim: 'the primary moves there and back while clients write, and no acknowledged write is lost',
+  breaks: 'the primary of each group is moved to a replica and back',
+  async run(trial): Promise<Finding> {
+    if ((await trial.offers()).switchover === undefined) return notOffered('the primary cannot be moved');
+    const groups = groupsIn(trial.cluster);
+    const seen: string[] = [];
+    try {
+      for (const group of groups) seen.push(await thereAndBack(trial, group, groups.length));
+    } catch (error) {
+      if (error instanceof Failed) return fails(error.message, error.remedy);
+      throw error;
+    }
+    return holds(seen.join('; '));
+  },
+};
+
+async function thereAndBack(trial: Trial, group: GroupId, groups: number): Promise<string> {
+  const before = await trial.whole(group);
+  const { primary } = before;
+  const other = before.spare();
+  const isAsynchronous = valueOf(before.group.durability) === 'asynchronous';
+  const rounds = isAsynchronous ? Math.ceil(asynchronousMoves / 2 / groups) : 1;
+  trial.announce(
+    `the primary moves from ${primary} to ${other} and back${rounds > 1 ? `, ${rounds} times` : ''}`,
+  );
+  // A switchover by a fence that is cut short leaves a primary stopped.
+  trial.undoLater(`bring ${group} to one primary`, async (by) => {
+    const { waiting } = await settle(trial, { group }, by);
+    if (waiting !== undefined) throw new Error(waiting);
+  });
+  const epochs = [before.epoch];
+  let [written, ms] = [0, 0];
+  for (let made = 0; made < rounds * 2; made++) {
+    const to = made % 2 === 0 ? other : primary;
+    const from = made === 0 ? before : await trial.whole(group);
+    const { system, cluster, ctx } = trial;
+    if (system.switchover?.kind === 'fence')
+      await system.switchover.prepare(cluster, from.primary, [to], ctx);
+    const {
+      result: epoch,
+      acknowledged,
+      lost,
+      tookMs,
+    } = await whileWriting(trial, group, () => move(trial, from, to));
+    if (lost > 0) {
+      throw new Failed(
+        `${to} has taken over from ${from.primary} without ${lost} of ${acknowledged} writes that were acknowledged`,
+        isAsynchronous ? holdWrites : 'Move the primary only to a node that has everything.',
+      );
+    }
+    await requireFollowers(trial, from, to);
+    if (made === 0) await moveAgain(trial, from, to, epoch);
+    epochs.push(epoch);
+    [written, ms] = [written + acknowledged, ms + tookMs];
+  }
+  const rate = Math.round((written * 1000) / Math.max(1, ms));
+  // With a write in every few milliseconds a move that does not hold them is seen.
+  const doubt =
+    isAsynchronous && rate < 200 ? ': so few may miss a short leak; with a session they are faster' : '';
+  return `${primary} → ${other} → ${primary}, epoch ${epochs.join(' → ')}; ${written} writes meanwhile, ${rate} a second${doubt}`;
+}
+
+const settle = (
+  { system, cluster }: Trial,
+  { group, move }: { group: string; move?: { from: NodeId; to: NodeId; epoch: number } },
+  ctx: EffectContext,
+) =>
+  settlePrimary(
+    { system: () => system, router: createNoRouter },
+    {
+      ...{ cluster, group, runId: ctx.runId, stopMs: 30_000, startMs: 60_000, pollMs: 50 },
+      ...(move && {
+        move: { from: move.from, candidates: [move.to], epoch: move.epoch, timeoutMs: moveMs },
+      }),
+    },
+    ctx,
+    120_000,
+  );
+
+/** @returns the epoch after it */
+async function move(
+  trial: Trial,
+  { group, primary: from, epoch }: Whole,
+  to: NodeId,
+  when = '',
+): Promise<number> {
+  const {
+    primary,
+    epoch: after,
+    refused,
+  } = await settle(trial, { group: group.id, move: { from, to, epoch } }, trial.ctx);
+  if (refused) throw new Failed(`${when}${refused.message}`, refused.remedy);
+  if (primary === to && after !== undefined && after > epoch) return after;
+  throw new Failed(
+    `${when}the primary should be ${to} in an epoch after ${epoch}, and is ${primary ?? 'unknown'} in ${after ?? 'an unknown one'}`,
+    'Let the epoch grow whenever the primary changes.',
+  );
+}
+
+/** As after a crash that has kept the answer from a run. */
+async function moveAgain(trial: Trial, from: Whole, to: NodeId, epoch: number): Promise<void> {
+  const again = await move(trial, from, to, 'asked a second time: ');
+  if (again === epoch) return;
+  throw new Failed(
+    `asked a second time it went from epoch ${epoch} to ${again}`,
+    'Do nothing where the node is the primary already.',
+  );
+}
+
+/** By the gate that a run asks after a move. */
+async function requireFollowers(trial: Trial, { group }: Whole, primary: NodeId): Promise<void> {
+  let astray: { id: NodeId; why: string }[] = [];
+  const isFollowed = await trial.until(({ groups }) => {
+    const now = groups.find((g) => g.id === group.id) ?? group;
+    astray = now.nodes.flatMap(({ id }) => {
+      const { verdict, observed } = replicasFollow(now, primary, [id]);
+      return id === primary || verdict === 'pass' ? [] : [{ id, why: observed }];
+    });
+    return astray.length === 0;
+  });
+  if (isFollowed) return;
+  throw new Failed(
+    `moved to ${primary}, but ${astray.map((n) => n.id).join(', ')} did not follow: ${[...new Set(astray.map((n) => n.why))].join('; ')}`,
+    (await trial.offers()).attaches
+      ? 'Let attach make a node follow the one that it is given.'
+      : 'Where replicas have to be told whom to follow, answer to attach.',
+  );
+}
