@@ -24,6 +24,8 @@ export interface NatsCluster {
   readonly cluster: ClusterSpec;
   /** The version that a node says itself. */
   version(node: NodeId): Promise<string>;
+  /** Ask the API of JetStream, such as `STREAM.INFO.orders`. */
+  ask(subject: string, request?: object): Promise<Record<string, unknown>>;
   /** End every process of the cluster and remove the directory. */
   destroy(): Promise<void>;
 }
@@ -112,6 +114,7 @@ export async function createNatsCluster({
       const about = (await (await fetch(`http://${at}/varz`)).json()) as { version: string };
       return about.version;
     },
+    ask: (subject, request) => ask(places[0]?.client ?? '', subject, request),
     async destroy() {
       for (const { own } of places) {
         const pid = await node(own, 'status');
@@ -136,19 +139,24 @@ export async function createNatsCluster({
   }
 }
 
-/** What `nats kv add config --replicas=3` asks for, by the adapter's own client. */
+/** What `nats kv add config --replicas=3` asks for. */
 async function createBucket(address: string): Promise<boolean> {
   const config = {
     ...{ name: `KV_${bucket}`, subjects: [`$KV.${bucket}.>`], num_replicas: 3, storage: 'file' },
     ...{ max_msgs_per_subject: 1, discard: 'new', allow_direct: true },
     ...{ allow_rollup_hdrs: true, deny_delete: true },
   };
+  return 'config' in (await ask(address, `STREAM.CREATE.KV_${bucket}`, config));
+}
+
+/** By the adapter's own client. */
+async function ask(address: string, subject: string, request?: object): Promise<Record<string, unknown>> {
   const script =
-    'import adapter, sys; print("config" in adapter.Nats(sys.argv[1]).request(sys.argv[2], sys.argv[3]))';
+    'import adapter, json, sys; print(json.dumps(adapter.Nats(sys.argv[1]).request(sys.argv[2], sys.argv[3])))';
   const { stdout } = await run(
     'python3',
-    ['-c', script, address, `$JS.API.STREAM.CREATE.KV_${bucket}`, JSON.stringify(config)],
+    ['-c', script, address, `$JS.API.${subject}`, request ? JSON.stringify(request) : ''],
     { env: { ...process.env, PYTHONPATH: example, PYTHONDONTWRITEBYTECODE: '1' } },
   );
-  return stdout.trim() === 'True';
+  return JSON.parse(stdout) as Record<string, unknown>;
 }

@@ -6,7 +6,8 @@ JetStream has no primary of the whole: every stream has its own raft group, and 
 group) decides about streams and consumers alone. What clients wait for is the stream that they write
 to, so here the PRIMARY IS THE LEADER OF ONE STREAM, that of the KV bucket `parameters.bucket`; role,
 epoch, applied, voters are those of its raft group. The other groups have the same three nodes as
-voters; a node that is stopped by SIGTERM hands over whatever it leads, and /healthz (field `serving`)
+voters. `drain` lets a node step down from the streams and consumers of the bucket's account; the meta
+group and those of other accounts it hands over when it is stopped by SIGTERM. /healthz (field `serving`)
 is fine only when its copies of ALL streams and consumers are current.
 
 Keys: `rollgate/a/b` is the subject `$KV.<bucket>.rollgate.a.b`; a dot of a key becomes `=`.
@@ -114,6 +115,18 @@ class Node:
                     return stream | {'account': account['name']}
         raise RuntimeError(f'{self.id} has no copy of the bucket {self.bucket}')
 
+    def led(self, account):
+        """The subjects by which it steps down from the other groups that it leads, as far as they have replicas."""
+        def is_led(group):
+            return group.get('cluster', {}).get('leader') == self.id and group['cluster'].get('replicas')
+
+        details = self.get(f'/jsz?acc={account}&consumers=1')[1].get('account_details', [])
+        for stream in (stream for each in details for stream in each.get('stream_detail', [])):
+            if is_led(stream) and stream['name'] != f'KV_{self.bucket}':
+                yield f'$JS.API.STREAM.LEADER.STEPDOWN.{stream["name"]}'
+            for consumer in filter(is_led, stream.get('consumer_detail', [])):
+                yield f'$JS.API.CONSUMER.LEADER.STEPDOWN.{stream["name"]}.{consumer["name"]}'
+
 
 def observe(question):
     node = Node(question)
@@ -133,6 +146,7 @@ def observe(question):
         'applied': raft['applied'],
         'committed': raft['committed'],
         'serving': node.get('/healthz')[0] == 200,
+        'leads': len(list(node.led(stream['account']))),
     }
     if answer['role'] == 'replica':
         answer['follows'] = leader
@@ -235,11 +249,19 @@ def transfer(question):
     return {}
 
 
+def drain(question):
+    node, client = Node(question), Nats(question['node']['address'])
+    for name in node.led(node.stream()['account']):
+        if not (answer := client.request(name, '')).get('success'):
+            raise RuntimeError(f'{name}: {answer}')
+    return {}
+
+
 def describe(_):
     return {
         'protocol': 1,
         'system': 'nats',
-        'verbs': ['observe', 'write', 'read', 'erase', 'transfer'],
+        'verbs': ['observe', 'write', 'read', 'erase', 'transfer', 'drain'],
         'acknowledges': 'quorum',
         'atomicWrites': False,  # one message for each entry
         'releases': {'series': 2, 'order': ['2.11', '2.12', '2.14', '2.15']},  # there is no 2.13
@@ -247,7 +269,7 @@ def describe(_):
 
 
 if __name__ == '__main__':
-    verbs = {f.__name__: f for f in (describe, observe, write, read, erase, transfer)}
+    verbs = {f.__name__: f for f in (describe, observe, write, read, erase, transfer, drain)}
     try:
         result = verbs[sys.argv[-1]](json.load(sys.stdin))
     except Refused as error:

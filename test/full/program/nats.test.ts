@@ -1,15 +1,26 @@
 import { describe, expect, it } from 'vitest';
 import { outcomeOf } from '../../../core/index.js';
 import { RollingUpgradeSpec } from '../../../core/spec.js';
-import { createNatsCluster } from '../../../lab/nats/cluster.js';
+import { createNatsCluster, type NatsCluster } from '../../../lab/nats/cluster.js';
 import { runOn } from '../../../lab/scenario/run.js';
+import { testAdapter } from '../../../worker/adapter-test/index.js';
 import { toldOf } from '../../machines/upgrade.js';
+
+/** Six streams with a consumer each: twelve more raft groups on the same three nodes. */
+async function withStreams(sample: NatsCluster): Promise<NatsCluster> {
+  for (const name of ['a', 'b', 'c', 'd', 'e', 'f']) {
+    expect(await sample.ask(`STREAM.CREATE.${name}`, { name, num_replicas: 3 })).toHaveProperty('config');
+    const consumer = { stream_name: name, config: { durable_name: 'reader', ack_policy: 'explicit' } };
+    expect(await sample.ask(`CONSUMER.DURABLE.CREATE.${name}.reader`, consumer)).toHaveProperty('config');
+  }
+  return sample;
+}
 
 describe('NATS JetStream, through the adapter of docs/examples/nats (needs Python 3)', () => {
   it('R-OWN-1: goes from 2.11 to 2.12 node by node, with its primary moved and no write lost', async () => {
     const { state } = await runOn(
       {
-        make: createNatsCluster,
+        make: async (where) => withStreams(await createNatsCluster(where)),
         start: (client, cluster) =>
           client.start({
             cluster,
@@ -29,5 +40,33 @@ describe('NATS JetStream, through the adapter of docs/examples/nats (needs Pytho
     expect(state.switchovers).toHaveLength(1);
     expect(state.writes).toMatchObject({ lost: 0 });
     expect(state.writes?.acknowledged).toBeGreaterThan(0);
+    expect(state.plan?.means?.handsOver).toBe(true);
+  });
+
+  it('R-OWN-3: a node hands over every raft group that it leads, by the word of the streams themselves', async () => {
+    const sample = await withStreams(await createNatsCluster());
+    const interrupt = new AbortController();
+    let drained: string | undefined;
+    try {
+      const tried = testAdapter({
+        ...{ cluster: sample.cluster, breakNodes: true, signal: interrupt.signal, announce: () => undefined },
+        onTried({ name, kind, seen }) {
+          if (name !== 'drain') return;
+          expect(kind, seen).toBe('holds');
+          drained = /^(n\d) led [1-9]\d*, and leads none; the others lead all 12$/.exec(seen)?.[1];
+          interrupt.abort();
+        },
+      });
+      await expect(tried).rejects.toThrow('aborted');
+      expect(drained).toBeDefined();
+      for (const name of ['a', 'b', 'c', 'd', 'e', 'f']) {
+        for (const subject of [`STREAM.INFO.${name}`, `CONSUMER.INFO.${name}.reader`]) {
+          const { leader } = (await sample.ask(subject))['cluster'] as { leader: string };
+          expect(['n1', 'n2', 'n3'].filter((id) => id !== drained)).toContain(leader);
+        }
+      }
+    } finally {
+      await sample.destroy();
+    }
   });
 });
