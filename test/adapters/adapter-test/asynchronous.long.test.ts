@@ -1,0 +1,78 @@
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import type { ClusterSpec } from '../../../core/index.js';
+import type { ValkeyCluster } from '../../../lab/valkey/cluster.js';
+import { testAdapter, type Tried } from '../../../worker/adapter-test/index.js';
+import { createValkeyReplication, replicationWith } from '../../support/valkey-replication.js';
+
+let valkey: ValkeyCluster;
+beforeEach(async () => {
+  valkey = await createValkeyReplication();
+});
+afterEach(() => valkey.destroy());
+
+const tryOn = (cluster: ClusterSpec, breakNodes = true): Promise<readonly Tried[]> =>
+  testAdapter({
+    ...{ cluster, breakNodes, signal: new AbortController().signal },
+    ...{ onTried: () => undefined, announce: () => undefined },
+  });
+
+const named = (tried: readonly Tried[], ...kinds: Tried['kind'][]): string[] =>
+  tried.filter((t) => kinds.includes(t.kind)).map((t) => t.name);
+
+test('R-OWN-2: an adapter that holds writes while the primary moves passes, on a real Valkey', async () => {
+  const tried = await tryOn(valkey.cluster);
+  const told = JSON.stringify(tried, undefined, 1);
+  expect(named(tried, 'fails', 'blocked', 'not-put-back'), told).toEqual([]);
+  expect(named(tried, 'holds'), told).toEqual(
+    expect.arrayContaining(['frozen-node', 'dead-node', 'switchover']),
+  );
+  expect(tried.find((t) => t.name === 'switchover')?.seen).toContain('epoch 1 → 2 → 3 → 4 → 5 → 6 → 7');
+});
+
+test('R-OWN-2: one that promotes without holding writes fails, and is told what to do', async () => {
+  const careless = await replicationWith(
+    valkey,
+    `def careless(question):
+    there = address_of(question, question['to'])
+    if upstream(connect(there).info('replication')):
+        connect(there).pipeline([['REPLICAOF', 'NO', 'ONE'], ['HINCRBY', GROUP, 'epoch', 1]])
+        follow(connect(question['node']['address']), there)
+    return {}
+verbs['transfer'] = careless`,
+  );
+  const tried = await tryOn(careless);
+  expect(
+    tried.find((t) => t.name === 'switchover'),
+    JSON.stringify(tried, undefined, 1),
+  ).toMatchObject({
+    kind: 'fails',
+    seen: expect.stringMatching(
+      /has taken over from n\d without [1-9]\d* of \d+ writes that were acknowledged/,
+    ) as string,
+    remedy: expect.stringContaining('Hold writes while the primary moves') as string,
+  });
+});
+
+test('R-OWN-2: the last error of the adapter, a call near its limit, and keys that stay are told', async () => {
+  const flawed = await replicationWith(
+    valkey,
+    `def slowly(question):
+    time.sleep(question['withinMs'] / 1000 * 0.51 if question['node']['id'] == 'n1' and question.get('stale') else 0)
+    if question['node']['id'] == 'n3' and question['stale']: raise RuntimeError('no right to read')
+    return read(question)
+verbs['read'] = slowly
+verbs['describe'] = lambda q: describe(q) | {'verbs': ['observe', 'write', 'read']}`,
+  );
+  const tried = await tryOn(flawed, false);
+  expect(tried.find((t) => t.name === 'writes')).toMatchObject({
+    kind: 'fails',
+    seen: expect.stringMatching(/not read on n3: .*no right to read/) as string,
+    slow: expect.stringMatching(
+      /^read for n1 took \d+ ms of the 5000 that settings.answerWithin allows/,
+    ) as string,
+  });
+  expect(tried.at(-1)).toMatchObject({
+    kind: 'not-put-back',
+    seen: 'the keys below rollgate/ stay, because the adapter has no verb erase',
+  });
+});

@@ -1,0 +1,42 @@
+import { expect, it } from 'vitest';
+import { outcomeOf, waitsFor } from '../../../core/index.js';
+import { RollingUpgradeSpec } from '../../../core/spec.js';
+import { runOn } from '../../../lab/scenario/run.js';
+import { toldOf } from '../../machines/upgrade.js';
+import { createValkeyReplication } from '../../support/valkey-replication.js';
+
+it('R-OWN-1: a Valkey whose replicas forget their primary goes a version up and back, and loses no write', async () => {
+  const { state } = await runOn(
+    {
+      make: createValkeyReplication,
+      start: async (client, cluster) => {
+        const fields = {
+          ...{ name: 'u', cluster: cluster.name, to: '9.1.0', soak: '200ms', onFailure: 'rollback' },
+          ...{ probe: { writers: 4, interval: '10ms' }, approvals: { before: ['finish'] } },
+        };
+        const { refusals } = await client.plan(cluster, RollingUpgradeSpec.parse(fields));
+        expect(refusals).toMatchObject([{ code: 'ASYNCHRONOUS_STORE', acceptAs: 'asynchronous-replication' }]);
+        const upgrade = RollingUpgradeSpec.parse({ ...fields, accept: ['asynchronous-replication'] });
+        return client.start({ cluster, upgrade });
+      },
+    },
+    {
+      during: async ({ sample, cluster, handle, until }) => {
+        await until('all nodes are on the target', (s) => waitsFor(s)?.step === 'finish');
+        for (const { id } of cluster.nodes) expect(await sample.version(id)).toBe('9.1.0');
+        await handle.rollback({ by: 'the test' });
+      },
+      after: async ({ sample, cluster }, { state: ended }) => {
+        expect(outcomeOf(ended), toldOf(ended)).toBe('rolled-back');
+        for (const { id } of cluster.nodes) expect(await sample.version(id)).toBe('9.0.3');
+        expect(await sample.info('n1', 'connected_slaves')).toBe('2');
+        expect(await sample.call('n1', 'KEYS', '*')).toBe('rollgate:group');
+      },
+    },
+  );
+  expect(state.switchovers.map((s) => s.result)).toEqual(['done', 'done']);
+  expect(state.writes).toMatchObject({ lost: 0, resurrected: 0 });
+  expect(state.writes?.acknowledged).toBeGreaterThan(100);
+  // Six starts, and the replica that stood by in each move.
+  expect(state.timeline.filter((e) => e.text.includes('was told to follow'))).toHaveLength(8);
+});

@@ -1,0 +1,217 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { evaluateGates } from '../../../../core/gates/evaluate.js';
+import { type EffectContext, type Gate, type Host, known, nodesOf } from '../../../../core/index.js';
+import { ClusterSpec } from '../../../../core/spec.js';
+import { createProgramSystem } from '../../../../systems/program/system.js';
+
+const ctx: EffectContext = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };
+let directory: string;
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'rollgate-said-'));
+  writeFileSync(join(directory, 'asked'), '');
+});
+afterEach(() => rmSync(directory, { recursive: true }));
+
+const primary = (epoch: number, more = {}) => ({ role: 'primary', epoch, inSync: true, ...more });
+const replica = (follows: string, epoch: number, more = {}) => ({
+  ...{ role: 'replica', follows, epoch, inSync: true, lag: 0, ...more },
+});
+
+/** Nodes that say what is given here, or nothing; what changes something is noted, and `changes` is run for it. */
+function given(
+  said: Readonly<Record<string, object | undefined>>,
+  { verbs = ['transfer', 'attach'], changes = "echo '{}'", looks = '', answerWithin = '1m' } = {},
+) {
+  const described = { protocol: 1, system: 'own', acknowledges: 'primary', lagUnit: 'bytes' };
+  const write = (name: string, content: object) =>
+    writeFileSync(join(directory, name), JSON.stringify(content));
+  write('described', { ...described, verbs: ['observe', 'write', 'read', ...verbs] });
+  for (const [id, own] of Object.entries(said))
+    if (own) write(id, { cluster: id.charAt(0), version: '1', serving: true, pid: 1, ...own });
+  const script = `cd ${directory}; case $1 in describe) cat described ;; observe) ${looks} cat $ROLLGATE_NODE ;;
+    *) echo $1 $ROLLGATE_GROUP $ROLLGATE_NODE $ROLLGATE_TO >>asked; ${changes} ;; esac`;
+  const cluster = ClusterSpec.parse({
+    ...{ name: 'own', system: 'program' },
+    settings: { adapter: ['sh', '-c', script, 'sh'], process: 'own', answerWithin },
+    nodes: Object.keys(said).map((id, i) => ({
+      ...{ id, group: id.charAt(0), address: `127.0.0.1:${i + 1}`, host: { kind: 'installed' } },
+    })),
+  });
+  const host = {
+    claim: () => Promise.resolve(),
+    status: () => Promise.resolve({ kind: 'running', pid: 1, startedAt: '' }),
+  } as Partial<Host> as Host;
+  const secrets = { resolve: () => Promise.resolve(''), redact: (text: string) => text };
+  const system = createProgramSystem({ host: () => host, secrets });
+  const judge = async (gate: Gate) => {
+    const view = await system.observe(cluster, ctx);
+    return evaluateGates([gate], view, { now: view.observedAt, maxAgeMs: 1, drained: [] })[0];
+  };
+  return { cluster, system, judge };
+}
+
+const asked = (): string[] =>
+  [...new Set(readFileSync(join(directory, 'asked'), 'utf8').split('\n'))].filter(Boolean).sort();
+
+describe('R-OWN-3: what is seen of shards without a shared log', () => {
+  it('each group has its own identity, primary and lag, and the loss of last writes has to be accepted', async () => {
+    const { system, cluster } = given({
+      ...{ a1: primary(7), a2: replica('a1', 7, { lag: 12 }) },
+      ...{ b1: replica('b2', 2, { inSync: false, lag: undefined }), b2: primary(2) },
+    });
+    const view = await system.observe(cluster, ctx);
+    expect(view.groups.map((g) => [g.id, g.primaries, g.epoch])).toEqual([
+      ['a', ['a1'], known(7)],
+      ['b', ['b2'], known(2)],
+    ]);
+    expect(nodesOf(view).map((n) => n.lag)).toMatchObject([
+      known(0),
+      known(12),
+      { kind: 'unknown' },
+      known(0),
+    ]);
+    expect(view).toMatchObject({
+      positionUnit: 'bytes',
+      obstacles: [{ acceptAs: 'asynchronous-replication' }],
+    });
+  });
+
+  it('a primary of an older epoch is a second one: it needs nobody to acknowledge a write', async () => {
+    const { system, cluster } = given({ a1: primary(1), a2: primary(2), a3: replica('a2', 2) });
+    expect((await system.observe(cluster, ctx)).groups[0]?.primaries).toEqual(['a2', 'a1']);
+  });
+
+  it('an answer with neither a position nor inSync is none', async () => {
+    const { judge } = given({ a1: { role: 'primary', epoch: 1 } });
+    expect(await judge({ gate: 'node-healthy', node: 'a1' })).toMatchObject({
+      verdict: 'unknown',
+      observed: expect.stringContaining('applied: is needed; or inSync and lag') as string,
+    });
+  });
+
+  it('a gate that passes says which answer came near its limit', async () => {
+    const { judge } = given({ a1: primary(1) }, { looks: 'sleep 2.1;', answerWithin: '4s' });
+    expect(await judge({ gate: 'cluster-healthy', group: 'a', except: [] })).toMatchObject({
+      verdict: 'pass',
+      observed: expect.stringMatching(
+        /but observe for a1 took \d+ ms of the 4000 that settings.answerWithin/,
+      ) as string,
+    });
+  });
+});
+
+describe('R-OWN-1: who is attached', () => {
+  it.each<[string, Record<string, object | undefined>, string[], string[]]>([
+    [
+      'a replica of the former primary',
+      { a1: replica('a2', 2), a2: primary(2), a3: replica('a1', 1) },
+      [],
+      ['a3 a2'],
+    ],
+    [
+      'a node that was started, and leads itself',
+      { a1: primary(2), a2: primary(2), a3: undefined },
+      ['a2'],
+      ['a2 a1'],
+    ],
+    [
+      'no second primary that has run all along',
+      { a1: primary(1), a2: primary(2), a3: replica('a1', 1) },
+      [],
+      [],
+    ],
+    [
+      'none that has seen a later epoch',
+      { a1: primary(1), a2: primary(2), a3: replica('a1', 1) },
+      ['a2'],
+      [],
+    ],
+    [
+      'nobody to a started node while the primary is silent',
+      { a1: undefined, a2: primary(2), a3: replica('a1', 2) },
+      ['a2'],
+      [],
+    ],
+    [
+      'the rest to a started node that was elected',
+      { a1: replica('a2', 3), a2: primary(3), a3: replica('a1', 2) },
+      ['a2'],
+      ['a3 a2'],
+    ],
+  ])('%s', async (_, said, started, attached) => {
+    const { system, cluster } = given({ ...said, b1: primary(9), b2: replica('b3', 9) });
+    await system.attach?.(cluster, 'a', started, ctx);
+    expect(asked()).toEqual(attached.map((pair) => `attach a ${pair}`));
+  });
+});
+
+describe('R-OWN-1: a move of the primary where nobody votes', () => {
+  const move = ({ system, cluster }: ReturnType<typeof given>, timeoutMs = 0) =>
+    system.switchover?.kind === 'transfer'
+      ? system.switchover.transfer(
+          cluster,
+          'a1',
+          { group: 'a', candidates: ['a2', 'a3'], epoch: 1, timeoutMs, pollMs: 1 },
+          ctx,
+        )
+      : undefined;
+
+  it('keeps to the first heir in sync, because the adapter of a dead worker may be promoting that one', async () => {
+    const nodes = given({ a1: primary(1), a2: replica('a1', 1, { lag: 5 }), a3: replica('a1', 1) });
+    await expect(move(nodes)).rejects.toMatchObject({ code: 'PROMOTION_UNVERIFIED' });
+    expect(asked()).toEqual([]);
+  });
+
+  it('is asked for again where it was cut off with no primary', async () => {
+    const changes = `sed -i 's/"replica"/"primary"/; s/"epoch":1/"epoch":2/' a3; echo '{}'`;
+    const nodes = given({ a1: replica('a3', 1), a2: replica('a1', 1), a3: replica('a1', 1) }, { changes });
+    expect(await move(nodes, 60_000)).toMatchObject({ node: 'a3', epoch: 2 });
+    expect(asked()).toEqual(['transfer a a1 a3']);
+  });
+
+  it('is not where a node is silent, which may lead', async () => {
+    await expect(move(given({ a1: replica('a3', 1), a2: undefined, a3: replica('a1', 1) }))).rejects.toThrow(
+      'a2',
+    );
+    expect(asked()).toEqual([]);
+  });
+
+  it("fails with the adapter's own error, not with that of a last call that had no time", async () => {
+    const changes =
+      'if [ "$ROLLGATE_WITHIN_MS" -gt 2000 ]; then echo NOPERM failover >&2; exit 1; fi; sleep 9';
+    const nodes = given({ a1: primary(1), a2: replica('a1', 1), a3: replica('a1', 1) }, { changes });
+    await expect(move(nodes, 5000)).rejects.toThrow('NOPERM failover');
+  });
+});
+
+describe('R-OWN-3: a node that leads further groups', () => {
+  const verbs = ['drain', 'rejoin'];
+
+  it('hands them over, and holds the gate of its drain until then', async () => {
+    const changes = `[ $1 = rejoin ] || sed -i 's/"leads":3/"leads":0/' a1; echo '{}'`;
+    const { system, cluster, judge } = given({ a1: primary(1, { leads: 3 }) }, { verbs, changes });
+    const gate = { gate: 'in-flight-finished', node: 'a1', since: '' } as const;
+    expect(await judge(gate)).toMatchObject({ verdict: 'hold', observed: 'a1 still leads 3 groups' });
+    await system.leadership?.handOver(cluster, 'a1', 60_000, ctx);
+    expect(await judge(gate)).toMatchObject({ verdict: 'pass' });
+    await system.leadership?.allow(cluster, 'a1', ctx);
+    expect(asked()).toEqual(['drain a a1', 'rejoin a a1']);
+  });
+
+  it('is not stopped on the word of an adapter that has moved nothing', async () => {
+    const { system, cluster } = given({ a1: primary(1, { leads: 3 }) }, { verbs });
+    await expect(system.leadership?.handOver(cluster, 'a1', 0, ctx)).rejects.toThrow('it leads 3');
+  });
+
+  it.each([
+    [{ leads: 0 }, [], 'leaders-stay'],
+    [{}, verbs, undefined],
+  ])('that says %j with the verbs %j is against a run', async (more, offered, acceptAs) => {
+    const { system, cluster } = given({ a1: primary(1, more) }, { verbs: offered });
+    const found = (await system.observe(cluster, ctx)).obstacles.filter((o) => o.code === 'LEADERS_STAY');
+    expect(found.map((o) => o.acceptAs)).toEqual([acceptAs]);
+  });
+});
