@@ -18,7 +18,7 @@ export async function changeLevel(
   const levels = view.groups.map((g) => g.featureLevel && valueOf(g.featureLevel.active));
   if (levels.every((level) => level === to)) return;
   const [from] = levels.filter((level) => level !== to);
-  if (from === undefined) {
+  if (from === undefined || levels.includes(undefined)) {
     throw new RollgateError(
       'SYSTEM_UNREACHABLE',
       `on which feature level ${cluster.name} is cannot be learned now`,

@@ -51,13 +51,13 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
 
     drainNode: ({ cluster, node, timeoutMs = handOverMs }, ctx) => drain(deps, cluster, node, timeoutMs, ctx),
 
-    restoreNode: async ({ cluster, node }, ctx) => {
+    restoreNode: async ({ cluster, node, staysOut }, ctx) => {
       const spec = nodeSpec(cluster, node);
       const router = deps.router(cluster);
       const state = await router.state(cluster, spec, ctx);
       if (state !== 'routed') await requireServing(deps, cluster, node, ctx);
       await deps.system(cluster).leadership?.allow(cluster, node, ctx);
-      if (state === 'routed' || state === 'not-managed') return;
+      if (state === 'routed' || state === 'not-managed' || staysOut) return;
       await router.restore(cluster, spec, ctx);
       await verifyRouting(deps, cluster, node, ['routed'], ctx);
     },
@@ -274,7 +274,17 @@ async function requireServing(
   node: NodeId,
   ctx: EffectContext,
 ): Promise<void> {
-  const seen = findNode(await deps.system(cluster).observe(cluster, ctx), node);
+  const view = await deps.system(cluster).observe(cluster, ctx);
+  const seen = findNode(view, node);
+  const primaries = groupOf(view, node)?.primaries ?? [];
+  // As a node is that starts alone, and has not been attached: what it took from clients would be lost.
+  if (primaries.length > 1 && primaries.includes(node)) {
+    throw new RollgateError(
+      'NODE_UNHEALTHY',
+      `${primaries.join(' and ')} take writes at the same time: ${node} is not put back into client routing`,
+      'Let the one that clients have not written to follow the other, then retry.',
+    );
+  }
   const unwell = seen ? healthy(seen) : notKnown(`${node} was not observed`);
   if (!unwell) return;
   throw new RollgateError(

@@ -43,6 +43,7 @@ export async function makePlan(
     ...{ ...facts, view: { ...facts.view, obstacles: [...against, ...running] }, upgrade, seen },
     cluster: { ...facts.cluster, nodes: cluster.nodes.filter((n) => ids.includes(n.id)) },
     declared: cluster.nodes.map((n) => n.id),
+    file: cluster,
   });
   return { ...plan, artifacts: facts.cluster.artifacts };
 }

@@ -50,10 +50,6 @@ export const ofEtcd: Codes = {
     means: 'A member is older than 3.5.',
     help: 'Go to 3.5 by hand, as https://etcd.io/docs/v3.5/upgrades/upgrade_3_5/ says.',
   },
-  SEVERAL_GROUPS: {
-    means: 'The cluster file has nodes of different `group`s.',
-    help: 'Write one cluster file for each etcd cluster.',
-  },
   SETTINGS_REFUSED: {
     means: 'The program of the target does not take the settings of a member, so it would not start.',
     help: 'Take out what the message names, and restart the member.',

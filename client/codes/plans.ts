@@ -28,6 +28,10 @@ export const ofPlans: Codes = {
     means: 'A run has stopped nodes and not brought them back: it goes on still, or it was terminated.',
     help: 'Let it end. If it was terminated, start the same upgrade again: it brings them back first.',
   },
+  SEVERAL_GROUPS: {
+    means: 'The cluster file has nodes of different `group`s, and the system or this kind of run is for one.',
+    help: 'Write one cluster file for each group. In place of `strategy: by-membership`, `in-place` takes several.',
+  },
   SINGLE_NODE: {
     means: 'No other node could take over.',
     help: 'Add two nodes: `rollgate grow`.',

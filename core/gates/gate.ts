@@ -37,7 +37,8 @@ export type Gate =
   | { readonly gate: 'lag-zero'; readonly node: NodeId }
   /** The node answers and serves in the role it should have. */
   | { readonly gate: 'node-healthy'; readonly node: NodeId }
-  | { readonly gate: 'version-reported'; readonly node: NodeId; readonly version: string }
+  /** Without `version`: any. */
+  | { readonly gate: 'version-reported'; readonly node: NodeId; readonly version?: string }
   /** Caught up, in sync, following the primary. */
   | { readonly gate: 'caught-up'; readonly node: NodeId }
   /** The node has been healthy and in sync without interruption for `forMs`. */
@@ -149,7 +150,7 @@ export function requirement(gate: Gate, unit = ''): string {
     case 'node-healthy':
       return `${gate.node} answers and serves`;
     case 'version-reported':
-      return `${gate.node} reports ${gate.version}`;
+      return `${gate.node} reports ${gate.version ?? 'its version'}`;
     case 'caught-up':
       return `${gate.node} follows the only primary in sync and lags ${lag(0)}`;
     case 'soak-held':

@@ -1,4 +1,4 @@
-import type { ClusterView, GroupView, NodeId, NodeView } from '../view.js';
+import { type ClusterView, type GroupView, type NodeId, type NodeView, valueOf } from '../view.js';
 import {
   answers,
   type Finding,
@@ -139,8 +139,10 @@ function judgeNode(
       return answers(node) ?? lagsAtMost(node, 0, unit) ?? pass(`${node.id} lags 0 ${unit}`);
     case 'node-healthy':
       return healthy(node) ?? pass(`${node.id} answers and serves${slowness([node])}`);
-    case 'version-reported':
-      return answers(node) ?? runs(node, [gate.version]) ?? pass(`${node.id} reports ${gate.version}`);
+    case 'version-reported': {
+      const version = gate.version ?? valueOf(node.version) ?? '';
+      return answers(node) ?? runs(node, [version]) ?? pass(`${node.id} reports ${version}`);
+    }
     case 'caught-up':
       return caughtUp(node, group, unit);
     case 'soak-held':

@@ -1,5 +1,6 @@
 import type { ClusterSpec } from '../spec.js';
 import { isNotTried, type NodeId, type Observed, type Obstacle, valueOf } from '../view.js';
+import { groupsIn } from '../with-only.js';
 import { orAccept } from './input.js';
 import type { ArtifactReport, Refusal } from './plan.js';
 
@@ -126,6 +127,14 @@ export const unknownStepRefusals = (before: readonly string[], known: ReadonlySe
       message: `approvals.before names ${name}, which is no step of this plan`,
       remedy: `Use some of ${[...known].join(', ')}; or leave it out.`,
     }));
+
+/** @param what is done for one replication group alone */
+export function severalGroupsRefusals(cluster: ClusterSpec, what: string, remedy: string): Refusal[] {
+  const groups = groupsIn(cluster);
+  if (groups.length < 2) return [];
+  const message = `${cluster.name} has the groups ${groups.join(', ')}, and ${what} is for one group alone`;
+  return [{ code: 'SEVERAL_GROUPS', message, remedy }];
+}
 
 /** Names that a command gives, and the cluster file has not. */
 export const unknownNodeRefusals = ({ name, nodes }: ClusterSpec, named: readonly NodeId[]): Refusal[] =>

@@ -145,7 +145,8 @@ export interface ChangingActivities extends NodeChangingActivities {
   ): Promise<GateVerdict>;
   /** @param input.timeoutMs for the node to hand over the further groups that it leads */
   drainNode(input: Target & { node: NodeId; timeoutMs?: number }): Promise<void>;
-  restoreNode(input: Target & { node: NodeId }): Promise<void>;
+  /** @param input.staysOut it may lead again, and gets no clients */
+  restoreNode(input: Target & { node: NodeId; staysOut?: true }): Promise<void>;
   borrowSetting(input: Target & { borrowed: BorrowedSetting }): Promise<void>;
   giveBackSetting(input: Target & { borrowed: BorrowedSetting }): Promise<void>;
   /** `accept`: windows that may open while the node is down. */

@@ -23,7 +23,7 @@ export type Compensation =
   | { readonly id: string; readonly kind: 'cancel-downgrade'; readonly group: GroupId }
   /** The feature level that a command has changed is set back, unless it is back already. */
   | { readonly id: string; readonly kind: 'restore-level'; readonly level: string }
-  | { readonly id: string; readonly kind: 'restore-routing'; readonly node: NodeId }
+  | { readonly id: string; readonly kind: 'restore-routing'; readonly node: NodeId; readonly staysOut?: true }
   | { readonly id: string; readonly kind: 'give-back'; readonly borrowed: BorrowedSetting }
   | KindCompensation
   | { readonly id: string; readonly kind: 'stop-probe' }

@@ -2,18 +2,22 @@ import {
   type ClusterSpec,
   type DataSystem,
   type EffectContext,
+  groupsIn,
   type MembershipFacet,
   type NodeId,
   nodesOf,
   nodeSpec,
+  type Obstacle,
   RollgateError,
   valueOf,
 } from '../../core/index.js';
 import type { GrowthFacet } from '../../core/ports/growth.js';
+import { withOnly } from '../../core/with-only.js';
 import { growthByMembership } from '../growth-by-membership.js';
 import { waitUntil } from '../wait.js';
 import { type AdapterDependencies, askAdapter } from './adapter.js';
 import type { Describe } from './describe.js';
+import { nodesIn } from './groups.js';
 import { launch } from './launch.js';
 import type { Verb } from './protocol.js';
 
@@ -30,8 +34,41 @@ const limits = { timeoutMs: 60_000, pollMs: 100 };
 const ownStart =
   'a node that joins is started by its own service on an empty directory: it must wait for its cluster then, and must not start a new one (docs/your-own-service.md)';
 
-/** Growth by the verbs that change the list of members. */
+/** Growth by the verbs that change the list of members. Each group has a list of its own, and grows as if it were the cluster. */
 export function createGrowth(deps: Dependencies): GrowthFacet {
+  const growth = ofOneGroup(deps);
+  const around = (cluster: ClusterSpec, node: NodeId): ClusterSpec =>
+    withOnly(cluster, nodesIn(cluster, nodeSpec(cluster, node).group));
+  return {
+    async inspect(cluster, wanted, ctx) {
+      const groups = groupsIn(cluster);
+      // Also those to which nobody is added: their nodes are restarted too.
+      const prospects = await Promise.all(
+        groups.map(async (group) => {
+          const ids = nodesIn(cluster, group);
+          const own = (some: readonly NodeId[]): NodeId[] => some.filter((id) => ids.includes(id));
+          const { members, add, rebuild, begun } = wanted;
+          const here = { members: own(members), add: own(add), rebuild: own(rebuild), begun: own(begun) };
+          const prospect = await growth.inspect(withOnly(cluster, ids), { ...wanted, ...here }, ctx);
+          const named = (o: Obstacle): Obstacle =>
+            groups.length > 1 ? { ...o, message: `${group}: ${o.message}` } : o;
+          return { ...prospect, obstacles: prospect.obstacles.map(named) };
+        }),
+      );
+      return prospects.reduce((all, one) => ({
+        ...all,
+        obstacles: [...all.obstacles, ...one.obstacles],
+        notes: [...new Set([...all.notes, ...one.notes])],
+      }));
+    },
+    retire: (cluster, joining, ...rest) => growth.retire(around(cluster, joining.node), joining, ...rest),
+    fill: (cluster, joining, ctx) => growth.fill(around(cluster, joining.node), joining, ctx),
+    start: (cluster, joining, ctx) => growth.start(around(cluster, joining.node), joining, ctx),
+    admit: (cluster, joining, ctx) => growth.admit(around(cluster, joining.node), joining, ctx),
+  };
+}
+
+function ofOneGroup(deps: Dependencies): GrowthFacet {
   const growth = growthByMembership({
     ...deps,
     launch,

@@ -74,7 +74,7 @@ function refuse(code: ErrorCode, message: string): never {
 
 export function growthOf(model: Model): GrowthFacet {
   const { disks } = model;
-  const primary = () => model.primary ?? refuse('SYSTEM_UNREACHABLE', 'nobody leads');
+  const primary = (node: string) => model.primaryAround(node) ?? refuse('SYSTEM_UNREACHABLE', 'nobody leads');
   return {
     inspect: () =>
       Promise.resolve({
@@ -84,7 +84,7 @@ export function growthOf(model: Model): GrowthFacet {
     async retire(_cluster, { node }, { suffix }) {
       if (disks.empty.has(node)) return {};
       await model.effect(`retire ${node}`, () => {
-        if (primary().id === node) refuse('PRIMARY_MOVED', `${node} is the primary`);
+        if (primary(node).id === node) refuse('PRIMARY_MOVED', `${node} is the primary`);
         withoutData(model, [node]);
       });
       return { kept: `/data/${node}.${suffix}` };
@@ -92,8 +92,14 @@ export function growthOf(model: Model): GrowthFacet {
     async fill(_cluster, { node }) {
       if (!disks.empty.has(node)) return;
       await model.effect(`fill ${node}`, () => {
-        const { id: upstream, log } = primary();
-        Object.assign(model.node(node), { role: 'replica', upstream, log, inSync: true, epoch: model.epoch });
+        const { id: upstream, log, group } = primary(node);
+        Object.assign(model.node(node), {
+          role: 'replica',
+          upstream,
+          log,
+          inSync: true,
+          epoch: model.epochIn(group),
+        });
         disks.empty.delete(node);
         disks.joining.add(node);
       });

@@ -2,6 +2,7 @@ import { RollgateError, type Host } from '../../core/index.js';
 import { canStart } from './model-disks.js';
 import { diesOnItsData } from './model-levels.js';
 import { refuseIfPreparing, statusOf } from './model-members.js';
+import { forgetPrimary } from './model-roles.js';
 import type { Model, ModelNode } from './model.js';
 
 const noFiles = (): Promise<never> => Promise.reject(new Error('the model has no directories'));
@@ -66,6 +67,7 @@ export function modelHost(model: Model): Host {
         [n.running, n.killed] = [true, false];
         n.ours = false;
         n.version = n.installed;
+        forgetPrimary(model, n);
       });
     },
     installed: (node) => Promise.resolve(at(node).installed),

@@ -1,5 +1,6 @@
 import { type DataSystem, type GateVerdict, RollgateError, type VersionRules } from '../../core/index.js';
 import { compareVersions } from '../../core/plan/version-path.js';
+import { transferring } from './model-roles.js';
 import type { Model, ModelNode } from './model.js';
 
 /** The nodes of the model agree on a feature level: the series of their versions. */
@@ -65,34 +66,7 @@ export function levelFacets(
   levels: ModelLevels,
 ): Required<Pick<DataSystem, 'switchover' | 'versionSwitch' | 'backup'>> {
   return {
-    switchover: {
-      kind: 'transfer',
-      transfer: async (_cluster, from, { candidates, group, epoch }) => {
-        const promotion = (node: string) => ({
-          ...{ group, node, epoch: model.epoch },
-          at: new Date().toISOString(),
-        });
-        const leads = model.primary?.id;
-        // Asked again after a lost reply: it has happened.
-        if (leads !== undefined && candidates.includes(leads) && model.epoch > epoch) return promotion(leads);
-        if (leads !== from) {
-          throw new RollgateError('PRIMARY_MOVED', `${leads ?? 'nobody'} leads, not ${from}`, 'Look again.');
-        }
-        if (levels.transferFailure) throw levels.transferFailure;
-        const to = candidates.find((id) => model.node(id).running && model.node(id).lag === 0);
-        if (to === undefined) {
-          throw new RollgateError('CANDIDATE_BEHIND', 'no candidate has every entry', 'Wait.');
-        }
-        await model.effect(`transfer ${from} ${to}`, () => {
-          model.epoch++;
-          for (const n of model.present) {
-            n.role = n.id === to ? 'primary' : 'replica';
-            n.upstream = n.id === to ? undefined : to;
-          }
-        });
-        return promotion(to);
-      },
-    },
+    switchover: transferring(model),
     versionSwitch: {
       kind: 'by-last-node',
       lower: async (_cluster, to) => {
@@ -125,6 +99,8 @@ export function levelFacets(
 /** The feature level is what a command has made it. */
 export interface CommandedLevel {
   active: string;
+  /** Of several groups: the level of each that a command has changed. */
+  readonly ofGroup: Map<string, string>;
   /** Where in the log it became that. */
   since: number;
   /** Whether there is a command for the way down. */
@@ -138,9 +114,12 @@ export interface CommandedLevel {
 }
 
 export const newCommanded = ({ lowers }: { lowers: boolean }): CommandedLevel => ({
-  ...{ active: '1', since: 7, lowers },
+  ...{ active: '1', ofGroup: new Map(), since: 7, lowers },
   ...{ stuck: new Set(), astray: new Set(), mute: new Set() },
 });
+
+export const levelIn = ({ active, ofGroup }: CommandedLevel, group: string): string =>
+  ofGroup.get(group) ?? active;
 
 /** Expand and contract: a release that knows the old behaviour, one that knows both, one that knows the new one alone. */
 export const byCommand: VersionRules = {
@@ -155,20 +134,23 @@ export const understoodBy = (version: string): readonly string[] =>
   byCommand.understands?.[seriesOf(version)] ?? [];
 
 /** Each running node applies the entry. */
-export function followLevel(
-  { active, since, stuck, astray }: CommandedLevel,
-  nodes: readonly ModelNode[],
-): void {
+export function followLevel(command: CommandedLevel, nodes: readonly ModelNode[]): void {
+  const { since, stuck, astray } = command;
   for (const n of nodes.filter((node) => node.running && !stuck.has(node.id))) {
-    n.level = active;
+    n.level = levelIn(command, n.group);
     n.levelSince = astray.has(n.id) ? since + 1 : since;
   }
 }
 
 export function commandFacet(model: Model, command: CommandedLevel): Pick<DataSystem, 'versionSwitch'> {
-  const change = (how: 'raise' | 'lower', to: string): Promise<void> => {
-    if (command.active === to) return Promise.resolve();
-    return model.effect(`${how} ${to}`, () => {
+  const change = async (how: 'raise' | 'lower', to: string): Promise<void> => {
+    if (model.groups.length > 1) {
+      for (const group of model.groups.filter((g) => levelIn(command, g) !== to))
+        await model.effect(`${how} ${to} ${group}`, () => command.ofGroup.set(group, to));
+      return;
+    }
+    if (command.active === to) return;
+    await model.effect(`${how} ${to}`, () => {
       const deaf = model.nodes.find((n) => n.running && !understoodBy(n.version).includes(to));
       if (deaf) throw new RollgateError('SYSTEM_REFUSED', `${deaf.id} does not know ${to}`, 'Upgrade it.');
       command.active = to;

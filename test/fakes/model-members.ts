@@ -32,7 +32,16 @@ export const newMembers = (ids: readonly string[]): ModelMembers => ({
 
 /** A node that has no data and no software yet. */
 export const spareNode = (id: string): ModelNode => ({
-  ...{ id, version: '', installed: '', role: 'learner', running: false, lag: 0, inSync: true },
+  ...{
+    id,
+    group: 'default',
+    version: '',
+    installed: '',
+    role: 'learner',
+    running: false,
+    lag: 0,
+    inSync: true,
+  },
   ...{ routed: true, ours: false, oldestTransactionMs: 0, silent: false, identity: 'model-1' },
   level: undefined,
   epoch: 0,

@@ -1,3 +1,4 @@
+import { offersOf } from '../../activities/plan-facts.js';
 import {
   type DataSystem,
   type ErrorCode,
@@ -11,6 +12,7 @@ import {
 import { growthOf, storageOf } from './model-disks.js';
 import { byCommand, commandFacet, levelFacets } from './model-levels.js';
 import { memberFacets } from './model-members.js';
+import { isDetached, roleFacets, transferring } from './model-roles.js';
 import type { Model, ModelNode } from './model.js';
 
 const beyond = {
@@ -31,7 +33,7 @@ const bySeries: VersionRules = {
 };
 
 export function modelSystem(model: Model): DataSystem {
-  return {
+  const system: DataSystem = {
     name: 'model',
     positionUnit: 'entries',
     versionRules: model.levels ? bySeries : model.command ? byCommand : inOneSeries,
@@ -53,7 +55,9 @@ export function modelSystem(model: Model): DataSystem {
         if (model.node(from).role !== 'primary')
           return Promise.reject(new RollgateError('NOT_PRIMARY', `${from} takes no writes`, 'Retry.'));
         return Promise.resolve({
-          seenOn: on.filter((id) => model.node(id).running && !model.deaf.has(id)),
+          seenOn: on.filter(
+            (id) => model.node(id).running && !model.deaf.has(id) && !isDetached(model, model.node(id)),
+          ),
           ms: 1,
         });
       },
@@ -66,7 +70,10 @@ export function modelSystem(model: Model): DataSystem {
           model.settings.set(`${node}/${setting}`, value),
         ),
     },
-    ...(model.levels ? levelFacets(model, model.levels) : { switchover: fencing(model) }),
+    ...(model.levels
+      ? levelFacets(model, model.levels)
+      : { switchover: model.transfers ? transferring(model) : fencing(model) }),
+    ...roleFacets(model),
     ...(model.command ? commandFacet(model, model.command) : {}),
     ...(model.copies ? copyFacets(model) : {}),
     ...(model.disks.areFixed ? {} : { growth: growthOf(model), storage: storageOf(model) }),
@@ -79,6 +86,15 @@ export function modelSystem(model: Model): DataSystem {
         // The model's ledger is made by its probe runner.
       },
     },
+  };
+  if (!model.attaching && !model.leading) return system;
+  return {
+    ...system,
+    offers: async (cluster, ctx) => ({
+      ...(await offersOf(system, cluster, ctx)),
+      ...(model.attaching && { attaches: true }),
+      ...(model.leading && { handsOver: true }),
+    }),
   };
 }
 
@@ -114,10 +130,10 @@ const endOf = ({ log }: ModelNode): Position => ({
 function fencing(model: Model): FencedSwitchover {
   return {
     kind: 'fence',
-    look: ({ nodes }) =>
+    look: ({ nodes }, group) =>
       Promise.resolve(
         model.nodes
-          .filter((n) => nodes.some(({ id }) => id === n.id))
+          .filter((n) => n.group === group && nodes.some(({ id }) => id === n.id))
           .map((n) => {
             model.claim(n.id);
             return standingOf(model, n);
@@ -136,36 +152,37 @@ function fencing(model: Model): FencedSwitchover {
           model.end(node);
         });
       }
-      const evidence = { group: 'default', node: id, epoch, position: endOf(node), at };
+      const evidence = { group: node.group, node: id, epoch, position: endOf(node), at };
       return fenceFrom({ ...evidence, stopped: true, clean: true, guard: 'the model' });
     },
     promote: async (_cluster, id, fence, { staying = [] }) => {
+      const { group } = fence;
       const repoint = (): void => {
-        for (const n of model.nodes) if (![id, fence.node, ...staying].includes(n.id)) n.upstream = id;
+        for (const n of model.around(id)) if (![id, fence.node, ...staying].includes(n.id)) n.upstream = id;
       };
-      if (model.primary?.id === id) repoint();
+      if (model.primaryAround(id)?.id === id) repoint();
       else {
         const old = model.node(fence.node);
         if (!old.guard) refuse('FENCE_VOID', `${old.id} has no guard`);
         else old.guard = { ...old.guard, heir: id };
         await model.effect(`promote ${id}`, () => {
-          if (model.primary) refuse('PRIMARY_MOVED', `${model.primary.id} is the primary`);
+          const primary = model.primaryAround(id);
+          if (primary) refuse('PRIMARY_MOVED', `${primary.id} is the primary`);
           if (old.running) refuse('FENCE_VOID', `${old.id} runs`);
           if (!model.node(id).running) refuse('SYSTEM_UNREACHABLE', `${id} does not answer`);
           model.node(id).role = 'primary';
-          model.epoch++;
-          model.node(id).epoch = model.epoch;
+          model.node(id).epoch = model.nextEpoch(group);
           repoint();
         });
       }
-      return { group: 'default', node: id, epoch: model.epoch, at: new Date().toISOString() };
+      return { group, node: id, epoch: model.epochIn(group), at: new Date().toISOString() };
     },
     abandon: (_cluster, id) => model.effect(`end ${id}`, () => model.end(model.node(id))),
     revive: () => Promise.reject(new Error('no promotion of a model is cut short')),
     resume: async (_cluster, id) => {
       await model.effect(`resume ${id}`, () => {
-        if (model.primary && model.primary.id !== id)
-          refuse('PRIMARY_MOVED', `${model.primary.id} is the primary`);
+        const primary = model.primaryAround(id);
+        if (primary && primary.id !== id) refuse('PRIMARY_MOVED', `${primary.id} is the primary`);
         comeBack(model.node(id), 'primary');
       });
     },
@@ -182,7 +199,7 @@ function fencing(model: Model): FencedSwitchover {
         if (model.node(id).running && model.node(id).role === 'primary')
           refuse('PRIMARY_MOVED', `${id} is a primary`);
         comeBack(model.node(id), 'replica', upstream);
-        model.node(id).epoch = model.epoch;
+        model.node(id).epoch = model.epochIn(model.node(id).group);
       }),
     tidy: () => Promise.resolve(),
   };
@@ -205,7 +222,7 @@ function standingOf(model: Model, n: ModelNode): NodeState {
     if (n.silent && wrote && n.guard?.was === 'primary') return { ...who, kind: 'closing' };
     if (n.silent)
       return wrote ? { ...who, kind: 'unknown', reason: 'no answer' } : { ...who, kind: 'replica' };
-    if (wrote) return { ...who, kind: 'primary', epoch: model.epoch };
+    if (wrote) return { ...who, kind: 'primary', epoch: model.epochIn(n.group) };
     const position = model.stuckCandidates ? { offset: 90, text: '90' } : endOf(n);
     return { ...who, kind: 'replica', position, ...(n.upstream !== undefined && { upstream: n.upstream }) };
   }

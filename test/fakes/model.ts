@@ -28,6 +28,7 @@ import { type ModelDisks, newDisks } from './model-disks.js';
 import { modelHost } from './model-host.js';
 import {
   followLevel,
+  levelIn,
   newCommanded,
   newLevels,
   settleLevels,
@@ -36,10 +37,12 @@ import {
   type ModelLevels,
 } from './model-levels.js';
 import { newMembers, spareNode, type ModelMembers } from './model-members.js';
+import { isDetached, type ModelAttaching, type ModelLeading, newLeading } from './model-roles.js';
 import { modelSystem } from './model-system.js';
 
 export interface ModelNode {
   id: string;
+  group: string;
   version: string;
   installed: string;
   role: 'primary' | 'replica' | 'learner';
@@ -79,7 +82,12 @@ export interface ModelNode {
  */
 export class Model {
   readonly nodes: ModelNode[];
-  epoch = 1;
+  /** Of each group whose primary has moved. */
+  readonly epochs = new Map<string, number>();
+  /** Whether one operation moves the primary, also without feature levels. */
+  readonly transfers: boolean;
+  readonly attaching: ModelAttaching | undefined;
+  readonly leading: ModelLeading | undefined;
   /** Effects that really changed something, in order: `stop pg-2`. */
   readonly effects: string[] = [];
   readonly reports: RunState[] = [];
@@ -137,6 +145,12 @@ export class Model {
       readonly spares?: readonly string[];
       readonly standalone?: boolean;
       readonly compared?: boolean;
+      /** The group of each node, in their order; the first node of a group is its primary. */
+      readonly groups?: readonly string[];
+      readonly transfers?: boolean;
+      /** What a node is when it has been started, until it is attached. */
+      readonly attaches?: ModelAttaching['startsAs'];
+      readonly handsOver?: boolean;
     } = {},
   ) {
     if (options.compared === true) this.copies = { verdict: 'pass', observed: 'all copies are equal' };
@@ -145,13 +159,19 @@ export class Model {
     const there = options.standalone === true ? ids.slice(0, 1) : ids;
     this.command = options.commanded && newCommanded(options.commanded);
     this.members = listed ? newMembers(there) : undefined;
+    this.attaching = options.attaches && { startsAs: options.attaches, refuses: () => false };
+    this.leading = options.handsOver === true ? newLeading(ids) : undefined;
+    this.transfers = (options.transfers ?? this.attaching ?? this.leading ?? false) !== false;
+    const groups = ids.map((_, i) => options.groups?.[i] ?? 'default');
+    const firstOf = (i: number): string | undefined => ids[groups.indexOf(groups[i] ?? '')];
     const present = there.map((id, i): ModelNode => ({
       id,
+      group: groups[i] ?? 'default',
       version,
       installed: version,
-      role: i === 0 ? 'primary' : 'replica',
+      role: id === firstOf(i) ? 'primary' : 'replica',
       running: true,
-      upstream: i === 0 ? undefined : ids[0],
+      upstream: id === firstOf(i) ? undefined : firstOf(i),
       lag: 0,
       inSync: true,
       routed: true,
@@ -185,8 +205,40 @@ export class Model {
     return found;
   }
 
+  get groups(): string[] {
+    return [...new Set(this.nodes.map((n) => n.group))];
+  }
+
+  /** Those that take part in the group of this node. */
+  around(id: string): ModelNode[] {
+    return this.present.filter((n) => n.group === this.node(id).group);
+  }
+
+  primaryAround(id: string): ModelNode | undefined {
+    return this.around(id).find((n) => n.running && n.role === 'primary');
+  }
+
+  /** Of a model with one group. */
   get primary(): ModelNode | undefined {
     return this.present.find((n) => n.running && n.role === 'primary');
+  }
+
+  /** Of a model with one group. */
+  get epoch(): number {
+    return this.epochIn('default');
+  }
+
+  set epoch(epoch: number) {
+    this.epochs.set('default', epoch);
+  }
+
+  epochIn(group: string): number {
+    return this.epochs.get(group) ?? 1;
+  }
+
+  nextEpoch(group: string): number {
+    this.epochs.set(group, this.epochIn(group) + 1);
+    return this.epochIn(group);
   }
 
   /** The latest effect that each node has seen; `undefined`: none is refused. */
@@ -202,11 +254,11 @@ export class Model {
     this.tokens.set(id, token);
   }
 
-  /** One client writes everywhere. @returns the nodes that have acknowledged it */
-  write(n: number, standbys: number): string[] {
+  /** One client writes everywhere in a group. @returns the nodes that have acknowledged it */
+  write(n: number, standbys: number, group = 'default'): string[] {
     this.replicate();
     return this.present
-      .filter((p) => p.running && !p.silent && p.role === 'primary')
+      .filter((p) => p.group === group && p.running && !p.silent && p.role === 'primary')
       .filter((p) => {
         const followers = this.followersOf(p);
         for (const node of [p, ...followers]) node.log = [...node.log, n];
@@ -275,7 +327,12 @@ export class Model {
       name,
       system: 'model',
       routing: this.routing,
-      nodes: this.nodes.map((n, i) => ({ id: n.id, address: `127.0.0.1:${i + 1}`, host: { kind: 'model' } })),
+      nodes: this.nodes.map((n, i) => ({
+        id: n.id,
+        group: n.group,
+        address: `127.0.0.1:${i + 1}`,
+        host: { kind: 'model' },
+      })),
       artifacts: Object.fromEntries(
         (this.levels
           ? ['3.5.1', '3.5.2', '3.6.0', '3.6.1', '3.7.0']
@@ -296,21 +353,21 @@ export class Model {
       observedAt: new Date(Date.now() + this.observedAtSkewMs).toISOString(),
       positionUnit: 'entries',
       obstacles: [...this.obstacles, ...(this.comparesHosts ? this.elsewhere() : [])],
-      groups: [
-        {
-          id: 'default',
-          primaries: this.present.filter((n) => n.running && n.role === 'primary').map((n) => n.id),
-          epoch: known(this.epoch),
-          durability: known('quorum'),
-          ...(this.levels ? { featureLevel: this.levelView(this.levels) } : {}),
-          ...(this.command
-            ? { featureLevel: { active: known(this.command.active), downgrade: known(undefined) } }
-            : {}),
-          nodes: this.nodes
-            .filter((n) => cluster.nodes.some((declared) => declared.id === n.id))
-            .map((n) => this.nodeView(n)),
-        },
-      ],
+      groups: this.groups.map((id) => ({
+        id,
+        primaries: this.present
+          .filter((n) => n.group === id && n.running && n.role === 'primary')
+          .map((n) => n.id),
+        epoch: known(this.epochIn(id)),
+        durability: known('quorum'),
+        ...(this.levels ? { featureLevel: this.levelView(this.levels) } : {}),
+        ...(this.command
+          ? { featureLevel: { active: known(levelIn(this.command, id)), downgrade: known(undefined) } }
+          : {}),
+        nodes: this.nodes
+          .filter((n) => n.group === id && cluster.nodes.some((declared) => declared.id === n.id))
+          .map((n) => this.nodeView(n)),
+      })),
     };
   }
 
@@ -332,7 +389,7 @@ export class Model {
     const when = <T>(value: T): Observed<T> => (answers ? known(value) : unknown(`${n.id} does not answer`));
     return {
       id: n.id,
-      group: 'default',
+      group: n.group,
       address: n.id,
       reachable: n.silent ? unknown('no answer') : known(n.running),
       role: when(n.role),
@@ -340,9 +397,10 @@ export class Model {
       serving: when(true),
       position: when({ offset: 100 - n.lag, text: String(100 - n.lag) }),
       lag: when(n.lag),
-      inSync: when(n.inSync),
+      inSync: when(n.inSync && !isDetached(this, n)),
       upstream: when(n.role === 'primary' ? undefined : n.upstream),
-      epoch: when(this.epoch),
+      epoch: when(this.epochIn(n.group)),
+      ...(this.leading && { leads: when(this.leading.leads.get(n.id) ?? 0) }),
       identity: when(n.identity),
       inFlight: when({ count: n.oldestTransactionMs > 0 ? 1 : 0, oldestMs: n.oldestTransactionMs }),
       startedAt: when('2026-01-01T00:00:00.000Z'),

@@ -179,6 +179,7 @@ async function undo(run: Run, compensation: Compensation): Promise<void> {
       await act('restoreNode', `put ${compensation.node} back into routing`, {
         ...run.target,
         node: compensation.node,
+        ...(compensation.staysOut && { staysOut: true }),
       });
       return;
     case 'give-back':
@@ -220,7 +221,7 @@ function byHand(compensation: Compensation): string {
     case 'restore-level':
       return `bring the feature level back to ${compensation.level} by the system's own command`;
     case 'restore-routing':
-      return `make ${compensation.node} healthy, then put it back into client routing`;
+      return `make ${compensation.node} healthy, then ${compensation.staysOut ? 'let it lead groups again' : 'put it back into client routing'}`;
     case 'give-back':
       return compensation.borrowed.giveBack;
     case 'stop-probe':

@@ -99,9 +99,10 @@ export function leaveToCallers(run: Run): NodeId[] {
   const left = run.state.nodes.filter((n) => n.withCaller !== undefined).map((n) => n.id);
   for (const node of left) {
     const isOut = isLent(run, routingOf(node));
+    const leads = run.state.plan?.means?.handsOver === true ? ', and let it lead groups again' : '';
     run.state.leftUndone.push({
       what: `${node} is left as its caller has it${isOut ? ', out of client routing' : ''}`,
-      command: `let ${node} catch up with its primary${isOut ? ', then put it back into client routing' : ''}`,
+      command: `let ${node} catch up with its primary${isOut ? ', then put it back into client routing' : ''}${leads}`,
       error: 'the run has ended before its caller has given it back',
     });
     addEvent(run, 'step', `${node} is left as its caller has it`, node);

@@ -24,7 +24,7 @@ export async function replaceNode(run: Run, step: Replace, view: ClusterView): P
 
   const onTarget = answers(seen, node) && isOn(seen, node, step.to);
   if (!onTarget && step.resume) await levelOf(run, step, answers(seen, node));
-  if (!onTarget) await swap(run, step);
+  await (onTarget ? attach(run, step, run.settings.timeouts.start) : swap(run, step));
   await rejoin(run, step);
 }
 
@@ -71,7 +71,10 @@ export async function takeOut(
   if (window?.verdict === 'hold' && window.window) await borrowSettings(run, window.window.borrow);
 
   setStatus(run, node, 'draining');
-  if (!isByCaller(run) || (await isRouted(run, node))) borrowRouting(run, node);
+  const routing = isByCaller(run) ? await routingOf(run, node) : 'routed';
+  // A node that others have taken out of routing stays out; but what it hands over, it may lead again.
+  if (routing === 'routed' || run.state.plan?.means?.handsOver === true)
+    borrowRouting(run, node, routing === 'drained');
   await act('drainNode', `drain ${node}`, { ...run.target, node, timeoutMs: settings.timeouts.drain });
   const { draining } = gatesOf(run, step, now());
   const drained = await passGates(run, {
@@ -98,18 +101,17 @@ async function verifyArtifact(run: Run, node: NodeId, version: string): Promise<
   );
 }
 
-/** Whether the router sends clients to the node. A node that others have taken out of routing stays out. */
-async function isRouted(run: Run, node: NodeId): Promise<boolean> {
+async function routingOf(run: Run, node: NodeId): Promise<'routed' | 'drained' | 'not-managed'> {
   const routing = await act('readRouting', `read the client routing of ${node}`, { ...run.target, node });
   if (routing === 'unknown') {
     const remedy = 'Let the router answer, then try again.';
     failStep('HOST_UNKNOWN', `the router does not say whether it sends clients to ${node}`, remedy, node);
   }
-  // A node that has handed over what it led has to be told that it may lead again.
-  return routing === 'routed' || (routing === 'not-managed' && run.state.plan?.means?.handsOver === true);
+  return routing;
 }
 
-export function borrowRouting(run: Run, node: NodeId): void {
+/** @param staysOut it was out of routing before, and only gets back that it may lead */
+export function borrowRouting(run: Run, node: NodeId, staysOut = false): void {
   const id = `routing/${node}`;
   borrow(
     run,
@@ -118,12 +120,12 @@ export function borrowRouting(run: Run, node: NodeId): void {
       kind: 'routing',
       node,
       name: 'client routing',
-      formerValue: 'routed',
+      formerValue: staysOut ? 'drained' : 'routed',
       value: 'drained',
       borrowedAt: now(),
-      giveBack: `put ${node} back into client routing`,
+      giveBack: staysOut ? `let ${node} lead groups again` : `put ${node} back into client routing`,
     },
-    { kind: 'restore-routing', node },
+    { kind: 'restore-routing', node, ...(staysOut && { staysOut }) },
   );
 }
 
@@ -197,12 +199,15 @@ export async function startAgain(run: Run, step: Replace): Promise<void> {
   });
 }
 
-/** Where replicas do not find their primary by themselves, a node that was started is told of it as soon as it answers. */
-export async function attach(run: Run, { node, group, to }: Replace, timeoutMs: number): Promise<void> {
+/**
+ * Where replicas do not find their primary by themselves, a node that was started is told of it as soon as it answers: on
+ * whichever version, for a caller may have installed any.
+ */
+export async function attach(run: Run, { node, group }: Replace, timeoutMs: number): Promise<void> {
   const { settings, state, target } = run;
   if (state.plan?.means?.attaches !== true) return;
-  const gates = [{ gate: 'version-reported', node, version: to } as const];
-  await passGates(run, { what: `${node} answers on ${to}`, timeoutMs, node, gates });
+  const gates = [{ gate: 'version-reported', node } as const];
+  await passGates(run, { what: `${node} answers`, timeoutMs, node, gates });
   const { did } = await act('settlePrimary', `let ${node} follow the primary of ${group}`, {
     ...{ ...target, group, leave: [node], pollMs: settings.poll },
     ...{ stopMs: settings.timeouts.stop, startMs: settings.timeouts.start },
@@ -217,7 +222,14 @@ export async function rejoin(run: Run, step: Replace): Promise<void> {
   setStatus(run, node, 'rejoining');
   await catchUp(run, step);
   if (!isByCaller(run) || isDrained(run, node)) {
-    await act('restoreNode', `put ${node} back into routing`, { ...run.target, node });
+    const staysOut = run.state.borrowed.some(
+      (b) => b.id === `routing/${node}` && b.formerValue === 'drained',
+    );
+    await act('restoreNode', `put ${node} back into routing`, {
+      ...run.target,
+      node,
+      ...(staysOut && { staysOut }),
+    });
     settle(run, `routing/${node}`);
   }
   await passGates(run, {

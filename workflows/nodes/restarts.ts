@@ -9,7 +9,16 @@ import { type Answer, attempt, attemptApproved } from '../engine/attempt.js';
 import { now } from '../engine/failure.js';
 import { addEvent, progressOf, setStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
-import { allowedVersions, asidesIn, rejoin, type Replace, startAgain, stop, takeOut } from './replace.js';
+import {
+  allowedVersions,
+  asidesIn,
+  attach,
+  rejoin,
+  type Replace,
+  startAgain,
+  stop,
+  takeOut,
+} from './replace.js';
 import { outOfService } from './settle.js';
 import { switchOver } from './switchover.js';
 
@@ -58,6 +67,7 @@ export function bringUp(run: Run, view: ClusterView): Promise<Answer> | undefine
     const seen = findNode(view, node);
     // Of one that answers it is not known whether it was down: its turn comes again.
     if (seen && answers(seen)) await stopAndStart(run, node);
+    else await attach(run, inPlace(run, node), run.settings.timeouts.start);
     await rejoin(run, inPlace(run, node));
   });
 }

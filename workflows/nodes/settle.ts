@@ -1,3 +1,4 @@
+import { ActivityFailure } from '@temporalio/workflow';
 import { wholeGates } from '../../core/gates/of-step.js';
 import type { RunState } from '../../core/kinds/registry.js';
 import { outOfService as outOfServiceStatuses } from '../../core/kinds/rolling-upgrade/next-step.js';
@@ -5,6 +6,7 @@ import { seesToPrimary } from '../../core/plan/capabilities.js';
 import type { Plan } from '../../core/plan/plan.js';
 import { type ClusterView, type GroupId, type NodeId, type NodeView, valueOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';
+import { failureOf } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
 import { holdData } from '../engine/prepare.js';
 import { addEvent, progressOf, remember, setStatus } from '../engine/record.js';
@@ -16,9 +18,24 @@ import { confirmSwitchover, settlePrimary } from './switchover.js';
 /** Writes come first: whatever has happened, each group has its primary, and what was stopped for it is back. */
 export async function settleGroups(run: Run, leave = outOfService(run.state)): Promise<void> {
   const { nodes, plan } = run.state;
-  if (!seesToPrimary(plan?.means) && plan?.means?.attaches !== true) return;
   for (const group of new Set(nodes.map((n) => n.group))) {
-    await shielded(run, () => settlePrimary(run, group, undefined, leave));
+    if (seesToPrimary(plan?.means)) await shielded(run, () => settlePrimary(run, group, undefined, leave));
+    else if (plan?.means?.attaches === true) await attachGroup(run, group);
+  }
+}
+
+/** Each node that answers follows the primary. One that the run has started does so too, though it may call itself a primary. */
+async function attachGroup(run: Run, group: GroupId): Promise<void> {
+  const own = run.state.nodes.filter((n) => n.group === group);
+  // A node that is attached loses what it alone has, and a caller may have given it something.
+  if (own.some((n) => n.withCaller !== undefined)) return;
+  const started = outOfService(run.state).filter((id) => own.some((n) => n.id === id));
+  try {
+    await shielded(run, () => settlePrimary(run, group, undefined, started));
+  } catch (error) {
+    // The next step tries again, or replaces the release that cannot be attached: a rollback has to get that far.
+    if (started.length === 0 || run.ending !== undefined || !(error instanceof ActivityFailure)) throw error;
+    addEvent(run, 'failure', failureOf(error).message);
   }
 }
 

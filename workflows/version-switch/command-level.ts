@@ -128,11 +128,12 @@ async function command(run: SwitchRun, { from, to }: { from: string; to: string 
     const view = await act('observeCluster', 'observe what has come of the switch', run.target);
     remember(run, view);
     if (isOn(view, to)) return;
-    if (isOn(view, from)) {
-      settle(run, levelId);
-      for (const record of run.state.switches)
-        if (record.to === to && record.at === undefined) delete record.clearedAt;
-    }
+    if (isOn(view, from)) settle(run, levelId);
+    // Of several groups some may have changed.
+    const unchanged = view.groups.filter((g) => activeIn(g) === from).map((g) => g.id);
+    for (const record of run.state.switches)
+      if (record.to === to && record.at === undefined && unchanged.includes(record.group))
+        delete record.clearedAt;
     throw error;
   }
 }

@@ -5,6 +5,7 @@ import {
   notEmptyRefusals,
   obstacleRefusals,
   probeRefusals,
+  severalGroupsRefusals,
   unknownStepRefusals,
   unlearned,
 } from '../../plan/refusals.js';
@@ -44,6 +45,8 @@ export function refusalsOfFormation(input: FormationPlanInput, steps: readonly P
       },
     ];
   }
+  const unfit = severalGroupsRefusals(input.cluster, 'a formation', 'Write one cluster file for each group.');
+  if (unfit.length > 0) return unfit;
   if (input.startsAsBefore !== undefined) {
     return [
       {

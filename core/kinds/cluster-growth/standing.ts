@@ -23,16 +23,21 @@ export function standingOf(
     const node = findNode(view, id);
     return node && valueOf<unknown>(node[name]);
   };
-  const identities = ids.flatMap((id) => (named.includes(id) ? [] : (fact(id, 'identity') ?? [])));
+  const groupOf = (id: NodeId): string | undefined => cluster.nodes.find((n) => n.id === id)?.group;
+  const identitiesBeside = (node: NodeId): unknown[] =>
+    ids
+      .filter((id) => !named.includes(id) && groupOf(id) === groupOf(node))
+      .flatMap((id) => fact(id, 'identity') ?? []);
   const hasData = (id: NodeId): boolean => empty[id] !== undefined && valueOf(empty[id]) === false;
   const follows = (id: NodeId): boolean =>
-    identities.includes(fact(id, 'identity') ?? '') && fact(id, 'role') !== 'learner';
+    identitiesBeside(id).includes(fact(id, 'identity') ?? '') && fact(id, 'role') !== 'learner';
   const isAdded = (id: NodeId): boolean =>
     hasData(id) && !isBegun(recordOf(id)) && (recordOf(id)?.mode === 'cluster' || follows(id));
   // Only its restart is missing. While nobody leads it may be the one that has led last.
   const isRebuilt = (id: NodeId): boolean =>
     recordOf(id)?.checkpoint === 'admitted' &&
-    (fact(id, 'inSync') === true || view.groups.some((g) => g.primaries.length === 0));
+    (fact(id, 'inSync') === true ||
+      view.groups.some((g) => g.id === groupOf(id) && g.primaries.length === 0));
   const rebuild = growth.rebuild.filter((id) => ids.includes(id) && !isRebuilt(id));
   const add = growth.add.filter((id) => ids.includes(id) && !isAdded(id));
   const joining = [...rebuild, ...add];

@@ -11,14 +11,14 @@ import { finished } from '../../plan/hash.js';
 import { notLearned, type PlanInput, removed, routersOf } from '../../plan/input.js';
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
 import { refusalsOf } from '../../plan/preconditions.js';
-import { artifactRefusals, notEmptyRefusals } from '../../plan/refusals.js';
+import { artifactRefusals, notEmptyRefusals, severalGroupsRefusals } from '../../plan/refusals.js';
 import { withNodes, withRestarts } from '../../plan/restarts.js';
 import type { Draft } from '../../plan/steps.js';
 import { approved, finish, levelsOf, prepare, switchByLastNode, switchFirst } from '../../plan/steps.js';
 import { understoodLevels } from '../../plan/understands.js';
 import { compareVersions, series } from '../../plan/version-path.js';
 import type { MembersView } from '../../run/activities.js';
-import type { RollingUpgradeSpec } from '../../spec.js';
+import type { ClusterSpec, RollingUpgradeSpec } from '../../spec.js';
 import { findNode, type GroupId, type GroupView, type NodeId, nodesOf, valueOf } from '../../view.js';
 import { type Pair, pairStates } from './next-replacement.js';
 import { switchBefore } from './next-step.js';
@@ -36,13 +36,15 @@ export interface MembershipPlanInput extends UpgradePlanInput {
   readonly seen: MembersView;
   /** All nodes of the cluster file; `cluster` and `view` are of the members alone. */
   readonly declared: readonly NodeId[];
+  /** The cluster with all of them; default: its members. */
+  readonly file?: ClusterSpec;
 }
 
 /**
  * A rolling upgrade in which no node is swapped: new members on the target join, and old ones are removed
  * (R-ROLL 11).
  */
-export function planByMembership({ upgrade, ...facts }: MembershipPlanInput): Plan {
+export function planByMembership({ upgrade, file, ...facts }: MembershipPlanInput): Plan {
   const input = { ...facts, change: upgrade };
   const { change, view, seen, declared } = input;
   const [group] = view.groups;
@@ -73,12 +75,18 @@ export function planByMembership({ upgrade, ...facts }: MembershipPlanInput): Pl
     .filter((s) => !s.left)
     .map(({ old }) => ({ id: old, group: groupId, role: roleOf(old), from: versionOf(old), to: removed }));
   const steps = group && open.length > 0 ? stepsOf(input, group, open) : [];
-  const refusals = [
+  const unfit = severalGroupsRefusals(
+    file ?? facts.cluster,
+    'strategy by-membership',
+    'Use strategy in-place, or write one cluster file for each group.',
+  );
+  const found = [
     ...pairRefusals(input, states),
     ...downRefusals(input, group),
     ...targetRefusals(input, states),
     ...(open.length === 0 ? [] : refusalsOf(input, changes, [...steps, ...everyStep(input, states)])),
   ];
+  const refusals = unfit.length > 0 ? unfit : found;
   const kind = refusals.length > 0 ? 'refused' : open.length === 0 ? 'done' : 'possible';
   const plan = { kind, nodes, steps: kind === 'possible' ? steps : [], refusals, windows: [] } as const;
   return finished(input, plan, {

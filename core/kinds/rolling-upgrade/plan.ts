@@ -11,6 +11,7 @@ import {
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
 import { refusalsOf, refusalsOfDone, stateRefusals } from '../../plan/preconditions.js';
 import { withRestarts } from '../../plan/restarts.js';
+import { severalGroupsRefusals } from '../../plan/refusals.js';
 import { levelsOf, stepsOf } from '../../plan/steps.js';
 import { understoodLevels } from '../../plan/understands.js';
 import { knownBad, series } from '../../plan/version-path.js';
@@ -36,7 +37,9 @@ export function planRollingUpgrade({ upgrade, ...seen }: UpgradePlanInput): Plan
     steps.some((s) => s.action.kind === 'switchover'),
   );
   const { change } = input;
-  const found = onTarget ? refusalsOfDone(input) : refusalsOf(input, changes, steps);
+  const found = onTarget
+    ? refusalsOfDone(input)
+    : [...risingRefusals(input), ...refusalsOf(input, changes, steps)];
   const cutOff = cutOffGroups(input, found);
   const refusals = cutOff ? [cutOffRefusal(cutOff)] : found;
   const kind = refusals.length > 0 ? 'refused' : onTarget ? 'done' : 'possible';
@@ -56,6 +59,16 @@ export function planRollingUpgrade({ upgrade, ...seen }: UpgradePlanInput): Plan
     cutOff,
   });
 }
+
+/** Each group would raise its feature level at another time, and the way down is one command for all. */
+const risingRefusals = (input: PlanInput): Refusal[] =>
+  levelsOf(input)
+    ? severalGroupsRefusals(
+        input.cluster,
+        'an upgrade whose last node changes the feature level',
+        'Write one cluster file for each group.',
+      )
+    : [];
 
 /** Refusals that follow from nodes being down, or without a primary. */
 const ofStoppedNodes: readonly string[] = [

@@ -2,7 +2,7 @@ import { listed } from '../../errors.js';
 import { gateNames, nothingLeftBehind, replicaGates, streamGates } from '../../gates/of-step.js';
 import { decidedSteps, hashOf } from '../../plan/hash.js';
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
-import { unknownStepRefusals } from '../../plan/refusals.js';
+import { severalGroupsRefusals, unknownStepRefusals } from '../../plan/refusals.js';
 import type { ClusterSpec, StorageMigrationSpec } from '../../spec.js';
 import { duration } from '../../text.js';
 import type { Obstacle } from '../../view.js';
@@ -79,7 +79,9 @@ const nodesOf = (pair: Pair, side: Side, view: MigrationView | undefined): PlanN
 function refusalsOf({ pair, migration, view, obstacles }: MigrationPlanInput): Refusal[] {
   const { source, destination } = pair;
   const shared = source.nodes.map((n) => n.id).filter((id) => destination.nodes.some((n) => n.id === id));
-  const refusals: Refusal[] = [];
+  const refusals = [source, destination].flatMap((side) =>
+    severalGroupsRefusals(side, 'a migration', 'Write one cluster file for each group.'),
+  );
   if (source.system !== destination.system || !view) {
     refusals.push({
       code: 'NO_MIGRATION',

@@ -28,7 +28,7 @@ export function planVersionSwitch({ versionSwitch, ...seen }: SwitchPlanInput): 
   const input: PlanInput = { ...seen, change: { ...versionSwitch, switch: { approval, burnIn } } };
   const { view } = input;
   const { to } = versionSwitch;
-  const from = levelOf(view.groups);
+  const from = levelOf(view.groups, to);
   const steps = approved(input, [prepare(input), command(input, from), finish(input)]);
   const unfit = unfitRefusals(input);
   const isDone = unfit.length === 0 && view.groups.every((g) => levelActive(g, to).verdict === 'pass');
@@ -54,9 +54,13 @@ export function planVersionSwitch({ versionSwitch, ...seen }: SwitchPlanInput): 
   });
 }
 
-/** The feature level that the cluster is on: where its groups differ it is refused. */
-const levelOf = (groups: readonly GroupView[]): string =>
-  groups.flatMap((g) => (g.featureLevel && valueOf(g.featureLevel.active)) ?? [])[0] ?? '';
+const activeIn = (g: GroupView): string | undefined => g.featureLevel && valueOf(g.featureLevel.active);
+
+/** The feature level that the cluster is on. Some groups may be on the target already: a run has ended between two of them. */
+function levelOf(groups: readonly GroupView[], to: string): string {
+  const levels = groups.flatMap((g) => activeIn(g) ?? []);
+  return levels.find((level) => level !== to) ?? levels[0] ?? '';
+}
 
 function command(input: PlanInput, from: string): Draft {
   const { change, view, capabilities } = input;
@@ -84,6 +88,16 @@ function command(input: PlanInput, from: string): Draft {
       ...(burnIn > 0 ? [`lets every node hold for ${duration(burnIn)}`] : []),
       ...savingEffects(capabilities),
       `${goesDown ? 'lowers' : 'raises'} the feature level by one committed entry: every node changes its behaviour at the same point of the log, and none is restarted`,
+      ...(view.groups.length > 1
+        ? [
+            `does so in ${view.groups
+              .filter((g) => activeIn(g) !== to)
+              .map((g) => g.id)
+              .join(
+                ', then ',
+              )}, once the gates of all have passed: each group has an entry of its own, so for a moment their levels differ`,
+          ]
+        : []),
       `waits up to ${duration(change.timeouts.gate)} until every node says that it is on ${to}`,
       back
         ? `a rollback brings the feature level back to ${from}, as long as the run has not ended`
@@ -133,7 +147,7 @@ function levelRefusals(input: PlanInput, from: string): Refusal[] {
   const { to } = change;
   const order = compareVersions(to, from);
   return [
-    ...view.groups.flatMap((g) => differingRefusals(g, from)),
+    ...view.groups.flatMap((g) => differingRefusals(g, activeIn(g) === to ? to : from)),
     // A node that does not answer is refused for that.
     ...nodesOf(view).flatMap((n): Refusal[] => {
       const objection = answers(n) ? undefined : understands(n, to);
@@ -170,8 +184,7 @@ function levelRefusals(input: PlanInput, from: string): Refusal[] {
 
 /** Nodes that have not come to the feature level of their group need somebody to look, not another change. */
 function differingRefusals(group: GroupView, from: string): Refusal[] {
-  const known = group.featureLevel && valueOf(group.featureLevel.active) !== undefined;
-  if (known !== true || group.nodes.some(answers)) return [];
+  if (activeIn(group) === undefined || group.nodes.some(answers)) return [];
   const { verdict, observed } = levelActive(group, from);
   if (verdict === 'pass') return [];
   return [
