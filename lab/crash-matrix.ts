@@ -13,7 +13,8 @@ import { startTemporal } from './temporal.js';
  * `--scenario patroni` makes the machines that it needs; it takes two minutes a kill.
  */
 const { values } = parseArgs({ options: { scenario: { type: 'string' }, only: { type: 'string' } } });
-const killedAt = ({ at, activity, step }: PlannedFault): string => `${at} ${step ?? activity}`;
+const killedAt = ({ at, activity, step, group }: PlannedFault): string =>
+  `${at} ${step ?? activity}${group === undefined ? '' : ` in ${group}`}`;
 const hasMachines = process.env['LAB_SSH_CONFIG'] !== undefined;
 if (!hasMachines && Object.hasOwn(machineCrashScenarios, values.scenario ?? '')) {
   process.exitCode = await besideMachines('dist/lab/crash-matrix.js', process.argv.slice(2));

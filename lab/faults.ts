@@ -21,6 +21,8 @@ export interface PlannedFault {
   readonly nth: number;
   /** Only calls whose input names this node count. */
   readonly node?: string;
+  /** Only calls about a node of this replication group count. */
+  readonly group?: string;
   /** Of `during` and `frozen`: directly before the effect takes this step of its own, which it has told as alive sign. */
   readonly step?: string;
 }
@@ -41,11 +43,11 @@ export function firedFaults(directory: string): FiredFault[] {
   return lines(join(directory, firedFile)).map((line) => JSON.parse(line) as FiredFault);
 }
 
+type StartedCall = Pick<PlannedFault, 'activity' | 'node' | 'group'> & { readonly call: string };
+
 /** Calls that began, one line each: the activity's name and its id within the run. */
-export const startedCalls = (directory: string): { activity: string; call: string; node?: string }[] =>
-  lines(join(directory, callsFile)).map(
-    (line) => JSON.parse(line) as { activity: string; call: string; node?: string },
-  );
+export const startedCalls = (directory: string): StartedCall[] =>
+  lines(join(directory, callsFile)).map((line) => JSON.parse(line) as StartedCall);
 
 /**
  * An interceptor that sends SIGKILL to its own process directly before, during or directly after an activity,
@@ -68,8 +70,10 @@ function createInterceptor(directory: string, context: Context): ActivityInbound
       const { activityType: activity, activityId } = context.info;
       const call = `${context.info.workflowExecution?.runId ?? ''}/${activityId}`;
       const node = nodeOf(input.args[0]);
+      const group = groupOf(input.args[0], node);
       const known = startedCalls(directory);
-      if (!known.some((c) => c.call === call)) append(join(directory, callsFile), { activity, call, node });
+      if (!known.some((c) => c.call === call))
+        append(join(directory, callsFile), { activity, call, node, group });
       const mine = plannedFor(directory, activity, call);
       const before = mine.find((f) => f.at === 'before');
       if (before) die(directory, before);
@@ -116,7 +120,10 @@ function plannedFor(directory: string, activity: string, call: string): PlannedF
   const calls = startedCalls(directory);
   return plan.filter((fault) => {
     const counted = calls.filter(
-      (c) => c.activity === fault.activity && (fault.node === undefined || c.node === fault.node),
+      (c) =>
+        c.activity === fault.activity &&
+        (fault.node === undefined || c.node === fault.node) &&
+        (fault.group === undefined || c.group === fault.group),
     );
     if (fault.activity !== activity || counted[fault.nth - 1]?.call !== call) return false;
     return !fired.some(
@@ -125,6 +132,7 @@ function plannedFor(directory: string, activity: string, call: string): PlannedF
         f.at === fault.at &&
         f.nth === fault.nth &&
         f.node === fault.node &&
+        f.group === fault.group &&
         f.step === fault.step,
     );
   });
@@ -168,6 +176,11 @@ function lines(file: string): string[] {
   return readFileSync(file, 'utf8')
     .split('\n')
     .filter((line) => line !== '');
+}
+
+function groupOf(input: unknown, node: string | undefined): string | undefined {
+  const { cluster } = (input ?? {}) as { cluster?: { nodes?: { id: string; group: string }[] } };
+  return cluster?.nodes?.find((n) => n.id === node)?.group;
 }
 
 function nodeOf(input: unknown): string | undefined {

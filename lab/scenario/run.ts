@@ -36,6 +36,8 @@ export interface ScenarioContext<S extends Sample = SampleCluster> {
   startAgain(): Promise<void>;
   readonly worker: WorkerProcess;
   readonly artifacts: string;
+  /** The calls of activities that have begun so far, in all runs. */
+  calls(): ReturnType<typeof startedCalls>;
   /** Poll the status until it holds; a dead worker is waited for. */
   until(what: string, holds: (state: RunState) => boolean): Promise<RunState>;
 }
@@ -158,6 +160,7 @@ export async function runOn<S extends Sample>(
       },
       worker,
       artifacts,
+      calls: () => startedCalls(faults),
       until: (what, holds) => until(handle, what, holds, () => failure),
     };
     await steps.during?.(context);

@@ -10,7 +10,12 @@ import { createShelfCluster, type ShelfCluster, type ShelfVersion } from '../she
 import { runOn, type ScenarioResult, type ScenarioSteps } from './run.js';
 
 export interface ShelfScenario extends ScenarioSteps<ShelfCluster> {
-  readonly sample?: { readonly version?: ShelfVersion; readonly nodes?: number; readonly spares?: number };
+  readonly sample?: {
+    readonly version?: ShelfVersion;
+    readonly nodes?: number;
+    readonly shards?: number;
+    readonly spares?: number;
+  };
   /** Fields of the RollingUpgrade, as a user writes them. */
   readonly upgrade?: Record<string, unknown>;
   /** Fields of the VersionSwitch: then the run is one. */

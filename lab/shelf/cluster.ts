@@ -4,7 +4,7 @@ import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { stringify } from 'yaml';
-import { apiVersion, ClusterSpec, type NodeId } from '../../core/index.js';
+import { apiVersion, ClusterSpec, groupsIn, type NodeId } from '../../core/index.js';
 import { inCheckout } from '../checkout.js';
 import { freePort } from '../free-port.js';
 import { newReachableDirectory, prepareGoModule } from '../kept-artifact.js';
@@ -35,19 +35,23 @@ export interface ShelfCluster {
 
 /**
  * A service that a team has written itself, which knows nothing of rollgate: nodes of `lab/programs/shelf` on this host,
- * run by their team's own script. Returns when one leads and all follow it.
+ * run by their team's own script. Returns when one of each shard leads and the others follow it.
  */
 export async function createShelfCluster({
   name = 'shelf',
   nodes: count = 3,
+  shards = 1,
   spares = 0,
   version = '1.0.0',
   directory: given,
   onProgress,
 }: {
   readonly name?: string;
+  /** Of each shard. */
   readonly nodes?: number;
-  /** Nodes that are ready and in no cluster yet: n4, n5, ... of three. */
+  /** Raft groups that know nothing of each other: of two, n1 to n3 are the group s1, and n4 to n6 are s2. */
+  readonly shards?: number;
+  /** Nodes that are ready and in no cluster yet: n4, n5, ... of three. They are for the last shard. */
   readonly spares?: number;
   readonly version?: ShelfVersion;
   /** Must be absent; default: a new one below the temporary directory. */
@@ -71,11 +75,12 @@ export async function createShelfCluster({
     );
     await symlink(kept.directory, join(releases, each));
   }
-  const all = Array.from({ length: count + spares }, (_, i) => `n${i + 1}`);
-  const ids = all.slice(0, count);
+  const all = Array.from({ length: count * shards + spares }, (_, i) => `n${i + 1}`);
+  const ids = all.slice(0, count * shards);
   const places = await Promise.all(
-    all.map(async (id) => ({
+    all.map(async (id, i) => ({
       id,
+      group: shards === 1 ? 'default' : `s${Math.min(shards, Math.floor(i / count) + 1)}`,
       client: `127.0.0.1:${await freePort()}`,
       peer: `127.0.0.1:${await freePort()}`,
     })),
@@ -109,18 +114,18 @@ export async function createShelfCluster({
         ),
       ),
     },
-    nodes: places.map(({ id, client }) => ({ id, address: client, host: host(id) })),
+    nodes: places.map(({ id, group, client }) => ({ id, group, address: client, host: host(id) })),
   });
   const { name: title, ...spec } = cluster;
   await writeFile(
     join(directory, 'cluster.yaml'),
     stringify({ apiVersion, kind: 'Cluster', metadata: { name: title }, spec }),
   );
-  const bootstrap = places
-    .slice(0, count)
-    .map(({ id, peer }) => `${id}=${peer}`)
-    .join(',');
-  for (const { id, client, peer } of places) {
+  const founders = (group: string) => places.filter((p) => p.group === group && ids.includes(p.id));
+  for (const { id, group, client, peer } of places) {
+    const bootstrap = founders(group)
+      .map((p) => `${p.id}=${p.peer}`)
+      .join(',');
     const own = join(directory, id);
     await mkdir(join(own, 'data'), { recursive: true });
     await chmod(own, 0o755);
@@ -166,10 +171,14 @@ export async function createShelfCluster({
   };
   try {
     await Promise.all(ids.map((id) => sample.node(id, 'start')));
-    await until('one node leads, and all follow it', async () => {
-      const leaders = await Promise.all(ids.map((id) => sample.admin(id, 'status').then(leaderIn)));
-      return leaders[0] !== '' && new Set(leaders).size === 1;
-    });
+    for (const group of groupsIn(cluster)) {
+      await until(`one node of ${group} leads, and all follow it`, async () => {
+        const leaders = await Promise.all(
+          founders(group).map(({ id }) => sample.admin(id, 'status').then(leaderIn)),
+        );
+        return leaders[0] !== '' && new Set(leaders).size === 1;
+      });
+    }
     return sample;
   } catch (error) {
     await sample.destroy();

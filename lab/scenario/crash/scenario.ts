@@ -1,5 +1,6 @@
 import {
   type ChangingActivities,
+  type GroupId,
   type MigrationChangingActivities,
   type NodeId,
   type Outcome,
@@ -14,6 +15,8 @@ export interface Disturbed {
   readonly activities: readonly (keyof ChangingActivities | keyof MigrationChangingActivities)[];
   /** Of the first switchover: from which node, and the steps that the one activity takes on its way. */
   readonly switchover?: { readonly from: NodeId; readonly steps: readonly SwitchoverStep['kind'][] };
+  /** Those of the activities that are disturbed once more, at their first call in a later group. */
+  readonly again?: { readonly group: GroupId; readonly activities: Disturbed['activities'] };
 }
 
 export const storageActivities = [
@@ -46,7 +49,7 @@ export interface CrashEnd extends Disturbed {
  * judged here: its outcome, that no acknowledged write is lost, that nothing stays borrowed or undone.
  */
 export const crashScenario = <S extends Sample>(
-  { title, activities, switchover, outcome }: CrashEnd,
+  { title, activities, switchover, again, outcome }: CrashEnd,
   options: {
     run(steps: Pick<ScenarioSteps<S>, 'faults' | 'after'>): Promise<ScenarioResult>;
     judge(expect: Expect, context: ScenarioContext<S>, result: ScenarioResult): Promise<void>;
@@ -59,6 +62,7 @@ export const crashScenario = <S extends Sample>(
   title,
   activities,
   ...(switchover && { switchover }),
+  ...(again && { again }),
   run: async (faults) => {
     const objections: string[] = [];
     const expect: Expect = (what, seen, wanted) => {
@@ -109,9 +113,11 @@ export const everyFreeze = (where: Disturbed): PlannedFault[] =>
   );
 
 /** That of a switchover is not the first one that only sees that all is well. */
-const firstCalls = ({ activities, switchover }: Disturbed) =>
-  activities.map((activity) => ({
+const firstCalls = ({ activities, switchover, again }: Disturbed) => [
+  ...activities.map((activity) => ({
     activity,
     nth: 1,
     ...(activity === 'settlePrimary' && switchover && { node: switchover.from }),
-  }));
+  })),
+  ...(again?.activities.map((activity) => ({ activity, nth: 1, group: again.group })) ?? []),
+];

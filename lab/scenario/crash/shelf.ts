@@ -1,7 +1,13 @@
-import { type ChangingActivities, type NodeId, waitsFor } from '../../../core/index.js';
+import {
+  type ChangingActivities,
+  groupsIn,
+  type NodeId,
+  type RunState,
+  waitsFor,
+} from '../../../core/index.js';
 import type { ShelfCluster } from '../../shelf/cluster.js';
 import { runShelfScenario, type ShelfScenario } from '../shelf.js';
-import { type CrashEnd, crashScenario, type CrashScenario } from './scenario.js';
+import { type CrashEnd, crashScenario, type CrashScenario, type Expect } from './scenario.js';
 
 interface ShelfCrash extends CrashEnd {
   readonly scenario: ShelfScenario;
@@ -19,17 +25,27 @@ const unchanged: readonly Activity[] = [
   ...(['holdData', 'createScratch', 'startProbe', 'stopProbe', 'dropScratch', 'releaseData'] as const),
   ...(['saveBackup', 'writeReport'] as const),
 ];
-const ordinary: readonly Activity[] = [
-  ...unchanged,
+/** What an upgrade does in each group. */
+const inGroup: readonly Activity[] = [
   ...(['drainNode', 'stopNode', 'installArtifact', 'startNode', 'proveReplication'] as const),
   ...(['restoreNode', 'settlePrimary'] as const),
 ];
+const ordinary = [...unchanged, ...inGroup];
 
 const crashes: Readonly<Record<string, ShelfCrash>> = {
   'own-service': {
     title: 'a service of a team, by its adapter program',
     activities: ordinary,
     scenario: {},
+    outcome: 'completed',
+    version: '2.0.0',
+    level: '1',
+  },
+  'own-shards': {
+    title: 'two shards of it, one after the other',
+    activities: ordinary,
+    again: { group: 's2', activities: inGroup },
+    scenario: { sample: { shards: 2 } },
     outcome: 'completed',
     version: '2.0.0',
     level: '1',
@@ -92,6 +108,18 @@ const crashes: Readonly<Record<string, ShelfCrash>> = {
   },
 };
 
+/** Each has a switchover and a proof of its own. */
+function judgeShards(expect: Expect, groups: readonly string[], { switchovers, writes }: RunState): void {
+  const moved = switchovers.filter((s) => s.result === 'done').map((s) => s.group);
+  expect('switchovers', moved, groups);
+  for (const group of groups) {
+    const own = writes?.groups?.find((g) => g.id === group);
+    expect(`lost writes of ${group}`, own?.lost, 0);
+    expect(`${group} has acknowledged writes`, (own?.acknowledged ?? 0) > 0, true);
+    expect(`${group} has a write gap`, own?.writeGaps[0] !== undefined, true);
+  }
+}
+
 export const shelfCrashes = (): Record<string, CrashScenario> =>
   Object.fromEntries(
     Object.entries(crashes).map(([name, crash]) => [
@@ -100,17 +128,22 @@ export const shelfCrashes = (): Record<string, CrashScenario> =>
         run: (steps) => runShelfScenario({ ...crash.scenario, ...steps }),
         // Whoever takes out a node watches the clients.
         proven: crash.scenario.drain === undefined,
-        judge: async (expect, { sample, cluster }) => {
+        judge: async (expect, { sample, cluster }, { state }) => {
           const ids = crash.members ?? cluster.nodes.map((n) => n.id);
           const seen = await Promise.all(ids.map((id) => sample.admin(id, 'status')));
           const fact = (name: string) => seen.map((s) => new RegExp(`^${name}=(.*)$`, 'm').exec(s)?.[1]);
           const all = (value: string) => seen.map(() => value);
           expect('versions', fact('version'), all(crash.version));
           expect('feature levels', fact('level'), all(crash.level));
-          // An index and a digest: the last entry may not have reached all of them yet.
-          const digests = await Promise.all(ids.map((id) => sample.admin(id, 'digest')));
-          const contents = new Set(digests.map((text) => text.trim().split(' ')[1]));
-          expect('different copies', contents.size, 1);
+          const groups = groupsIn(cluster);
+          for (const group of groups) {
+            const own = cluster.nodes.filter((n) => n.group === group && ids.includes(n.id));
+            // An index and a digest: the last entry may not have reached all of them yet.
+            const digests = await Promise.all(own.map(({ id }) => sample.admin(id, 'digest')));
+            const contents = new Set(digests.map((text) => text.trim().split(' ')[1]));
+            expect(`different copies in ${group}`, contents.size, 1);
+          }
+          if (groups.length > 1) judgeShards(expect, groups, state);
           if (!crash.members) return;
           for (const list of ['voters', 'members']) {
             const said = fact(list).map((text) => text?.split(',').sort().join(','));
