@@ -1,7 +1,8 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { mortalTemporal, type MortalTemporal } from '../support/mortal-temporal.js';
-import { askedKinds, describeRun, generate } from './generate.js';
+import { askedKinds, askedShapes, describeRun, generate, generateShards } from './generate.js';
 import { runOnCluster } from './on-cluster.js';
+import { runOnShelf } from './on-shelf.js';
 
 const first = Number(process.env['ROLLGATE_SEED'] ?? 1);
 const count = Number(process.env['ROLLGATE_SEEDS'] ?? 3);
@@ -12,11 +13,15 @@ beforeAll(async () => {
 });
 afterAll(() => temporal.stop());
 
-it.each(askedKinds.flatMap((kind) => Array.from({ length: count }, (_, i) => [kind, first + i] as const)))(
-  'R-SAGA-1: a random run on real servers, %s, seed %i',
-  async (kind, seed) => {
-    const run = generate(seed, kind);
-    process.stderr.write(`${describeRun(run)}\n`);
-    expect(await runOnCluster(run, temporal)).toEqual([]);
-  },
-);
+const seeds = Array.from({ length: count }, (_, i) => first + i);
+
+it.each(
+  askedShapes.flatMap((shape) =>
+    askedKinds.flatMap((kind) => seeds.map((seed) => [kind, shape, seed] as const)),
+  ),
+)('R-SAGA-1: a random run on real servers, %s, %s, seed %i', async (kind, shape, seed) => {
+  const run =
+    shape === 'shards' ? { ...generateShards(seed, kind, 2), transfers: undefined } : generate(seed, kind);
+  process.stderr.write(`${describeRun(run)}\n`);
+  expect(await (shape === 'shards' ? runOnShelf : runOnCluster)(run, temporal)).toEqual([]);
+});

@@ -43,6 +43,10 @@ export interface RandomRun {
   readonly add: readonly number[];
   readonly rebuild: readonly number[];
   readonly nodes: number;
+  /** The group of each node. The first of a group is its primary at first. */
+  readonly groups: readonly string[];
+  /** What the system does, where it is a model. Absent: its primary moves by a fence. */
+  readonly transfers?: { readonly attaches: boolean; readonly handsOver: boolean };
   /** Whom a commit waits for; of two nodes it waits for nobody. */
   readonly commits: 'any' | 'first' | 'nobody';
   /** What is set on every node. */
@@ -54,6 +58,10 @@ export interface RandomRun {
   /** Each before the effect of this number on the cluster. */
   readonly mishaps: readonly (Mishap & { readonly before: number })[];
 }
+
+/** Four effects take a node out and back, and three move the primary. To join, or to change its storage, takes more. */
+const effectsOf = (kind: KindOfRun, nodes: number): number =>
+  ({ upgrade: 5, growth: 9, storage: 16 })[kind] * nodes + 3;
 
 export function generate(seed: number, kind: KindOfRun = 'upgrade'): RandomRun {
   const next = random(seed);
@@ -88,8 +96,7 @@ export function generate(seed: number, kind: KindOfRun = 'upgrade'): RandomRun {
   ]);
   const approvals = oneOf<readonly string[]>([[], [], ['switchover'], ['start', 'finish']]);
   const onFailure = oneOf<'wait' | 'rollback'>(['wait', 'rollback']);
-  // Four effects take a node out and back, and three move the primary. To join, or to change its storage, takes more.
-  const effects = { upgrade: 5, growth: 9, storage: 16 }[kind] * nodes + 3;
+  const effects = effectsOf(kind, nodes);
   const mishaps = Array.from({ length: 1 + upTo(4) }, () => ({ ...mishap(), before: upTo(effects) }));
   mishaps.sort((a, b) => a.before - b.before);
   const swapped = nodes > 2 && next() < 0.05 && kind === 'upgrade';
@@ -102,6 +109,7 @@ export function generate(seed: number, kind: KindOfRun = 'upgrade'): RandomRun {
     add: Array.from({ length: nodes - members }, (_, i) => members + i),
     rebuild: rebuilds ? [members - 1] : [],
     nodes,
+    groups: Array.from({ length: nodes }, () => 'default'),
     commits: members === 1 ? 'nobody' : commits,
     settings,
     approvals,
@@ -111,8 +119,43 @@ export function generate(seed: number, kind: KindOfRun = 'upgrade'): RandomRun {
   };
 }
 
+/**
+ * The same mishaps, spread over groups of three nodes. A growth adds a node to the last one, or makes a replica of any anew.
+ * @param shards default: two or three
+ */
+export function generateShards(seed: number, kind: KindOfRun = 'upgrade', shards?: number): RandomRun {
+  const run = generate(seed, kind);
+  const next = random(seed + 1_000_003);
+  const upTo = (n: number): number => Math.floor(next() * n);
+  const count = shards ?? (next() < 0.7 ? 2 : 3);
+  const add = kind === 'growth' && next() < 0.5 ? [3 * count] : [];
+  const rebuild = kind === 'growth' && add.length === 0 ? [3 * upTo(count) + 2] : [];
+  const nodes = 3 * count + add.length;
+  // Of a growth most nodes are only restarted.
+  const effects = effectsOf(kind === 'growth' ? 'upgrade' : kind, nodes);
+  const mishaps = run.mishaps.map((m) => ({
+    ...m,
+    ...('node' in m && { node: upTo(nodes) }),
+    before: upTo(effects),
+  }));
+  return {
+    ...{ ...run, nodes, add, rebuild, commits: 'any', settings: {}, swapped: false },
+    groups: Array.from({ length: nodes }, (_, i) => `s${Math.min(count, Math.floor(i / 3) + 1)}`),
+    ...(next() < 0.7 && { transfers: { attaches: next() < 0.5, handsOver: next() < 0.5 } }),
+    mishaps: mishaps.sort((a, b) => a.before - b.before),
+  };
+}
+
+/** `--shards` leaves those with several groups, `--no-shards` the others. */
+export const askedShapes = (['one group', 'shards'] as const).filter(
+  (shape) => (process.env['ROLLGATE_SHAPE'] ?? shape) === shape,
+);
+
+/** Why the plan of a run may be refused: a mistake in its file, or what a terminated run has left. */
+export const mayBeRefused = ({ swapped }: RandomRun, terminated: boolean): boolean => swapped || terminated;
+
 export const describeRun = ({ seed, nodes, commits, settings, ...run }: RandomRun): string =>
   [
-    `${run.kind}, seed ${seed}: ${nodes} nodes${run.kind === 'growth' ? ` (added [${run.add.join()}], made anew [${run.rebuild.join()}])` : ''}, commits wait for ${commits}, ${JSON.stringify(settings)}, on failure ${run.onFailure}, approvals before ${run.approvals.join(', ') || 'nothing'}${run.swapped ? ', two directories swapped' : ''}`,
+    `${run.kind}, seed ${seed}: ${nodes} nodes in ${[...new Set(run.groups)].join(', ')}${run.transfers ? ` ${JSON.stringify(run.transfers)}` : ''}${run.kind === 'growth' ? ` (added [${run.add.join()}], made anew [${run.rebuild.join()}])` : ''}, commits wait for ${commits}, ${JSON.stringify(settings)}, on failure ${run.onFailure}, approvals before ${run.approvals.join(', ') || 'nothing'}${run.swapped ? ', two directories swapped' : ''}`,
     ...run.mishaps.map(({ before, ...what }) => `  before effect ${before}: ${JSON.stringify(what)}`),
   ].join('\n');

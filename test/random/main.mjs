@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { parseArgs } from 'node:util';
 
 /*
- * npm run test:random -- --seed 7 [--seeds 20] [--model] [--kind upgrade|growth|storage]
+ * npm run test:random -- --seed 7 [--seeds 20] [--model] [--kind upgrade|growth|storage] [--shards | --no-shards]
  * Runs made from a number, on real servers, or with --model on models: see generate.ts.
  */
 const { values } = parseArgs({
@@ -10,6 +10,8 @@ const { values } = parseArgs({
     seed: { type: 'string', default: '1' },
     seeds: { type: 'string', default: '1' },
     kind: { type: 'string' },
+    shards: { type: 'boolean' },
+    'no-shards': { type: 'boolean' },
     model: { type: 'boolean', default: false },
   },
 });
@@ -18,6 +20,7 @@ const env = {
   ROLLGATE_SEED: values.seed,
   ROLLGATE_SEEDS: values.seeds,
   ROLLGATE_KIND: values.kind,
+  ROLLGATE_SHAPE: values.shards ? 'shards' : values['no-shards'] ? 'one group' : undefined,
 };
 const project = values.model ? 'random' : 'full-random';
 const vitest = spawn('npx', ['vitest', 'run', `--project=${project}`], { stdio: 'inherit', env });

@@ -1,10 +1,16 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { createHarness, type Harness } from '../saga/workflows/harness.js';
-import { askedKinds, describeRun, generate, type KindOfRun } from './generate.js';
-import { runOnModel } from './on-model.js';
+import {
+  askedKinds,
+  askedShapes,
+  describeRun,
+  generate,
+  generateShards,
+  type RandomRun,
+} from './generate.js';
+import { type Options, runOnModel } from './on-model.js';
 
 const first = Number(process.env['ROLLGATE_SEED'] ?? 1);
-const count = Number(process.env['ROLLGATE_SEEDS'] ?? 100);
 const atOnce = 40;
 
 let harness: Harness;
@@ -17,18 +23,12 @@ afterAll(() => harness.close());
  * @param enough after so many that go wrong the others are not waited for
  * @returns each seed that goes wrong, with what happened
  */
-async function all(
-  seeds: readonly number[],
-  options = {},
-  enough = Infinity,
-  kind?: KindOfRun,
-): Promise<string[]> {
-  const left = [...seeds];
+async function all(runs: readonly RandomRun[], options: Options = {}, enough = Infinity): Promise<string[]> {
+  const left = [...runs];
   const found: string[] = [];
   const isEnough = (): boolean => found.length >= enough;
   const work = async (): Promise<void> => {
-    for (let seed = left.shift(); seed !== undefined; seed = left.shift()) {
-      const run = generate(seed, kind);
+    for (let run = left.shift(); run !== undefined; run = left.shift()) {
       const wrong = await runOnModel(harness, run, { ...options, isEnough });
       if (wrong.length > 0) found.push(`${describeRun(run)}\n${wrong.map((w) => `  => ${w}`).join('\n')}`);
       if (isEnough()) left.length = 0;
@@ -38,25 +38,41 @@ async function all(
   return found;
 }
 
-it.each(askedKinds)(
-  `R-SAGA-1: random runs on models, %s, seeds ${first} to ${first + count - 1}`,
-  async (kind) => {
-    const seeds = Array.from({ length: count }, (_, i) => first + i);
-    expect(await all(seeds, {}, Infinity, kind)).toEqual([]);
+const upgrades = (seeds: readonly number[]): RandomRun[] => seeds.map((seed) => generate(seed));
+
+it.each(askedShapes.flatMap((shape) => askedKinds.map((kind) => [kind, shape] as const)))(
+  `R-SAGA-1: random runs on models, %s, %s, seeds from ${first}`,
+  async (kind, shape) => {
+    const length = Number(process.env['ROLLGATE_SEEDS'] ?? (shape === 'shards' ? 20 : 100));
+    const runs = Array.from({ length }, (_, i) =>
+      (shape === 'shards' ? generateShards : generate)(first + i, kind),
+    );
+    const ends: Record<string, number> = {};
+    const onEnd = (end: string): void => void (ends[end] = (ends[end] ?? 0) + 1);
+    const found = await all(runs, { onEnd });
+    process.stderr.write(`${kind}, ${shape}: ${JSON.stringify(ends)}\n`);
+    expect(found).toEqual([]);
+    // A run that is refused shows nothing. One file in 25 has a mistake; a few seeds alone may all have one.
+    expect(ends['refused'] ?? 0).toBeLessThanOrEqual(2 + length / 10);
   },
 );
 
 it('seeds that once went wrong: a node was given its clients back, or terminated runs left one down', async () => {
-  expect(await all([5054, 20_021, 20_173])).toEqual([]);
+  expect(await all(upgrades([5054, 20_021, 20_173]))).toEqual([]);
 });
 
 it('control: where nodes take effects that come late, the same runs find it', async () => {
   const seeds = Array.from({ length: 400 }, (_, i) => i + 1);
-  expect(await all(seeds, { tokens: false }, 1)).not.toEqual([]);
+  expect(await all(upgrades(seeds), { tokens: false }, 1)).not.toEqual([]);
 });
 
 it('control: where nobody compares what answers with what the host has, they find that too', async () => {
   const seeds = Array.from({ length: 100 }, (_, i) => i + 1).filter((seed) => generate(seed).swapped);
-  expect(await all(seeds)).toEqual([]);
-  expect(await all(seeds, { compares: false }, 1)).not.toEqual([]);
+  expect(await all(upgrades(seeds))).toEqual([]);
+  expect(await all(upgrades(seeds), { compares: false }, 1)).not.toEqual([]);
+});
+
+it('control: a refusal that no mistake of the run explains is found', async () => {
+  const single = { ...generate(1), nodes: 1, groups: ['default'], swapped: false, mishaps: [] };
+  expect(await all([single])).toEqual([expect.stringContaining('the plan is refused: SINGLE_NODE')]);
 });

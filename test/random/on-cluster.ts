@@ -1,15 +1,7 @@
 import { statfs } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Client } from 'pg';
-import {
-  type ClusterSpec,
-  type ControlInput,
-  failedWith,
-  isOver,
-  outcomeOf,
-  type RunState,
-  waitsFor,
-} from '../../core/index.js';
+import type { ClusterSpec } from '../../core/index.js';
 import { type Link, openLink } from '../../lab/network-cut.js';
 import {
   freezeNode,
@@ -29,11 +21,9 @@ import { createPostgresSystem } from '../../systems/postgres/system.js';
 import { createSwitchover } from '../../systems/postgres/upgrade/switchover/switchover.js';
 import { createSecretResolver } from '../../worker/secrets.js';
 import type { MortalTemporal } from '../support/mortal-temporal.js';
-import { type Mishap, mostRefusals, type RandomRun } from './generate.js';
+import type { RandomRun } from './generate.js';
 import { stageOf } from './stage.js';
-
-/** Real servers and workers take about as many times longer than models. */
-const slower = 20;
+import { judgeEnd, type Servers, succeeds, World } from './world.js';
 
 const MiB = 1024 ** 2;
 
@@ -62,6 +52,7 @@ export async function runOnCluster(plan: RandomRun, temporal: MortalTemporal): P
 
 async function runAmong(plan: RandomRun, around: Surroundings): Promise<string[]> {
   const found = new Set<string>();
+  let world: World | undefined;
   const { state } = await runOn(
     stageOf(plan, (id) => around.disks.get(id)?.path),
     {
@@ -71,7 +62,7 @@ async function runAmong(plan: RandomRun, around: Surroundings): Promise<string[]
       },
       workers: 2,
       async during(context) {
-        const world = new World(context, plan, around);
+        world = new World(context, plan, around.temporal, serversOf(context, around));
         while (!(await world.isOver())) {
           const primaries = await primariesOf(context);
           if (primaries.length > 1) found.add(`${primaries.join(' and ')} take writes at the same time`);
@@ -85,17 +76,7 @@ async function runAmong(plan: RandomRun, around: Surroundings): Promise<string[]
       },
     },
   );
-  const { writes, borrowed, leftUndone } = state;
-  if (writes && writes.lost > 0)
-    found.add(`${writes.lost} of ${writes.acknowledged} acknowledged writes are lost`);
-  const why = (failedWith(state) ?? state.cause)?.message ?? '';
-  process.stderr.write(`  ${outcomeOf(state)}, ${writes?.acknowledged ?? 0} writes ${why}\n`);
-  // A second storage outlasts a run that has neither accepted it nor gone back.
-  const isSettled = ['completed', 'rolled-back'].includes(outcomeOf(state));
-  if (borrowed.some((b) => b.kind !== 'storage' || isSettled) && leftUndone.length === 0)
-    found.add(`borrowed: ${borrowed.map((b) => b.id).join(', ')}`);
-  if (outcomeOf(state) === 'running') found.add('the run does not end');
-  return [...found];
+  return [...found, ...judgeEnd(plan, state, world?.terminated === true)];
 }
 
 /** Everybody reaches the nodes by links that can be cut. */
@@ -171,170 +152,72 @@ async function primariesOf({ sample }: ScenarioContext): Promise<string[]> {
   return (await Promise.all(asked)).flat();
 }
 
-/** What goes wrong, at its time, and what an operator does about it. */
-class World {
-  readonly #left;
-  readonly #pending = new Set<Promise<unknown>>();
-  #tries = 0;
-  #terminated = false;
-  #refusals = 0;
-  /** What was done to the hosts before the run. */
-  #before: number | undefined;
-
-  constructor(
-    private readonly context: ScenarioContext,
-    plan: RandomRun,
-    private readonly around: Surroundings,
-  ) {
-    this.#left = [...plan.mishaps];
-  }
-
-  async isOver(): Promise<boolean> {
-    const state = await this.#status();
-    if (!state || !isOver(state)) return false;
-    const isRefused = this.#terminated && failedWith(state)?.code === 'PLAN_REFUSED';
-    if (isRefused && ++this.#refusals <= mostRefusals) {
-      await delay(1000);
-      await succeeds(() => this.context.startAgain());
-      return false;
-    }
-    await Promise.all(this.#pending);
-    return true;
-  }
-
-  async goOn(): Promise<void> {
-    const lines = await Promise.all(this.context.cluster.nodes.map((n) => readJournal(layoutOf(n))));
-    this.#before ??= lines.flat().length;
-    const effects = lines.flat().length - this.#before;
-    while ((this.#left[0]?.before ?? Infinity) <= effects) {
-      const mishap = this.#left.shift();
-      if (mishap) await this.#happen(mishap);
-    }
-    await this.#operate(await this.#status());
-  }
-
-  async #status(): Promise<RunState | undefined> {
-    return this.context.handle.status().catch(() => undefined);
-  }
-
-  async #operate(state: RunState | undefined): Promise<void> {
-    if (!state) return;
-    const { plan, status } = state;
-    if (waitsFor(state)) await this.#ask('approve', { planHash: plan?.hash });
-    else if (status.kind === 'paused') await this.#ask('resume');
-    else if (status.kind === 'blocked' && failedWith(state)?.code !== 'NO_PRIMARY') {
-      this.#tries++;
-      await delay(1000);
-      await this.#ask(this.#tries < 5 ? 'retry' : this.#tries < 8 ? 'rollback' : 'abort');
-    }
-  }
-
-  /** A request that does not fit any more is refused, which is as good. */
-  async #ask(
-    what: 'approve' | 'resume' | 'retry' | 'rollback' | 'abort' | 'pause',
-    input: ControlInput = {},
-  ): Promise<void> {
-    await this.context.handle[what](input).catch(() => undefined);
-  }
-
-  async #happen(mishap: Mishap): Promise<void> {
-    const { sample, worker, cluster } = this.context;
-    const node = 'node' in mishap ? (cluster.nodes[mishap.node]?.id ?? '') : '';
+const serversOf = (context: ScenarioContext, around: Surroundings): Servers => ({
+  async effects() {
+    return (await Promise.all(context.cluster.nodes.map((n) => readJournal(layoutOf(n))))).flat().length;
+  },
+  async suffer(mishap, node, later) {
+    const { sample } = context;
     switch (mishap.kind) {
-      case 'lost-reply':
-      case 'killed-worker':
-        worker.kill();
-        return;
-      case 'frozen-worker': {
-        const pid = worker.pids.at(-1) ?? 0;
-        process.kill(pid, 'SIGSTOP');
-        // Another mishap may have killed it.
-        this.#later(mishap.ms, () =>
-          succeeds(() => Promise.resolve().then(() => process.kill(pid, 'SIGCONT'))),
-        );
-        return;
-      }
       case 'killed-node':
         // Rollgate may have stopped it, or somebody else may be quicker.
         if (await succeeds(() => loseNode(sample, node))) {
-          this.#later(mishap.ms, () => succeeds(() => startAgain(sample, node)));
+          later(() => succeeds(() => startAgain(sample, node)));
         }
         return;
       case 'frozen-node': {
         const thaw = await freezeNode(sample, node).catch(() => undefined);
-        if (thaw) this.#later(mishap.ms, thaw);
+        if (thaw) later(thaw);
         return;
       }
       case 'cut-off': {
-        const link = this.around.links.get(node);
+        const link = around.links.get(node);
         link?.cut({ kind: mishap.reset ? 'reset' : 'silent' });
-        this.#later(mishap.ms, () => link?.mend());
+        later(() => link?.mend());
         return;
       }
       case 'full-disk': {
-        const disk = this.around.disks.get(node);
+        const disk = around.disks.get(node);
         if (!disk) return;
         const { blocks, bfree, bsize } = await statfs(disk.path);
         await succeeds(() => disk.resize((blocks - bfree) * bsize + 8 * bsize));
-        this.#later(mishap.ms, async () => {
+        later(async () => {
           await disk.resize(600 * MiB);
           // Its service manager does that, where it has ended.
           await succeeds(() => startAgain(sample, node));
         });
         return;
       }
-      case 'killed-temporal':
-        await this.around.temporal.lose(mishap.ms * slower);
-        return;
-      case 'terminated':
-        this.#terminated = true;
-        await this.around.temporal.terminate(cluster.name);
-        await succeeds(() => this.context.startAgain());
-        return;
       case 'restart-by-hand':
         await succeeds(() => startAgain(sample, node));
         return;
       case 'moved-by-hand':
-        await succeeds(() => this.#move(node));
-        return;
-      case 'operator':
-        await this.#ask(mishap.asks);
+        await succeeds(() => move(context, node));
     }
-  }
+  },
+});
 
-  #later(ms: number, happens: () => unknown): void {
-    const pending = delay(ms * slower).then(happens);
-    this.#pending.add(pending);
+/** By the book, with the same tools: the old primary is stopped first, and everything follows the new one. */
+async function move(context: ScenarioContext, to: string): Promise<void> {
+  const { cluster } = context;
+  const host = createLocalHost();
+  const secrets = createSecretResolver();
+  const { launch } = createPostgresSystem({ host: () => host, secrets });
+  const by = createSwitchover({ sessions: createSessions(secrets), host: () => host, launch });
+  const [from] = await primariesOf(context);
+  const ctx = { ...sampleContext, runId: 'by-hand' };
+  const nodes = await by.look(cluster, 'default', { quick: false }, ctx);
+  const primary = nodes.find((n) => n.node === from);
+  if (primary?.kind !== 'primary' || from === to || nodes.some((n) => n.guard)) return;
+  const limits = { timeoutMs: 20_000, pollMs: 20 };
+  const held = await by.fence(cluster, primary.node, { ...limits, epoch: primary.epoch, heir: to }, ctx);
+  try {
+    await by.promote(cluster, to, held, { ...limits, begun: false }, ctx);
+  } catch {
+    await by.resume(cluster, primary.node, limits, ctx);
+    return;
   }
-
-  /** By the book, with the same tools: the old primary is stopped first, and everything follows the new one. */
-  async #move(to: string): Promise<void> {
-    const { cluster } = this.context;
-    const host = createLocalHost();
-    const secrets = createSecretResolver();
-    const { launch } = createPostgresSystem({ host: () => host, secrets });
-    const by = createSwitchover({ sessions: createSessions(secrets), host: () => host, launch });
-    const [from] = await primariesOf(this.context);
-    const ctx = { ...sampleContext, runId: 'by-hand' };
-    const nodes = await by.look(cluster, 'default', { quick: false }, ctx);
-    const primary = nodes.find((n) => n.node === from);
-    if (primary?.kind !== 'primary' || from === to || nodes.some((n) => n.guard)) return;
-    const limits = { timeoutMs: 20_000, pollMs: 20 };
-    const held = await by.fence(cluster, primary.node, { ...limits, epoch: primary.epoch, heir: to }, ctx);
-    try {
-      await by.promote(cluster, to, held, { ...limits, begun: false }, ctx);
-    } catch {
-      await by.resume(cluster, primary.node, limits, ctx);
-      return;
-    }
-    for (const { id } of cluster.nodes) {
-      if (id !== to) await succeeds(() => by.rejoin(cluster, id, to, { ...limits, stopMs: 5000 }, ctx));
-    }
+  for (const { id } of cluster.nodes) {
+    if (id !== to) await succeeds(() => by.rejoin(cluster, id, to, { ...limits, stopMs: 5000 }, ctx));
   }
 }
-
-const succeeds = (body: () => Promise<unknown>): Promise<boolean> =>
-  body().then(
-    () => true,
-    () => false,
-  );

@@ -2,22 +2,25 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { type ControlInput, type RunState } from '../../core/index.js';
 import { failedWith, outcomeOf, waitsFor } from '../../core/run/status.js';
 import { canStart, storageAt, withoutData } from '../fakes/model-disks.js';
+import { forgetPrimary } from '../fakes/model-roles.js';
 import { Model, type ModelNode } from '../fakes/model.js';
 import { loseWorker } from '../fakes/temporal/execution.js';
 import type { Harness, TestRun } from '../saga/workflows/harness.js';
-import { type Mishap, mostRefusals, type RandomRun } from './generate.js';
+import { mayBeRefused, type Mishap, mostRefusals, type RandomRun } from './generate.js';
 
 /** A cluster that could take writes does so within this time, ms: attempts are repeated, and workers wake up late. */
 const serviceMs = 5000;
 const endMs = 40_000;
 
-interface Options {
+export interface Options {
   /** Whether nodes refuse effects that come late. */
   readonly tokens?: boolean;
   /** Whether what answers is compared with what lies on the host. */
   readonly compares?: boolean;
   /** Its end is not waited for any more. */
   readonly isEnough?: () => boolean;
+  /** Is told the outcome, or `refused`. */
+  readonly onEnd?: (end: string) => void;
 }
 
 /** @returns what should never happen and did, in words */
@@ -26,7 +29,11 @@ export async function runOnModel(
   plan: RandomRun,
   options: Options = {},
 ): Promise<string[]> {
-  const model = new Model('1.0', 'abcdef'.slice(0, plan.nodes).split(''));
+  const model = new Model('1.0', 'abcdefghij'.slice(0, plan.nodes).split(''), {
+    groups: plan.groups,
+    ...{ transfers: plan.transfers !== undefined, handsOver: plan.transfers?.handsOver === true },
+    ...(plan.transfers?.attaches === true && { attaches: 'replica' }),
+  });
   const [add = [], rebuild = []] = [plan.add, plan.rebuild].map((some) =>
     some.map((i) => model.nodes[i]?.id ?? ''),
   );
@@ -43,12 +50,21 @@ export async function runOnModel(
     clients.write();
     const [what, node = ''] = effect.split(' ');
     // Without a primary it is a candidate that may have been asked to take over.
-    if (what === 'stop' && model.primary && model.node(node).routed)
+    if (what === 'stop' && model.primaryAround(node) && model.node(node).routed)
       clients.found.push(`${node} is stopped while clients use it`);
+    if (what === 'stop' && !model.node(node).silent && (model.leading?.leads.get(node) ?? 0) > 0)
+      clients.found.push(`${node} is stopped while it leads other groups`);
     await world.beforeEffect();
   };
   model.afterEffect = () => {
+    if (model.transfers) elect(model);
     clients.write();
+    // A switchover that is repaired may have to stop a second node of its own group.
+    const out = model.nodes.filter(
+      (n) => (n.ours && !n.running) || (!n.routed && !model.disks.empty.has(n.id)),
+    );
+    if (!world.terminated && (plan.transfers ? out.length : new Set(out.map((n) => n.group)).size) > 1)
+      clients.found.push(`${out.map((n) => n.id).join(' and ')} are out at the same time`);
     world.afterEffect();
   };
   const timer = setInterval(() => clients.write(world.down === 0), 3);
@@ -74,28 +90,44 @@ export async function runOnModel(
     ...clients.found,
     ...(state ? judge(model, state, world.terminated) : [await whereItStands(world.run)]),
   ];
+  const refusals = state?.plan?.refusals.map((r) => r.code) ?? [];
+  if (refusals.length > 0 && !mayBeRefused(plan, world.terminated))
+    found.push(`the plan is refused: ${refusals.join(', ')}`);
+  if (state) options.onEnd?.(refusals.length > 0 ? 'refused' : outcomeOf(state));
   clients.write();
-  const { log = [] } = model.primary ?? {};
-  const lost = clients.acknowledged.filter((n) => !log.includes(n));
-  if (lost.length > 0)
-    found.push(`${lost.length} of ${clients.acknowledged.length} acknowledged writes are lost`);
+  for (const { group, acknowledged } of clients.ofGroups) {
+    const log = new Set(primariesOf(model, group)[0]?.log);
+    const lost = acknowledged.filter((n) => !log.has(n));
+    if (lost.length > 0)
+      found.push(`${lost.length} of ${acknowledged.length} acknowledged writes of ${group} are lost`);
+  }
   return [...new Set(found)];
 }
 
-/** Clients that write all the time, to whoever takes it. */
+const primariesOf = (model: Model, group: string): ModelNode[] =>
+  model.nodes.filter((n) => n.group === group && n.running && n.role === 'primary');
+
+/** Clients that write all the time, to whoever takes it in each group. */
 function clientsOf(model: Model, standbys: number) {
-  const acknowledged: number[] = [];
+  const ofGroups = model.groups.map((group) => ({
+    group,
+    acknowledged: [] as number[],
+    last: performance.now(),
+  }));
   const found: string[] = [];
-  let [n, last] = [0, performance.now()];
+  let n = 0;
   return {
-    acknowledged,
+    ofGroups,
     found,
     write(couldServe = false): void {
-      const by = model.write(n, standbys);
-      if (by.length > 1) found.push(`${by.join(' and ')} acknowledge writes at the same time`);
-      if (by.length > 0 || !couldServe) last = performance.now();
-      if (by.length > 0) acknowledged.push(n);
-      if (performance.now() - last > serviceMs) found.push(`nobody takes writes for ${serviceMs} ms`);
+      for (const own of ofGroups) {
+        const by = model.write(n, standbys, own.group);
+        if (by.length > 1) found.push(`${by.join(' and ')} acknowledge writes at the same time`);
+        if (by.length > 0 || !couldServe) own.last = performance.now();
+        if (by.length > 0) own.acknowledged.push(n);
+        if (performance.now() - own.last > serviceMs)
+          found.push(`nobody of ${own.group} takes writes for ${serviceMs} ms`);
+      }
       n++;
     },
   };
@@ -114,6 +146,7 @@ async function operate(world: World, isWrong: () => boolean): Promise<RunState |
       const isRefused = world.terminated && failedWith(state)?.code === 'PLAN_REFUSED';
       if (!isRefused || ++refusals > mostRefusals) return run.result();
       await delay(50);
+      world.bringUp();
       await world.startAgain();
       continue;
     }
@@ -143,16 +176,21 @@ const ask = (run: TestRun, name: string, input?: ControlInput): Promise<unknown>
 
 function judge(model: Model, state: RunState, terminated: boolean): string[] {
   const found: string[] = [];
-  const primaries = model.nodes.filter((n) => n.running && n.role === 'primary');
-  if (primaries.length !== 1) found.push(`${primaries.length} primaries at the end`);
+  for (const group of model.groups) {
+    const { length } = primariesOf(model, group);
+    if (length !== 1) found.push(`${length} primaries of ${group} at the end`);
+  }
   if (state.leftUndone.length > 0) return found;
   const outcome = outcomeOf(state);
   const isSettled = outcome === 'completed' || outcome === 'rolled-back';
   // A second storage outlasts a run that has neither accepted it nor gone back.
   if (state.borrowed.some((b) => b.kind !== 'storage' || isSettled))
     found.push(`borrowed at the end: ${state.borrowed.map((b) => b.id).join(', ')}`);
-  const [primary] = primaries;
   for (const n of model.nodes) {
+    const primary = model.primaryAround(n.id);
+    const version = outcome === 'completed' ? '1.1' : '1.0';
+    if (state.kind === 'RollingUpgrade' && isSettled && !terminated && n.version !== version)
+      found.push(`${n.id} runs ${n.version}`);
     const { serves, other } = storageAt(model, n.id);
     const isHalf =
       other !== undefined || (outcome === 'completed' ? serves !== 'new' : serves !== 'old' && !terminated);
@@ -163,6 +201,7 @@ function judge(model: Model, state: RunState, terminated: boolean): string[] {
     else if (!n.running) found.push(`${n.id} is left down`);
     else if (n.guard) found.push(`${n.id} has a guard still`);
     else if (!n.routed && !terminated) found.push(`${n.id} is out of client routing`);
+    else if (model.leading?.barred.has(n.id) === true && !terminated) found.push(`${n.id} may not lead`);
     else if (n !== primary && n.upstream !== primary?.id)
       found.push(`${n.id} follows ${n.upstream ?? 'nobody'}`);
   }
@@ -201,6 +240,16 @@ class World {
   /** What was only drained when its run was terminated is for the operator to put back. */
   putBack(): void {
     if (this.terminated) for (const n of this.model.nodes) n.routed ||= n.running;
+  }
+
+  /** Without a fence no guard says that a node is rollgate's to start: after a refusal the operator does it. */
+  bringUp(): void {
+    const { model } = this;
+    if (!model.transfers) return;
+    for (const n of model.nodes) {
+      if (n.ours) start(model, n);
+      if (n.running && n.role === 'replica') n.upstream = model.primaryAround(n.id)?.id ?? n.upstream;
+    }
   }
 
   async startAgain(): Promise<void> {
@@ -300,13 +349,26 @@ class World {
   /** By the book: the old primary is stopped first, and has sent everything. */
   #move(to: ModelNode): void {
     const { model } = this;
-    const { primary } = model;
+    const primary = model.primaryAround(to.id);
     const isThere = to.running && to.role === 'replica' && to.upstream === primary?.id && !to.guard;
-    if (!primary || !isThere || model.nodes.some((n) => n.guard)) return;
+    if (!primary || !isThere || model.around(to.id).some((n) => n.guard)) return;
     to.log = primary.log;
     [primary.role, to.role] = ['replica', 'primary'];
-    to.epoch = ++model.epoch;
-    for (const n of model.nodes) n.upstream = n === to ? undefined : to.id;
+    to.epoch = model.nextEpoch(to.group);
+    for (const n of model.around(to.id)) n.upstream = n === to ? undefined : to.id;
+  }
+}
+
+/** A system that needs no fence replaces by itself a primary that was stopped: somebody has moved it there in the last moment. */
+function elect(model: Model): void {
+  for (const old of model.nodes.filter((n) => n.role === 'primary' && !n.running && n.ours)) {
+    const heir = model
+      .around(old.id)
+      .find((n) => n.role === 'replica' && n.running && n.log.length === old.log.length);
+    if (!heir) continue;
+    [old.role, heir.role] = ['replica', 'primary'];
+    model.nextEpoch(heir.group);
+    for (const n of model.around(old.id)) n.upstream = n === heir ? undefined : heir.id;
   }
 }
 
@@ -315,4 +377,6 @@ function start(model: Model, node: ModelNode): void {
   if (node.running || !canStart(model, node.id)) return;
   if (node.guard) node.role = 'replica';
   [node.running, node.killed, node.version] = [true, false, node.installed];
+  // Otherwise whoever starts it knows whom it follows.
+  if (node.ours) forgetPrimary(model, node);
 }

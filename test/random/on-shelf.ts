@@ -1,0 +1,180 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { changingActivities, groupsIn, outcomeOf, type RunState } from '../../core/index.js';
+import { type Link, openLink } from '../../lab/network-cut.js';
+import { until } from '../../lab/postgres/sample-cluster.js';
+import type { ScenarioContext } from '../../lab/scenario/run.js';
+import { runShelfScenario } from '../../lab/scenario/shelf.js';
+import type { ShelfCluster } from '../../lab/shelf/cluster.js';
+import type { MortalTemporal } from '../support/mortal-temporal.js';
+import type { RandomRun } from './generate.js';
+import { judgeEnd, type Servers, succeeds, World } from './world.js';
+
+/** The same run on shards of the sample service. @returns what should never happen and did, in words */
+export async function runOnShelf(plan: RandomRun, temporal: MortalTemporal): Promise<string[]> {
+  const [add = [], rebuild = []] = [plan.add, plan.rebuild].map((some) => some.map((i) => `n${i + 1}`));
+  const fields = {
+    ...{ approvals: { before: plan.approvals }, onFailure: plan.onFailure, soak: '0ms' },
+    timeouts: { gate: '30s', drain: '20s', start: '30s', rejoin: '30s' },
+  };
+  const kinds = {
+    upgrade: { upgrade: fields },
+    growth: { growth: { ...fields, add, rebuild, catchUp: '30s' } },
+    storage: { storageChange: fields },
+  };
+  const found = new Set<string>();
+  const links = new Map<string, Link>();
+  /** Nodes that may be down by no fault of the run. */
+  const excused = new Set([...add, ...rebuild]);
+  let world: World | undefined;
+  try {
+    const { state } = await runShelfScenario({
+      sample: {
+        shards: new Set(plan.groups).size,
+        spares: add.length,
+        version: plan.kind === 'upgrade' ? '1.0.0' : '2.0.0',
+      },
+      ...kinds[plan.kind],
+      workers: 2,
+      async before(sample) {
+        const { cluster } = sample;
+        for (const { id } of cluster.nodes.filter((n, i) => plan.groups.indexOf(n.group) === i))
+          await until(`${id} leads`, async () => {
+            await moveTo(sample, id);
+            return (await statusOf(sample, id))['role'] === 'leader';
+          });
+        for (const { id, address } of cluster.nodes) links.set(id, await openLink(address));
+        return {
+          ...cluster,
+          nodes: cluster.nodes.map((n) => ({ ...n, address: links.get(n.id)?.address ?? n.address })),
+        };
+      },
+      async during(context) {
+        world = new World(context, plan, temporal, serversOf(context, links, excused));
+        while (!(await world.isOver())) {
+          const down = (await downOnes(context.sample)).filter((id) => !excused.has(id));
+          if (down.length > 1) found.add(`${down.join(' and ')} are down at the same time`);
+          await world.goOn();
+          await delay(100);
+        }
+      },
+      async after({ sample }, { state: ended }) {
+        for (const wrong of await judgeNodes(sample, plan, ended, world?.terminated === true))
+          found.add(wrong);
+      },
+    });
+    return [...found, ...judgeEnd(plan, state, world?.terminated === true)];
+  } finally {
+    await Promise.all([...links.values()].map((link) => link.close()));
+  }
+}
+
+/** Empty where it does not answer. */
+async function statusOf(sample: ShelfCluster, node: string): Promise<Record<string, string | undefined>> {
+  const said = await sample.admin(node, 'status').catch(() => '');
+  return Object.fromEntries(said.split('\n').map((line) => line.split('=', 2) as [string, string]));
+}
+
+async function moveTo(sample: ShelfCluster, node: string): Promise<void> {
+  const { leader } = await statusOf(sample, node);
+  if (leader && leader !== node) await succeeds(() => sample.admin(leader, 'transfer', node));
+}
+
+async function downOnes(sample: ShelfCluster): Promise<string[]> {
+  const ids = sample.cluster.nodes.map((n) => n.id);
+  const pids = await Promise.all(ids.map((id) => sample.node(id, 'status')));
+  return ids.filter((_, i) => pids[i] === '');
+}
+
+async function judgeNodes(
+  sample: ShelfCluster,
+  plan: RandomRun,
+  state: RunState,
+  terminated: boolean,
+): Promise<string[]> {
+  const found: string[] = [];
+  const outcome = outcomeOf(state);
+  const isSettled = outcome === 'completed' || outcome === 'rolled-back';
+  if (state.writes?.linearizability?.verdict === 'violated')
+    found.push('what clients saw is not linearizable');
+  for (const group of groupsIn(sample.cluster)) {
+    const ids = sample.cluster.nodes.filter((n) => n.group === group).map((n) => n.id);
+    const leaders = async () =>
+      (await Promise.all(ids.map((id) => statusOf(sample, id)))).filter((s) => s['role'] === 'leader');
+    // The last mishap may have ended just now.
+    if (!(await succeeds(() => until('an election', async () => (await leaders()).length === 1))))
+      found.push(`not one primary of ${group} at the end`);
+    if (
+      outcome === 'completed' &&
+      state.writes &&
+      !state.writes.groups?.some((g) => g.id === group && g.acknowledged > 0)
+    )
+      found.push(`no write to ${group} was acknowledged`);
+  }
+  if (!isSettled || (terminated && outcome !== 'completed')) return found;
+  for (const [i, { id }] of sample.cluster.nodes.entries()) {
+    if (outcome !== 'completed' && [...plan.add, ...plan.rebuild].includes(i)) continue;
+    if (
+      !(await succeeds(() =>
+        until(`${id} answers`, async () => (await statusOf(sample, id))['version'] !== undefined),
+      ))
+    )
+      found.push(`${id} is left down`);
+    const { version } = await statusOf(sample, id);
+    if (version !== (plan.kind === 'upgrade' && outcome !== 'completed' ? '1.0.0' : '2.0.0'))
+      found.push(`${id} runs ${version ?? 'nothing'}`);
+    const storages = (await sample.storages(id)).join();
+    if (storages !== (plan.kind === 'storage' && outcome === 'completed' ? 'journal' : 'bolt'))
+      found.push(`${id} has ${storages}`);
+  }
+  return found;
+}
+
+function serversOf(
+  context: ScenarioContext<ShelfCluster>,
+  links: ReadonlyMap<string, Link>,
+  excused: Set<string>,
+): Servers {
+  const { sample } = context;
+  const changing: readonly string[] = changingActivities;
+  const start = (node: string) => succeeds(() => sample.node(node, 'start'));
+  /** A spare node is for its run to start. */
+  const hasData = async (node: string) => (await sample.storages(node).catch(() => [])).length > 0;
+  return {
+    effects: () =>
+      Promise.resolve(
+        context.calls().filter((c) => c.node !== undefined && changing.includes(c.activity)).length,
+      ),
+    async bringUp() {
+      for (const node of await downOnes(sample)) if (await hasData(node)) await start(node);
+    },
+    async suffer(mishap, node, later) {
+      const pid = Number(await sample.node(node, 'status'));
+      // Rollgate may have stopped it.
+      const signal = (name: NodeJS.Signals) =>
+        succeeds(() => Promise.resolve().then(() => pid > 0 && process.kill(pid, name)));
+      switch (mishap.kind) {
+        // It ends when it cannot write.
+        case 'full-disk':
+        case 'killed-node':
+          if (pid === 0) return;
+          excused.add(node);
+          await signal('SIGKILL');
+          later(() => start(node));
+          return;
+        case 'frozen-node':
+          await signal('SIGSTOP');
+          later(() => signal('SIGCONT'));
+          return;
+        case 'cut-off':
+          links.get(node)?.cut({ kind: mishap.reset ? 'reset' : 'silent' });
+          later(() => links.get(node)?.mend());
+          return;
+        case 'restart-by-hand':
+          if (await hasData(node)) await start(node);
+          return;
+        case 'moved-by-hand':
+          await moveTo(sample, node);
+      }
+    },
+  };
+}
