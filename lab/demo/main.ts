@@ -11,12 +11,14 @@ import { playPatroni } from './patroni.js';
 import { playPostgres } from './postgres.js';
 import { say } from './print.js';
 import { onStage, type DemoStage } from './stage.js';
+import { playValkey } from './valkey.js';
 
 /**
  * `npm run demo` shows PostgreSQL, `npm run demo -- etcd` a version switch and its rollback, `-- formation` how a
  * standalone becomes a cluster, `-- migration` how PostgreSQL 17 becomes 18 on other storage,
  * `-- own-service` a service that a team has written itself, `-- machines` an upgrade over ssh, by apt, under systemd,
- * `-- patroni` one that an application behind PgBouncer does not notice, `-- grow` how a single PostgreSQL gets its replicas.
+ * `-- patroni` one that an application behind PgBouncer does not notice, `-- grow` how a single PostgreSQL gets its replicas,
+ * `-- valkey` a cluster of three shards.
  * `--keep` leaves everything running; `--fail` shows PostgreSQL's target not starting.
  */
 const { values: flags, positionals } = parseArgs({
@@ -33,6 +35,7 @@ const plays: Readonly<Record<string, { cluster: string; play: (stage: DemoStage)
   grow: { cluster: 'orders', play: playGrow },
   patroni: { cluster: 'orders', play: playPatroni },
   'own-service': { cluster: 'shelf', play: playOwnService },
+  valkey: { cluster: 'sessions', play: playValkey },
 };
 
 const name = positionals[0] ?? 'postgres';

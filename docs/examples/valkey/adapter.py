@@ -116,13 +116,16 @@ def observe(question):
         try:
             # A primary that hangs must not make its replicas look dead.
             within = left() / 3
-            theirs = connect(primary.node['address'], within).info('replication', within=within)
+            asked = [('INFO', 'replication'), ('CONFIG', 'GET', 'min-replicas-to-write')]
+            text, setting = connect(primary.node['address'], within).pipeline(asked, within=within)
+            theirs = {**fields(text), **pairs(setting)}
         except (OSError, ServerError) as error:
-            silence = f'its primary does not answer: {error}'
+            silence = f'its primary cannot be asked: {error}'
         if theirs and (lag := lag_behind(theirs, node)) is not None:
             answer.update(inSync=True, lag=lag)
     if theirs and settings:
-        answer['stop'] = stop_safety(question, cluster, theirs, int(settings['min-replicas-to-write']))
+        least = max(int(one.get('min-replicas-to-write', 0)) for one in (theirs, settings))
+        answer['stop'] = stop_safety(question, cluster, theirs, least)
     else:
         answer['stop'] = {'safe': False, 'why': silence if settings else 'its settings cannot be read'}
     found = [
@@ -162,7 +165,7 @@ def stop_safety(question, cluster, theirs, least):
     else:  # one whose address is not that of the file may be this node
         remain = len(good) - (me in good or None in good)
     needed = max(least, 0 if accepted(question, 'sole-replica-down') else 1)
-    why = f'without {me["id"]} the primary of its shard has {remain} replicas in sync'
+    why = f'without {me["id"]} the primary of its shard has {remain} replica{"s" * (remain != 1)} in sync'
     if cluster.me.leads and not good:
         return {'safe': False, 'why': f'no replica of {me["id"]} is in sync'}
     if remain < least:

@@ -1,0 +1,32 @@
+import { join } from 'node:path';
+import { prepareGoTool } from '../etcd/binaries.js';
+import { createValkeyCluster } from '../valkey/cluster.js';
+import { killsAroundMoves, valkeyDowngrade, valkeyUpgrade } from '../valkey/upgrade.js';
+import { say } from './print.js';
+import type { DemoStage } from './stage.js';
+
+const kills = killsAroundMoves('b1');
+
+/** Valkey Cluster under sixteen writers goes from 9.0 to 9.1, shard by shard, while its worker is killed twice; then back. */
+export async function playValkey(stage: DemoStage): Promise<boolean> {
+  const { client, work } = stage;
+  const onProgress = (line: string): void => console.log(`  ${line}`);
+  say('Valkey Cluster 9.0.3: three shards of three nodes, and its adapter, a program in Python');
+  const { program } = await prepareGoTool('linearizability', onProgress);
+  const sample = await createValkeyCluster({ directory: join(work, 'cluster'), onProgress });
+  stage.later(() => sample.destroy());
+  const { cluster } = sample;
+  for (const node of cluster.nodes) console.log(`  ${node.id}  ${node.address}  shard ${node.group}`);
+  stage.plan(kills, { ROLLGATE_HISTORY_CHECKER: program });
+
+  const run = async (fields: object, killed: number): Promise<boolean> => {
+    const upgrade = valkeyUpgrade(cluster, fields);
+    const plan = await stage.show(() => client.plan(cluster, upgrade));
+    say(`Run to ${upgrade.to}: sixteen writers write throughout, each to one shard`);
+    const handle = await client.start({ cluster, upgrade, expectPlan: plan.hash });
+    return stage.follow(handle, { expected: 'completed', kills: killed });
+  };
+  if (!(await run({}, kills.length))) return false;
+  say('And back: 9.0 reads the files of 9.1');
+  return run(valkeyDowngrade, 0);
+}

@@ -1,0 +1,134 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { describe, expect, it } from 'vitest';
+import { failedWith, isOver, outcomeOf, waitsFor } from '../../../core/index.js';
+import { prepareGoTool } from '../../../lab/etcd/binaries.js';
+import { until } from '../../../lab/postgres/sample-cluster.js';
+import { runOn, type ScenarioContext, type Stage } from '../../../lab/scenario/run.js';
+import { createValkeyCluster, type ValkeyCluster } from '../../../lab/valkey/cluster.js';
+import { killsAroundMoves, valkeyDowngrade, valkeyUpgrade } from '../../../lab/valkey/upgrade.js';
+import { toldOf } from '../../machines/upgrade.js';
+import { expectRolled, shardsReported } from '../../support/valkey.js';
+
+/** A run whose probe writes, and that waits before it touches a node. */
+const waiting = (config: readonly string[] = []): Stage<ValkeyCluster> => ({
+  make: (where) => createValkeyCluster({ ...where, config }),
+  start: (client, cluster) =>
+    client.start({ cluster, upgrade: valkeyUpgrade(cluster, { approvals: { before: ['replace/a2'] } }) }),
+});
+
+/** The keys of the probe's writes that a primary holds. */
+async function ledgerOn(sample: ValkeyCluster, node: string): Promise<string[]> {
+  const key = await sample.call(node, 'KEYS', 'rollgate:*');
+  const members = key === '' ? '' : await sample.call(node, 'ZRANGE', key, '0', '-1');
+  return members.split('\n').filter((member) => member.includes('/ledger/'));
+}
+
+async function writesGoOn(sample: ValkeyCluster, primary: string): Promise<void> {
+  const before = (await ledgerOn(sample, primary)).length;
+  await until(`${primary} takes writes`, async () => (await ledgerOn(sample, primary)).length > before + 20);
+}
+
+async function probeWrites(context: ScenarioContext<ValkeyCluster>): Promise<void> {
+  await context.until('the run waits', (s) => waitsFor(s) !== undefined);
+  for (const primary of ['a1', 'b1', 'c1']) await writesGoOn(context.sample, primary);
+}
+
+describe('Valkey Cluster, three shards of three nodes, through the adapter of docs/examples/valkey (needs Python 3)', () => {
+  it('R-OWN-1, R-SAGA-1: goes to 9.1 and back under 16 writers, the worker killed around each move of a primary', async () => {
+    const faults = killsAroundMoves('a1', 'b1', 'c1', 'a2', 'b2', 'c2');
+    let way = {};
+    const { fired } = await runOn(
+      {
+        make: createValkeyCluster,
+        start: (client, cluster) => client.start({ cluster, upgrade: valkeyUpgrade(cluster, way) }),
+        env: { ROLLGATE_HISTORY_CHECKER: (await prepareGoTool('linearizability')).program },
+      },
+      {
+        faults,
+        async during(context) {
+          await context.until('the upgrade has ended', isOver);
+          const state = await context.handle.result();
+          await expectRolled(context, state, '9.1.0');
+          expect(state.writes?.linearizability).toMatchObject({ verdict: 'linearizable' });
+          way = valkeyDowngrade;
+          await context.startAgain();
+        },
+        async after(context, { state }) {
+          await expectRolled(context, state, '9.0.3');
+          expect(state.writes?.linearizability).toMatchObject({ verdict: 'linearizable' });
+        },
+      },
+    );
+    expect(fired).toMatchObject(faults);
+  });
+
+  it('R-PROOF-2: writes that a killed primary alone had are lost, and the run fails with their number', async () => {
+    let lost = 0;
+    await runOn(waiting(['cluster-node-timeout 5000']), {
+      async during(context) {
+        const { sample } = context;
+        const replicas = ['a2', 'a3'];
+        await probeWrites(context);
+        for (const id of replicas) await sample.signal(id, 'SIGSTOP');
+        // What the kernel has taken reaches the replicas when they go on. Behind 32 MB it takes nothing more.
+        await sample.call(
+          'a1',
+          'EVAL',
+          "redis.call('SET', KEYS[1], string.rep('x', 2^25))",
+          '1',
+          '{b}ballast',
+        );
+        await Promise.all([delay(1000), writesGoOn(sample, 'a1')]);
+        // From here on it acknowledges nothing, so what it holds is what it has acknowledged.
+        await sample.call('a1', 'CLIENT', 'PAUSE', '600000', 'WRITE');
+        const acknowledged = await ledgerOn(sample, 'a1');
+        await sample.signal('a1', 'SIGKILL');
+        for (const id of replicas) await sample.signal(id, 'SIGCONT');
+        let heir = '';
+        await until('a replica has taken over', async () => {
+          for (const id of replicas) if ((await sample.info(id, 'role')) === 'master') heir = id;
+          return heir !== '';
+        });
+        await writesGoOn(sample, heir);
+        const kept = new Set(await ledgerOn(sample, heir));
+        lost = acknowledged.filter((key) => !kept.has(key)).length;
+        await sample.node('a1', 'start');
+        await until('a1 follows', async () => (await sample.info('a1', 'master_link_status')) === 'up');
+        await context.handle.rollback({ by: 'the test' });
+      },
+      async after({ artifacts }, { state }) {
+        expect(lost).toBeGreaterThan(20);
+        expect(outcomeOf(state), toldOf(state)).toBe('failed');
+        expect(failedWith(state)).toMatchObject({
+          code: 'WRITES_LOST',
+          message: `${lost} of ${state.writes?.acknowledged} acknowledged writes are not in the cluster`,
+        });
+        const shards = await shardsReported(artifacts, state);
+        expect(shards.map((s) => s.lost)).toEqual([lost, 0, 0]);
+        console.log(failedWith(state)?.message);
+      },
+    });
+  });
+
+  it('R-PROOF-2: a shard that is dark for five seconds has that gap, and the others have not', async () => {
+    await runOn(waiting(), {
+      async during(context) {
+        const { sample } = context;
+        await probeWrites(context);
+        await sample.signal('b1', 'SIGSTOP');
+        // Replies that were on their way are noted a moment after the signal.
+        await delay(5300);
+        await sample.signal('b1', 'SIGCONT');
+        await writesGoOn(sample, 'b1');
+        await context.handle.rollback({ by: 'the test' });
+      },
+      async after({ artifacts }, { state }) {
+        expect(state.writes, toldOf(state)).toMatchObject({ lost: 0 });
+        const shards = await shardsReported(artifacts, state);
+        expect(shards.filter((s) => s.gapMs >= 5000).map((s) => s.id)).toEqual(['b']);
+        expect(shards).toHaveLength(3);
+        console.log(shards.map((s) => `${s.id}: ${s.gapMs} ms`).join('; '));
+      },
+    });
+  });
+});

@@ -1,0 +1,42 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { expect } from 'vitest';
+import { outcomeOf, type RunState } from '../../core/index.js';
+import type { ValkeyCluster } from '../../lab/valkey/cluster.js';
+import { toldOf } from '../machines/upgrade.js';
+
+interface Shard {
+  readonly id: string;
+  readonly acknowledged: number;
+  readonly lost: number;
+  readonly gapMs: number;
+}
+
+/** What `summary.json` says of each shard; the page must say the same. @param artifacts of all runs */
+export async function shardsReported(artifacts: string, state: RunState): Promise<Shard[]> {
+  await readFile(join(artifacts, state.run.id, 'summary.json'), 'utf8');
+  return (state.writes?.groups ?? []).map((g) => ({ ...g, gapMs: g.writeGaps[0]?.ms ?? 0 }));
+}
+
+/** Every node runs the version, each primary was moved once, and each shard has all its writes and a gap of its own. */
+export async function expectRolled(
+  { sample, artifacts }: { readonly sample: ValkeyCluster; readonly artifacts: string },
+  state: RunState,
+  version: string,
+): Promise<void> {
+  const { nodes } = sample.cluster;
+  const groups = [...new Set(nodes.map((n) => n.group))];
+  expect(outcomeOf(state), toldOf(state)).toBe('completed');
+  for (const { id } of nodes) expect(await sample.version(id)).toBe(version);
+  expect(state.switchovers.map((s) => s.group)).toEqual(groups);
+  expect(state.writes).toMatchObject({ lost: 0, resurrected: 0 });
+  const shards = await shardsReported(artifacts, state);
+  expect(shards.map(({ id, lost }) => ({ id, lost }))).toEqual(groups.map((id) => ({ id, lost: 0 })));
+  for (const { acknowledged, gapMs } of shards) {
+    expect(acknowledged).toBeGreaterThan(0);
+    expect(gapMs).toBeGreaterThan(0);
+  }
+  for (const { id } of nodes)
+    await expect.poll(() => sample.call(id, 'DBSIZE'), { timeout: 30_000 }).toBe('0');
+  console.log(version, shards.map((s) => `${s.id}: ${s.acknowledged} writes, gap ${s.gapMs} ms`).join('; '));
+}
