@@ -3,6 +3,8 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { outcomeOf, type RunState } from '../../core/index.js';
 import type { ValkeyCluster } from '../../lab/valkey/cluster.js';
+import { ms } from '../../worker/report/html/markup.js';
+import type { Summary } from '../../worker/report/summary-schema.js';
 import { toldOf } from '../machines/upgrade.js';
 
 interface Shard {
@@ -14,8 +16,13 @@ interface Shard {
 
 /** What `summary.json` says of each shard; the page must say the same. @param artifacts of all runs */
 export async function shardsReported(artifacts: string, state: RunState): Promise<Shard[]> {
-  await readFile(join(artifacts, state.run.id, 'summary.json'), 'utf8');
-  return (state.writes?.groups ?? []).map((g) => ({ ...g, gapMs: g.writeGaps[0]?.ms ?? 0 }));
+  const read = (file: string) => readFile(join(artifacts, state.run.id, file), 'utf8');
+  const groups = (JSON.parse(await read('summary.json')) as Summary).writes?.groups ?? [];
+  const [, table = ''] = /<h2>Shards<\/h2>(.*?)<\/section>/s.exec(await read('report.html')) ?? [];
+  const rows = table.split('</tr>');
+  for (const { id, longestGapMs } of groups)
+    expect(rows.find((row) => row.includes(`<b>${id}</b>`))).toContain(ms(longestGapMs));
+  return groups.map((g) => ({ ...g, gapMs: g.longestGapMs ?? 0 }));
 }
 
 /** Every node runs the version, each primary was moved once, and each shard has all its writes and a gap of its own. */

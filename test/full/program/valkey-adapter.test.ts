@@ -1,8 +1,9 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type ClusterSpec, findNode } from '../../../core/index.js';
+import { type ClusterSpec, findNode, type NodeSpec } from '../../../core/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
+import { freePort } from '../../../lab/free-port.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { createValkeyCluster, type ValkeyCluster } from '../../../lab/valkey/cluster.js';
 import { askAdapter } from '../../../systems/program/adapter.js';
@@ -10,6 +11,7 @@ import { testAdapter } from '../../../worker/adapter-test/index.js';
 import { createAdapters } from '../../../worker/adapters.js';
 import { loadPlugins } from '../../../worker/plugins.js';
 import { createSecretResolver } from '../../../worker/secrets.js';
+import { makeCertificates } from '../../support/etcd/tls.js';
 
 const { signal } = new AbortController();
 const ctx = { signal, heartbeat: () => undefined, runId: 'test' };
@@ -182,6 +184,42 @@ describe('R-OWN-1: the adapter for Valkey Cluster', () => {
     expect((await observe('c3', cluster)).obstacles).toMatchObject([
       { code: 'RIGHT_LACKING', message: matching(/cluster\|failover/) },
     ]);
+  });
+
+  it('speaks TLS with a certificate of its own, and only to a server that its authority has signed', async () => {
+    const file = (name: string, of = 'known') => join(sample.directory, of, name);
+    for (const of of ['known', 'other']) await makeCertificates(join(sample.directory, of));
+    const nodes: NodeSpec[] = [];
+    for (const node of sample.cluster.nodes) {
+      const port = String(await freePort());
+      await sample.call(
+        ...([node.id, 'CONFIG', 'SET', 'tls-port', port, 'tls-ca-cert-file', file('ca.pem')] as const),
+        ...['tls-cert-file', file('server.pem'), 'tls-key-file', file('server.key')],
+      );
+      nodes.push({ ...node, address: `127.0.0.1:${port}` });
+    }
+    const trusting = (of: string): ClusterSpec => {
+      const tls = { ca: file('ca.pem', of), cert: file('client.pem'), key: file('client.key') };
+      return { ...withSettings({ parameters: { tls } }), nodes };
+    };
+    await expect
+      .poll(() => observe('a2', trusting('known')), { timeout: 60_000 })
+      .toMatchObject({ follows: 'a1', inSync: true, obstacles: [], stop: { safe: true } });
+    await askAdapter(deps, trusting('known'), 'a2', 'write', { entries: [['k', 'v']] }, ctx);
+    await askAdapter(deps, trusting('known'), 'a2', 'erase', { prefix: 'k' }, ctx);
+    await expect(observe('a2', trusting('other'))).rejects.toThrow(/CERTIFICATE_VERIFY_FAILED/);
+  });
+
+  it('gives no newest value while the primary holds writes for a successor', async () => {
+    const read = (stale: boolean) =>
+      askAdapter(deps, sample.cluster, 'a1', 'read', { prefix: 'k', stale }, ctx);
+    await sample.call('a1', 'CLIENT', 'PAUSE', '600000', 'WRITE');
+    try {
+      await expect(read(false)).rejects.toMatchObject({ code: 'SYSTEM_UNREACHABLE' });
+      expect(await read(true)).toEqual({ entries: [] });
+    } finally {
+      await sample.call('a1', 'CLIENT', 'UNPAUSE');
+    }
   });
 
   it('R-OWN-2: passes adapter test, also where it breaks nodes', async () => {
