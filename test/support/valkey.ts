@@ -12,17 +12,23 @@ interface Shard {
   readonly acknowledged: number;
   readonly lost: number;
   readonly gapMs: number;
+  /** Of the move of its primary. */
+  readonly moveMs: number | undefined;
 }
 
 /** What `summary.json` says of each shard; the page must say the same. @param artifacts of all runs */
 export async function shardsReported(artifacts: string, state: RunState): Promise<Shard[]> {
   const read = (file: string) => readFile(join(artifacts, state.run.id, file), 'utf8');
-  const groups = (JSON.parse(await read('summary.json')) as Summary).writes?.groups ?? [];
+  const { writes, switchovers } = JSON.parse(await read('summary.json')) as Summary;
+  const groups = writes?.groups ?? [];
   const [, table = ''] = /<h2>Shards<\/h2>(.*?)<\/section>/s.exec(await read('report.html')) ?? [];
   const rows = table.split('</tr>');
   for (const { id, longestGapMs } of groups)
     expect(rows.find((row) => row.includes(`<b>${id}</b>`))).toContain(ms(longestGapMs));
-  return groups.map((g) => ({ ...g, gapMs: g.longestGapMs ?? 0 }));
+  return groups.map((g) => {
+    const move = switchovers.find((s) => s.group === g.id);
+    return { ...g, gapMs: g.longestGapMs ?? 0, moveMs: move?.writeGapMs ?? move?.writeGapAtMostMs };
+  });
 }
 
 /** Every node runs the version, each primary was moved once, and each shard has all its writes and a gap of its own. */
@@ -45,5 +51,10 @@ export async function expectRolled(
   }
   for (const { id } of nodes)
     await expect.poll(() => sample.call(id, 'DBSIZE'), { timeout: 30_000 }).toBe('0');
-  console.log(version, shards.map((s) => `${s.id}: ${s.acknowledged} writes, gap ${s.gapMs} ms`).join('; '));
+  console.log(
+    version,
+    shards
+      .map((s) => `${s.id}: ${s.acknowledged} writes, gap ${s.gapMs} ms, ${s.moveMs} at the move`)
+      .join('; '),
+  );
 }

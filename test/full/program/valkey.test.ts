@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { failedWith, isOver, outcomeOf, waitsFor } from '../../../core/index.js';
+import { failedWith, outcomeOf, waitsFor } from '../../../core/index.js';
 import { prepareGoTool } from '../../../lab/etcd/binaries.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { runOn, type ScenarioContext, type Stage } from '../../../lab/scenario/run.js';
@@ -34,33 +34,25 @@ async function probeWrites(context: ScenarioContext<ValkeyCluster>): Promise<voi
 }
 
 describe('Valkey Cluster, three shards of three nodes, through the adapter of docs/examples/valkey (needs Python 3)', () => {
-  it('R-OWN-1, R-SAGA-1: goes to 9.1 and back under 16 writers, the worker killed around each move of a primary', async () => {
-    const faults = killsAroundMoves('a1', 'b1', 'c1', 'a2', 'b2', 'c2');
-    let way = {};
-    const { fired } = await runOn(
-      {
-        make: createValkeyCluster,
-        start: (client, cluster) => client.start({ cluster, upgrade: valkeyUpgrade(cluster, way) }),
-        env: { ROLLGATE_HISTORY_CHECKER: (await prepareGoTool('linearizability')).program },
-      },
-      {
-        faults,
-        async during(context) {
-          await context.until('the upgrade has ended', isOver);
-          const state = await context.handle.result();
-          await expectRolled(context, state, '9.1.0');
-          expect(state.writes?.linearizability).toMatchObject({ verdict: 'linearizable' });
-          way = valkeyDowngrade;
-          await context.startAgain();
+  it.each([
+    { version: '9.0.3', fields: { to: '9.1.0' } },
+    { version: '9.1.0', fields: valkeyDowngrade },
+  ] as const)(
+    'R-OWN-1, R-SAGA-1: goes from $version to $fields.to under 16 writers, the worker killed around each move of a primary',
+    async ({ version, fields }) => {
+      const faults = killsAroundMoves('a1', 'b1', 'c1');
+      const { fired, state } = await runOn(
+        {
+          make: (where) => createValkeyCluster({ ...where, version }),
+          start: (client, cluster) => client.start({ cluster, upgrade: valkeyUpgrade(cluster, fields) }),
+          env: { ROLLGATE_HISTORY_CHECKER: (await prepareGoTool('linearizability')).program },
         },
-        async after(context, { state }) {
-          await expectRolled(context, state, '9.0.3');
-          expect(state.writes?.linearizability).toMatchObject({ verdict: 'linearizable' });
-        },
-      },
-    );
-    expect(fired).toMatchObject(faults);
-  });
+        { faults, after: (context, ended) => expectRolled(context, ended.state, fields.to) },
+      );
+      expect(fired).toMatchObject(faults);
+      expect(state.writes?.linearizability).toMatchObject({ verdict: 'linearizable' });
+    },
+  );
 
   it('R-PROOF-2: writes that a killed primary alone had are lost, and the run fails with their number', async () => {
     let lost = 0;
