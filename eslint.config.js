@@ -88,9 +88,22 @@ export default tseslint.config(
     },
   },
   {
+    // The rules of time zones are those of each worker, and two workers may differ.
+    files: ['workflows/**/*.ts'],
+    rules: {
+      'no-restricted-syntax': [
+        'error',
+        {
+          selector: "ImportDeclaration[importKind='value'][source.value=/openings|luxon|train\\u002Fdecide/]",
+          message: 'asked in an activity, so that the answer stands in the history',
+        },
+      ],
+    },
+  },
+  {
     // Workflow code is replayed: nothing in it may read a clock, do I/O or load zod, which the index does.
     files: ['workflows/**/*.ts', 'core/**/*.ts'],
-    ignores: ['core/spec.ts', 'core/index.ts'],
+    ignores: ['core/spec.ts', 'core/train/spec.ts', 'core/index.ts'],
     rules: {
       '@typescript-eslint/no-restricted-imports': [
         'error',

@@ -128,6 +128,94 @@ export const ArtifactSpec = z
     return z.NEVER;
   });
 
+function isTimeZone(timeZone: string): boolean {
+  try {
+    // An offset, which newer releases of Node take too, is an hour wrong for half of the year.
+    return /^[A-Za-z]/.test(new Intl.DateTimeFormat('en', { timeZone }).resolvedOptions().timeZone);
+  } catch {
+    return false;
+  }
+}
+
+export const TimeZone = z
+  .string()
+  .refine(isTimeZone, 'a time zone such as Europe/Berlin, America/New_York or UTC');
+
+const WallTime = z
+  .string()
+  .regex(/^(([01]\d|2[0-3]):[0-5]\d(:[0-5]\d)?|24:00)$/, 'a time of day in quotes, such as "10:00"');
+
+const isDay = (day: string): boolean => {
+  const time = Date.parse(day);
+  return !Number.isNaN(time) && new Date(time).toISOString().startsWith(day);
+};
+
+/** `2026-12-18`, or `2026-12-18 17:00`, as a calendar on the wall has it. */
+export const WallDate = z
+  .string()
+  .regex(/^\d{4}-\d\d-\d\d( ([01]\d|2[0-3]):[0-5]\d(:[0-5]\d)?)?$/, {
+    error: 'a day such as 2026-12-18, or with a time: "2026-12-18 17:00"',
+    abort: true,
+  })
+  .refine((text) => isDay(text.slice(0, 10)), 'a day that there is');
+
+const secondsOf = (time: string): number =>
+  time.split(':').reduce((sum, part, i) => sum + Number(part) * 60 ** (2 - i), 0);
+
+export const WindowSpec = z
+  .strictObject({
+    days: z
+      .array(z.enum(['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun']))
+      .min(1)
+      .optional()
+      .describe('The days on which it opens. Default: all.'),
+    from: WallTime.describe('When it opens.'),
+    to: WallTime.describe(
+      'When it closes; earlier than `from`: on the next day. "24:00" is the end of the day.',
+    ),
+    timezone: TimeZone.describe(
+      'Of the people, such as Europe/Berlin: the window follows its clock changes.',
+    ),
+    reserve: Duration.optional().describe('Nothing begins in so much time before it closes. Default 0s.'),
+  })
+  .check(({ value: { from, to, reserve = 0 }, issues }) => {
+    const seconds = secondsOf(to) - secondsOf(from) + (secondsOf(to) < secondsOf(from) ? 86_400 : 0);
+    const issue = (key: string, input: unknown, message: string) =>
+      issues.push({ code: 'custom', path: [key], input, message });
+    if (from === '24:00') issue('from', from, 'a time before "24:00"');
+    else if (seconds === 0) issue('to', to, 'another time than from; a whole day is "00:00" to "24:00"');
+    else if (reserve >= seconds * 1000) issue('reserve', reserve, 'less than the window lasts');
+  });
+export type WindowSpec = z.infer<typeof WindowSpec>;
+
+export const FreezeSpec = z
+  .strictObject({
+    from: WallDate.describe('Its first day, or a day and a time.'),
+    to: WallDate.describe('Its last day, which belongs to it; or a day and the time at which it is over.'),
+    timezone: TimeZone.optional().describe('Default: that of the first window, else UTC.'),
+    reason: z.string().min(1).max(200).optional().describe('Shown to whoever waits.'),
+  })
+  .refine(({ from, to }) => (to.length === 10 ? `${to} 24:00` : to) > from, {
+    path: ['to'],
+    error: 'a time after from',
+  });
+export type FreezeSpec = z.infer<typeof FreezeSpec>;
+
+/** When clients may be disturbed. */
+export const calendarFields = {
+  windows: z
+    .array(WindowSpec)
+    .min(1)
+    .max(50)
+    .optional()
+    .describe('A step that disturbs clients begins only in one of these. Default: at any time.'),
+  freezes: z
+    .array(FreezeSpec)
+    .max(100)
+    .optional()
+    .describe('No such step begins in one of these. Default: none.'),
+} as const;
+
 const RouterSettings = z.looseObject({ kind: z.string() });
 
 export const ClusterSpec = z.strictObject({
@@ -143,6 +231,7 @@ export const ClusterSpec = z.strictObject({
     .union([RouterSettings, z.array(RouterSettings).min(1)])
     .default({ kind: 'none' })
     .describe('How a node is taken out of client traffic and put back. Default: kind none.'),
+  ...calendarFields,
 });
 export type ClusterSpec = z.infer<typeof ClusterSpec>;
 
@@ -214,6 +303,7 @@ const runFields = {
     })
     .prefault({})
     .describe('The write ledger: what clients saw during the run.'),
+  ...calendarFields,
 } as const;
 
 export const RollingUpgradeSpec = z.strictObject({
