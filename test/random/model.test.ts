@@ -11,7 +11,9 @@ import {
 import { type Options, runOnModel } from './on-model.js';
 
 const first = Number(process.env['ROLLGATE_SEED'] ?? 1);
-const atOnce = 40;
+/** Runs side by side. Those on shards have more nodes and effects, and would keep each other from their timers. */
+const atOnce = (runs: readonly RandomRun[]): number =>
+  runs.some((r) => new Set(r.groups).size > 1) ? 10 : 40;
 
 let harness: Harness;
 beforeAll(async () => {
@@ -34,7 +36,7 @@ async function all(runs: readonly RandomRun[], options: Options = {}, enough = I
       if (isEnough()) left.length = 0;
     }
   };
-  await Promise.all(Array.from({ length: atOnce }, work));
+  await Promise.all(Array.from({ length: atOnce(runs) }, work));
   return found;
 }
 
@@ -59,6 +61,10 @@ it.each(askedShapes.flatMap((shape) => askedKinds.map((kind) => [kind, shape] as
 
 it('seeds that once went wrong: a node was given its clients back, or terminated runs left one down', async () => {
   expect(await all(upgrades([5054, 20_021, 20_173]))).toEqual([]);
+});
+
+it('seeds on shards: a primary is moved to the node that is being stopped, or a terminated run stops one late', async () => {
+  expect(await all([generateShards(10), generateShards(54), generateShards(93, 'growth')])).toEqual([]);
 });
 
 it('control: where nodes take effects that come late, the same runs find it', async () => {

@@ -10,7 +10,8 @@ import { mayBeRefused, type Mishap, mostRefusals, type RandomRun } from './gener
 
 /** A cluster that could take writes does so within this time, ms: attempts are repeated, and workers wake up late. */
 const serviceMs = 5000;
-const endMs = 40_000;
+/** A run that hangs is given up after this time for each group, ms. */
+const endMs = 60_000;
 
 export interface Options {
   /** Whether nodes refuse effects that come late. */
@@ -79,7 +80,7 @@ export async function runOnModel(
   await world.begin(starts[plan.kind]);
   // What has gone wrong once is enough.
   const isOver = (): boolean => clients.found.length > 0 || options.isEnough?.() === true;
-  const state = await operate(world, isOver);
+  const state = await operate(world, endMs * model.groups.length, isOver);
   clearInterval(timer);
   if (!state && isOver()) {
     await world.run.handle.terminate();
@@ -134,10 +135,14 @@ function clientsOf(model: Model, standbys: number) {
 }
 
 /** Does what an operator would do, until the run has ended, or something has gone wrong. */
-async function operate(world: World, isWrong: () => boolean): Promise<RunState | undefined> {
+async function operate(
+  world: World,
+  patienceMs: number,
+  isWrong: () => boolean,
+): Promise<RunState | undefined> {
   const began = performance.now();
   let [tries, refusals] = [0, 0];
-  while (performance.now() - began < endMs && !isWrong()) {
+  while (performance.now() - began < patienceMs && !isWrong()) {
     const { run } = world;
     const state = await run.status();
     if (run !== world.run) continue;
@@ -197,6 +202,8 @@ function judge(model: Model, state: RunState, terminated: boolean): string[] {
     if (state.kind === 'StorageChange' && isSettled && isHalf)
       found.push(`${n.id} is on its ${serves} storage, the other is ${other ?? 'gone'}`);
     if (model.disks.empty.has(n.id) && outcome !== 'completed') continue;
+    // Without a fence, what a terminated run has stopped is for the operator to start.
+    if (terminated && model.transfers && n.ours && !isSettled) continue;
     if (model.disks.joining.has(n.id)) found.push(`${n.id} has half joined`);
     else if (!n.running) found.push(`${n.id} is left down`);
     else if (n.guard) found.push(`${n.id} has a guard still`);
@@ -239,7 +246,10 @@ class World {
 
   /** What was only drained when its run was terminated is for the operator to put back. */
   putBack(): void {
-    if (this.terminated) for (const n of this.model.nodes) n.routed ||= n.running;
+    if (!this.terminated) return;
+    // Its last effect may have come after the next run had made its plan.
+    this.bringUp();
+    for (const n of this.model.nodes) n.routed ||= n.running;
   }
 
   /** Without a fence no guard says that a node is rollgate's to start: after a refusal the operator does it. */

@@ -144,7 +144,12 @@ export class World {
       case 'operator':
         await this.#ask(mishap.asks);
         return;
-      default:
+      case 'killed-node':
+      case 'frozen-node':
+      case 'cut-off':
+      case 'full-disk':
+      case 'restart-by-hand':
+      case 'moved-by-hand':
         await this.servers.suffer(mishap, cluster.nodes[mishap.node]?.id ?? '', (happens) => {
           if ('ms' in mishap) this.#later(mishap.ms, happens);
         });
