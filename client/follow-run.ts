@@ -81,6 +81,8 @@ export function followRun(sessions: SessionSource, run: RunKey): RunHandle {
     rollback: (input) => control('rollback', input),
     abort: (input) => control('abort', input),
     rejoin: (input) => control('rejoin', input),
+    proceed: (input) => control('proceed', input),
+    reschedule: (input) => control('reschedule', input),
   };
 }
 

@@ -57,9 +57,9 @@ export interface RunHandle {
    * @throws RollgateError `WAIT_TIMED_OUT`; `INTERNAL` as {@link RunHandle.result}
    */
   wait(options?: WaitOptions): Promise<ToldRunState>;
-  /** Hold at the next safe point. */
+  /** Hold at the next safe point. With an `owner`: a pause beside those of others, which holds no rollback and no repair. */
   pause(input?: ControlInput): Promise<ControlReply>;
-  /** Go on after a pause. */
+  /** Lift every pause; with an `owner`, only that one's. */
   resume(input?: ControlInput): Promise<ControlReply>;
   /** Let the step that waits begin. `planHash` is required and must be that of the run's plan. */
   approve(input: ControlInput): Promise<ControlReply>;
@@ -84,6 +84,10 @@ export interface RunHandle {
   rejoin(input?: ControlInput): Promise<ControlReply>;
   /** Stop at the next safe point and give back what was borrowed; nodes keep the version they have. */
   abort(input?: ControlInput): Promise<ControlReply>;
+  /** Let the one step that waits for a window, or for the end of a freeze, begin now. `reason` is required. */
+  proceed(input: ControlInput): Promise<ControlReply>;
+  /** Replace the windows and freezes of the run and of its cluster by `calendars`. */
+  reschedule(input: ControlInput): Promise<ControlReply>;
 }
 
 /** Send a control as an update: it takes effect or is refused with the run's own reason. */

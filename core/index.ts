@@ -33,6 +33,7 @@ export * from './run/ledger.js';
 export * from './run/compensation.js';
 export * from './run/input.js';
 export * from './run/documents.js';
+export type { Pause } from './run/pauses.js';
 export * from './run/state.js';
 export * from './run/status.js';
 export * from './spec.js';

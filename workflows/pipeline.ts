@@ -38,7 +38,7 @@ export async function pipeline(input: PipelineInput): Promise<RunState> {
     if (hash !== expectPlan) return refused(runOf(state, stageOf(state).procedure, carry), hash, expectPlan);
   }
   for (;;) {
-    const { pauseLeft = false } = await runStage(state, carry);
+    await runStage(state, carry);
     const next = nextStage(state);
     const { pipeline: progress } = state;
     if (!next || !progress) return outcome(state);
@@ -46,11 +46,14 @@ export async function pipeline(input: PipelineInput): Promise<RunState> {
     progress.stage = next.stage;
     const fresh =
       next.direction === 'forward' ? stateOf(stages, progress, next.stage) : again(next.done, progress);
+    const { pauses = [], calendars } = state;
     state = {
       ...fresh,
+      ...(calendars && { calendars }),
       chapters: [...(state.chapters ?? []), asChapter(state)],
       // A pause that came too late for this stage counts for the next one.
-      status: { kind: 'running', work: 'planning', pauseRequested: pauseLeft },
+      ...(pauses.length > 0 && { pauses }),
+      status: { kind: 'running', work: 'planning', pauseRequested: pauses.length > 0 },
     };
   }
 }
@@ -67,16 +70,11 @@ const nameOfStage = (spec: StageSpec): StageRunState['kind'] => nameOfKind(spec)
 // The table has under each name the kind of that name.
 const stageOf = ({ kind }: Pick<StageRunState, 'kind'>): Stage => kinds[kind];
 
-/** Returns the run as it has ended. */
-async function runStage(
-  state: StageRunState,
-  carry: (state: StageRunState) => PipelineInput,
-): Promise<Run<StageRunState>> {
+async function runStage(state: StageRunState, carry: (state: StageRunState) => PipelineInput): Promise<void> {
   const { procedure, run: whole, undo } = stageOf(state);
   const run = runOf(state, procedure, carry);
   const undone = state.pipeline?.direction === 'back' && state.direction === 'forward';
   await (undone && undo ? undo : whole)(run);
-  return run;
 }
 
 function begin({ pipeline: spec, stages }: PipelineInput): PipelineState {

@@ -4,8 +4,8 @@ import { createLogUpdate } from 'log-update';
 import { type ClusterSpec, isOver, RollgateError, type RunState } from '../../core/index.js';
 import { kindOf } from '../../core/kinds/registry.js';
 import { stageText, undoAcrossStages } from '../../core/pipeline/next-stage.js';
-import { endedAtOf, failedWith, outcomeOf, phaseOf, waitsFor } from '../../core/run/status.js';
-import { approveCommand, decisionText } from '../../core/run/view.js';
+import { endedAtOf, failedWith, outcomeOf, phaseOf, waitsFor, windowAwaited } from '../../core/run/status.js';
+import { approveCommand, decisionText, pauseTexts, windowTexts } from '../../core/run/view.js';
 import { otherRelease } from '../../worker/version.js';
 import type { RollgateClient } from '../rollgate-client.js';
 import type { RunHandle } from '../run-handle.js';
@@ -131,6 +131,7 @@ const endOf = (state: RunState): Record<string, unknown> => ({
   run: { ...state.run, kind: state.kind, endedAt: endedAtOf(state), outcome: outcomeOf(state) },
   phase: phaseOf(state),
   waiting: waitsFor(state),
+  window: windowAwaited(state),
   planHash: state.plan?.hash,
   failure: failedWith(state),
   pipeline: state.pipeline,
@@ -139,7 +140,7 @@ const endOf = (state: RunState): Record<string, unknown> => ({
   exitCode: exitCodeOf(state),
 });
 
-/** Say once for each approval and each failed step what it means, and which commands answer it. */
+/** Say once for each approval, pause, closed window and failed step what it means, and which commands answer it. */
 function questions(run: Invocation): (state: RunState) => void {
   let said = '';
   return (state) => {
@@ -159,7 +160,10 @@ function questionOf(state: RunState): { readonly key: string; readonly lines: re
       lines: [...meanings.filter((text) => text !== undefined), `waits for approval: ${command}`],
     };
   }
-  if (state.status.kind !== 'blocked') return { key: '', lines: [] };
+  if (state.status.kind !== 'blocked') {
+    const lines = state.status.kind === 'paused' ? pauseTexts(state) : windowTexts(state);
+    return { key: lines.join('\n'), lines };
+  }
   const remedy = `remedy: ${state.status.failure.remedy}`;
   return { key: remedy, lines: decision === undefined ? [remedy] : [remedy, decision] };
 }

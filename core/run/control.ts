@@ -1,3 +1,4 @@
+import type { RunCalendars } from '../schedule/calendar.js';
 import type { NodeId } from '../view.js';
 import type { ControlAction } from './state.js';
 
@@ -12,13 +13,15 @@ export const controlActions = [
   'rollback',
   'abort',
   'rejoin',
+  'proceed',
+  'reschedule',
 ] as const satisfies readonly ControlAction[];
 
 /** What every control carries. As a bare signal without a payload all fields are absent. */
 export interface ControlInput {
   readonly by?: string;
   readonly reason?: string;
-  /** approve, reject, skip: the step that is meant; default the one that waits. */
+  /** approve, reject, skip, proceed: the step that is meant; default the one that waits. */
   readonly step?: string;
   /** approve: the hash of the plan that was read; a different one is refused. Required for the update. */
   readonly planHash?: string;
@@ -26,6 +29,10 @@ export interface ControlInput {
   readonly node?: NodeId;
   /** rejoin: how long it may take until the node has caught up, ms; default: as the run was told. */
   readonly withinMs?: number;
+  /** pause, resume: the program whose pause it is. It lifts only its own, and holds no rollback and no repair. */
+  readonly owner?: string;
+  /** reschedule: the windows and freezes of the run and of its cluster from now on; `{}` is always open. */
+  readonly calendars?: RunCalendars;
 }
 
 /** The reply of an update. `effect` says when the control takes effect: "at once", or at which safe point. */

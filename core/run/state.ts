@@ -6,9 +6,11 @@ import type { PipelineState } from '../pipeline/state.js';
 import type { Plan, StepId, SwitchKind } from '../plan/plan.js';
 import type { Backup } from '../ports/data-system.js';
 import type { ProbePlace } from '../ports/probe.js';
+import type { RunCalendars } from '../schedule/calendar.js';
 import type { GroupId, NodeId, Obstacle, Position, WaitingWriter } from '../view.js';
 import type { Compensation } from './compensation.js';
 import type { BorrowedSetting, WriteLedger } from './ledger.js';
+import type { Pause } from './pauses.js';
 import type { RunFailure, RunStatus } from './status.js';
 
 /**
@@ -104,7 +106,17 @@ export interface SavedBackup extends Backup {
 }
 
 export type ControlAction =
-  'pause' | 'resume' | 'approve' | 'reject' | 'retry' | 'skip' | 'rollback' | 'abort' | 'rejoin';
+  | 'pause'
+  | 'resume'
+  | 'approve'
+  | 'reject'
+  | 'retry'
+  | 'skip'
+  | 'rollback'
+  | 'abort'
+  | 'rejoin'
+  | 'proceed'
+  | 'reschedule';
 
 export interface Decision {
   readonly action: ControlAction | 'approval-expired';
@@ -181,6 +193,12 @@ export interface RunRecord {
     readonly startedAt: string;
   };
   status: RunStatus;
+  /** Who has paused it; read by `pausesOf`. */
+  pauses?: readonly Pause[];
+  /** What `reschedule` has put in the place of the windows and freezes of `spec`. */
+  calendars?: RunCalendars;
+  /** The step that a person has told not to wait for its window. */
+  proceeding?: StepId;
   plan?: Plan;
   direction: 'forward' | 'back';
   /** The step in progress. */

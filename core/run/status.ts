@@ -38,6 +38,19 @@ export interface AwaitedApproval {
   readonly expiresAt: string;
 }
 
+/** A step that begins when windows and freezes let it. Times are ISO 8601. */
+export interface AwaitedWindow {
+  readonly step: StepId;
+  readonly title: string;
+  readonly since: string;
+  /** `outside the window`, `in the freeze "year end"`. */
+  readonly why: string;
+  /** Absent: not within a year. */
+  readonly opensAt?: string;
+  /** All of it as a sentence for people, in their time zone. */
+  readonly text: string;
+}
+
 /** A run that is not over. */
 interface Open {
   /** What the run does now, or will go on with. */
@@ -47,7 +60,7 @@ interface Open {
 }
 
 interface Pausable extends Open {
-  /** An operator wants it to stop before its next step. */
+  /** Somebody wants it to stop before its next step; `pauses` of the state says who. */
   readonly pauseRequested: boolean;
 }
 
@@ -55,6 +68,7 @@ interface Pausable extends Open {
 export type RunStatus =
   | (Pausable & { readonly kind: 'running' })
   | (Pausable & { readonly kind: 'waiting-for-approval'; readonly approval: AwaitedApproval })
+  | (Pausable & { readonly kind: 'waiting-for-window'; readonly window: AwaitedWindow })
   /** A node is out of service for its caller, who says when it is back. */
   | (Pausable & { readonly kind: 'waiting-for-caller'; readonly node: NodeId; readonly since: string })
   /** A step has failed, and an operator decides what comes next. */
@@ -84,6 +98,10 @@ export const endedAtOf = ({ status }: WithStatus): string | undefined =>
 export const waitsFor = ({ status }: WithStatus): AwaitedApproval | undefined =>
   status.kind === 'waiting-for-approval' ? status.approval : undefined;
 
+/** The step that waits for a window, or for the end of a freeze. */
+export const windowAwaited = ({ status }: WithStatus): AwaitedWindow | undefined =>
+  status.kind === 'waiting-for-window' ? status.window : undefined;
+
 /** The node that is out of service for its caller, who may take it down now. */
 export const drainedIn = ({ status }: WithStatus): NodeId | undefined =>
   status.kind === 'waiting-for-caller' ? status.node : undefined;
@@ -96,7 +114,8 @@ export const isToPause = ({ status }: WithStatus): boolean =>
   status.kind === 'paused' || (status.kind !== 'ended' && status.pauseRequested);
 
 /** The status in one word, for lists and search. */
-export type Phase = Work | 'waiting-for-approval' | 'waiting-for-caller' | 'paused' | 'blocked' | Ending;
+export type Phase =
+  Work | 'waiting-for-approval' | 'waiting-for-window' | 'waiting-for-caller' | 'paused' | 'blocked' | Ending;
 
 export function phaseOf({ status }: WithStatus): Phase {
   if (status.kind === 'running') return status.work;

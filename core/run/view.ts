@@ -3,8 +3,9 @@ import { kindOf, type RunState } from '../kinds/registry.js';
 import { chaptersOf, clusterOfRun, isOver } from '../pipeline/chapter.js';
 import { chapterName, stageText, undoAcrossStages } from '../pipeline/next-stage.js';
 import { lostByGroup } from './ledger.js';
+import { isGoingBack, isPausedBy, pausesOf, whosePause } from './pauses.js';
 import type { NodeStatus, Stall, SwitchoverRecord, SwitchRecord } from './state.js';
-import { drainedIn, endedAtOf, failedWith, isToPause, outcomeOf, phaseOf, waitsFor } from './status.js';
+import { drainedIn, endedAtOf, failedWith, outcomeOf, phaseOf, waitsFor, windowAwaited } from './status.js';
 import { describeUndo } from './undo.js';
 import { line, type Tone, toneOfNode, type ViewBlock, type ViewLine } from './view-block.js';
 
@@ -17,6 +18,8 @@ export function viewOf(state: RunState, at: string): ViewBlock[] {
   const blocks: (ViewBlock | readonly ViewLine[])[] = [
     head(state),
     stall(state),
+    pauseTexts(state).map((text, i) => line(text, i === 0 ? 'attention' : 'plain')),
+    windowTexts(state).map((text, i) => line(text, i === 0 ? 'attention' : 'plain')),
     // The proof comes early: the Temporal UI leaves out what is far down.
     [
       ...(state.writes ? [line(writesText(state.writes), state.writes.lost > 0 ? 'bad' : 'plain')] : []),
@@ -57,9 +60,29 @@ function head(state: RunState): ViewLine[] {
       `run ${state.pipeline?.runId ?? run.id} of ${run.workflowId}, plan ${state.plan?.hash ?? 'not made yet'}, since ${run.startedAt}${endedAt === undefined ? '' : ` until ${endedAt}`}`,
       'quiet',
     ),
-    ...(isToPause(state) && state.status.kind !== 'paused'
-      ? [line('a pause takes effect at the next safe point')]
-      : []),
+  ];
+}
+
+/** Who has paused the run and why, and how it goes on. */
+export function pauseTexts(state: RunState): string[] {
+  const pauses = pausesOf(state);
+  if (pauses.length === 0 || state.status.kind === 'ended') return [];
+  const whose = pauses.map(whosePause).join(' and by ');
+  if (state.status.kind === 'paused')
+    return [`paused by ${whose}; to go on:`, `  rollgate resume ${clusterOfRun(state)}`];
+  return isGoingBack(state) && !isPausedBy(state, undefined)
+    ? [`the pause by ${whose} does not hold a rollback`]
+    : [`a pause takes effect at the next safe point, asked for by ${whose}`];
+}
+
+/** Until when a step waits, and how it begins at once. */
+export function windowTexts(state: RunState): string[] {
+  const awaited = windowAwaited(state);
+  if (!awaited) return [];
+  return [
+    awaited.text,
+    '  to let this one step begin now:',
+    `  rollgate proceed ${clusterOfRun(state)} --reason "..."`,
   ];
 }
 
@@ -99,7 +122,9 @@ function toneOf(state: RunState): Tone {
   const outcome = outcomeOf(state);
   if (outcome === 'completed') return 'good';
   if (outcome !== 'running') return outcome === 'rolled-back' ? 'attention' : 'bad';
-  return ['blocked', 'waiting-for-approval', 'waiting-for-caller'].includes(state.status.kind)
+  return ['blocked', 'waiting-for-approval', 'waiting-for-window', 'waiting-for-caller'].includes(
+    state.status.kind,
+  )
     ? 'attention'
     : 'busy';
 }

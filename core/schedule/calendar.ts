@@ -6,6 +6,12 @@ export interface Calendar {
   readonly freezes?: readonly FreezeSpec[];
 }
 
+/** What `reschedule` replaces. */
+export interface RunCalendars {
+  readonly run: Calendar;
+  readonly cluster: Calendar;
+}
+
 /** The calendar alone, of a document that has one. */
 export const calendarOf = ({ windows, freezes }: Calendar): Calendar => ({
   ...(windows && { windows }),

@@ -8,10 +8,14 @@ import {
   setHandler,
 } from '@temporalio/workflow';
 import type { RunState } from '../../core/kinds/registry.js';
+import { isOver } from '../../core/pipeline/chapter.js';
+import { ownCalendars } from '../../core/run/calendars.js';
 import { controlActions, type ControlInput, type ControlReply, statusQuery } from '../../core/run/control.js';
 import { documentOf } from '../../core/run/documents.js';
+import { isPausedBy, type Pause, pausesOf, whosePause } from '../../core/run/pauses.js';
 import type { ControlAction } from '../../core/run/state.js';
-import { drainedIn, failedWith, isToPause, phaseOf, waitsFor } from '../../core/run/status.js';
+import { drainedIn, failedWith, isToPause, phaseOf, waitsFor, windowAwaited } from '../../core/run/status.js';
+import { areCalendars, areSame } from '../../core/schedule/told-calendars.js';
 import { now } from './failure.js';
 import { publish } from './publish.js';
 import { addEvent } from './record.js';
@@ -32,10 +36,10 @@ export function installControls(run: Run): void {
   for (const action of controlActions) {
     setHandler(
       defineUpdate<ControlReply, [ControlInput?]>(action),
-      (input: ControlInput = {}) => decide(run, action, input),
+      (input?: ControlInput) => decide(run, action, input ?? {}),
       {
-        validator: (input: ControlInput = {}) => {
-          const objection = objectionTo(run, action, input, 'update');
+        validator: (input?: ControlInput) => {
+          const objection = objectionTo(run, action, input ?? {}, 'update');
           if (objection !== undefined) throw ApplicationFailure.nonRetryable(objection, 'CONTROL_REFUSED');
         },
       },
@@ -60,13 +64,26 @@ function objectionTo(
   by: 'update' | 'signal',
 ): string | undefined {
   const { state } = run;
-  if (state.status.kind === 'ended') return `the run is over (${state.status.outcome})`;
-  if (phaseOf(state) === 'finishing') return 'the run is finishing';
+  const odd = (['by', 'reason', 'owner'] as const).find((key) => typeof (input[key] ?? '') !== 'string');
+  if (odd !== undefined) return `${odd} must be text`;
+  const owner = ownerOf(input);
+  // These count for the stages that follow, too.
+  const lasts = action === 'reschedule' || (owner !== undefined && ['pause', 'resume'].includes(action));
+  if (state.status.kind === 'ended' && (!lasts || isOver(state)))
+    return `the run is over (${state.status.outcome})`;
+  if (phaseOf(state) === 'finishing' && !lasts) return 'the run is finishing';
+  if (lasts && owner === '') return 'owner must be a name';
   switch (action) {
     case 'pause':
-      return isToPause(state) ? 'the run is paused already' : undefined;
+      return owner === undefined && isPausedBy(state, undefined) ? 'the run is paused already' : undefined;
     case 'resume':
-      return isToPause(state) ? undefined : 'the run is not paused';
+      return owner !== undefined || isToPause(state) ? undefined : 'the run is not paused';
+    case 'proceed':
+      return proceedObjection(state, input);
+    case 'reschedule':
+      return areCalendars(input.calendars)
+        ? undefined
+        : 'calendars must be { run, cluster }, each with windows and freezes as a Cluster has them, and reserve in ms';
     case 'approve':
     case 'reject':
       return approvalObjection(state, action, input, by);
@@ -98,6 +115,18 @@ function objectionTo(
         ? 'the run is being aborted already'
         : run.procedure.objectionTo?.(run, action);
   }
+}
+
+/** JSON has `null` for what is absent. */
+const ownerOf = ({ owner }: ControlInput): string | undefined =>
+  typeof owner === 'string' ? printable(owner) : undefined;
+
+function proceedObjection(state: RunState, { step, reason }: ControlInput): string | undefined {
+  const awaited = windowAwaited(state);
+  if (!awaited) return `no step waits for a window: the run is ${phaseOf(state)}`;
+  if (step !== undefined && step !== awaited.step)
+    return `${step} does not wait for a window; ${awaited.step} does`;
+  return (reason ?? '').trim() === '' ? 'a reason is needed: it stays in the record of the run' : undefined;
 }
 
 /** A node that is coming back already may be given back once more. */
@@ -134,16 +163,37 @@ function approvalObjection(
 
 function decide(run: Run, action: ControlAction, input: ControlInput): ControlReply {
   const { state } = run;
+  // Programs say the same again and again: that must not fill the record.
+  if (isSoAlready(state, action, input)) return { accepted: true, effect: 'already' };
+  const lifted = action === 'resume' ? liftedBy(state, input) : [];
+  const note =
+    lifted.length === 0 ? undefined : `lifts the pause of ${lifted.map(whosePause).join(' and of ')}`;
   const effect = apply(run, action, input);
-  record(run, action, { ...input, step: input.step ?? waitsFor(state)?.step ?? state.step }, true);
-  return { accepted: true, effect };
+  record(run, action, { ...input, step: input.step ?? waitsFor(state)?.step ?? state.step }, true, note);
+  return { accepted: true, effect: note === undefined ? effect : `${effect}; it ${note}` };
 }
 
-function apply(run: Run, action: ControlAction, { withinMs }: ControlInput): string {
+function isSoAlready(state: RunState, action: ControlAction, input: ControlInput): boolean {
+  const { calendars } = input;
+  if (action === 'reschedule' && calendars) {
+    // The stages that follow may have other ones in their documents.
+    const current = state.pipeline ? state.calendars : ownCalendars(state);
+    return current !== undefined && areSame(current, calendars);
+  }
+  if (action === 'pause') return isPausedBy(state, ownerOf(input));
+  return action === 'resume' && liftedBy(state, input).length === 0;
+}
+
+const liftedBy = (state: RunState, input: ControlInput): readonly Pause[] =>
+  pausesOf(state).filter(({ owner }) => [undefined, owner].includes(ownerOf(input)));
+
+function apply(run: Run, action: ControlAction, input: ControlInput): string {
   const { state } = run;
+  const { withinMs } = input;
   const atOnce =
     state.status.kind === 'blocked' ||
     state.status.kind === 'waiting-for-approval' ||
+    state.status.kind === 'waiting-for-window' ||
     state.status.kind === 'waiting-for-caller' ||
     state.status.kind === 'paused';
   const safePoint = atOnce
@@ -151,13 +201,22 @@ function apply(run: Run, action: ControlAction, { withinMs }: ControlInput): str
     : `after the step in progress${state.step === undefined ? '' : ` (${state.step})`}`;
   switch (action) {
     case 'pause':
-      wantPause(state, true);
+      setPauses(state, [...pausesOf(state), { owner: ownerOf(input), ...whoAndWhy(input), at: now() }]);
       return ['blocked', 'waiting-for-caller'].includes(state.status.kind)
         ? 'before the next step'
         : safePoint;
-    case 'resume':
-      wantPause(state, false);
-      return 'at once';
+    case 'resume': {
+      const owner = ownerOf(input);
+      const left = pausesOf(state).filter((pause) => owner !== undefined && pause.owner !== owner);
+      setPauses(state, left);
+      return left.length === 0 ? 'at once' : `when ${left.map(whosePause).join(' and ')} let it go on, too`;
+    }
+    case 'proceed':
+      state.proceeding = windowAwaited(state)?.step;
+      return 'at once, for this one step';
+    case 'reschedule':
+      state.calendars = input.calendars;
+      return 'at once, for every step that has not begun';
     case 'approve':
       run.verdict = 'approved';
       return 'at once';
@@ -189,14 +248,25 @@ function apply(run: Run, action: ControlAction, { withinMs }: ControlInput): str
   }
 }
 
-function wantPause(state: RunState, pauseRequested: boolean): void {
+function setPauses(state: RunState, pauses: readonly Pause[]): void {
   const { status } = state;
-  if (status.kind === 'paused') changeStatus(state, { ...status, kind: 'running', pauseRequested });
-  else if (status.kind !== 'ended') state.status = { ...status, pauseRequested };
+  const pauseRequested = pauses.length > 0;
+  state.pauses = pauses;
+  if (status.kind === 'paused') {
+    if (!pauseRequested) changeStatus(state, { ...status, kind: 'running', pauseRequested });
+  } else if (status.kind !== 'ended') state.status = { ...status, pauseRequested };
 }
 
 /** Text from operators comes to terminals and into files: it must not steer them. */
 const printable = (text: string): string => text.replace(/\p{Cc}+/gu, ' ');
+
+const textOr = (told: unknown, otherwise: string): string =>
+  typeof told === 'string' ? printable(told) : otherwise;
+
+const whoAndWhy = (input: ControlInput): Pick<Pause, 'by' | 'reason'> => ({
+  by: textOr(input.by, ownerOf(input) ?? 'signal without a name'),
+  reason: textOr(input.reason, ''),
+});
 
 function record(
   run: Run,
@@ -205,16 +275,17 @@ function record(
   accepted: boolean,
   note?: string,
 ): void {
-  const by = printable(input.by ?? 'signal without a name');
+  const { by, reason } = whoAndWhy(input);
   run.state.decisions.push({
     action,
     by,
-    reason: printable(input.reason ?? ''),
+    reason,
     at: now(),
-    step: input.step,
+    step: typeof input.step === 'string' ? input.step : undefined,
     accepted,
     note,
   });
-  addEvent(run, 'decision', `${action} by ${by}${accepted ? '' : `, without effect: ${note ?? ''}`}`);
+  const more = note === undefined ? '' : `${accepted ? '' : ', without effect'}: ${note}`;
+  addEvent(run, 'decision', `${action} by ${by}${more}`);
   publish(run.state);
 }

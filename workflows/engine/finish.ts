@@ -4,6 +4,7 @@ import { kindOf, type RunState } from '../../core/kinds/registry.js';
 import { lostByGroup } from '../../core/run/ledger.js';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
 import { nextStage } from '../../core/pipeline/next-stage.js';
+import { pausesOf } from '../../core/run/pauses.js';
 import type { Stall } from '../../core/run/state.js';
 import { type Ending, failedWith, isToPause } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
@@ -139,7 +140,8 @@ const reasonOf = ({ reason }: { reason?: string }): string => (reason === undefi
 async function end(run: Run, outcome: Ending): Promise<void> {
   const { state } = run;
   state.step = undefined;
-  run.pauseLeft = isToPause(state);
+  // The next stage of a pipeline begins with them.
+  if (isToPause(state)) state.pauses = pausesOf(state);
   changeStatus(state, { kind: 'ended', outcome, at: now(), failure: failedWith(state) });
   settleStage(state, outcome);
   if (run.procedure.isResumable !== true || outcome === 'completed' || outcome === 'rolled-back')

@@ -81,8 +81,6 @@ export interface Run<S extends RunState = RunState> {
   waiting?: CancellationScope;
   /** The wait that no request interrupts, unless writers wait in vain meanwhile. */
   underway?: CancellationScope;
-  /** An operator has asked for a pause after the last step: the next stage of a pipeline begins with it. */
-  pauseLeft?: boolean;
   /** How the run is about to end: it waits for little any more, and for nothing once it is aborted. */
   ending?: Ending;
   /** No request of an operator takes effect now: a switchover is under way and ends within its own time. */

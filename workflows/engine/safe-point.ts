@@ -1,9 +1,10 @@
 import { allHandlersFinished, condition, continueAsNew, workflowInfo } from '@temporalio/workflow';
 import type { RunState } from '../../core/kinds/registry.js';
-import { failedWith, isToPause, type RunFailure, type Work } from '../../core/run/status.js';
+import { failedWith, type RunFailure, type Work } from '../../core/run/status.js';
 import { rejoinCommand } from '../../core/run/view.js';
 import type { NodeId } from '../../core/view.js';
 import { failStep, Interrupted, now } from './failure.js';
+import { isHeld } from './held.js';
 import { addEvent } from './record.js';
 import { checkInterrupt, type Run, type Unblock } from './run.js';
 import { changeStatus, openOf, setWork } from './status.js';
@@ -15,10 +16,10 @@ import { changeStatus, openOf, setWork } from './status.js';
 export async function safePoint(run: Run, work: Work): Promise<void> {
   const { state } = run;
   checkInterrupt(run);
-  if (isToPause(state)) {
+  if (isHeld(run)) {
     changeStatus(state, { kind: 'paused', work, failure: failedWith(state) });
     addEvent(run, 'step', 'paused before the next step');
-    await condition(() => !isToPause(state) || run.interrupt !== undefined);
+    await condition(() => !isHeld(run) || run.interrupt !== undefined);
     checkInterrupt(run);
     addEvent(run, 'step', 'resumed');
   }

@@ -1,5 +1,5 @@
 import { phaseOf, waitsFor } from '../../../core/run/status.js';
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import type { ControlAction, RunState } from '../../../core/index.js';
 import { clusterOfRun, controlActions, isOver, RollgateError } from '../../../core/index.js';
 import type { RunHandle } from '../../run-handle.js';
@@ -19,30 +19,35 @@ interface ControlOptions {
   readonly yes?: boolean;
 }
 
-/** Whoever gives a node back waits for what becomes of it: that is a command of its own. */
-type PlainControl = Exclude<ControlAction, 'rejoin'>;
+/** Whoever gives a node back waits for what becomes of it, and calendars come from files: those are commands of their own. */
+type PlainControl = Exclude<ControlAction, 'rejoin' | 'reschedule'>;
 
-export const plainControls = controlActions.filter((a): a is PlainControl => a !== 'rejoin');
+export const plainControls = controlActions.filter(
+  (a): a is PlainControl => a !== 'rejoin' && a !== 'reschedule',
+);
 
 const descriptions: Readonly<Record<PlainControl, string>> = {
   pause: 'hold a run at its next safe point',
-  resume: 'let a paused run go on',
+  resume: 'let a paused run go on, whoever has paused it',
   approve: 'let the step that waits for approval begin',
   reject: 'refuse the step that waits for approval',
   retry: 'try the failed step of a blocked run again',
   skip: 'leave the node of the failed step as it is and go on with the others; in a major version upgrade: give up the side that is lost',
   rollback: 'go back to the former version, with the same gates; also after an upgrade that has completed',
   abort: 'stop a run at its next safe point; nodes keep the version they have',
+  proceed: 'let the one step that waits for a window, or for the end of a freeze, begin now',
 };
 
 /** Controls that are about one step. */
-const ofStep: readonly ControlAction[] = ['approve', 'reject', 'skip'];
+const ofStep: readonly ControlAction[] = ['approve', 'reject', 'skip', 'proceed'];
 
 export function controlCommand(cli: Cli, action: PlainControl): Command {
   const command = new Command(action)
     .description(descriptions[action])
     .argument('<cluster>', 'name of the cluster, or a workflow id')
-    .option('--reason <text>', 'why; recorded in the run')
+    .addOption(
+      new Option('--reason <text>', 'why; recorded in the run').makeOptionMandatory(action === 'proceed'),
+    )
     .addOption(byOption());
   if (ofStep.includes(action)) command.option('--step <id>', 'the step that is meant');
   if (action === 'approve') command.option('--plan-hash <hash>', 'the plan that was read');

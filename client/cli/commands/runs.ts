@@ -21,6 +21,7 @@ const phases = [
   'draining',
   'rejoining',
   'waiting-for-approval',
+  'waiting-for-window',
   'waiting-for-caller',
   'paused',
   'blocked',

@@ -49,6 +49,8 @@ export function fakeRun(
     rollback: control('rollback'),
     abort: control('abort'),
     rejoin: control('rejoin'),
+    proceed: control('proceed'),
+    reschedule: control('reschedule'),
   };
 }
 

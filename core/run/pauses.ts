@@ -1,0 +1,30 @@
+import type { RunState } from '../kinds/registry.js';
+import { isToPause } from './status.js';
+
+/** One wish that a run stops before its next step. */
+export interface Pause {
+  /** The program that alone lifts it, such as a release train. Absent: it is a person's. */
+  readonly owner?: string;
+  readonly by: string;
+  readonly reason: string;
+  /** ISO 8601; absent in a state that was stored by a release which kept no list. */
+  readonly at?: string;
+}
+
+/** Who has paused the run, oldest first. */
+export function pausesOf(state: Pick<RunState, 'status' | 'pauses'>): readonly Pause[] {
+  const { pauses = [] } = state;
+  return pauses.length === 0 && isToPause(state) ? [{ by: 'a person', reason: '' }] : pauses;
+}
+
+/** @param owner `undefined`: a person */
+export const isPausedBy = (state: RunState, owner: string | undefined): boolean =>
+  pausesOf(state).some((pause) => pause.owner === owner);
+
+/** `ann (lunch)`; of a pause that has an owner, its name. */
+export const whosePause = ({ owner, by, reason }: Pause): string =>
+  `${owner ?? by}${reason === '' ? '' : ` (${reason})`}`;
+
+/** Whether the run takes back what it, or a stage before it, has done. */
+export const isGoingBack = ({ direction, pipeline }: RunState): boolean =>
+  direction === 'back' || pipeline?.direction === 'back';

@@ -1,0 +1,60 @@
+import type { FreezeSpec, WindowSpec } from '../spec.js';
+import { type Calendar, calendarOf, type RunCalendars } from './calendar.js';
+
+/*
+ * Anybody can send a signal, and workflows have no zod. Whether there is such a time zone only a worker can say.
+ */
+
+type Fields = Readonly<Record<string, unknown>>;
+type Check = (value: unknown) => boolean;
+
+const isObject = (value: unknown): value is Fields =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
+const text =
+  (pattern: RegExp): Check =>
+  (value) =>
+    typeof value === 'string' && pattern.test(value);
+const optional =
+  (check: Check): Check =>
+  (value) =>
+    value === undefined || check(value);
+const listOf =
+  (check: Check, least: number, most: number): Check =>
+  (value) =>
+    Array.isArray(value) && value.length >= least && value.length <= most && value.every(check);
+const objectOf =
+  (fields: Readonly<Record<string, Check>>): Check =>
+  (value) =>
+    isObject(value) &&
+    Object.keys(value).every((key) => Object.hasOwn(fields, key)) &&
+    Object.entries(fields).every(([key, check]) => check(value[key]));
+
+const time = text(/^(([01]\d|2[0-3]):[0-5]\d(:[0-5]\d)?|24:00)$/);
+const date = text(/^\d{4}-\d\d-\d\d( \d\d:\d\d(:\d\d)?)?$/);
+const zone = text(/^[A-Za-z][\w+/-]{0,63}$/);
+
+const window = objectOf({
+  days: optional(listOf(text(/^(mon|tue|wed|thu|fri|sat|sun)$/), 1, Infinity)),
+  ...{ from: time, to: time, timezone: zone },
+  reserve: optional((value) => typeof value === 'number' && value >= 0),
+} satisfies Record<keyof WindowSpec, Check>);
+
+const freeze = objectOf({
+  ...{ from: date, to: date, timezone: optional(zone), reason: optional(text(/^[^]{1,200}$/)) },
+} satisfies Record<keyof FreezeSpec, Check>);
+
+const calendar = objectOf({
+  windows: optional(listOf(window, 1, 50)),
+  freezes: optional(listOf(freeze, 0, 100)),
+} satisfies Record<keyof Calendar, Check>);
+
+export const areCalendars = (told: unknown): told is RunCalendars =>
+  objectOf({ run: calendar, cluster: calendar })(told);
+
+const keys = ['windows', 'freezes', 'days', 'from', 'to', 'timezone', 'reserve', 'reason'];
+
+/** In whichever order their keys are. */
+export const areSame = (one: RunCalendars, other: RunCalendars): boolean =>
+  (['run', 'cluster'] as const).every(
+    (of) => JSON.stringify(calendarOf(one[of]), keys) === JSON.stringify(calendarOf(other[of]), keys),
+  );

@@ -1,0 +1,151 @@
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { RunState } from '../../../core/index.js';
+import { pausesOf } from '../../../core/run/pauses.js';
+import { outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { describe as markdown } from '../../../workflows/engine/publish.js';
+import { Model } from '../../fakes/model.js';
+import { createForgetfulHarness, createHarness, type Harness, type TestRun } from './harness.js';
+
+let harness: Harness;
+beforeAll(async () => {
+  harness = await createHarness();
+});
+afterAll(() => harness.close());
+
+const train = { owner: 'train spring', reason: 'a write was lost on billing' };
+const ann = { by: 'ann', reason: 'lunch' };
+const isPaused = (state: RunState): boolean => state.status.kind === 'paused';
+
+/** Paused by each of these while `b` is replaced. */
+async function pausedBy(model: Model, ...inputs: object[]): Promise<TestRun> {
+  model.onEffect = async (effect) => {
+    if (effect !== 'stop b') return;
+    model.onEffect = () => undefined;
+    for (const input of inputs) await run.update('pause', input);
+  };
+  const run = await harness.start(model);
+  await run.until('paused', isPaused);
+  return run;
+}
+
+describe.concurrent('R-TRAIN-2: pauses that have an owner', () => {
+  it('failure 6: a person pauses, the train halts and is resumed: the run stays paused', async () => {
+    const model = new Model();
+    const run = await pausedBy(model, ann, train);
+    expect(markdown(await run.status())).toContain(
+      'paused by ann (lunch) and by train spring (a write was lost on billing)',
+    );
+    expect(await run.update('resume', train)).toMatchObject({
+      effect: expect.stringContaining('when ann (lunch)') as string,
+    });
+    const state = await run.status();
+    expect([state.status.kind, pausesOf(state)]).toMatchObject(['paused', [ann]]);
+    expect(model.effects).not.toContain('drain c');
+    await run.update('resume', ann);
+    expect(outcomeOf(await run.result())).toBe('completed');
+  });
+
+  it("a person's resume lifts all, and says whose they were", async () => {
+    const run = await pausedBy(new Model(), train, { owner: 'train autumn' }, ann);
+    await expect(run.update('pause', { by: 'bob' })).rejects.toThrow();
+    const whose = 'train spring (a write was lost on billing) and of train autumn and of ann (lunch)';
+    expect(await run.update('resume', { by: 'bob' })).toEqual({
+      accepted: true,
+      effect: `at once; it lifts the pause of ${whose}`,
+    });
+    const end = await run.result();
+    expect(outcomeOf(end)).toBe('completed');
+    expect(end.decisions.at(-1)).toMatchObject({ by: 'bob', note: `lifts the pause of ${whose}` });
+  });
+
+  it('an owner may say the same again, and lifts no pause of another', async () => {
+    const run = await pausedBy(new Model(), train, train);
+    expect(await run.update('resume', { owner: 'train autumn' })).toEqual({
+      accepted: true,
+      effect: 'already',
+    });
+    const state = await run.status();
+    expect([state.status.kind, pausesOf(state), state.decisions.length]).toMatchObject([
+      'paused',
+      [train],
+      1,
+    ]);
+    await run.handle.signal('resume', train);
+    expect(outcomeOf(await run.result())).toBe('completed');
+  });
+
+  it('holds no rollback', async () => {
+    const model = new Model();
+    const run = await pausedBy(model, train);
+    await run.update('rollback', ann);
+    expect(outcomeOf(await run.result())).toBe('rolled-back');
+    expect(model.node('b').version).toBe('1.0');
+  });
+
+  it('holds no repair: a node that a failure has left down is brought back first', async () => {
+    const model = new Model();
+    model.dyingVersions.add('1.1');
+    const run = await harness.start(model, { onFailure: 'wait', timeouts: { start: '2s' } });
+    await run.until('blocked', (s) => s.status.kind === 'blocked');
+    await run.update('pause', train);
+    model.dyingVersions.clear();
+    await run.update('retry');
+    await run.until('paused', isPaused);
+    expect(model.node('b')).toMatchObject({ version: '1.1', running: true, routed: true });
+    expect(model.effects).not.toContain('drain c');
+    await run.update('abort');
+    await run.result();
+  });
+
+  it('pass continue-as-new and the stages of a pipeline', async () => {
+    const forgetful = await createForgetfulHarness();
+    const model = new Model();
+    const run = await forgetful.pipe(model, ['1.1', '1.2'], {
+      upgrade: { approvals: { before: ['finish'] } },
+    });
+    await run.until('the last approval of the first stage', (s) => waitsFor(s) !== undefined);
+    await run.update('pause', train);
+    await run.handle.signal('approve');
+    const state = await run.until('paused', isPaused);
+    expect([state.pipeline?.stage, pausesOf(state)]).toMatchObject([1, [train]]);
+    expect(await run.continued()).toBe(true);
+    await run.update('abort');
+    await run.result();
+    await forgetful.close();
+  });
+
+  it("a stored state that says only that it is paused has a person's pause", async () => {
+    const first = await pausedBy(new Model(), ann);
+    const stored = { ...(await first.status()), pauses: undefined };
+    await first.update('abort');
+    await first.result();
+    const run = await harness.start(new Model(), {}, { state: stored });
+    await run.update('pause', train);
+    await run.update('resume', train);
+    expect(isPaused(await run.status())).toBe(true);
+    await run.update('abort');
+    await run.result();
+  });
+
+  it('signals that are malformed are recorded without effect', async () => {
+    const run = await pausedBy(new Model(), ann);
+    const window = { from: '10:00', to: '11:00', timezone: 'UTC' };
+    const odd = [
+      ['resume', { owner: 7 }],
+      ['resume', { by: {} }],
+      ['resume', { owner: '' }],
+      ['proceed', { reason: ['now'] }],
+      ['reschedule', null],
+      ['reschedule', { calendars: 'never' }],
+      ['reschedule', { calendars: { run: {} } }],
+      ['reschedule', { calendars: { run: { windows: [null] }, cluster: {} } }],
+      ['reschedule', { calendars: { run: { windows: [{ ...window, reserve: '5m' }] }, cluster: {} } }],
+      ['reschedule', { calendars: { run: { window: [window] }, cluster: {} } }],
+    ] as const;
+    for (const [name, input] of odd) await run.handle.signal(name, input);
+    const state = await run.until('all are recorded', (s) => s.decisions.length === odd.length + 1);
+    expect(state.decisions.filter((d) => d.accepted)).toHaveLength(1);
+    await run.update('resume', ann);
+    expect(outcomeOf(await run.result())).toBe('completed');
+  });
+});
