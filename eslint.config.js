@@ -28,6 +28,8 @@ const rooms = {
       'worker/plugins.ts',
       'worker/codec.ts',
       'worker/report',
+      'worker/run-end.ts',
+      'worker/train/packs.ts',
       'worker/index.ts',
     ],
   ],

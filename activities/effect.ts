@@ -42,7 +42,7 @@ const change = <T>(
  * Run one effect for a Temporal activity: it heartbeats as long as it runs, is cancelled with the activity, and
  * its errors become failures whose type is the code of the error catalogue, with every secret taken out.
  */
-async function effect<T>(
+export async function effect<T>(
   runId: string,
   secrets: SecretResolver,
   run: (ctx: EffectContext) => Promise<T>,

@@ -8,7 +8,7 @@ import { RollgateError, statusQuery } from '../core/index.js';
 import { type ToldRunState, withFormerNames } from './former-names.js';
 import type { RunHandle, RunKey, RunWorkflow, WaitOptions } from './run-handle.js';
 import { answerMs, controlRun, describeLatest, isOpen } from './run-handle.js';
-import { stateAtEnd, stateIn } from './run-end.js';
+import { stateAtEnd, stateIn } from '../worker/run-end.js';
 import { noWorker, requireWorker, type Session, type SessionSource } from './session.js';
 import { asRollgateError, grpcCode, grpcStatusOf } from './temporal-errors.js';
 

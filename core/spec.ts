@@ -216,10 +216,18 @@ export const calendarFields = {
     .describe('No such step begins in one of these. Default: none.'),
 } as const;
 
+export const Labels = z.record(
+  z.string().regex(/^[A-Za-z0-9]([A-Za-z0-9._/-]{0,61}[A-Za-z0-9])?$/, 'the name of a label, such as env'),
+  z
+    .string({ error: 'a text; a number stands in quotes' })
+    .regex(/^[^\x00-\x1f\x7f]{1,63}$/, 'one line of at most 63 characters'),
+);
+
 const RouterSettings = z.looseObject({ kind: z.string() });
 
 export const ClusterSpec = z.strictObject({
   name: Name,
+  labels: Labels.optional().describe('By them a release train sorts clusters into waves.'),
   system: z.string().min(1).describe('The data system.'),
   settings: z.record(z.string(), z.unknown()).default({}).describe("The system's own settings."),
   nodes: z.array(NodeSpec).min(1).describe('Every member of the cluster.'),

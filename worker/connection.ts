@@ -132,9 +132,13 @@ const { INDEXED_VALUE_TYPE_KEYWORD } = proto.temporal.api.enums.v1.IndexedValueT
  * Names of our search attributes that the namespace does not have yet. A search tells: their own list is refused to
  * many keys, and to all of Temporal Cloud.
  */
-export async function missingSearchAttributes(connection: Connection, namespace: string): Promise<string[]> {
+export async function missingSearchAttributes(
+  connection: Connection,
+  namespace: string,
+  names: readonly string[] = Object.values(searchAttributes),
+): Promise<string[]> {
   const missing: string[] = [];
-  for (const name of Object.values(searchAttributes)) {
+  for (const name of names) {
     try {
       await connection.workflowService.countWorkflowExecutions({ namespace, query: `${name} = 'none'` });
     } catch (error) {
@@ -161,8 +165,12 @@ export function addingSearchAttributes(namespace: string, names: readonly string
  *
  * @throws what the server says when some are missing still
  */
-export async function registerSearchAttributes(connection: Connection, namespace: string): Promise<void> {
-  const missing = await missingSearchAttributes(connection, namespace);
+export async function registerSearchAttributes(
+  connection: Connection,
+  namespace: string,
+  names?: readonly string[],
+): Promise<void> {
+  const missing = await missingSearchAttributes(connection, namespace, names);
   if (missing.length === 0) return;
   try {
     await connection.operatorService.addSearchAttributes({
@@ -170,6 +178,6 @@ export async function registerSearchAttributes(connection: Connection, namespace
       searchAttributes: Object.fromEntries(missing.map((name) => [name, INDEXED_VALUE_TYPE_KEYWORD])),
     });
   } catch (error) {
-    if ((await missingSearchAttributes(connection, namespace)).length > 0) throw error;
+    if ((await missingSearchAttributes(connection, namespace, names)).length > 0) throw error;
   }
 }

@@ -1,9 +1,12 @@
 import { fileURLToPath } from 'node:url';
+import type { Connection } from '@temporalio/client';
 import type { WorkerInterceptors } from '@temporalio/worker';
 import { DefaultLogger, NativeConnection, Runtime, Worker } from '@temporalio/worker';
 import { type Logger, pino } from 'pino';
 import { createActivities } from '../activities/index.js';
-import { defaultTaskQueue, messageOf } from '../core/index.js';
+import { createTrainActivities } from '../activities/train.js';
+import { defaultTaskQueue, messageOf, searchAttributes } from '../core/index.js';
+import { trainAttribute } from '../core/train/state.js';
 import {
   addingSearchAttributes,
   connectTemporal,
@@ -14,6 +17,7 @@ import {
 } from './connection.js';
 import { loadCodec } from './codec.js';
 import { loadPlugins } from './plugins.js';
+import { createTrainPorts } from './train/ports.js';
 import { workerIdentity } from './version.js';
 import { wire } from './wiring.js';
 
@@ -65,35 +69,32 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
   installRuntime(logger);
   const taskQueue = options.taskQueue ?? defaultTaskQueue;
   const { connection, namespace } = await connectTemporal();
-  let temporal: string;
+  let native: NativeConnection | undefined;
   try {
-    try {
-      await registerSearchAttributes(connection, namespace);
-    } catch (error) {
-      const missing = await missingSearchAttributes(connection, namespace);
-      logger.warn(
-        { missing, reason: messageOf(error), add: addingSearchAttributes(namespace, missing) },
-        'the namespace lacks search attributes, which this worker may not add: runs go without, and Temporal cannot search for them',
-      );
-    }
-    temporal = await namespaceId(connection, namespace);
-  } finally {
-    await connection.close();
-  }
-  const native = await NativeConnection.connect(nativeConnectOptions());
-  try {
+    const missing = await lackingAttributes(connection, namespace, logger);
+    const temporal = await namespaceId(connection, namespace);
+    const deps = wire({ artifacts: options.artifacts ?? 'artifacts', plugins, temporal });
+    const dataConverter = payloadCodecs && {
+      payloadCodecs,
+      failureConverterPath: built('./encoded-failures.cjs'),
+    };
+    const train = createTrainPorts({
+      connection,
+      namespace,
+      taskQueue,
+      missing,
+      dataConverter,
+      secrets: deps.secrets,
+    });
+    native = await NativeConnection.connect(nativeConnectOptions());
     const worker = await Worker.create({
       connection: native,
       namespace,
       taskQueue,
       identity: workerIdentity(),
-      ...(payloadCodecs
-        ? {
-            workflowBundle: { codePath: built('../workflow-bundle-encoded.cjs') },
-            dataConverter: { payloadCodecs, failureConverterPath: built('./encoded-failures.cjs') },
-          }
-        : { workflowBundle: { codePath: workflowBundle } }),
-      activities: createActivities(wire({ artifacts: options.artifacts ?? 'artifacts', plugins, temporal })),
+      workflowBundle: { codePath: dataConverter ? built('../workflow-bundle-encoded.cjs') : workflowBundle },
+      dataConverter,
+      activities: { ...createActivities(deps), ...createTrainActivities(deps, train) },
       interceptors: options.interceptors,
       stickyQueueScheduleToStartTimeout: stickyTimeout,
       shutdownGraceTime: shutdownGrace,
@@ -105,8 +106,36 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
     await worker.runUntil(ended(options.signal));
     logger.info({ taskQueue }, 'worker stopped');
   } finally {
-    await native.close();
+    await native?.close();
+    await connection.close();
   }
+}
+
+/** Register the search attributes. @returns those that the namespace lacks still */
+async function lackingAttributes(
+  connection: Connection,
+  namespace: string,
+  logger: Logger,
+): Promise<string[]> {
+  const lacking: string[] = [];
+  // Apart: a namespace may have room for those of every run, and none for that of trains.
+  for (const names of [Object.values(searchAttributes), [trainAttribute]]) {
+    try {
+      await registerSearchAttributes(connection, namespace, names);
+    } catch (error) {
+      const missing = await missingSearchAttributes(connection, namespace, names);
+      const fields = { missing, reason: messageOf(error), add: addingSearchAttributes(namespace, missing) };
+      if (missing.includes(trainAttribute))
+        logger.info(fields, 'Temporal cannot search for the runs of a train');
+      else
+        logger.warn(
+          fields,
+          'the namespace lacks search attributes, which this worker may not add: runs go without, and Temporal cannot search for them',
+        );
+      lacking.push(...missing);
+    }
+  }
+  return lacking;
 }
 
 const built = (path: string): string => fileURLToPath(new URL(path, import.meta.url));

@@ -16,7 +16,7 @@ export function publish(state: RunState): void {
 export const describe = (state: RunState, at: string = new Date().toISOString()): string =>
   viewOf(state, at).map(markdownOf).join('\n\n');
 
-function markdownOf(block: ViewBlock): string {
+export function markdownOf(block: ViewBlock): string {
   if (block.kind === 'table') {
     // The UI leaves no room between columns; an em space is not trimmed as others are.
     const spaced = (cells: readonly string[]): string[] => cells.map((cell) => `${cell}\u2003`);

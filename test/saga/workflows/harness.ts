@@ -6,7 +6,7 @@ import { Client, Connection, type WorkflowHandle } from '@temporalio/client';
 import { historyToJSON } from '@temporalio/common/lib/proto-utils.js';
 import { Worker } from '@temporalio/worker';
 import { type ActivityDependencies, createActivities } from '../../../activities/index.js';
-import { stateAtEnd } from '../../../client/run-end.js';
+import { stateAtEnd } from '../../../worker/run-end.js';
 import type {
   Activities,
   ClusterSpec,

@@ -1,0 +1,150 @@
+import { type EffectContext, messageOf, type Plan, type RunInput } from '../core/index.js';
+import type { TrainActivities, TrainPorts } from '../core/ports/train.js';
+import { calendarOf } from '../core/schedule/calendar.js';
+import { asksOf, startWithinMs } from '../core/train/decide/learn.js';
+import { decide, type TrainLook } from '../core/train/decide/next.js';
+import type { ReleaseTrainSpec } from '../core/train/spec.js';
+import { upgradeOf } from '../core/train/upgrade.js';
+import type { ActionOutcome, RunMark, SeenRun, Train } from '../core/train/state.js';
+import { clipped } from '../core/train/words.js';
+import { type ActivityDependencies, effect, sleep } from './effect.js';
+import { makePlan } from './make-plan.js';
+import { sha256 } from './plan-facts.js';
+
+/** After so long without news the workflow gets a turn, in which it may begin a new history, ms. */
+const quietMs = 86_400_000;
+/** The first look is at every cluster. */
+const looksAtOnce = 20;
+
+export const createTrainActivities = (deps: ActivityDependencies, ports: TrainPorts): TrainActivities => ({
+  watchTrain: ({ runId, train }) =>
+    effect(runId, deps.secrets, async (ctx) => {
+      const whole = { ...train, requests: [] };
+      for (const began = performance.now(); performance.now() - began < quietMs;) {
+        const look = await lookAt(whole, ports, deps, ctx);
+        const decision = decide(whole, look, Date.now(), sha256);
+        if (decision) return decision;
+        ctx.heartbeat({ waitingFor: train.progress.waits.map((w) => w.text) });
+        await sleep(train.spec.lookEvery, ctx.signal);
+      }
+      return undefined;
+    }),
+  actForTrain: (input) => effect(input.runId, deps.secrets, (ctx) => act(deps, ports, input, ctx)),
+});
+
+const markOf = (trainId: string, { name: train, to }: ReleaseTrainSpec, attempt: number): RunMark => ({
+  ...{ train, trainId, to, attempt },
+});
+
+async function lookAt(
+  train: Train,
+  ports: TrainPorts,
+  { secrets }: Pick<ActivityDependencies, 'secrets'>,
+  { signal }: EffectContext,
+): Promise<TrainLook> {
+  if (train.progress.endedAt !== undefined) return { runs: {}, metrics: {} };
+  const asks = asksOf(train);
+  const runs: [string, SeenRun][] = [];
+  const lookAtRuns = async (): Promise<void> => {
+    for (let ask = asks.shift(); ask; ask = asks.shift()) {
+      signal.throwIfAborted();
+      const seen = await ports.runs
+        .look(ask, markOf(train.id, train.spec, ask.attempt))
+        .catch((error: unknown): SeenRun => ({
+          kind: 'unknown',
+          why: clipped(secrets.redact(messageOf(error))),
+        }));
+      runs.push([ask.cluster, seen]);
+    }
+  };
+  // Metrics may take seconds, and runs are to be seen as they are at the decision.
+  const metrics = await Promise.all(
+    train.spec.halt.metrics.map(async (m) => [m.name, await ports.metric(m, signal)] as const),
+  );
+  await Promise.all(Array.from({ length: looksAtOnce }, lookAtRuns));
+  // In one order, whichever answer came first: else two looks that saw the same would differ.
+  return {
+    runs: Object.fromEntries(runs.sort(([a], [b]) => (a < b ? -1 : 1))),
+    metrics: Object.fromEntries(metrics),
+  };
+}
+
+async function act(
+  deps: ActivityDependencies,
+  ports: TrainPorts,
+  { runId: trainId, action, spec, pack = '' }: Parameters<TrainActivities['actForTrain']>[0],
+  ctx: EffectContext,
+): Promise<ActionOutcome> {
+  const { runs } = ports;
+  const owner = `train ${spec.name}`;
+  const inputOf = (name: string, isApproved: boolean): RunInput => {
+    const cluster = ports.unpack(pack).find((c) => c.name === name);
+    if (!cluster) throw new RangeError(`the train has no document of ${name}`);
+    return { cluster, upgrade: upgradeOf(spec, name, isApproved) };
+  };
+  switch (action.kind) {
+    case 'plan': {
+      const { cluster, attempt } = action;
+      // The plan of a cluster with a node down would say little.
+      const seen = await runs.look({ cluster, attempt }, markOf(trainId, spec, attempt));
+      return seen.kind === 'none'
+        ? plannedIn(await makePlan(deps, { ...inputOf(cluster, true), runId: trainId }, ctx))
+        : seen;
+    }
+    case 'start': {
+      const { cluster, attempt, notAfter, isApproved } = action;
+      const mark = markOf(trainId, spec, attempt);
+      // An attempt before this one may have started it, and died before it could say so.
+      const ask = { cluster, attempt, since: new Date(Date.parse(notAfter) - startWithinMs).toISOString() };
+      const seen = await runs.look(ask, mark);
+      if (seen.kind !== 'none') return seen;
+      if (Date.now() >= Date.parse(notAfter)) return { kind: 'late' };
+      const runId = await runs.start(inputOf(cluster, isApproved), mark);
+      if (runId !== undefined) return { kind: 'started', runId, startedAt: new Date().toISOString() };
+      const first = await runs.look(ask, mark);
+      return first.kind === 'none' ? { kind: 'busy' } : first;
+    }
+    case 'hold':
+      await runs.steer(action.cluster, action.runId, 'pause', { by: owner, owner, reason: action.reason });
+      return { kind: 'done' };
+    case 'release':
+      await runs.steer(action.cluster, action.runId, 'resume', {
+        by: owner,
+        owner,
+        reason: 'the train goes on',
+      });
+      return { kind: 'done' };
+    case 'reschedule': {
+      const calendars = { run: calendarOf(spec), cluster: action.own };
+      await runs.steer(action.cluster, action.runId, 'reschedule', {
+        by: owner,
+        reason: 'the train has other windows',
+        calendars,
+      });
+      return { kind: 'done' };
+    }
+    case 'notify':
+      await ports.notify(action.to, action.message, ctx.signal);
+      return { kind: 'done' };
+    default:
+      // Tried again, by another worker if there is one.
+      throw new RangeError(
+        `this worker is too old for what a later one has decided: ${(action as { title: string }).title}`,
+      );
+  }
+}
+
+function plannedIn({ kind, nodes, refusals, windows, pointOfNoReturn }: Plan): ActionOutcome {
+  return {
+    ...{
+      kind: 'planned',
+      plan: kind,
+      why: clipped(refusals.map((r) => `${r.code}: ${r.message}`).join('; ')),
+    },
+    from: [...new Set(nodes.filter((n) => n.from !== n.to).map((n) => n.from))].sort(),
+    risks: [
+      ...windows.map((w) => w.name).sort(),
+      ...(pointOfNoReturn === undefined ? [] : ['a point of no return']),
+    ],
+  };
+}

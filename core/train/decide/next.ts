@@ -1,0 +1,199 @@
+import type { SeenRun, Train, TrainCluster, TrainDecision, TrainEnding } from '../state.js';
+import { isFinished, isHalted, isInProgress, own } from '../state.js';
+import { counted, some } from '../words.js';
+import { foresee } from './forecast.js';
+import { halt, haltCommands, helpFor, isTroubled, type MetricVerdict, steerRuns } from './halt.js';
+import { learn } from './learn.js';
+import { deliver, send } from './messages.js';
+import { beginTurn, change, iso, note, progressOf, statusNow, told, type Turn } from './turn.js';
+import { workOn } from './wave.js';
+
+/** One look: at the clusters that `asksOf` names, and at every metric. */
+export interface TrainLook {
+  readonly runs: Readonly<Record<string, SeenRun>>;
+  readonly metrics: Readonly<Record<string, MetricVerdict>>;
+}
+
+/** How long a train that has ended tries to deliver its last messages, ms. */
+const lastMessagesMs = 900_000;
+/** Between two messages about single clusters, ms. */
+const tellEveryMs = 3_600_000;
+
+/**
+ * What a train does next. Pure, and asked in an activity: so new logic never meets an old history, and weeks are tested in
+ * milliseconds.
+ *
+ * @param now ms since 1970
+ * @returns `undefined`: nothing has changed
+ */
+export function decide(
+  train: Train,
+  look: TrainLook,
+  now: number,
+  digest: Turn['digest'],
+): TrainDecision | undefined {
+  const turn = beginTurn(train, now, digest);
+  const { progress, actions } = turn;
+  if (progress.endedAt === undefined) goOn(turn, look);
+  deliver(turn);
+  if (progress.endedAt !== undefined && actions.length + train.underway.length === 0) {
+    if (progress.outbox.length === 0 || now - Date.parse(progress.endedAt) > lastMessagesMs)
+      progress.isOver = true;
+  }
+  const isNews =
+    actions.length + train.outcomes.length + Object.keys(progress.clusters).length > 0 ||
+    JSON.stringify(progress) !== JSON.stringify({ ...train.progress, clusters: {} });
+  return isNews ? { progress, actions } : undefined;
+}
+
+function goOn(turn: Turn, { runs, metrics }: TrainLook): void {
+  const { train, progress } = turn;
+  const { paused, aborted } = train.wanted;
+  learn(turn, runs);
+  halt(turn, metrics);
+  steerRuns(turn);
+  progress.approval = undefined;
+  const halted = isHalted({ ...train, progress });
+  if (halted)
+    progress.waits.push({
+      kind: 'halt',
+      text: progress.halt?.causes.join('; ') ?? '',
+      commands: haltCommands(turn),
+    });
+  if (paused) {
+    const text = `${paused.by} has paused it${paused.reason === '' ? '' : `: ${paused.reason}`}`;
+    progress.waits.push({ kind: 'pause', text, commands: [`rollgate train resume ${train.spec.name}`] });
+  }
+  const isKnown = waitForTheUnknown(turn, runs);
+  const isThrough = !aborted && throughWaves(turn, isKnown && !halted && !paused);
+  waitForPeople(turn, halted);
+  const inProgress = train.fleet.clusters
+    .map((c) => progressOf(turn, c.name))
+    .filter((p) => isInProgress(p.status));
+  const works = inProgress.some((p) => p.waits === undefined) || turn.occupied.size > 0;
+  if (isThrough)
+    return end(
+      turn,
+      train.fleet.clusters.some((c) => statusNow(turn, c.name) === 'skipped') ? 'incomplete' : 'completed',
+    );
+  // A run that waits for its window goes on by itself.
+  if (aborted && !works && inProgress.every((p) => p.waits?.phase !== 'waiting-for-window'))
+    return end(turn, 'aborted');
+  progress.status = halted ? 'halted' : paused ? 'paused' : works ? 'running' : 'waiting';
+  if (aborted) progress.forecast = undefined;
+  else foresee(turn);
+}
+
+/** What is not known starts nothing, and neither does a metric that is bad. @returns whether there is none of it */
+function waitForTheUnknown(turn: Turn, runs: TrainLook['runs']): boolean {
+  const { waits, metrics } = turn.progress;
+  const count = waits.length;
+  const dark = Object.keys(runs).filter((name) => runs[name]?.kind === 'unknown');
+  const why = dark.map((name) => runs[name]).find((seen) => seen?.kind === 'unknown')?.why;
+  if (why !== undefined)
+    waits.push({
+      kind: 'unknown',
+      text: `nothing starts, because Temporal does not say how ${some(dark)} stands: ${why}`,
+    });
+  for (const [name, { verdict, observed }] of Object.entries(metrics)) {
+    const how = verdict === 'bad' ? observed : `not known: ${observed}`;
+    waits.push({ kind: 'metric', text: `nothing starts, because the metric ${name} is ${how}` });
+  }
+  return waits.length === count;
+}
+
+/** Pass the waves that are over, and work on the first that is not. @returns whether all are over */
+function throughWaves(turn: Turn, mayGoOn: boolean): boolean {
+  const { train, progress, now, at } = turn;
+  const byWave = new Map<string, TrainCluster[]>(train.spec.waves.map((w) => [w.name, []]));
+  for (const cluster of train.fleet.clusters) byWave.get(cluster.wave)?.push(cluster);
+  for (const wave of train.spec.waves) {
+    const members = byWave.get(wave.name) ?? [];
+    let record = own(progress.waves, wave.name);
+    progress.wave = wave.name;
+    if (!members.every(({ name }) => isFinished(statusNow(turn, name)))) {
+      // A cluster that was skipped has got another attempt: the soak is that after the last run.
+      if (record?.doneAt !== undefined)
+        progress.waves[wave.name] = { ...record, doneAt: undefined, soakedAt: undefined };
+      workOn(turn, wave, members, mayGoOn);
+      return false;
+    }
+    if (record?.soakedAt !== undefined) continue;
+    const doneAt = record?.doneAt ?? at;
+    const soakEnds = Date.parse(doneAt) + (members.length === 0 ? 0 : wave.soak);
+    if (record?.doneAt === undefined && members.length > 0) {
+      const text = `the wave ${wave.name} is done: ${tally(turn, members)}${wave.soak > 0 ? `; it soaks until ${told(turn, soakEnds)}` : ''}`;
+      note(turn, text);
+      send(turn, 'wave-done', `${wave.name}/${doneAt}`, `goes on: ${text}`);
+    }
+    record = progress.waves[wave.name] = { ...record, doneAt };
+    if (now < soakEnds)
+      progress.waits.push({
+        kind: 'soak',
+        text: `the wave ${wave.name} soaks until ${told(turn, soakEnds)}`,
+        until: iso(soakEnds),
+      });
+    if (now < soakEnds || !mayGoOn) return false;
+    progress.waves[wave.name] = { ...record, soakedAt: at };
+  }
+  progress.wave = undefined;
+  return mayGoOn;
+}
+
+/** Clusters that stay as they are until somebody does something. People are told of new ones, and not more than once an hour. */
+function waitForPeople(turn: Turn, halted: boolean): void {
+  const { train, progress, now, at } = turn;
+  const needy = train.fleet.clusters.flatMap(({ name }) => {
+    const of = progressOf(turn, name);
+    const isAsking =
+      of.waits?.phase === 'waiting-for-approval' ||
+      (of.waits?.phase === 'paused' && of.heldFor === undefined);
+    return (isAsking || isTroubled(of)) && statusNow(turn, name) !== 'skipped' ? [{ name, ...of }] : [];
+  });
+  const [first] = needy;
+  if (!first) return;
+  const text = `${some(needy.map((c) => c.name))} ${needy.length === 1 ? 'needs' : 'need'} a person`;
+  const help = helpFor(turn);
+  const commands = help.length > 0 ? help : [`rollgate status ${first.name}`];
+  if (!halted) progress.waits.push({ kind: 'person', text, commands });
+  const untold = needy.filter((c) => c.known?.includes('told') !== true);
+  const [news] = untold;
+  if (!news || halted || now - Date.parse(progress.toldAt ?? '') < tellEveryMs) return;
+  progress.toldAt = at;
+  for (const { name, known = [] } of untold) change(turn, name, { known: [...known, 'told'] });
+  send(
+    turn,
+    'needs-person',
+    at,
+    `waits: ${text}. ${news.name}: ${news.why ?? news.waits?.why ?? ''}`,
+    commands,
+  );
+}
+
+function tally(turn: Turn, clusters: readonly TrainCluster[]): string {
+  const words = {
+    done: 'upgraded',
+    already: 'on the target before',
+    skipped: 'skipped',
+    failed: 'failed',
+    refused: 'refused',
+    running: 'in progress',
+    pending: 'not begun',
+  };
+  const statuses = clusters.map(({ name }) => statusNow(turn, name));
+  return Object.entries(words)
+    .map(([status, word]) => ({ word, count: statuses.filter((s) => s === status).length }))
+    .flatMap(({ word, count }) => (count > 0 ? [`${count} ${word}`] : []))
+    .join(', ');
+}
+
+function end(turn: Turn, ending: TrainEnding): void {
+  const { train, progress, at } = turn;
+  const { clusters } = train.fleet;
+  const left = clusters.filter((c) => isInProgress(statusNow(turn, c.name))).map((c) => c.name);
+  const waiting = left.length === 0 ? '' : `; the runs of ${some(left)} wait for a person`;
+  const text = `${ending}: of ${counted(clusters.length, 'cluster')} ${tally(turn, clusters)}${waiting}`;
+  Object.assign(progress, { status: ending, endedAt: at, waits: [], forecast: undefined });
+  note(turn, text);
+  send(turn, 'ended', ending, `is ${text}`);
+}

@@ -1,0 +1,163 @@
+import type { WaveSpec } from '../spec.js';
+import { isInProgress, own, type TrainCluster } from '../state.js';
+import { counted, some } from '../words.js';
+import { apartKeys } from './forecast.js';
+import { startWithinMs } from './learn.js';
+import { send } from './messages.js';
+import { type Chance, createChances, usualMs } from './openings.js';
+import { act, calendarsDigest, change, iso, note, progressOf, statusNow, told, type Turn } from './turn.js';
+
+const plansAtOnce = 10;
+/** A cluster whose plan is older is planned again before it starts, so that it is what was approved, ms. */
+const freshPlanMs = 600_000;
+
+/**
+ * Plan, ask and start in the wave that is not done.
+ * @param mayStart false: it only says what the wave would wait for
+ */
+export function workOn(
+  turn: Turn,
+  wave: WaveSpec,
+  members: readonly TrainCluster[],
+  mayStart: boolean,
+): void {
+  const pending = members.filter(({ name }) => statusNow(turn, name) === 'pending');
+  const busy = pending.filter(({ name }) => progressOf(turn, name).busy).map((c) => c.name);
+  if (busy.length > 0) {
+    const text = `somebody else's run is in progress on ${some(busy)}`;
+    turn.progress.waits.push({ kind: 'busy', text, commands: [`rollgate status ${busy[0] ?? ''}`] });
+  }
+  const allowed = wave.approval ? approved(turn, wave, pending, mayStart) : pending;
+  startSome(
+    turn,
+    wave,
+    allowed.filter(({ name }) => !progressOf(turn, name).busy),
+    mayStart,
+  );
+}
+
+/** Of the settings only what a person accepts belongs to the terms. */
+const documentsOf = (turn: Turn, { digest }: TrainCluster): string =>
+  `${digest}${turn.train.spec.upgrade.accept.map((name) => ` ${name}`).join('')}${turn.train.spec.upgrade.downgrade === true ? ' down' : ''}`;
+
+function plan(turn: Turn, each: TrainCluster): void {
+  const { name: cluster } = each;
+  const { attempt = 1 } = progressOf(turn, cluster);
+  act(turn, { kind: 'plan', title: `plan ${cluster}`, cluster, attempt, of: documentsOf(turn, each) });
+}
+
+/** The clusters whose terms a person has approved. The others are planned, and asked for once all of them are. */
+function approved(
+  turn: Turn,
+  wave: WaveSpec,
+  pending: readonly TrainCluster[],
+  mayStart: boolean,
+): TrainCluster[] {
+  const { train, progress } = turn;
+  const [unplanned, unasked, allowed] = [[] as TrainCluster[], [] as TrainCluster[], [] as TrainCluster[]];
+  for (const cluster of pending) {
+    const { terms, busy } = progressOf(turn, cluster.name);
+    if (terms?.of === documentsOf(turn, cluster))
+      (own(train.wanted.approved, cluster.name) === terms.hash ? allowed : unasked).push(cluster);
+    else if (!busy) unplanned.push(cluster);
+  }
+  if (unplanned.length > 0) {
+    const room = mayStart ? plansAtOnce - train.underway.filter((a) => a.kind === 'plan').length : 0;
+    for (const cluster of unplanned.filter((c) => !turn.occupied.has(c.name)).slice(0, Math.max(0, room)))
+      plan(turn, cluster);
+    progress.waits.push({
+      kind: 'plans',
+      text: `${counted(unplanned.length, 'cluster')} of the wave ${wave.name} to plan before a person is asked`,
+    });
+  } else if (unasked.length > 0)
+    ask(
+      turn,
+      wave,
+      unasked.map((c) => c.name),
+    );
+  return allowed;
+}
+
+function ask(turn: Turn, { name: wave }: WaveSpec, clusters: readonly string[]): void {
+  const { train, progress } = turn;
+  const terms = clusters.flatMap((name) => progressOf(turn, name).terms ?? []);
+  const hash = turn.digest(JSON.stringify([train.spec.to, wave, terms.map((t) => t.hash)])).slice(0, 16);
+  const before = train.progress.approval;
+  progress.approval = { wave, hash, clusters, since: before?.hash === hash ? before.since : turn.at };
+  const risks = [...new Set(terms.flatMap((t) => t.risks ?? []))];
+  const text = `the wave ${wave} needs an approval: ${some(clusters)} from ${some([...new Set(terms.map((t) => t.from))])} to ${train.spec.to}${risks.length === 0 ? '' : `, with ${risks.join(', ')}`}`;
+  const commands = [`rollgate train approve ${train.spec.name} --wave ${wave} --plan-hash ${hash}`];
+  progress.waits.push({ kind: 'approval', text, commands });
+  if (before?.hash === hash) return;
+  note(turn, text);
+  send(turn, 'approval-wanted', hash, `waits: ${text}`, commands);
+}
+
+function startSome(turn: Turn, wave: WaveSpec, allowed: readonly TrainCluster[], mayStart: boolean): void {
+  const { train, progress, now } = turn;
+  const taken = new Set<string>();
+  let room = wave.atOnce;
+  // Of any wave: a former train may have left runs in later ones. Somebody else's run takes no place, and disturbs its product too.
+  for (const cluster of train.fleet.clusters) {
+    const { status, busy } = progressOf(turn, cluster.name);
+    if (isInProgress(status)) room -= 1;
+    if (isInProgress(status) || busy) for (const key of apartKeys(cluster, wave.apart)) taken.add(key);
+  }
+  const chanceOf = createChances(train);
+  const takesMs = usualMs(progress.took) ?? 0;
+  const chances = new Map<number | undefined, Chance>();
+  const [closed, kept] = [[] as { name: string; chance: Chance }[], [] as string[]];
+  for (const cluster of allowed) {
+    if (room <= 0) return;
+    const chance = chances.get(cluster.calendar) ?? chanceOf(cluster, now, takesMs);
+    chances.set(cluster.calendar, chance);
+    const keys = apartKeys(cluster, wave.apart);
+    if (chance.why !== undefined) closed.push({ name: cluster.name, chance });
+    else if (keys.some((key) => taken.has(key))) kept.push(cluster.name);
+    else {
+      room -= 1;
+      for (const key of keys) taken.add(key);
+      if (mayStart && !turn.occupied.has(cluster.name)) start(turn, wave, cluster, chance);
+    }
+  }
+  if (room <= 0) return;
+  if (kept.length > 0)
+    progress.waits.push({
+      kind: 'apart',
+      text: `${some(kept)}: a cluster with the same ${wave.apart.join(' or ')} has a run in progress`,
+    });
+  if (closed.length > 0) waitForWindow(turn, closed);
+}
+
+function start(turn: Turn, wave: WaveSpec, each: TrainCluster, { to }: Chance): void {
+  const { progress, now, at } = turn;
+  const { name: cluster } = each;
+  const { attempt = 1, terms } = progressOf(turn, cluster);
+  if (wave.approval && now - Date.parse(terms?.at ?? '') > freshPlanMs) return plan(turn, each);
+  const record = own(progress.waves, wave.name);
+  if (record?.begunAt === undefined) {
+    progress.waves[wave.name] = { ...record, begunAt: at };
+    note(turn, `the wave ${wave.name} begins`);
+  }
+  change(turn, cluster, { status: 'starting', startedAt: at });
+  act(turn, {
+    ...{ kind: 'start', title: `start ${cluster}`, cluster, attempt, isApproved: wave.approval },
+    ...{ notAfter: iso(Math.min(now + startWithinMs, to)), calendars: calendarsDigest(turn, each) },
+  });
+}
+
+function waitForWindow(turn: Turn, closed: readonly { name: string; chance: Chance }[]): void {
+  const from = closed.reduce((first, { chance }) => Math.min(first, chance.from), Infinity);
+  const next = closed.filter(({ chance }) => chance.from === from);
+  const why = next[0]?.chance.why ?? '';
+  const names = some(next.map((c) => c.name));
+  turn.progress.waits.push(
+    Number.isFinite(from)
+      ? { kind: 'window', text: `it is ${why}; ${names} can begin ${told(turn, from)}`, until: iso(from) }
+      : {
+          kind: 'person',
+          text: `no window opens for ${names} within a year`,
+          commands: ['rollgate train update -f …'],
+        },
+  );
+}

@@ -1,0 +1,77 @@
+import { z } from 'zod';
+import { messageOf, type SecretResolver } from '../../core/index.js';
+import type { TrainPorts } from '../../core/ports/train.js';
+import { duration } from '../../core/text.js';
+import type { MetricVerdict } from '../../core/train/decide/halt.js';
+import type { MetricCheck } from '../../core/train/spec.js';
+
+const answerMs = 10_000;
+
+/** https://prometheus.io/docs/prometheus/latest/querying/api/#instant-queries */
+const Sample = z.tuple([z.number(), z.string()]);
+const Answer = z.union([
+  z.object({ status: z.literal('error'), error: z.string() }),
+  z.object({
+    status: z.literal('success'),
+    warnings: z.array(z.string()).default([]),
+    data: z.union([
+      z.object({ resultType: z.literal('scalar'), result: Sample }),
+      z.object({ resultType: z.literal('vector'), result: z.array(z.object({ value: Sample.optional() })) }),
+      z.object({ resultType: z.enum(['matrix', 'string']) }),
+    ]),
+  }),
+]);
+
+const unknown = (observed: string): MetricVerdict => ({ verdict: 'unknown', observed });
+
+/** One number of now is fine or bad. Everything else is not known: no answer, none, several, NaN, an old one. */
+export const createMetric =
+  (secrets: SecretResolver): TrainPorts['metric'] =>
+  async (check, signal) => {
+    try {
+      const base = check.prometheus.replace(/\/+$/, '');
+      const token = check.token === undefined ? undefined : await secrets.resolve(check.token);
+      const response = await fetch(
+        `${base}/api/v1/query?${new URLSearchParams({ query: check.query }).toString()}`,
+        {
+          headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
+          signal: AbortSignal.any([signal, AbortSignal.timeout(answerMs)]),
+        },
+      );
+      const text = await response.text();
+      const answer = Answer.safeParse(text.startsWith('{') ? JSON.parse(text) : undefined).data;
+      const found = answer
+        ? verdictOf(check, answer)
+        : unknown(`${base} answers with status ${response.status}, and not as Prometheus does`);
+      return { ...found, observed: secrets.redact(found.observed) };
+    } catch (error) {
+      return unknown(
+        secrets.redact(`no answer: ${messageOf(error instanceof Error ? (error.cause ?? error) : error)}`),
+      );
+    }
+  };
+
+function verdictOf(
+  { above = Infinity, below = -Infinity, maxAge }: MetricCheck,
+  answer: z.infer<typeof Answer>,
+): MetricVerdict {
+  if (answer.status === 'error') return unknown(`Prometheus says: ${answer.error}`);
+  // So a store of which a part is down tells that its answer is of the rest.
+  if (answer.warnings.length > 0) return unknown(`Prometheus warns: ${answer.warnings.join('; ')}`);
+  const { data } = answer;
+  if (!('result' in data)) return unknown(`the query gives a ${data.resultType}, and one number is needed`);
+  const samples = data.resultType === 'scalar' ? [data.result] : data.result.map((series) => series.value);
+  if (samples.length === 0)
+    return unknown('the query gives nothing; a comparison in it does that whenever all is well');
+  if (samples.length > 1)
+    return unknown(`the query gives ${samples.length} series; max() or sum() makes one of them`);
+  const [seconds = 0, text = 'no number'] = samples[0] ?? [];
+  const value = Number(text.replace('Inf', 'Infinity'));
+  if (Number.isNaN(value) || text.trim() === '') return unknown(`the query gives ${text}`);
+  if (Date.now() - seconds * 1000 > maxAge) return unknown(`its value is older than ${duration(maxAge)}`);
+  const shown = Number(value.toPrecision(4));
+  if (value > above) return { verdict: 'bad', observed: `${shown}, above ${above}` };
+  return value < below
+    ? { verdict: 'bad', observed: `${shown}, below ${below}` }
+    : { verdict: 'fine', observed: String(shown) };
+}
