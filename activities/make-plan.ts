@@ -39,10 +39,18 @@ export async function makePlan(
   const against = facts.view.obstacles.filter(
     (o) => o.code !== 'HOST_SERVICE' || !idle.some((id) => id === o.node),
   );
+  // On the way back the old members join.
+  const named = Object.entries(upgrade.replacements).flat();
+  const declared = cluster.nodes.map((n) => n.id);
+  const unfit =
+    system.membership?.obstacles?.(
+      cluster,
+      declared.filter((id) => named.includes(id)),
+    ) ?? [];
   const plan = planByMembership({
-    ...{ ...facts, view: { ...facts.view, obstacles: [...against, ...running] }, upgrade, seen },
+    ...{ ...facts, view: { ...facts.view, obstacles: [...unfit, ...against, ...running] }, upgrade, seen },
     cluster: { ...facts.cluster, nodes: cluster.nodes.filter((n) => ids.includes(n.id)) },
-    declared: cluster.nodes.map((n) => n.id),
+    declared,
     file: cluster,
   });
   return { ...plan, artifacts: facts.cluster.artifacts };

@@ -125,7 +125,8 @@ export const ofPlans: Codes = {
     help: 'Correct `address`, `directory` or `dataDir`.',
   },
   STRATEGY_UNSUPPORTED: {
-    means: 'The system has no list of members that a run could change.',
+    means:
+      'The system has no list of members that a run could change, or it is etcd on hosts of kind `installed`.',
     help: 'Use `strategy: in-place`.',
   },
   FORMATION_UNSUPPORTED: {

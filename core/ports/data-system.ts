@@ -396,6 +396,8 @@ export interface Member {
 
 /** The member list, and the ways to change it (R-ROLL 11, R-FORM 4). */
 export interface MembershipFacet {
+  /** Why one of these nodes could not join as a new member, for the plan of an upgrade. Changes nothing. */
+  obstacles?(cluster: ClusterSpec, nodes: readonly NodeId[]): readonly Obstacle[];
   /** As the primary has it. @throws SYSTEM_UNREACHABLE */
   members(cluster: ClusterSpec, ctx: EffectContext): Promise<readonly Member[]>;
   /** Enter `node` as a learner unless it is a member; verified. Idempotent. @throws SYSTEM_REFUSED */

@@ -1,9 +1,9 @@
-import { type MembershipFacet, RollgateError } from '../../../core/index.js';
+import { type MembershipFacet, nodeSpec, RollgateError } from '../../../core/index.js';
 import { settingsOf } from '../client.js';
 import { peerUrl } from '../launch.js';
 import { changeMembers, memberOf, type MembershipDeps, readAsPrimary } from './change.js';
 import { removeMember } from './remove-member.js';
-import { promoteLearner, startMember } from './start-member.js';
+import { hasOwnUnit, promoteLearner, startMember } from './start-member.js';
 
 /**
  * etcd's own membership calls, https://etcd.io/docs/v3.6/op-guide/runtime-configuration/: one change at a time, a new
@@ -14,6 +14,12 @@ export function createMembership(deps: MembershipDeps): MembershipFacet {
     async members(cluster, ctx) {
       const { members } = await readAsPrimary(deps.client, cluster, ctx);
       return members.map(({ id, node, role, started }) => ({ id, node, role, started }));
+    },
+    obstacles(cluster, nodes) {
+      const withUnit = nodes.filter((id) => deps.host(nodeSpec(cluster, id)).startsAsBefore);
+      if (withUnit.length === 0) return [];
+      const { message, remedy } = hasOwnUnit(withUnit);
+      return [{ code: 'STRATEGY_UNSUPPORTED', message, remedy }];
     },
     addLearner: addLearner(deps),
     startMember: startMember(deps),

@@ -41,18 +41,18 @@ export const startMember =
       await requireItsData(host, spec, member, ctx);
       return host.start(spec, ordinary, ctx);
     }
-    if (host.startsAsBefore) throw hasOwnUnit(node);
+    if (host.startsAsBefore) throw hasOwnUnit([node]);
     await makeRoom(host, spec, member, ordinary, ctx);
     const peers = initialCluster(view.members, member, node, peerUrl(settings, node));
     await host.start(spec, joining(ordinary, peers), ctx);
   };
 
 /** On an empty directory it would do what its own settings say, such as found a cluster. */
-const hasOwnUnit = (node: NodeId): RollgateError =>
+export const hasOwnUnit = (nodes: readonly NodeId[]): RollgateError =>
   new RollgateError(
     'SPEC_INVALID',
-    `node ${node}: upgrades of etcd by new members work on hosts of kind "local" alone`,
-    'Use a rolling upgrade in place; add members by "rollgate grow".',
+    `${nodes.join(', ')}: started by a service of its own; upgrades of etcd by new members need hosts of kind "local", also for the way back`,
+    'Use strategy in-place; add members by "rollgate grow".',
   );
 
 /** One that runs is left alone; one that answers as somebody else is not the member. */

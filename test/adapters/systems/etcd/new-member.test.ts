@@ -1,0 +1,40 @@
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { ActivityDependencies } from '../../../../activities/effect.js';
+import { makePlan } from '../../../../activities/make-plan.js';
+import type { Host, NodeSpec } from '../../../../core/index.js';
+import { RollingUpgradeSpec } from '../../../../core/spec.js';
+import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
+import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
+import { createLocalHost } from '../../../../platforms/local/host.js';
+import { createEtcdSystem } from '../../../../systems/etcd/system.js';
+import { createAdapters } from '../../../../worker/adapters.js';
+import { ctx, noSecrets as secrets } from './fixture.js';
+
+const replacements = { 'etcd-1': 'etcd-4', 'etcd-2': 'etcd-5', 'etcd-3': 'etcd-6' };
+const local = createLocalHost();
+let sample: EtcdSampleCluster;
+
+beforeAll(async () => {
+  sample = await createEtcdSampleCluster({ spares: Object.values(replacements) });
+});
+afterAll(() => sample.destroy());
+
+function plan(withUnit: readonly string[]) {
+  const { cluster } = sample;
+  const host = ({ id }: NodeSpec): Host =>
+    withUnit.includes(id) ? { ...local, startsAsBefore: true } : local;
+  const system = createEtcdSystem({ host, secrets });
+  const deps = { ...createAdapters({ secrets }), secrets, temporal: 't', host, system: () => system };
+  const upgrade = RollingUpgradeSpec.parse({
+    ...{ name: 'u', cluster: cluster.name, to: '3.6.16', strategy: 'by-membership', replacements },
+  });
+  return makePlan(deps as unknown as ActivityDependencies, { cluster, upgrade, runId: 'r' }, ctx);
+}
+
+it('R-PLAN-2, R-ROLL-11: new members are refused where a node has a service of its own, be it a new or an old one', async () => {
+  expect(await plan([])).toMatchObject({ kind: 'possible', refusals: [] });
+  for (const node of ['etcd-5', 'etcd-2']) {
+    const { refusals } = await plan([node]);
+    expect(refusals.find((r) => r.code === 'STRATEGY_UNSUPPORTED')?.message).toMatch(`${node}: started by`);
+  }
+});
