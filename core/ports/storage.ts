@@ -20,6 +20,8 @@ export interface StorageView {
   readonly name: string;
   /** Whether there is anything of the other storage. */
   readonly hasOther: boolean;
+  /** It serves from the new storage, and the removal of the old one was cut off: that is not fed, and no way back. */
+  readonly isOldPartial?: boolean;
 }
 
 /** What a system says of a change of storage, for its plan. */

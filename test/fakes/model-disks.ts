@@ -14,7 +14,7 @@ import type { Model } from './model.js';
 interface Storage {
   serves: StorageView['serves'];
   /** How far the storage is that does not serve. */
-  other?: 'exported' | 'made' | 'fed';
+  other?: 'exported' | 'made' | 'fed' | 'half-removed';
 }
 
 /** What lies on the disks of a model's nodes, for growth and changes of storage. */
@@ -29,6 +29,8 @@ export interface ModelDisks {
   stopsNode: boolean;
   /** Nodes that do not start on their new storage. */
   readonly unusable: Set<string>;
+  /** Nodes on which a removal fails halfway. */
+  readonly sticking: Set<string>;
   wire: (node: string, on: Storage['serves']) => string;
   compared: (node: string, nth: 1 | 2) => Partial<StorageComparison>;
 }
@@ -36,6 +38,7 @@ export interface ModelDisks {
 export const newDisks = (): ModelDisks => ({
   ...{ areFixed: false, empty: new Set(), joining: new Set(), storages: new Map(), obstacles: [] },
   ...{ stopsNode: true, unusable: new Set(), wire: () => 'protocol 1', compared: () => ({}) },
+  sticking: new Set(),
 });
 
 /** These nodes are new machines. */
@@ -142,7 +145,8 @@ export function storageOf(model: Model): StorageFacet {
       Promise.resolve({ obstacles: disks.obstacles, cures: [], notes: [], stopsNode: disks.stopsNode }),
     look(_cluster, { node }) {
       const { serves, other } = storageAt(model, node);
-      return Promise.resolve({ serves, name: serves, hasOther: other !== undefined });
+      const isOldPartial = serves === 'new' && other === 'half-removed';
+      return Promise.resolve({ serves, name: serves, hasOther: other !== undefined, isOldPartial });
     },
     wire: (_cluster, node) => Promise.resolve(disks.wire(node, storageAt(model, node).serves)),
     export: (_cluster, { node }) => advance('export', node, undefined, 'exported').then(() => at(7)),
@@ -170,8 +174,12 @@ export function storageOf(model: Model): StorageFacet {
     async drop(_cluster, { node }, which) {
       const storage = storageAt(model, node);
       if (storage.serves === which) refuse('SYSTEM_REFUSED', `${node} serves from it`);
-      if (storage.other !== undefined)
-        await model.effect(`drop ${node} ${which}`, () => delete storage.other);
+      if (storage.other === undefined) return;
+      await model.effect(`drop ${node} ${which}`, () => {
+        storage.other = 'half-removed';
+        if (disks.sticking.has(node)) refuse('SYSTEM_REFUSED', `a file of ${node} cannot be removed`);
+        delete storage.other;
+      });
     },
   };
 }

@@ -1,7 +1,11 @@
 import { answers } from '../../core/gates/facts.js';
 import { storageGates } from '../../core/gates/of-step.js';
 import type { OpenNode } from '../../core/kinds/storage-change/next-node.js';
-import { changingNode, type StorageRunState } from '../../core/kinds/storage-change/run.js';
+import {
+  changingNode,
+  type OtherStorage,
+  type StorageRunState,
+} from '../../core/kinds/storage-change/run.js';
 import type { WhichStorage } from '../../core/ports/storage.js';
 import type { ClusterView, NodeId, Position } from '../../core/view.js';
 import { act, actLong } from '../engine/activities.js';
@@ -24,7 +28,7 @@ export const about = (run: StorageRun, node: NodeId) => ({
 /** export → make → compare → feed both → compare → cut over (R-MIG 6). What fails before the cutover leaves the node as it was. */
 export async function changeNode(
   run: StorageRun,
-  { node: { id: node }, cutsOver }: OpenNode,
+  { node: { id: node }, storage, cutsOver }: OpenNode,
   view: ClusterView,
 ): Promise<void> {
   const step = inPlace(run, node);
@@ -39,7 +43,7 @@ export async function changeNode(
   if (cutsOver) await cutOver(run, node, 'new');
   noteBoth(run, node);
   await startAgain(run, step);
-  await feed(run, node, 'old');
+  if (!storage.isOldPartial) await feed(run, node, 'old');
   await requireSameWire(run, node);
   await rejoin(run, step);
   run.state.changed.push(node);
@@ -133,11 +137,11 @@ async function cutOver(run: StorageRun, node: NodeId, use: WhichStorage): Promis
 }
 
 /** Nothing gives it back by itself: a run that ends before says that it is there. */
-export const noteBoth = (run: StorageRun, node: NodeId): void =>
+export const noteBoth = (run: StorageRun, node: NodeId, value: OtherStorage = 'kept'): void =>
   borrow(run, {
-    ...{ id: `second-storage/${node}`, kind: 'storage', node, name: 'a second storage', value: 'kept' },
+    ...{ id: `second-storage/${node}`, kind: 'storage', node, name: 'a second storage', value },
     borrowedAt: now(),
-    giveBack: 'approve accept, or roll back; when the run has ended, start the same change again first',
+    giveBack: `approve accept${value === 'kept' ? ', or roll back' : ''}; when the run has ended, start the same change again first`,
   });
 
 export async function drop(run: StorageRun, node: NodeId, which: WhichStorage): Promise<void> {

@@ -120,9 +120,9 @@ async function observeStorage(run: StorageRun): Promise<StorageViews> {
   const storages = await act('observeStorage', 'look at the storage of each node', { ...run.target, nodes });
   for (const [node, seen] of Object.entries(storages)) {
     if (seen.kind === 'known') {
-      const { name, serves, hasOther } = seen.value;
+      const { name, serves, hasOther, isOldPartial } = seen.value;
       progressOf(run, node).storage = name;
-      if (serves === 'new' && hasOther) noteBoth(run, node);
+      if (serves === 'new' && hasOther) noteBoth(run, node, isOldPartial ? 'half removed' : 'kept');
       if (serves !== 'neither' && !hasOther) settle(run, `second-storage/${node}`);
     } else if (!outOfService(run.state).includes(node)) {
       failStep(

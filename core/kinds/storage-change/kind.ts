@@ -4,7 +4,7 @@ import { line } from '../../run/view-block.js';
 import type { WantedStorage } from '../../spec.js';
 import { columnsOfAll, type RunKind } from '../kind.js';
 import { restartTable } from '../restart-table.js';
-import type { StorageRunState } from './run.js';
+import type { OtherStorage, StorageRunState } from './run.js';
 
 /** `storage in /srv/fast with checksums` */
 export const storageWords = ({ engine, directory, checksums }: WantedStorage): string =>
@@ -46,10 +46,17 @@ export const storageChange: RunKind<StorageRunState> = {
     direction === 'forward' ? `to ${storageWords(spec.storageChange.to)}` : 'back to the old storage',
   undo({ acceptedAt, borrowed }) {
     if (acceptedAt !== undefined) return 'none: the old storage is being removed';
-    const changed = borrowed.flatMap((b) => (b.kind === 'storage' ? (b.node ?? []) : []));
-    return changed.length === 0
-      ? 'every node serves from its old storage: what was made of a new one is removed'
-      : `${changed.join(', ')} back to the old storage, one at a time; point of no return: accept`;
+    const having = (value: OtherStorage): string =>
+      borrowed.flatMap((b) => (b.kind === 'storage' && b.value === value ? (b.node ?? []) : [])).join(', ');
+    const [whole, partial] = [having('kept'), having('half removed')];
+    if (whole === '' && partial === '')
+      return 'every node serves from its old storage: what was made of a new one is removed';
+    return [
+      ...(partial === '' ? [] : [`none for ${partial}: the old storage is half removed`]),
+      ...(whole === ''
+        ? []
+        : [`${whole} back to the old storage, one at a time; point of no return: accept`]),
+    ].join('; ');
   },
   nodes: ({ nodes }) => restartTable(nodes, 'storage', (n) => n.storage),
   details: ({ gates }) => comparisonsIn(gates).map((text) => line(`compared ${text}`)),

@@ -30,7 +30,7 @@ export function openNodes(
     const isOpen =
       direction === 'forward'
         ? cutsOver || (hasOther && !changed.includes(node.id))
-        : hasOther || serves === 'neither';
+        : (hasOther && !storage.isOldPartial) || serves === 'neither';
     return isOpen ? [{ node, storage, cutsOver }] : [];
   });
   const rank = ({ node, storage, cutsOver }: OpenNode): number =>

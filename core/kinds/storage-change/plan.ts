@@ -155,11 +155,13 @@ function change(input: PlanInput, { storageChange, prospect }: SeenStorage, open
   ];
   return {
     ...{ id: `change/${id}`, title: `Change the storage of ${id}`, action: { kind: 'change', node: id } },
-    reversibility: 'cut-back',
+    reversibility: open.storage.isOldPartial ? 'free' : 'cut-back',
     gates: gateNames(storageGates(id, group, storageChange)),
     effects: [
       ...(open.cutsOver ? whole : [`${id} has the new storage already`]),
-      'keeps the old storage current: it is the way back',
+      open.storage.isOldPartial
+        ? 'its old storage is half removed, and no way back; the rest goes at the acceptance'
+        : 'keeps the old storage current: it is the way back',
     ],
   };
 }

@@ -21,6 +21,9 @@ export interface StorageRunState extends RunRecord {
   acceptedAt?: string;
 }
 
+/** What the ledger says of the second storage of a node. */
+export type OtherStorage = 'kept' | 'half removed';
+
 export type StorageInput = StorageRunSpec & InputOfEvery<StorageRunState>;
 
 /** Of the nodes that are to change. */

@@ -92,7 +92,7 @@ interface Disks {
 
 export async function readDisks(site: Site, to: WantedStorage): Promise<Disks> {
   const lines = await site.read('look', [directoryOf(to)]);
-  const [real = '', checksums = '', where, stage, wanted = '', run = '', position = ''] = lines;
+  const [real = '', checksums = '', where, stage, wanted = '', run = '', position = '', made = ''] = lines;
   const isCutOver = stage === 'cut-over';
   if (checksums === '' && !isCutOver) {
     throw new RollgateError(
@@ -104,8 +104,11 @@ export async function readDisks(site: Site, to: WantedStorage): Promise<Disks> {
   const isWanted = where === 'there' && ['', checksums].includes(checksumsOf(to));
   const pages = { '': 'not readable', '0': 'without checksums' }[checksums] ?? 'with checksums';
   const serves = isWanted || (isCutOver && wanted === wantedOf(to)) ? 'new' : 'old';
+  const hasOther = stage !== 'none';
+  // The first thing that a removal takes is the note that both storages are whole.
+  const isOldPartial = serves === 'new' && hasOther && made === '';
   return {
-    view: { serves, name: `${real}, ${pages}`, hasOther: stage !== 'none' },
+    view: { serves, name: `${real}, ${pages}`, hasOther, ...(isOldPartial && { isOldPartial }) },
     ...{ isCutOver, wanted, run, position },
   };
 }

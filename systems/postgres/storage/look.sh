@@ -5,4 +5,4 @@ echo "$real"
 checksums_of "$data" || echo
 is_there "$1" && echo there || echo elsewhere
 if is_cut_over; then echo cut-over; elif [ -d "$state" ]; then echo begun; else echo none; fi
-printf '%s\n' "$(noted wanted)" "$(noted run)" "$(noted position)"
+printf '%s\n' "$(noted wanted)" "$(noted run)" "$(noted position)" "$(noted made)"

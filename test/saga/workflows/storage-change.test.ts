@@ -6,6 +6,8 @@ import {
   type StorageComparison,
   waitsFor,
 } from '../../../core/index.js';
+import { storageChange } from '../../../core/kinds/storage-change/kind.js';
+import type { StorageRunState } from '../../../core/kinds/storage-change/run.js';
 import { summarize } from '../../../worker/report/summarize.js';
 import { renderText } from '../../../worker/report/text.js';
 import { storageAt } from '../../fakes/model-disks.js';
@@ -28,6 +30,19 @@ async function untilAcceptance(model: Model): Promise<TestRun> {
   const run = await harness.changeStorage(model, { acceptance: true });
   await run.until('it asks', (s) => waitsFor(s)?.step === 'accept');
   return run;
+}
+
+/** The old storage of b is gone, that of c half, and that of a is whole. */
+async function abortedWhileRemoving(): Promise<Model> {
+  const model = new Model();
+  model.disks.sticking.add('c');
+  const run = await harness.changeStorage(model);
+  await run.until('the removal fails', blocked);
+  await run.update('abort');
+  await run.result();
+  expect(storages(model)).toEqual(['new+fed', 'new', 'new+half-removed']);
+  model.disks.sticking.clear();
+  return model;
 }
 
 function expectAsBefore(model: Model, state: RunState): void {
@@ -128,6 +143,30 @@ describe.concurrent('R-MIG-6: nodes change their storage one by one', () => {
     await next.update('rollback');
     expectAsBefore(model, await next.result());
     expect(did(model, /^export/)).toHaveLength(3);
+  });
+
+  it('a removal that was aborted is ended by the next run, after its approval', async () => {
+    const model = await abortedWhileRemoving();
+    const run = await harness.changeStorage(model, { acceptance: true });
+    const asked = await run.until('it asks', (s) => blocked(s) || waitsFor(s) !== undefined);
+    expect(failedWith(asked)).toBeUndefined();
+    expect(storages(model)).toEqual(['new+fed', 'new', 'new+half-removed']);
+    expect(asked.plan?.steps.find((s) => s.id === 'change/c')?.effects.join()).toMatch(/no way back/);
+    expect(renderText(summarize(asked))).toMatch(/second-storage\/c is .?half removed/);
+    await run.update('approve', { planHash: asked.plan?.hash });
+    expect(await run.result()).toMatchObject({ borrowed: [], status: { outcome: 'completed' } });
+    expect(storages(model)).toEqual(['new', 'new', 'new']);
+  });
+
+  it('no node goes back to a storage that is half removed', async () => {
+    const model = await abortedWhileRemoving();
+    const run = await untilAcceptance(model);
+    expect(storageChange.undo((await run.status()) as StorageRunState)).toMatch(/^none for c: .*; a back to/);
+    await run.update('rollback');
+    const state = await run.result();
+    expect(storages(model)).toEqual(['old', 'new', 'new+half-removed']);
+    expect(state.borrowed).toMatchObject([{ node: 'c', value: 'half removed' }]);
+    expect(model.nodes.filter((n) => !n.running || !n.routed)).toEqual([]);
   });
 
   it('a cutover that was cut off is taken back, and made anew by every step', async () => {

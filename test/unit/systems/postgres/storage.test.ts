@@ -126,7 +126,7 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the scripts of a change o
     expect(realpathSync(at('data'))).toBe(at('data'));
     segment('data', 2, 1);
     expect([run('cut-over', 'new'), run('cut-over', 'new')]).toEqual(['', '']);
-    expect(run('look', at('new'))).toBe(`${at('new')}\n1\nthere\ncut-over\nwanted\nrun\n\n`);
+    expect(run('look', at('new'))).toBe(`${at('new')}\n1\nthere\ncut-over\nwanted\nrun\n\nyes\n`);
     expect([records(1), records(3), existsSync(at(`data/${wal(4)}`))]).toEqual([5, 2, false]);
     expect(readdirSync(at('new/pg_wal/archive_status'))).toEqual(['x.ready']);
     expect(run('drop', 'new')).toMatch(/serves from its new storage/);

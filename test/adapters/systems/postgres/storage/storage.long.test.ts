@@ -1,11 +1,13 @@
 import { existsSync } from 'node:fs';
 import {
   appendFile,
+  chmod,
   chown,
   mkdir,
   readFile,
   realpath,
   rename,
+  rm,
   stat,
   symlink,
   writeFile,
@@ -89,6 +91,26 @@ test('R-MIG-6: all that the node has confirmed goes with it, also back from a st
   await has(410);
   await change.drop('new');
   expect([await realpath(data), await ask('SHOW data_checksums')]).toEqual([data, 'off']);
+  expect(await leftOfChange(real.sample, node)).toEqual([]);
+});
+
+test('R-MIG-6: an old storage that is half removed is known as that, and the rest can be removed', async () => {
+  const { real, data } = await pair();
+  const change = changing(real, { checksums: true });
+  await change.forward();
+  expect(await change.look()).not.toHaveProperty('isOldPartial');
+  const closed = `${data}.rollgate-other/closed`;
+  await mkdir(closed);
+  await writeFile(join(closed, 'file'), '');
+  await chmod(closed, 0o555);
+  await expect(change.drop('old')).rejects.toThrow('Permission denied');
+  await chmod(closed, 0o755);
+  await rm(closed, { recursive: true });
+  await expect(change.feed()).rejects.toMatchObject({ code: 'SYSTEM_REFUSED' });
+  expect(await change.look()).toMatchObject({ serves: 'new', hasOther: true, isOldPartial: true });
+  expect(await change.obstacles()).toEqual([]);
+  await change.drop('old');
+  expect(await change.look()).toEqual({ serves: 'new', name: `${data}, with checksums`, hasOther: false });
   expect(await leftOfChange(real.sample, node)).toEqual([]);
 });
 
