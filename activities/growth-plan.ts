@@ -45,10 +45,12 @@ export async function makeGrowthPlan(
   const wanted = { ...standing, synchronous, maxRate, version: versionOfPrimary(view) };
   // Routers are asked about all nodes at once, with the hosts of those that join.
   const serving = members.length > 0 ? withOnly(cluster, members) : cluster;
-  const [facts, prospect, joiners] = await Promise.all([
+  const silent = groups.flatMap((g) => g.nodes.filter((n) => valueOf(n.reachable) !== true).map((n) => n.id));
+  const [facts, prospect, joiners, emptyOfSilent] = await Promise.all([
     factsOf(deps, { ...serving, routing: { kind: 'none' } }, { ...view, groups }, undefined, ctx, false),
     system.growth?.inspect(cluster, wanted, ctx),
     hostsOfJoiners(deps, cluster, wanted, ctx),
+    emptyOnes(deps, cluster, silent, ctx),
   ]);
   const { artifacts, reports } = pinArtifacts(cluster.artifacts, joiners.artifacts);
   const plan = planGrowth({
@@ -60,6 +62,7 @@ export async function makeGrowthPlan(
       installed: { ...facts.installed, ...joiners.installed },
     },
     around: joiners.obstacles,
+    forgotten: silent.filter((id) => emptyOfSilent[id] && valueOf(emptyOfSilent[id]) === true),
   });
   return { ...plan, artifacts };
 }
@@ -110,13 +113,16 @@ async function hostsOfJoiners(
     (id) => version !== '' && (installed[id] && valueOf(installed[id])) !== version,
   );
   const { artifacts } = await hostsOf(deps, withOnly(cluster, lacking), [version], ctx);
+  // Without rights it is not known whether a node is down.
+  const closed = onHosts.flat().filter((o) => o.code === 'HOST_RIGHTS' && o.acceptAs === undefined);
+  const mayBeDown = [...idle, ...closed.map((o) => o.node)];
   const obstacles = [
     ...held,
     ...running
       .filter(({ node = '' }) => add.includes(node) && !begun.includes(node))
       .map((o) => ({ ...o, remedy: `Stop its service there, if nobody needs it. Otherwise: ${o.remedy}` })),
     // The service of a node that is down runs nothing.
-    ...onHosts.flat().filter((o) => o.code !== 'HOST_SERVICE' || !idle.includes(o.node ?? '')),
+    ...onHosts.flat().filter((o) => o.code !== 'HOST_SERVICE' || !mayBeDown.includes(o.node ?? '')),
     ...routing,
   ];
   return { installed, artifacts, obstacles };

@@ -144,6 +144,9 @@ export const notTried = (node: NodeId, why: string): Obstacle => ({
   remedy: 'Plan again; where its machine is that busy, wait for a quieter time.',
 });
 
+/** How a host says that no script runs on the machine of a node. Whoever fails for that quotes it. */
+export const machineUnasked = 'its machine cannot be asked';
+
 export const isNotTried = ({ code }: Obstacle): boolean => code === untried;
 
 /** Somebody who writes, and does not go on at this moment. */

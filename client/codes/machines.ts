@@ -11,7 +11,7 @@ export const ofMachines: Codes = {
   },
   HOST_RECORD: {
     means: 'The owner of the data may not write where rollgate keeps its record of the node.',
-    help: 'Set `host.record` to a path that this user may write to, such as `/var/lib/etcd/.rollgate`.',
+    help: 'Set `host.record` to a path that this user may write to, such as `/var/lib/etcd/.rollgate`. On a new machine, make the data directory for this user first.',
   },
   HOST_SERVICE: {
     means:

@@ -2,6 +2,7 @@ import { findNode, valueOf } from '../view.js';
 import { keptFor } from './capabilities.js';
 import type { PlanInput } from './input.js';
 import type { Plan, PlanNode, PlanStep } from './plan.js';
+import { withoutEchoesOfRights } from './refusals.js';
 
 /**
  * What an approval is bound to: everything the plan decides, and nothing that moves by itself. Lists are
@@ -38,16 +39,19 @@ export function planHash(
 }
 
 /** The whole plan: what it decides, with its hash, and what its reader and its run should know. */
-export const finished = (
+export function finished(
   input: PlanInput,
-  plan: Parameters<typeof planHash>[1],
+  decided: Parameters<typeof planHash>[1],
   more: Pick<Plan, 'target' | 'notes' | 'levels' | 'understands' | 'cutOff'>,
-): Plan => ({
-  ...{ ...plan, ...more, hash: planHash(input, plan) },
-  ...{ cluster: input.cluster.name, system: input.cluster.system, observedAt: input.view.observedAt },
-  means: keptFor(input.capabilities),
-  pointOfNoReturn: plan.steps.find((s) => s.reversibility === 'none')?.id,
-});
+): Plan {
+  const plan = { ...decided, refusals: withoutEchoesOfRights(decided.refusals) };
+  return {
+    ...{ ...plan, ...more, hash: planHash(input, plan) },
+    ...{ cluster: input.cluster.name, system: input.cluster.system, observedAt: input.view.observedAt },
+    means: keptFor(input.capabilities),
+    pointOfNoReturn: plan.steps.find((s) => s.reversibility === 'none')?.id,
+  };
+}
 
 /** The hash of a plan of any kind, over everything that it decides. */
 export const hashOf = (decided: object, digest: PlanInput['digest']): string =>

@@ -1,5 +1,5 @@
 import type { ClusterSpec } from '../spec.js';
-import { isNotTried, type NodeId, type Observed, type Obstacle, valueOf } from '../view.js';
+import { isNotTried, machineUnasked, type NodeId, type Observed, type Obstacle, valueOf } from '../view.js';
 import { groupsIn } from '../with-only.js';
 import { orAccept } from './input.js';
 import type { ArtifactReport, Refusal } from './plan.js';
@@ -85,6 +85,13 @@ export const obstacleRefusals = (obstacles: readonly Obstacle[], accepted: reado
       remedy: orAccept(o.remedy, o.acceptAs),
       acceptAs: o.acceptAs,
     }));
+
+/** Without rights every look at a machine fails, and each of these would name another remedy than the one that helps. */
+export function withoutEchoesOfRights(refusals: readonly Refusal[]): Refusal[] {
+  const isCause = ({ code }: Refusal): boolean => code === 'HOST_RIGHTS';
+  const echoes = refusals.filter(isCause).map(({ node = '' }) => `node ${node}: ${machineUnasked}`);
+  return refusals.filter((r) => isCause(r) || !echoes.some((echo) => r.message.includes(echo)));
+}
 
 /** A node that joins brings no data: what its directory holds may be somebody's. */
 export function notEmptyRefusals(node: NodeId, empty: Observed<boolean> | undefined): Refusal[] {

@@ -5,6 +5,7 @@ import {
   type Host,
   isAnothers,
   type LaunchSpec,
+  machineUnasked,
   messageOf,
   type NodeSpec,
   type Obstacle,
@@ -111,14 +112,20 @@ export function createInstalledHost({
     },
     async obstacles(node, launch, artifacts, ctx) {
       const machine = machineOf(node);
+      const rights = look(() => missingRights(machine, rootCommands(machine, artifacts), ctx));
       const found = [
-        look(() => missingRights(machine, rootCommands(machine, artifacts), ctx)),
         look(() => heldObstacles(machine, artifacts, ctx)),
         look(() => restartObstacles(machine, ctx)),
         look(() => serviceObstacles(machine, launch, ctx)),
         look(() => errandObstacles(machine, launch, ctx)),
       ];
-      return (await Promise.all(found)).flat();
+      // Who may not act as the owner of the data sees little: the rights are then what has to be said.
+      const unlessForRights = async (error: unknown): Promise<Obstacle[]> => {
+        const isUnasked = error instanceof RollgateError && error.message.includes(machineUnasked);
+        if (isUnasked && (await rights).some((o) => o.code === 'HOST_RIGHTS')) return [];
+        throw error;
+      };
+      return (await Promise.all([rights, ...found.map((each) => each.catch(unlessForRights))])).flat();
     },
 
     async verifyArtifact(node, version, artifact, ctx, launch) {

@@ -1,4 +1,10 @@
-import { type EffectContext, messageOf, type NodeSpec, RollgateError } from '../../core/index.js';
+import {
+  type EffectContext,
+  machineUnasked,
+  messageOf,
+  type NodeSpec,
+  RollgateError,
+} from '../../core/index.js';
 import { createScripts, type RunScript } from '../../machines/scripts.js';
 import type { Answer } from '../../machines/shell.js';
 import { installerOf, type Package } from './package/package.js';
@@ -31,7 +37,7 @@ export function createMachines(): (node: NodeSpec) => Machine {
           return await run(script, args, ctx, timeoutMs);
         } catch (error) {
           ctx.signal.throwIfAborted();
-          throw unknownHost(node.id, `its machine cannot be asked: ${messageOf(error)}`, error);
+          throw unknownHost(node.id, `${machineUnasked}: ${messageOf(error)}`, error);
         }
       };
     const { user } = settings;

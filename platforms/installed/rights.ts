@@ -18,7 +18,7 @@ export async function missingRights(
   commands: readonly (readonly string[])[],
   ctx: EffectContext,
 ): Promise<Obstacle[]> {
-  const { node, user, dataDir } = machine;
+  const { node, user } = machine;
   const record = dirname(besides(machine).token);
   const answer = must(
     machine,
@@ -71,9 +71,17 @@ export async function missingRights(
       code: 'HOST_RECORD',
       node,
       message: `${user} may not write in ${record} on the machine of ${node}, where the record of changes would be`,
-      remedy: `Name a directory where it may as host.record of the node, such as ${dataDir}/.rollgate.`,
+      remedy: recordRemedy(machine),
     },
   ];
+}
+
+/** On a new machine the directory may not be there: systemd makes a `StateDirectory` only at the first start. */
+function recordRemedy({ user, dataDir, record }: Machine): string {
+  if (record === undefined)
+    return `Name a directory where it may as host.record of the node, such as ${dataDir}/.rollgate.`;
+  const directory = dirname(record) === dataDir ? dataDir : record;
+  return `There, as root: install -d -o ${user} -m 700 ${directory}. Or name another directory as host.record of the node.`;
 }
 
 export const inShell = (command: readonly string[]): string => command.map(quoted).join(' ');

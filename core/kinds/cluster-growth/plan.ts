@@ -27,6 +27,8 @@ interface SeenGrowth extends JoinersView {
   readonly prospect: GrowthProspect | undefined;
   /** What hosts and routers say of the nodes that join. */
   readonly around: readonly Obstacle[];
+  /** Nodes of the file that are not named, do not answer and have no data. */
+  readonly forgotten: readonly NodeId[];
 }
 
 /** How nodes come into a running cluster, or why not (R-FORM 5). */
@@ -96,7 +98,7 @@ function nodesOf(input: PlanInput, { cluster, wanted }: SeenGrowth): PlanNode[] 
 }
 
 /** What makes everything else that could be said beside the point. */
-function documentRefusals({ cluster, growth, wanted, prospect, facts }: SeenGrowth): Refusal[] {
+function documentRefusals({ cluster, growth, wanted, prospect, facts, forgotten }: SeenGrowth): Refusal[] {
   if (!prospect) {
     const message = `nodes cannot be added to ${cluster.system}: it has no facet for that`;
     return [{ code: 'GROWTH_UNSUPPORTED', message, remedy: 'Add the node by the tools of the system.' }];
@@ -107,6 +109,12 @@ function documentRefusals({ cluster, growth, wanted, prospect, facts }: SeenGrow
   );
   return [
     ...unknownNodeRefusals(cluster, [...growth.rebuild, ...growth.add]),
+    ...forgotten.map((node) => ({
+      code: 'NODE_UNREACHABLE',
+      node,
+      message: `${node} does not answer and has no data, and this growth does not name it`,
+      remedy: `Name it too: --add ${node}, or --rebuild ${node} if it has been a member. If it is to join later, leave it out of the cluster file until then.`,
+    })),
     ...leading.map((node) => ({
       ...{
         code: 'JOINER_LEADS',

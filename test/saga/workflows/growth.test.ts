@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { failedWith, outcomeOf, RollgateError, type RunState, waitsFor } from '../../../core/index.js';
 import { describePlan } from '../../../core/plan/describe.js';
+import { machineUnasked, notTried } from '../../../core/view.js';
 import { summarize } from '../../../worker/report/summarize.js';
 import { Summary } from '../../../worker/report/summary-schema.js';
 import { withoutData } from '../../fakes/model-disks.js';
@@ -175,6 +176,26 @@ describe.concurrent('R-FORM-5: a running cluster grows', () => {
     arrange(model);
     expect((await grown(model, growth)).plan?.refusals.map((r) => r.code)).toEqual([code]);
     expect(model.effects).toEqual([]);
+  });
+
+  it('R-PLAN-2: a node without data that is not named is refused for that alone', async () => {
+    const model = single();
+    model.obstacles = [{ code: 'SILENT', node: 'c', message: 'it is silent', remedy: 'Start it.' }];
+    const refusals = (await grown(model, { add: ['b'] })).plan?.refusals;
+    expect(refusals).toMatchObject([{ code: 'NODE_UNREACHABLE', node: 'c' }]);
+    expect(refusals?.[0]?.remedy).toContain('--add c');
+  });
+
+  it('R-PLAN-2: what fails on a machine for lack of rights is said once', async () => {
+    const model = single();
+    const blind = (node: string) => notTried(node, `node ${node}: ${machineUnasked}: sudo wants a password`);
+    const rights = { code: 'HOST_RIGHTS', node: 'b', message: 'may not', remedy: 'Give them.' };
+    model.disks.obstacles = [blind('b'), blind('c'), rights, { ...rights, code: 'NO_ROOM' }];
+    expect((await grown(model)).plan?.refusals.map((r) => `${r.code} ${r.node}`)).toEqual([
+      'NOT_TRIED c',
+      'HOST_RIGHTS b',
+      'NO_ROOM b',
+    ]);
   });
 
   it('it goes on as a new workflow', async () => {

@@ -109,6 +109,20 @@ test('R-HOST-4: a sudo that wants a terminal is named, with what lets rollgate i
   });
 });
 
+test('R-HOST-4: a machine without any rights is refused for them, though nothing else can be seen there', async () => {
+  desk.stand('sudo', 'echo "sudo: a password is required" >&2; exit 1');
+  const found = await host.obstacles?.(node, { ...launch, pidFile: 'postmaster.pid' }, artifacts, ctx);
+  expect(found?.find((o) => o.code === 'HOST_RIGHTS')?.remedy).toContain('rollgate host-access');
+});
+
+test('R-HOST-4: a data directory that is to hold the record, and is not there, is to be made', async () => {
+  const dataDir = join(desk.directory, 'absent');
+  node = { ...node, host: { ...node.host, dataDir, record: `${dataDir}/.rollgate` } };
+  await asked(own());
+  const found = (await host.obstacles?.(node, launch, artifacts, ctx))?.find((o) => o.code === 'HOST_RECORD');
+  expect(found?.remedy).toContain(`install -d -o postgres -m 700 ${dataDir}. `);
+});
+
 test('R-HOST-4: a login without a home, where installations wait for each other, is named', async () => {
   expect(await asked(own())).toBeUndefined();
   rmSync(join(desk.directory, 'home'), { recursive: true });
