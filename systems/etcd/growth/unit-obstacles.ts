@@ -18,8 +18,8 @@ interface Joiner {
   readonly ctx: EffectContext;
 }
 
-/** A setting, and what it has to be. */
-type Wrong = readonly [name: string, needed: string];
+/** A setting, what it has to be, and what to do if not the setting is to change. */
+type Wrong = readonly [name: string, needed: string, remedy?: string];
 
 /**
  * Whether the unit of a node starts the member that the cluster file says. Changes nothing.
@@ -55,9 +55,9 @@ export async function unitObstacles(
       .some((url) => others.includes(withoutScheme(url)))
   )
     wrong.push(['advertise-client-urls', client]);
-  const remedy = `Correct it in what ${node.id} is started with, or the cluster file; do not start it.`;
-  const found: Obstacle[] = wrong.map(([name, needed]) => ({
-    ...{ code: 'JOINER_SETTINGS', node: node.id, remedy },
+  const remedy = `Correct it in what ${node.id} is started with (after a change of the unit: systemctl daemon-reload), or in the cluster file; do not start it.`;
+  const found: Obstacle[] = wrong.map(([name, needed, own]) => ({
+    ...{ code: 'JOINER_SETTINGS', node: node.id, remedy: own ?? remedy },
     message: `${name} of ${node.id} is ${settingOf(unit, name) || 'not set'}; it has to be ${needed}`,
   }));
   const refused = await settingsRefused(
@@ -85,8 +85,11 @@ async function placesOf(joiner: Joiner): Promise<Wrong[]> {
   const wrong: Wrong[] = [];
   if (!given.startsWith('/') || (await real(given)) !== (await real(declared)))
     wrong.push(['data-dir', declared]);
-  else if (!(await holds(joiner, '[ -w "$1" ] || { [ ! -e "$1" ] && [ -w "${1%/*}/" ]; }', declared)))
-    wrong.push(['data-dir', 'a directory that the user of the node may write in']);
+  else if (!(await holds(joiner, '[ -w "$1" ] || { [ ! -e "$1" ] && [ -w "${1%/*}/" ]; }', declared))) {
+    const user = (await textOf(host, node, ['id', '-un'], ctx)).trim();
+    const remedy = `There, as root: install -d -o ${user} -m 700 ${declared}`;
+    wrong.push(['data-dir', 'a directory that the user of the node may write in', remedy]);
+  }
   if (settingOf(unit, 'wal-dir') !== '')
     wrong.push(['wal-dir', 'left out: log and data are put in place as one']);
   return wrong;

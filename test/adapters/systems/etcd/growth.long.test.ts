@@ -144,6 +144,13 @@ test('R-FORM-5: what would keep a node from joining is named beforehand', async 
     expect(said).toContain(`JOINER_SETTINGS: ${name} of e2 is`);
   expect(said).toMatch(/does not start with the settings of e2.*election-timeout/);
   expect(said).toContain('FORCES_NEW_CLUSTER');
+  expect(said).toContain('systemctl daemon-reload');
+  const dataDir = at('no/e2');
+  configure('e2', { 'data-dir': dataDir });
+  const nodes = cluster.nodes.map((n) => (n.id === 'e2' ? { ...n, host: { ...n.host, dataDir } } : n));
+  const absent = await refusals({}, { ...cluster, nodes });
+  configure('e2');
+  expect(absent).toContain(`install -d -o ${userInfo().username} -m 700 ${dataDir}`);
   expect(await refusals({ add: ['e2'] }, { ...cluster, nodes: cluster.nodes.slice(0, 2) })).toContain(
     'TOO_FEW_MEMBERS',
   );
