@@ -12,7 +12,7 @@ import { groupsOf, withReaders } from './read-node.js';
 import { countsAnybody, factsOf, logIn, type ServerFacts } from './shadow.js';
 
 const notes = [
-  'do not run pg_rewind until all nodes are alike: it would mix pages with and without checksums, and leave the old storage of a node on another history.',
+  'do not run pg_rewind until the change is accepted: it would mix pages with and without checksums, and leave the old storage of a node on another history.',
   "until the old storage is removed, a second server with 128 MB of buffers keeps it current on each node's machine.",
 ];
 
