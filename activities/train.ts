@@ -16,12 +16,28 @@ const quietMs = 86_400_000;
 /** The first look is at every cluster. */
 const looksAtOnce = 20;
 
+/** All that looks and actions touch, the clock too: so weeks are tested in milliseconds. */
+export interface TrainMeans extends TrainPorts {
+  now(): number;
+  plan(input: RunInput): Promise<Plan>;
+  redact(text: string): string;
+  readonly signal: AbortSignal;
+}
+
+const meansOf = (deps: ActivityDependencies, ports: TrainPorts, ctx: EffectContext): TrainMeans => ({
+  ...ports,
+  now: () => Date.now(),
+  plan: (input) => makePlan(deps, { ...input, runId: ctx.runId }, ctx),
+  redact: (text) => deps.secrets.redact(text),
+  signal: ctx.signal,
+});
+
 export const createTrainActivities = (deps: ActivityDependencies, ports: TrainPorts): TrainActivities => ({
   watchTrain: ({ runId, train }) =>
     effect(runId, deps.secrets, async (ctx) => {
       const whole = { ...train, requests: [] };
       for (const began = performance.now(); performance.now() - began < quietMs;) {
-        const look = await lookAt(whole, ports, deps, ctx);
+        const look = await lookAt(meansOf(deps, ports, ctx), whole);
         const decision = decide(whole, look, Date.now(), sha256);
         if (decision) return decision;
         ctx.heartbeat({ waitingFor: train.progress.waits.map((w) => w.text) });
@@ -29,19 +45,15 @@ export const createTrainActivities = (deps: ActivityDependencies, ports: TrainPo
       }
       return undefined;
     }),
-  actForTrain: (input) => effect(input.runId, deps.secrets, (ctx) => act(deps, ports, input, ctx)),
+  actForTrain: (input) => effect(input.runId, deps.secrets, (ctx) => act(meansOf(deps, ports, ctx), input)),
 });
 
 const markOf = (trainId: string, { name: train, to }: ReleaseTrainSpec, attempt: number): RunMark => ({
   ...{ train, trainId, to, attempt },
 });
 
-async function lookAt(
-  train: Train,
-  ports: TrainPorts,
-  { secrets }: Pick<ActivityDependencies, 'secrets'>,
-  { signal }: EffectContext,
-): Promise<TrainLook> {
+export async function lookAt(ports: TrainMeans, train: Train): Promise<TrainLook> {
+  const { signal } = ports;
   if (train.progress.endedAt !== undefined) return { runs: {}, metrics: {} };
   const asks = asksOf(train);
   const runs: [string, SeenRun][] = [];
@@ -52,7 +64,7 @@ async function lookAt(
         .look(ask, markOf(train.id, train.spec, ask.attempt))
         .catch((error: unknown): SeenRun => ({
           kind: 'unknown',
-          why: clipped(secrets.redact(messageOf(error))),
+          why: clipped(ports.redact(messageOf(error))),
         }));
       runs.push([ask.cluster, seen]);
     }
@@ -61,19 +73,19 @@ async function lookAt(
   const metrics = await Promise.all(
     train.spec.halt.metrics.map(async (m) => [m.name, await ports.metric(m, signal)] as const),
   );
-  await Promise.all(Array.from({ length: looksAtOnce }, lookAtRuns));
+  const began = ports.now();
+  await Promise.all(Array.from({ length: Math.min(looksAtOnce, asks.length) }, lookAtRuns));
   // In one order, whichever answer came first: else two looks that saw the same would differ.
   return {
     runs: Object.fromEntries(runs.sort(([a], [b]) => (a < b ? -1 : 1))),
     metrics: Object.fromEntries(metrics),
+    began,
   };
 }
 
-async function act(
-  deps: ActivityDependencies,
-  ports: TrainPorts,
+export async function act(
+  ports: TrainMeans,
   { runId: trainId, action, spec, pack = '' }: Parameters<TrainActivities['actForTrain']>[0],
-  ctx: EffectContext,
 ): Promise<ActionOutcome> {
   const { runs } = ports;
   const owner = `train ${spec.name}`;
@@ -87,9 +99,7 @@ async function act(
       const { cluster, attempt } = action;
       // The plan of a cluster with a node down would say little.
       const seen = await runs.look({ cluster, attempt }, markOf(trainId, spec, attempt));
-      return seen.kind === 'none'
-        ? plannedIn(await makePlan(deps, { ...inputOf(cluster, true), runId: trainId }, ctx))
-        : seen;
+      return seen.kind === 'none' ? plannedIn(await ports.plan(inputOf(cluster, true))) : seen;
     }
     case 'start': {
       const { cluster, attempt, notAfter, isApproved } = action;
@@ -98,9 +108,10 @@ async function act(
       const ask = { cluster, attempt, since: new Date(Date.parse(notAfter) - startWithinMs).toISOString() };
       const seen = await runs.look(ask, mark);
       if (seen.kind !== 'none') return seen;
-      if (Date.now() >= Date.parse(notAfter)) return { kind: 'late' };
+      if (ports.now() >= Date.parse(notAfter)) return { kind: 'late' };
       const runId = await runs.start(inputOf(cluster, isApproved), mark);
-      if (runId !== undefined) return { kind: 'started', runId, startedAt: new Date().toISOString() };
+      if (runId !== undefined)
+        return { kind: 'started', runId, startedAt: new Date(ports.now()).toISOString() };
       const first = await runs.look(ask, mark);
       return first.kind === 'none' ? { kind: 'busy' } : first;
     }
@@ -124,7 +135,7 @@ async function act(
       return { kind: 'done' };
     }
     case 'notify':
-      await ports.notify(action.to, action.message, ctx.signal);
+      await ports.notify(action.to, action.message, ports.signal);
       return { kind: 'done' };
     default:
       // Tried again, by another worker if there is one.

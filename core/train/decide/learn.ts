@@ -37,11 +37,11 @@ export function asksOf(train: Train): RunAsk[] {
 }
 
 /** Take what came of actions, what was seen, and whom people have given another attempt. */
-export function learn(turn: Turn, runs: Readonly<Record<string, SeenRun>>): void {
+export function learn(turn: Turn, runs: Readonly<Record<string, SeenRun>>, seenAt: number): void {
   const { outcomes, wanted } = turn.train;
   for (const { action, outcome } of outcomes)
     if (action.kind !== 'notify') learnOutcome(turn, action, outcome);
-  for (const [cluster, seen] of Object.entries(runs)) learnRun(turn, cluster, seen);
+  for (const [cluster, seen] of Object.entries(runs)) learnRun(turn, cluster, seen, seenAt);
   for (const cluster of Object.keys(wanted.retried)) {
     const { status, attempt = 1 } = progressOf(turn, cluster);
     if ((status === 'failed' || status === 'refused') && own(wanted.retried, cluster) === attempt)
@@ -122,7 +122,7 @@ function backInLine(turn: Turn, cluster: string, isBusy: boolean): void {
   });
 }
 
-function learnRun(turn: Turn, cluster: string, seen: SeenRun): void {
+function learnRun(turn: Turn, cluster: string, seen: SeenRun, seenAt = turn.now): void {
   const was = progressOf(turn, cluster);
   if (seen.kind === 'unknown' || !['pending', 'starting', 'running'].includes(was.status)) return;
   if (seen.kind === 'ended') return learnEnd(turn, cluster, seen);
@@ -154,10 +154,7 @@ function learnRun(turn: Turn, cluster: string, seen: SeenRun): void {
       outcome: 'cut-off',
       why,
     });
-  } else if (
-    was.status === 'pending' ||
-    turn.now > Date.parse(was.startedAt ?? '') + startWithinMs + skewMs
-  ) {
+  } else if (was.status === 'pending' || seenAt > Date.parse(was.startedAt ?? '') + startWithinMs + skewMs) {
     // Whoever has worked on it may have changed it.
     if (was.busy && seen.kind === 'none') change(turn, cluster, { terms: undefined });
     backInLine(turn, cluster, seen.kind === 'busy');

@@ -12,6 +12,8 @@ import { workOn } from './wave.js';
 export interface TrainLook {
   readonly runs: Readonly<Record<string, SeenRun>>;
   readonly metrics: Readonly<Record<string, MetricVerdict>>;
+  /** When the first run was asked for, ms since 1970; default: at the decision. A look at many may take a minute. */
+  readonly began?: number;
 }
 
 /** How long a train that has ended tries to deliver its last messages, ms. */
@@ -46,10 +48,10 @@ export function decide(
   return isNews ? { progress, actions } : undefined;
 }
 
-function goOn(turn: Turn, { runs, metrics }: TrainLook): void {
+function goOn(turn: Turn, { runs, metrics, began = turn.now }: TrainLook): void {
   const { train, progress } = turn;
   const { paused, aborted } = train.wanted;
-  learn(turn, runs);
+  learn(turn, runs, began);
   halt(turn, metrics);
   steerRuns(turn);
   progress.approval = undefined;
