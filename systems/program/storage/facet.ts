@@ -29,6 +29,10 @@ export function createStorage(deps: AdapterDependencies, describe: Describe): St
         serves: serving ? whichIs(serving, of) : 'neither',
         name: serving?.engine ?? 'none',
         hasOther: all.length > 1,
+        // A removal that was cut off: there is no way back to what is left.
+        ...(serving &&
+          whichIs(serving, of) === 'new' &&
+          all.some((s) => s.state === 'partial') && { isOldPartial: true }),
       };
     },
 

@@ -126,6 +126,8 @@ describe('R-MIG-6: two storages of an own service', () => {
     await shelf.node('n1', 'stop');
     await storage.cutOver(cluster, of, 'new', ctx);
     expect(await storage.look(cluster, of, ctx)).toEqual({ serves: 'new', name: 'journal', hasOther: true });
+    const halfRemoved = await edited('storages', 's/"bolt":"[a-z]*"/"bolt":"partial"/');
+    expect(await storage.look(halfRemoved, of, ctx)).toMatchObject({ serves: 'new', isOldPartial: true });
     await shelf.node('n1', 'start');
     await shelf.admin('n1', 'put', 'on', 'journal');
     await shelf.signal('n1', 'SIGKILL');
