@@ -69,7 +69,7 @@ export async function runChecks(options: RunChecks): Promise<readonly Tried[]> {
       const ids = cluster.nodes.map((n) => n.id).join(', ');
       const breaking = checks.flatMap((c) => (c.breaks === undefined ? [] : [`  ${c.breaks}`]));
       options.announce(
-        `Nodes of ${cluster.name} (${ids}) are broken and put back, one at a time, which its clients will notice:\n${breaking.join('\n')}`,
+        `Nodes of ${cluster.name} (${ids}) are broken and put back, one at a time, which its clients will notice. As far as the adapter offers it:\n${breaking.join('\n')}`,
       );
     }
     for (const check of checks) {
