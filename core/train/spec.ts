@@ -57,7 +57,6 @@ const MetricCheck = z
     for: Duration.default(0).describe(
       'It halts the train when it has been bad for so long; nothing starts meanwhile. Default 0s.',
     ),
-    maxAge: Duration.default(300_000).describe('A value that is older is not known. Default 5m.'),
   })
   .refine((check) => check.above !== undefined || check.below !== undefined, {
     path: ['above'],

@@ -6,6 +6,8 @@ import type { MetricVerdict } from '../../core/train/decide/halt.js';
 import type { MetricCheck } from '../../core/train/spec.js';
 
 const answerMs = 10_000;
+/** Prometheus itself gives nothing for a series that is older than this; a cache before it may give an old answer, ms. */
+const maxAge = 300_000;
 
 /** https://prometheus.io/docs/prometheus/latest/querying/api/#instant-queries */
 const Sample = z.tuple([z.number(), z.string()]);
@@ -52,7 +54,7 @@ export const createMetric =
   };
 
 function verdictOf(
-  { above = Infinity, below = -Infinity, maxAge }: MetricCheck,
+  { above = Infinity, below = -Infinity }: MetricCheck,
   answer: z.infer<typeof Answer>,
 ): MetricVerdict {
   if (answer.status === 'error') return unknown(`Prometheus says: ${answer.error}`);
@@ -62,7 +64,9 @@ function verdictOf(
   if (!('result' in data)) return unknown(`the query gives a ${data.resultType}, and one number is needed`);
   const samples = data.resultType === 'scalar' ? [data.result] : data.result.map((series) => series.value);
   if (samples.length === 0)
-    return unknown('the query gives nothing; a comparison in it does that whenever all is well');
+    return unknown(
+      'the query gives nothing: its series are absent or old, or it has a comparison, which is false',
+    );
   if (samples.length > 1)
     return unknown(`the query gives ${samples.length} series; max() or sum() makes one of them`);
   const [seconds = 0, text = 'no number'] = samples[0] ?? [];

@@ -1,0 +1,113 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { MetricCheck } from '../../core/train/spec.js';
+import { keepCondaProgram } from '../../lab/conda-forge.js';
+import { cacheDirectory } from '../../lab/found-program.js';
+import { freePort } from '../../lab/free-port.js';
+import { createSecretResolver } from '../../worker/secrets.js';
+import { createMetric } from '../../worker/train/prometheus.js';
+
+const { signal } = new AbortController();
+let [directory, prometheus] = ['', ''];
+let server: ChildProcess | undefined;
+
+const ask = (query: string, more: Partial<MetricCheck> = {}) =>
+  createMetric(createSecretResolver())({ name: 'm', prometheus, query, above: 2, for: 0, ...more }, signal);
+
+/** What Prometheus scrapes; the last sample is ten minutes old. */
+const exporter = createServer((_request, response) =>
+  response.end(`burn{of="shop"} 0.5\nburn{of="search"} 3.14159\nstale 0 ${Date.now() - 600_000}\n`),
+);
+
+beforeAll(async () => {
+  const program = join(cacheDirectory(), 'prometheus-2.34.0');
+  if (!existsSync(program)) await keepCondaProgram('prometheus=2.34.0', 'prometheus', program, console.error);
+  directory = await mkdtemp(join(tmpdir(), 'rollgate-prometheus-'));
+  const [own, scraped] = [await freePort(), await freePort()];
+  await once(exporter.listen(scraped, '127.0.0.1'), 'listening');
+  const job = {
+    job_name: 'sample',
+    scrape_interval: '2s',
+    static_configs: [{ targets: [`127.0.0.1:${scraped}`] }],
+  };
+  await writeFile(join(directory, 'prometheus.yml'), JSON.stringify({ scrape_configs: [job] }));
+  prometheus = `http://127.0.0.1:${own}/`;
+  server = spawn(program, [`--web.listen-address=127.0.0.1:${own}`], { cwd: directory, stdio: 'ignore' });
+  await expect
+    .poll(async () => (await ask('min(burn)')).verdict, { timeout: 120_000, interval: 500 })
+    .toBe('fine');
+});
+afterAll(async () => {
+  if (server?.kill('SIGKILL')) await once(server, 'exit');
+  exporter.closeAllConnections();
+  exporter.close();
+  await rm(directory, { recursive: true, force: true });
+});
+
+describe('R-TRAIN-3, failure 9: what a real Prometheus says', () => {
+  it.each<[string, Partial<MetricCheck>, string, string]>([
+    ['min(burn)', {}, 'fine', '0.5'],
+    ['max(burn)', {}, 'bad', '3.142, above 2'],
+    ['scalar(burn{of="shop"})', { below: 1 }, 'bad', '0.5, below 1'],
+    ['vector(1) / 0', {}, 'bad', 'Infinity, above 2'],
+    ['vector(2)', {}, 'fine', '2'],
+    ['burn', {}, 'unknown', 'gives 2 series'],
+    ['min(burn) > 2', {}, 'unknown', 'gives nothing'],
+    ['mistyped', {}, 'unknown', 'gives nothing'],
+    ['stale', {}, 'unknown', 'gives nothing'],
+    ['stale offset 9m', {}, 'fine', '0'],
+    ['vector(0) / 0', {}, 'unknown', 'gives NaN'],
+    ['burn[5m]', {}, 'unknown', 'gives a matrix'],
+    ['max(', {}, 'unknown', 'Prometheus says: '],
+  ])('%s with %j is %s', async (query, more, verdict, observed) => {
+    expect(await ask(query, more)).toEqual({
+      verdict,
+      observed: expect.stringContaining(observed) as string,
+    });
+  });
+
+  it('is not known from another path, from nobody, or without its token', async () => {
+    expect(await ask('1', { prometheus: `${prometheus}elsewhere` })).toMatchObject({
+      ...{ verdict: 'unknown', observed: expect.stringContaining('status 404') as string },
+    });
+    expect(await ask('1', { prometheus: `http://127.0.0.1:${await freePort()}` })).toMatchObject({
+      ...{ verdict: 'unknown', observed: expect.stringContaining('ECONNREFUSED') as string },
+    });
+    expect(await ask('1', { token: 'env:ROLLGATE_NO_SUCH_TOKEN' })).toMatchObject({
+      ...{ verdict: 'unknown', observed: expect.stringContaining('ROLLGATE_NO_SUCH_TOKEN') as string },
+    });
+  });
+
+  it.each([
+    [
+      'an hour old',
+      { data: { resultType: 'scalar', result: [Date.now() / 1000 - 3600, '1'] } },
+      'older than 5m',
+    ],
+    [
+      'of a part of the data',
+      { warnings: ['a store is down'], data: { resultType: 'vector', result: [] } },
+      'a store is down',
+    ],
+  ])('is not known where a proxy before it gives an answer that is %s', async (_, answer, observed) => {
+    const port = await freePort();
+    const proxy = createServer((_request, response) =>
+      response.end(JSON.stringify({ status: 'success', ...answer })),
+    );
+    await once(proxy.listen(port, '127.0.0.1'), 'listening');
+    try {
+      expect(await ask('1', { prometheus: `http://127.0.0.1:${port}` })).toEqual({
+        ...{ verdict: 'unknown', observed: expect.stringContaining(observed) as string },
+      });
+    } finally {
+      proxy.closeAllConnections();
+      proxy.close();
+    }
+  });
+});
