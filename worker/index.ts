@@ -1,11 +1,11 @@
 import { fileURLToPath } from 'node:url';
-import type { Connection } from '@temporalio/client';
+import { Client, type Connection } from '@temporalio/client';
 import type { WorkerInterceptors } from '@temporalio/worker';
 import { DefaultLogger, NativeConnection, Runtime, Worker } from '@temporalio/worker';
 import { type Logger, pino } from 'pino';
 import { createActivities } from '../activities/index.js';
 import { createTrainActivities } from '../activities/train.js';
-import { defaultTaskQueue, messageOf, searchAttributes } from '../core/index.js';
+import { defaultTaskQueue, messageOf, RollgateError, searchAttributes } from '../core/index.js';
 import { trainAttribute } from '../core/train/state.js';
 import {
   addingSearchAttributes,
@@ -16,6 +16,7 @@ import {
   registerSearchAttributes,
 } from './connection.js';
 import { loadCodec } from './codec.js';
+import { countOpen } from './metrics.js';
 import { loadPlugins } from './plugins.js';
 import { createTrainPorts } from './train/ports.js';
 import { workerIdentity } from './version.js';
@@ -41,6 +42,8 @@ export interface WorkerOptions {
   readonly codec?: string;
   /** Ends the worker: it finishes the effects in progress, then returns. */
   readonly signal?: AbortSignal;
+  /** `ip:port` at which `/metrics` is served for Prometheus; default: nowhere. The first worker of a process decides it. */
+  readonly metrics?: string;
   readonly logger?: Logger;
   readonly interceptors?: WorkerInterceptors;
   /** How many workflows stay in memory; 0 replays each on every task. Default: the SDK's. */
@@ -66,7 +69,7 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
   const plugins = await loadPlugins(options.plugins ?? []);
   const payloadCodecs = options.codec === undefined ? undefined : await loadCodec(options.codec);
   const logger = options.logger ?? createLogger();
-  installRuntime(logger);
+  installRuntime(logger, options.metrics);
   const taskQueue = options.taskQueue ?? defaultTaskQueue;
   const { connection, namespace } = await connectTemporal();
   let native: NativeConnection | undefined;
@@ -78,14 +81,8 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
       payloadCodecs,
       failureConverterPath: built('./encoded-failures.cjs'),
     };
-    const train = createTrainPorts({
-      connection,
-      namespace,
-      taskQueue,
-      missing,
-      dataConverter,
-      secrets: deps.secrets,
-    });
+    const client = new Client({ connection, namespace, dataConverter });
+    const train = createTrainPorts({ client, connection, taskQueue, missing, secrets: deps.secrets });
     native = await NativeConnection.connect(nativeConnectOptions());
     const worker = await Worker.create({
       connection: native,
@@ -103,7 +100,16 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
       defaultHeartbeatThrottleInterval: '500ms',
     });
     logger.info({ taskQueue, namespace }, 'worker started');
-    await worker.runUntil(ended(options.signal));
+    const over = new AbortController();
+    const counting =
+      options.metrics !== undefined &&
+      countOpen(client, taskQueue, Runtime.instance().metricMeter, logger, over.signal);
+    try {
+      await worker.runUntil(ended(options.signal));
+    } finally {
+      over.abort();
+      await counting;
+    }
     logger.info({ taskQueue }, 'worker stopped');
   } finally {
     await native?.close();
@@ -152,17 +158,28 @@ export const createLogger = (): Logger =>
 let runtimeInstalled = false;
 
 /** The SDK's own log lines become ours: one JSON stream on stderr. */
-function installRuntime(logger: Logger): void {
+function installRuntime(logger: Logger, bindAddress: string | undefined): void {
   if (runtimeInstalled) return;
+  const metrics = bindAddress === undefined ? undefined : { prometheus: { bindAddress } };
+  try {
+    Runtime.install({
+      logger: new DefaultLogger('WARN', ({ level, message, meta }) => {
+        logger[level === 'ERROR' ? 'error' : 'warn']({ ...meta }, message);
+      }),
+      // Its native part would write to stdout.
+      telemetryOptions: { logging: { forward: {} }, metrics },
+      shutdownSignals: [],
+    });
+  } catch (error) {
+    if (bindAddress === undefined) throw error;
+    throw new RollgateError(
+      'USAGE',
+      `metrics cannot be served at ${bindAddress}: ${messageOf(error)}`,
+      'Name an IP address of this machine and a free port, such as 0.0.0.0:9464.',
+      { cause: error },
+    );
+  }
   runtimeInstalled = true;
-  Runtime.install({
-    logger: new DefaultLogger('WARN', ({ level, message, meta }) => {
-      logger[level === 'ERROR' ? 'error' : 'warn']({ ...meta }, message);
-    }),
-    // Its native part would write to stdout.
-    telemetryOptions: { logging: { forward: {} } },
-    shutdownSignals: [],
-  });
 }
 
 function ended(signal: AbortSignal | undefined): Promise<void> {

@@ -72,9 +72,9 @@ export async function releaseTrain({ state: carried, ...documents }: TrainInput)
     watching = undefined;
     // What came meanwhile is not in it.
     if (!decision || state.wanted.revision !== revision || state.outcomes.length !== outcomes) continue;
-    const { status } = state.progress;
+    const listed = JSON.stringify(memoOf(state));
     takeDecision(state, decision);
-    if (state.progress.status !== status) upsertMemo({ status: state.progress.status });
+    if (JSON.stringify(memoOf(state)) !== listed) upsertMemo(memoOf(state));
     showTrain(state);
     for (const action of decision.actions) {
       void outcomeOf(state, action).then((outcome) => {
@@ -92,6 +92,12 @@ export async function releaseTrain({ state: carried, ...documents }: TrainInput)
   const message = `the train is ${events.at(-1)?.text ?? status}`;
   throw ApplicationFailure.create({ type: status, message, nonRetryable: true, details: [shown(state)] });
 }
+
+/** What lists and metrics know of a train without asking it. */
+const memoOf = ({ progress: { status, waits } }: Train) => ({
+  status,
+  needsPerson: waits.some(({ kind }) => kind === 'approval' || kind === 'person'),
+});
 
 async function outcomeOf(
   { id, spec, fleet, packs }: TrainState,

@@ -11,14 +11,16 @@ export function workerCommand(cli: Cli): Command {
   return new Command('worker')
     .description('do the work of runs, until told to stop; several may run at once')
     .option('--artifacts <directory>', 'where runs leave their summaries', 'artifacts')
+    .option('--metrics <ip:port>', 'serve /metrics for Prometheus there: runs and trains that wait')
     .action(
       cli.action(
-        async (run, options: { readonly artifacts: string }) => {
+        async (run, options: { readonly artifacts: string; readonly metrics?: string }) => {
           // Loaded here alone: the other commands need neither the SDK's native part nor the adapters.
           const { runWorker } = await import('../../../worker/index.js');
           await runWorker({
             taskQueue: run.taskQueue,
             artifacts: options.artifacts,
+            metrics: options.metrics,
             plugins: run.plugins,
             codec: run.codec,
             signal: run.context.signal,

@@ -1,0 +1,86 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Client } from '@temporalio/client';
+import { defineSearchAttributeKey, type MetricMeter, SearchAttributeType } from '@temporalio/common';
+import type { Logger } from 'pino';
+import { messageOf, type Phase, searchAttributes, workflowIdOf } from '../core/index.js';
+import { type TrainStatus, trainWorkflowType } from '../core/train/state.js';
+
+const countEveryMs = 15_000;
+
+/** Each has a series from the start, so that an alarm sees 0 become 1. */
+const phases = [
+  'blocked',
+  'paused',
+  'waiting-for-approval',
+  'waiting-for-caller',
+  'waiting-for-window',
+] satisfies Phase[];
+const statuses = ['running', 'waiting', 'waiting-for-person', 'paused', 'halted'] satisfies (
+  TrainStatus | 'waiting-for-person'
+)[];
+
+const phaseKey = defineSearchAttributeKey(searchAttributes.phase, SearchAttributeType.KEYWORD);
+
+/**
+ * Count the runs and trains of a task queue that are in progress, until told to stop. They are counted at Temporal: what a worker
+ * itself knows goes stale when another one takes a run over.
+ */
+export async function countOpen(
+  client: Client,
+  taskQueue: string,
+  meter: MetricMeter,
+  logger: Logger,
+  signal: AbortSignal,
+): Promise<void> {
+  const runs = meter.createGauge(
+    'rollgate_runs',
+    'int',
+    undefined,
+    'Runs in progress, by what they wait for',
+  );
+  const trains = meter.createGauge(
+    'rollgate_trains',
+    'int',
+    undefined,
+    'Release trains in progress, by status',
+  );
+  const counted = meter.createGauge(
+    'rollgate_counted_timestamp_seconds',
+    'int',
+    undefined,
+    'When Temporal last told them',
+  );
+  while (!signal.aborted) {
+    try {
+      const [ofRuns, ofTrains] = [[] as string[], [] as string[]];
+      for await (const open of client.workflow.list({
+        query: "ExecutionStatus = 'Running' AND WorkflowId STARTS_WITH 'rollgate'",
+      })) {
+        if (open.taskQueue !== taskQueue) continue;
+        if (open.type === trainWorkflowType) ofTrains.push(statusIn(open.memo));
+        else if (open.workflowId.startsWith(workflowIdOf('')))
+          ofRuns.push(phaseOf(open.typedSearchAttributes.get(phaseKey)));
+      }
+      for (const phase of [...phases, 'working', 'unknown'])
+        runs.set(ofRuns.filter((p) => p === phase).length, { phase });
+      for (const status of statuses) trains.set(ofTrains.filter((s) => s === status).length, { status });
+      counted.set(Math.floor(Date.now() / 1000));
+    } catch (error) {
+      logger.warn({ reason: messageOf(error) }, 'runs and trains could not be counted');
+    }
+    await delay(countEveryMs, undefined, { signal }).catch((error: unknown) => {
+      if (!signal.aborted) throw error;
+    });
+  }
+}
+
+/** A run without search attributes does not tell its phase to a list. */
+const phaseOf = (phase: string | undefined): string =>
+  phase === undefined ? 'unknown' : (phases.find((waiting) => waiting === phase) ?? 'working');
+
+function statusIn(memo: Record<string, unknown> | undefined): string {
+  const status = statuses.find((known) => known === memo?.['status']) ?? 'running';
+  return memo?.['needsPerson'] === true && ['running', 'waiting'].includes(status)
+    ? 'waiting-for-person'
+    : status;
+}
