@@ -5,7 +5,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import type { MetricCheck } from '../../core/train/spec.js';
 import { keepCondaProgram } from '../../lab/conda-forge.js';
 import { cacheDirectory } from '../../lab/found-program.js';
@@ -39,9 +39,10 @@ beforeAll(async () => {
   await writeFile(join(directory, 'prometheus.yml'), JSON.stringify({ scrape_configs: [job] }));
   prometheus = `http://127.0.0.1:${own}/`;
   server = spawn(program, [`--web.listen-address=127.0.0.1:${own}`], { cwd: directory, stdio: 'ignore' });
-  await expect
-    .poll(async () => (await ask('min(burn)')).verdict, { timeout: 120_000, interval: 500 })
-    .toBe('fine');
+  await vi.waitUntil(async () => (await ask('min(burn)')).verdict === 'fine', {
+    timeout: 120_000,
+    interval: 500,
+  });
 });
 afterAll(async () => {
   if (server?.kill('SIGKILL')) await once(server, 'exit');
