@@ -105,14 +105,18 @@ export default tseslint.config(
   {
     // Workflow code is replayed: nothing in it may read a clock, do I/O or load zod, which the index does.
     files: ['workflows/**/*.ts', 'core/**/*.ts'],
-    ignores: ['core/spec.ts', 'core/train/spec.ts', 'core/index.ts'],
+    ignores: ['core/spec.ts', 'core/spec-kinds.ts', 'core/train/spec.ts', 'core/index.ts'],
     rules: {
       '@typescript-eslint/no-restricted-imports': [
         'error',
         {
           patterns: [
             { regex: '^(node:|zod|pg|pino)', message: 'not in replayed code' },
-            { regex: '/(spec|index)\\.js$', message: 'types alone in replayed code', allowTypeImports: true },
+            {
+              regex: '/(spec|spec-kinds|index)\\.js$',
+              message: 'types alone in replayed code',
+              allowTypeImports: true,
+            },
           ],
         },
       ],

@@ -1,4 +1,4 @@
-/** The typed client: what a release train needs to plan, start, follow and steer upgrades and formations. */
+/** The typed client: plan, start, follow and steer runs and release trains. */
 export { createRollgateClient, type RollgateClient, type RollgateClientOptions } from './rollgate-client.js';
 export type {
   StartDrainInput,
@@ -14,6 +14,11 @@ export type { RejoinOptions } from './drain.js';
 export type { ToldRunState as RunState } from './former-names.js';
 export type { RunHandle, WaitOptions } from './run-handle.js';
 export type { RunFilter, RunListing } from './run-list.js';
+export type { TrainSpecs } from './spec/train-problems.js';
+export type { TrainAsker, TrainHandle } from './train/handle.js';
+export type { TrainListing } from './train/list.js';
+export type { PlannedCluster, TrainPlan } from './train/plan.js';
+export type { ClusterProgress, Train, TrainStatus, TrainWait } from '../core/train/state.js';
 export type { Check } from './diagnose.js';
 export type { WorkerSeen } from './session.js';
 export {
@@ -24,6 +29,7 @@ export {
   checkStorageChange,
   checkSwitch,
   checkTarget,
+  checkTrain,
   loadSpecs,
   parseSpecs,
   SpecError,
@@ -47,6 +53,7 @@ export {
   ClusterGrowthSpec,
   ClusterSpec,
   PipelineSpec,
+  ReleaseTrainSpec,
   StorageChangeSpec,
   StorageMigrationSpec,
   RollingUpgradeSpec,

@@ -1,4 +1,4 @@
-import type { Connection } from '@temporalio/client';
+import { type Connection, WorkflowNotFoundError } from '@temporalio/client';
 import {
   type ClusterFormationSpec,
   type ClusterSpec,
@@ -24,7 +24,7 @@ import {
 import { type Check, diagnose } from './diagnose.js';
 import { drainNode, rejoinNode, type RejoinOptions } from './drain.js';
 import { followRun } from './follow-run.js';
-import { firstRunIdOf, type RunHandle, runToEnd, type WaitOptions } from './run-handle.js';
+import { firstRunIdOf, isOpen, type RunHandle, runToEnd, type WaitOptions } from './run-handle.js';
 import { attributeKeys, isRun, listRuns, type RunFilter, type RunListing } from './run-list.js';
 import {
   announced,
@@ -42,7 +42,12 @@ import {
   type StartSwitchInput,
 } from './run-start.js';
 import { createSessionSource, type WorkerSeen, workersOf } from './session.js';
+import type { TrainSpecs } from './spec/train-problems.js';
 import { asRollgateError } from './temporal-errors.js';
+import { followTrain, getTrain, type TrainHandle } from './train/handle.js';
+import { listTrains, type TrainListing } from './train/list.js';
+import { planTrain, type TrainPlan } from './train/plan.js';
+import { documentsOf, startTrain } from './train/start.js';
 import { requireNoRun, validationOf, type ValidationOptions } from './validation.js';
 
 export interface RollgateClientOptions {
@@ -57,7 +62,7 @@ export interface RollgateClientOptions {
 }
 
 /**
- * Runs and plans of rolling upgrades, version switches, cluster formations and storage migrations, for programs such as release trains. Specs are parsed ones, as
+ * Runs and plans of rolling upgrades, version switches, cluster formations, storage migrations and release trains, for programs. Specs are parsed ones, as
  * {@link loadSpecs} or the zod schemas return them. All methods may throw a RollgateError `TEMPORAL_UNREACHABLE`.
  */
 export interface RollgateClient {
@@ -174,6 +179,26 @@ export interface RollgateClient {
   /** Runs in progress and over, newest first. */
   list(filter?: RunFilter): Promise<readonly RunListing[]>;
   /**
+   * The plan of every cluster of a release train, and when it would have its turn; read-only, as {@link RollgateClient.plan}.
+   *
+   * @throws RollgateError `SPEC_INVALID` where train and clusters do not fit together; `NO_WORKER`
+   */
+  planTrain(input: TrainSpecs): Promise<TrainPlan>;
+  /**
+   * Start a release train. It begins as soon as a worker is there and outlives this process.
+   *
+   * @throws RollgateError `SPEC_INVALID`; `RUN_ALREADY_RUNNING` when a train of its name is in progress
+   */
+  startTrain(input: TrainSpecs): Promise<TrainHandle>;
+  /**
+   * A release train by its name or workflow id: the latest, or the one of `runId`.
+   *
+   * @throws RollgateError `RUN_NOT_FOUND`
+   */
+  getTrain(name: string, runId?: string): Promise<TrainHandle>;
+  /** Release trains in progress and over, newest first; by default 50 at most. */
+  listTrains(filter?: { readonly limit?: number }): Promise<readonly TrainListing[]>;
+  /**
    * One observation of a cluster, made by a worker.
    *
    * @throws RollgateError `NO_WORKER` within seconds when no worker serves the task queue
@@ -236,11 +261,23 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
     }
   };
 
+  const plan: RollgateClient['plan'] = (cluster, upgrade) => {
+    const input: RunInput = { cluster, upgrade };
+    return ask<Plan>('plan', `plan ${cluster.system} to ${upgrade.to}`, input);
+  };
+
+  async function isBusy(cluster: string): Promise<boolean> {
+    const { client } = await sessions.open();
+    try {
+      return isOpen(await client.workflow.getHandle(workflowIdOf(cluster)).describe());
+    } catch (error) {
+      if (error instanceof WorkflowNotFoundError) return false;
+      throw asRollgateError(error, workflowIdOf(cluster));
+    }
+  }
+
   return {
-    plan: (cluster, upgrade) => {
-      const input: RunInput = { cluster, upgrade };
-      return ask<Plan>('plan', `plan ${cluster.system} to ${upgrade.to}`, input);
-    },
+    plan,
 
     start: (input) => begin(announced(input)),
     startSwitch: (input) => begin(announced(input)),
@@ -297,6 +334,14 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
     },
 
     list: (filter = {}) => listRuns(sessions, filter),
+
+    planTrain: (input) => planTrain(input, { plan, isBusy }),
+    startTrain: async (input) => {
+      const documents = documentsOf(input);
+      return followTrain(sessions, input.train.name, await startTrain(await sessions.open(), documents));
+    },
+    getTrain: (name, runId) => getTrain(sessions, name, runId),
+    listTrains: async ({ limit = 50 } = {}) => listTrains(await sessions.open(), limit),
 
     inspect: (cluster) => ask<ClusterView>('inspect', 'look at every node', { cluster }),
     inspectFormation: (cluster, formation) => {

@@ -9,11 +9,8 @@ import {
   type ControlAction,
   type ControlInput,
   type ControlReply,
-  type FormationInput,
   messageOf,
   RollgateError,
-  type RunInput,
-  type RunState,
 } from '../core/index.js';
 import type { ToldRunState } from './former-names.js';
 import { noWorker, requireWorker, type Session, unclaimedTask } from './session.js';
@@ -90,23 +87,43 @@ export interface RunHandle {
   reschedule(input: ControlInput): Promise<ControlReply>;
 }
 
-/** Send a control as an update: it takes effect or is refused with the run's own reason. */
-export async function controlRun(
+export const controlRun = (
   session: Session,
   run: RunKey,
   action: ControlAction,
   input: ControlInput,
+): Promise<ControlReply> =>
+  sendControl(
+    session,
+    { ...run, noun: 'run', status: `rollgate status ${run.cluster}`, list: 'rollgate list' },
+    action,
+    input.step === undefined ? input : { ...input, step: stepOfToday(input.step) },
+  );
+
+/** A run or a train, with the commands that show it and its like. */
+interface Steered extends WorkflowKey {
+  readonly noun: 'run' | 'train';
+  readonly status: string;
+  readonly list: string;
+}
+
+/** Send a control as an update: it takes effect or is refused with the workflow's own reason. */
+export async function sendControl(
+  session: Session,
+  run: Steered,
+  action: string,
+  input: object,
 ): Promise<ControlReply> {
   // The first execution's id keeps a control from reaching a later run of the same cluster.
-  const chain = session.client.workflow.getHandle<RunWorkflow>(run.workflowId, undefined, {
+  const chain = session.client.workflow.getHandle(run.workflowId, undefined, {
     firstExecutionRunId: run.runId,
   });
   try {
     await requireOpen(session, run, action);
     await requireWorker(session);
     return await session.connection.withDeadline(Date.now() + answerMs, () =>
-      chain.executeUpdate<ControlReply, [ControlInput]>(action, {
-        args: [input.step === undefined ? input : { ...input, step: stepOfToday(input.step) }],
+      chain.executeUpdate<ControlReply, [object]>(action, {
+        args: [input],
         updateId: randomUUID(),
       }),
     );
@@ -115,22 +132,22 @@ export async function controlRun(
   }
 }
 
-async function requireOpen(session: Session, run: RunKey, action: ControlAction): Promise<void> {
+async function requireOpen(session: Session, run: Steered, action: string): Promise<void> {
   const latest = await describeLatest(session, run);
   if (isOpen(latest)) return;
   throw new RollgateError(
     'CONTROL_REFUSED',
-    `${action} refused: run ${run.runId} of ${run.workflowId} is over (${latest.status.name.toLowerCase()})`,
-    'rollgate list shows which runs are in progress.',
+    `${action} refused: ${run.noun} ${run.runId} of ${run.workflowId} is over (${latest.status.name.toLowerCase()})`,
+    `${run.list} shows which ${run.noun}s are in progress.`,
   );
 }
 
-function controlError(error: unknown, session: Session, run: RunKey, action: ControlAction): RollgateError {
+function controlError(error: unknown, session: Session, run: Steered, action: string): RollgateError {
   if (error instanceof WorkflowUpdateFailedError) {
     return new RollgateError(
       'CONTROL_REFUSED',
       `${action} refused: ${messageOf(error.cause ?? error)}`,
-      `rollgate status ${run.cluster} shows what the run does and waits for.`,
+      `${run.status} shows what the ${run.noun} does and waits for.`,
       { cause: error },
     );
   }
@@ -143,8 +160,8 @@ function controlError(error: unknown, session: Session, run: RunKey, action: Con
   if (error instanceof WorkflowNotFoundError) {
     return new RollgateError(
       'RUN_NOT_FOUND',
-      `${action}: run ${run.runId} of ${run.workflowId} is over or unknown`,
-      'rollgate list shows which runs are in progress.',
+      `${action}: ${run.noun} ${run.runId} of ${run.workflowId} is over or unknown`,
+      `${run.list} shows which ${run.noun}s are in progress.`,
       { cause: error },
     );
   }
@@ -198,14 +215,14 @@ export async function runToEnd<T>(
   }
 }
 
-/** The workflow of a run, of either kind. */
-export type RunWorkflow = (input: RunInput | FormationInput) => Promise<RunState>;
-
-/** Which run: that of the chain of executions whose first has the id `runId`. */
-export interface RunKey {
-  readonly cluster: string;
+/** Which run or train: that of the chain of executions whose first has the id `runId`. */
+export interface WorkflowKey {
   readonly workflowId: string;
   readonly runId: string;
+}
+
+export interface RunKey extends WorkflowKey {
+  readonly cluster: string;
 }
 
 /** A worker answers within milliseconds; one that was killed is replaced within seconds. */
@@ -224,7 +241,7 @@ export const isOpen = ({ status }: WorkflowExecutionDescription): boolean =>
 /** The newest execution of the run's own chain, also when a later run of the cluster has taken the workflow id. */
 export async function describeLatest(
   session: Session,
-  { workflowId, runId }: RunKey,
+  { workflowId, runId }: WorkflowKey,
 ): Promise<WorkflowExecutionDescription> {
   return session.connection.withDeadline(Date.now() + answerMs, async () => {
     const current = await session.client.workflow.getHandle(workflowId).describe();

@@ -37,6 +37,8 @@ export type { Pause } from './run/pauses.js';
 export * from './run/state.js';
 export * from './run/status.js';
 export * from './spec.js';
+export * from './spec-kinds.js';
+export { ReleaseTrainSpec } from './train/spec.js';
 export * from './switchover/next-step.js';
 export * from './view.js';
 export * from './with-only.js';

@@ -583,18 +583,6 @@ export type NodeDrainSpec = z.infer<typeof NodeDrainSpec>;
 /** What every kind of run has. */
 export type RunSettings = Pick<RollingUpgradeSpec, 'name' | keyof typeof runFields>;
 
-export const kinds = {
-  Cluster: ClusterSpec,
-  RollingUpgrade: RollingUpgradeSpec,
-  VersionSwitch: VersionSwitchSpec,
-  ClusterFormation: ClusterFormationSpec,
-  ClusterGrowth: ClusterGrowthSpec,
-  StorageChange: StorageChangeSpec,
-  StorageMigration: StorageMigrationSpec,
-  Pipeline: PipelineSpec,
-} as const;
-export type Kind = keyof typeof kinds;
-
 export const apiVersion = 'rollgate/v1';
 
 export function nodeSpec(cluster: ClusterSpec, id: string): NodeSpec {

@@ -4,10 +4,9 @@ import { Duration, type FormationStage, formationStages, type RunState } from '.
 
 /** `-f a.yaml -f b.yaml` */
 export const fileOption = (what: string): Option =>
-  new Option('-f, --file <file>', `${what}; repeatable`).argParser<string[]>((file, files) => [
-    ...(Array.isArray(files) ? files : []),
-    file,
-  ]);
+  new Option('-f, --file <file>', `${what}, or a folder of such; repeatable`).argParser<string[]>(
+    (file, files) => [...(Array.isArray(files) ? files : []), file],
+  );
 
 /** `--plugin a.js --plugin b.js`, or `a.js,b.js` as the environment has it */
 export const pluginOption = (): Option =>

@@ -10,22 +10,17 @@ import type {
   StorageChangeSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
-} from '../../core/spec.js';
+} from '../../core/index.js';
 import { documentKinds, type Specs } from './document-kinds.js';
 import { nearestWord } from './problems.js';
+import type { TrainSpecs } from './train-problems.js';
 
 /**
- * One document of a kind that runs on a cluster: the one of this name, or the only one there is; and its cluster.
+ * One document of a kind: the one of this name, or the only one there is.
  * @param other what else may have been meant where there is none
  * @throws USAGE naming those there are
  */
-function choose<D extends { readonly cluster: string }>(
-  { clusters }: Specs,
-  kind: Kind,
-  documents: ReadonlyMap<string, D>,
-  name: string | undefined,
-  other = '',
-): { cluster: ClusterSpec; document: D } {
+function named<D>(kind: Kind, documents: ReadonlyMap<string, D>, name: string | undefined, other = ''): D {
   const { option = '', example = '' } = documentKinds[kind];
   const names = [...documents.keys()];
   const wanted = name ?? (names.length === 1 ? names[0] : undefined);
@@ -51,11 +46,23 @@ function choose<D extends { readonly cluster: string }>(
       near === undefined ? 'name one that is there' : `did you mean "${near}"?`,
     );
   }
+  return document;
+}
+
+/** As {@link named}, of a kind that runs on a cluster; and its cluster. */
+function choose<D extends { readonly name: string; readonly cluster: string }>(
+  { clusters }: Specs,
+  kind: Kind,
+  documents: ReadonlyMap<string, D>,
+  name: string | undefined,
+  other = '',
+): { cluster: ClusterSpec; document: D } {
+  const document = named(kind, documents, name, other);
   const cluster = clusters.get(document.cluster);
   if (!cluster) {
     throw new RollgateError(
       'USAGE',
-      `the Cluster "${document.cluster}" of ${kind} "${wanted}" is not in the files`,
+      `the Cluster "${document.cluster}" of ${kind} "${document.name}" is not in the files`,
       'give the file of the cluster as well',
     );
   }
@@ -174,3 +181,12 @@ export function checkStorageChange(
   const { cluster, document } = choose(specs, 'StorageChange', specs.storageChanges, name);
   return { cluster, storageChange: document };
 }
+
+/**
+ * The release train to run, with all clusters of the files: the one of this name, or the only one there is.
+ * @throws USAGE naming those there are
+ */
+export const checkTrain = (specs: Specs, name?: string): TrainSpecs => ({
+  train: named('ReleaseTrain', specs.trains, name),
+  clusters: [...specs.clusters.values()],
+});

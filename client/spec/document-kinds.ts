@@ -6,11 +6,12 @@ import {
   type Kind,
   kinds,
   type PipelineSpec,
+  type ReleaseTrainSpec,
   type RollingUpgradeSpec,
   type StorageChangeSpec,
   type StorageMigrationSpec,
   type VersionSwitchSpec,
-} from '../../core/spec.js';
+} from '../../core/index.js';
 import {
   clashesIn,
   contradictionsIn,
@@ -20,9 +21,10 @@ import {
   strangersIn,
   strayStages,
 } from './cross-checks.js';
-import type { SourceDocument } from './document-schemas.js';
+import { problemAt, type SourceDocument } from './document-schemas.js';
 import { growthMistakes, listedIn, placed, storageMistakes } from './node-lists.js';
 import type { SpecProblem } from './spec-error.js';
+import { trainProblems } from './train-problems.js';
 
 /** Everything that a set of files says, by `metadata.name`. */
 export interface Specs {
@@ -34,6 +36,7 @@ export interface Specs {
   readonly storageChanges: Map<string, StorageChangeSpec>;
   readonly migrations: Map<string, StorageMigrationSpec>;
   readonly pipelines: Map<string, PipelineSpec>;
+  readonly trains: Map<string, ReleaseTrainSpec>;
 }
 
 /** A document of files, beside what its schema says of it. */
@@ -49,6 +52,8 @@ interface DocumentKind<D> {
   check?(document: SourceDocument, value: D): SpecProblem[];
   /** What does not fit its cluster, or the other documents. */
   fit?(document: SourceDocument, value: D, cluster: ClusterSpec, specs: Specs): SpecProblem[];
+  /** Of one that names no cluster and takes all: what does not fit them. */
+  fitAll?(document: SourceDocument, value: D, clusters: readonly ClusterSpec[]): SpecProblem[];
 }
 
 const table: { readonly [K in Kind]: DocumentKind<z.infer<(typeof kinds)[K]>> } = {
@@ -92,6 +97,14 @@ const table: { readonly [K in Kind]: DocumentKind<z.infer<(typeof kinds)[K]>> } 
     ...{ schema: kinds.Pipeline, kept: 'pipelines', clusters: ['cluster'] },
     ...{ option: '--pipeline', example: 'etcd/pipeline.yaml' },
     fit: (document, pipeline, _cluster, specs) => strayStages(document, pipeline, specs),
+  },
+  ReleaseTrain: {
+    ...{ schema: kinds.ReleaseTrain, kept: 'trains', clusters: [] },
+    ...{ option: '--train', example: 'train/train.yaml' },
+    fitAll: (document, train, clusters) =>
+      trainProblems({ train, clusters }).map(({ path, message, remedy }) =>
+        problemAt(document, ['spec', ...path], { message, remedy }),
+      ),
   },
 };
 

@@ -7,14 +7,16 @@ import {
   ClusterGrowthSpec,
   ClusterSpec,
   type Kind,
+  Labels,
   Name,
   NodeSpec,
   PipelineSpec,
+  ReleaseTrainSpec,
   RollingUpgradeSpec,
   StorageChangeSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
-} from '../../core/spec.js';
+} from '../../core/index.js';
 import { hostSettings, routingSettings } from '../../platforms/settings.js';
 import { systemSettings } from '../../systems/settings.js';
 import type { Plugins } from '../../worker/plugins.js';
@@ -52,7 +54,7 @@ function makeSchemas(plugins: Plugins) {
     );
 
   const clusterOf = (system: string, settings: ZodType) =>
-    ClusterSpec.omit({ name: true }).extend({
+    ClusterSpec.omit({ name: true, labels: true }).extend({
       system: z.literal(system).describe('The data system.'),
       settings: (settings.safeParse({}).success ? settings.prefault({}) : settings).describe(
         `The settings of ${system}.`,
@@ -69,7 +71,11 @@ function makeSchemas(plugins: Plugins) {
     ]),
   );
 
-  return { Cluster: documentOf('Cluster', 'What a cluster is and how to reach it.', cluster), ...runSchemas };
+  const labels = Labels.optional().describe('By them a release train sorts clusters into waves.');
+  return {
+    Cluster: documentOf('Cluster', 'What a cluster is and how to reach it.', cluster, { labels }),
+    ...runSchemas,
+  };
 }
 
 const runSchemas = {
@@ -108,15 +114,28 @@ const runSchemas = {
     'Upgrades of one cluster as one run, one after the other, where one step does not lead to the target.',
     PipelineSpec.omit({ name: true }),
   ),
+  ReleaseTrain: documentOf(
+    'ReleaseTrain',
+    'Bring many clusters to one version, wave by wave, each by a rolling upgrade of its own.',
+    ReleaseTrainSpec.omit({ name: true }),
+  ),
 } as const satisfies Record<Exclude<Kind, 'Cluster'>, ZodType>;
 
-function documentOf<K extends Kind, S extends ZodType>(kind: K, description: string, spec: S) {
+function documentOf<K extends Kind, S extends ZodType>(
+  kind: K,
+  description: string,
+  spec: S,
+  metadata: z.ZodRawShape = {},
+) {
   return z
     .strictObject({
       apiVersion: z.literal(apiVersion).describe('The version of this format.'),
       kind: z.literal(kind).describe(description),
       metadata: z
-        .strictObject({ name: Name.describe(`The name of this ${kind}, unique among its kind.`) })
+        .strictObject({
+          name: Name.describe(`The name of this ${kind}, unique among its kind.`),
+          ...metadata,
+        })
         .describe('How other documents and commands call this one.'),
       spec: spec.describe(description),
     })

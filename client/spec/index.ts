@@ -7,6 +7,7 @@ export {
   checkStorageChange,
   checkSwitch,
   checkTarget,
+  checkTrain,
 } from './choose.js';
 export { adapterSchema, jsonSchema } from './json-schema.js';
 export type { Specs } from './document-kinds.js';

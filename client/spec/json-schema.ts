@@ -1,5 +1,5 @@
 import { z, type ZodType } from 'zod';
-import type { Kind } from '../../core/spec.js';
+import type { Kind } from '../../core/index.js';
 import type { Verb } from '../../systems/program/protocol.js';
 import {
   answers,
@@ -32,6 +32,7 @@ export function jsonSchema(kind?: Kind, plugins: Plugins = noPlugins): JsonSchem
           schemas.StorageChange,
           schemas.StorageMigration,
           schemas.Pipeline,
+          schemas.ReleaseTrain,
         ])
       : schemas[kind];
   const { $schema, ...rest } = z.toJSONSchema(schema, {

@@ -1,13 +1,12 @@
-import { readFile, stat } from 'node:fs/promises';
 import type { ZodType } from 'zod';
-import { RollgateError } from '../../core/index.js';
-import { apiVersion, type ClusterSpec, type Kind, kinds } from '../../core/spec.js';
+import { apiVersion, type ClusterSpec, type Kind, kinds, RollgateError } from '../../core/index.js';
 import { loadPlugins, noPlugins, type Plugins } from '../../worker/plugins.js';
 import { documentKinds, type Specs } from './document-kinds.js';
 import type { SourceDocument } from './document-schemas.js';
 import { documentSchemas, keysThatAreNoText, problemAt, valueAt } from './document-schemas.js';
 import { nearestWord, problemsOfIssue, showValue } from './problems.js';
 import { readDocuments, type Source } from './read-documents.js';
+import { readFiles } from './read-files.js';
 import { SpecError, type SpecProblem } from './spec-error.js';
 
 /**
@@ -21,10 +20,14 @@ export function parseSpecs(sources: readonly Source[], plugins: Plugins = noPlug
   return specs;
 }
 
-/** As {@link parseSpecs}, with the problems beside what could be read. */
+/**
+ * As {@link parseSpecs}, with the problems beside what could be read.
+ * @param isAll false: some file could not be read
+ */
 function collectSpecs(
   sources: readonly Source[],
   plugins: Plugins,
+  isAll = true,
 ): { specs: Specs; problems: SpecProblem[] } {
   const schemas = documentSchemas(plugins);
   const specs: Specs = {
@@ -36,6 +39,7 @@ function collectSpecs(
     formations: new Map(),
     migrations: new Map(),
     pipelines: new Map(),
+    trains: new Map(),
   };
   const problems: SpecProblem[] = [];
   const named = new Map<string, SpecProblem>();
@@ -46,7 +50,8 @@ function collectSpecs(
     key: string;
     fit: (cluster: ClusterSpec) => SpecProblem[];
   }[] = [];
-  let complete = true;
+  const fleets: (() => SpecProblem[])[] = [];
+  let complete = isAll;
   for (const source of sources) {
     const read = readDocuments(source);
     problems.push(...read.problems);
@@ -64,14 +69,15 @@ function collectSpecs(
         ...check(document, schemas[kind]),
       ];
       if (wrong.length === 0) {
-        const value = { name: valueAt(document.value, ['metadata', 'name']), ...specOf(document) };
-        const { schema, kept, clusters, check: more, fit } = documentKinds[kind];
+        const value = { ...partOf(document, 'metadata'), ...partOf(document, 'spec') };
+        const { schema, kept, clusters, check: more, fit, fitAll } = documentKinds[kind];
         const parsed = schema.parse(value);
         wrong.push(...(more?.(document, parsed) ?? []));
         for (const key of clusters) {
           const fits = (cluster: ClusterSpec) => fit?.(document, parsed, cluster, specs) ?? [];
           runs.push({ document, cluster: parsed[key], key, fit: fits });
         }
+        if (fitAll) fleets.push(() => fitAll(document, parsed, [...specs.clusters.values()]));
         (specs[kept] as Map<string, unknown>).set(parsed.name, parsed);
       }
       problems.push(...wrong);
@@ -85,12 +91,14 @@ function collectSpecs(
       return cluster ? run.fit(cluster) : [];
     }),
   );
+  const written = [...named.keys()].filter((key) => key.startsWith('Cluster '));
+  if (complete && written.length === specs.clusters.size) problems.push(...fleets.flatMap((fit) => fit()));
   return { specs, problems };
 }
 
-const specOf = (document: SourceDocument): object => {
-  const spec = valueAt(document.value, ['spec']);
-  return typeof spec === 'object' && spec !== null ? spec : {};
+const partOf = (document: SourceDocument, key: 'metadata' | 'spec'): object => {
+  const part = valueAt(document.value, [key]);
+  return typeof part === 'object' && part !== null ? part : {};
 };
 
 const isKind = (kind: string): kind is Kind => Object.hasOwn(kinds, kind);
@@ -166,7 +174,7 @@ function missingCluster(
 }
 
 /**
- * Read and check files of YAML or JSON documents.
+ * Read and check files of YAML or JSON documents. A folder stands for the `.yaml`, `.yml` and `.json` files in and below it.
  * @param modules plugins, for clusters of systems, hosts and routers from outside; as for {@link loadPlugins}
  * @throws SpecError with SPEC_UNREADABLE or SPEC_INVALID; USAGE when no file is named; PLUGIN_REFUSED
  */
@@ -179,50 +187,8 @@ export async function loadSpecs(files: readonly string[], modules: readonly stri
     );
   }
   const plugins = await loadPlugins(modules);
-  const unreadable: SpecProblem[] = [];
-  const sources: Source[] = [];
-  for (const file of new Set(files)) {
-    try {
-      const { size } = await stat(file);
-      if (size > mostBytes) unreadable.push({ ...whole(file), ...tooLarge(size) });
-      else sources.push({ file, text: await readFile(file, 'utf8') });
-    } catch (error) {
-      unreadable.push({ ...whole(file), ...reasonOf(error) });
-    }
-  }
+  const { sources, unreadable } = await readFiles(files);
   if (unreadable.length === 0) return parseSpecs(sources, plugins);
   // What is wrong in the other files is reported as well, but not what the missing file may hold.
-  const { problems } = collectSpecs(sources, plugins);
-  throw new SpecError([...unreadable, ...problems.filter((p) => p.path !== 'spec.cluster')]);
-}
-
-const whole = (file: string) => ({ file, line: 0, column: 0, path: '', code: 'SPEC_UNREADABLE' }) as const;
-
-/** Far above what a cluster needs; a parser would take minutes for a dump that was named by mistake. */
-const mostBytes = 1024 ** 2;
-
-const tooLarge = (size: number): { message: string; remedy: string } => ({
-  message: `the file has ${(size / 1024 ** 2).toFixed(1)} MiB; one with a cluster or a run has at most 1`,
-  remedy: 'check the path',
-});
-
-function reasonOf(error: unknown): { message: string; remedy: string } {
-  const code = error instanceof Error && 'code' in error ? String(error.code) : 'unknown error';
-  switch (code) {
-    case 'ENOENT':
-      return {
-        message: 'there is no such file',
-        remedy: 'check the path; it is relative to the current directory',
-      };
-    case 'EISDIR':
-      return { message: 'this is a directory', remedy: 'name the files in it' };
-    case 'EACCES':
-    case 'EPERM':
-      return { message: 'this user may not read the file', remedy: 'give the user the right to read it' };
-    default:
-      return {
-        message: `the file cannot be read (${code})`,
-        remedy: 'make the file readable, then try again',
-      };
-  }
+  throw new SpecError([...unreadable, ...collectSpecs(sources, plugins, false).problems]);
 }

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -76,7 +76,9 @@ describe('R-SPEC-2: files', () => {
   test('a file that is not there, and what is wrong in the others', async () => {
     const bad = join(directory, 'bad.yaml');
     writeFileSync(bad, 'kind: Cluster\n');
-    const error: unknown = await loadSpecs([join(directory, 'absent.yaml'), directory, bad]).catch(
+    const empty = join(directory, 'empty');
+    mkdirSync(empty);
+    const error: unknown = await loadSpecs([join(directory, 'absent.yaml'), empty, bad]).catch(
       (e: unknown) => e,
     );
     expect(error).toBeInstanceOf(SpecError);
@@ -84,7 +86,10 @@ describe('R-SPEC-2: files', () => {
       exitCode: 2,
       problems: [
         { code: 'SPEC_UNREADABLE', line: 0, message: 'there is no such file' },
-        { code: 'SPEC_UNREADABLE', message: 'this is a directory' },
+        {
+          code: 'SPEC_UNREADABLE',
+          message: 'there is no .yaml, .yml or .json file in this folder or below it',
+        },
         { code: 'SPEC_INVALID', file: bad, path: 'apiVersion' },
       ],
     });

@@ -1,0 +1,55 @@
+import type { ClusterSpec, ReleaseTrainSpec } from '../../core/index.js';
+import { opennessAt } from '../../core/schedule/openings.js';
+import { type FleetProblem, fleetProblems } from '../../core/train/fleet.js';
+import type { TrainDocuments } from '../../core/train/state.js';
+import { some } from '../../core/train/words.js';
+import { packTrain } from '../../worker/train/packs.js';
+
+/** A train, and the clusters among which it takes its own. */
+export interface TrainSpecs {
+  readonly train: ReleaseTrainSpec;
+  readonly clusters: readonly ClusterSpec[];
+}
+
+/** What keeps a train from ever reaching its end, as far as the documents tell it. */
+export function trainProblems({ train, clusters }: TrainSpecs): FleetProblem[] {
+  const found = fleetProblems(train, clusters);
+  if (found.length > 0) return found;
+  const documents = packTrain(train, clusters);
+  return [...neverOpen(documents), ...tooLarge(documents)];
+}
+
+function neverOpen({ spec, fleet }: TrainDocuments): FleetProblem[] {
+  // A year from now has both clock changes.
+  const isNever = fleet.calendars.map(({ windows }) => {
+    const openness = opennessAt([{ windows: spec.windows }, { windows }], Date.now());
+    return openness.kind === 'closed' && !openness.next;
+  });
+  const names = fleet.clusters.filter((c) => isNever[c.calendar ?? -1]).map((c) => c.name);
+  if (names.length === 0) return [];
+  return [
+    {
+      path: ['windows'],
+      message: `the windows of the train never meet those of ${some(names)}, and both must be open`,
+      remedy: 'Add a window to the train that overlaps theirs, reserves taken off; or leave its windows out.',
+    },
+  ];
+}
+
+/** Temporal takes 2 MiB a payload; the rest is for events, requests, messages and a codec. */
+const mostBytes = 1.5 * 1024 ** 2;
+/** What the train may come to note of one cluster, bytes. */
+const progressBytes = 600;
+
+function tooLarge(documents: TrainDocuments): FleetProblem[] {
+  const count = documents.fleet.clusters.length;
+  const bytes = Buffer.byteLength(JSON.stringify(documents)) + count * progressBytes;
+  if (bytes <= mostBytes) return [];
+  return [
+    {
+      path: ['only'],
+      message: `the packed documents of ${count} clusters and their progress need ${Math.ceil(bytes / 1024)} KiB; Temporal has room for ${mostBytes / 1024}`,
+      remedy: 'Make several trains of it, each with its own only: { labels: … }',
+    },
+  ];
+}

@@ -1,0 +1,54 @@
+import { WorkflowExecutionAlreadyStartedError } from '@temporalio/client';
+import { RollgateError } from '../../core/index.js';
+import { type TrainDocuments, trainIdOf, trainWorkflowType } from '../../core/train/state.js';
+import { counted } from '../../core/train/words.js';
+import { packTrain } from '../../worker/train/packs.js';
+import type { Session } from '../session.js';
+import { writePath } from '../spec/document-schemas.js';
+import { trainProblems, type TrainSpecs } from '../spec/train-problems.js';
+import { asRollgateError } from '../temporal-errors.js';
+
+/** Specs that a program has made have not passed the checks of files. @throws RollgateError `SPEC_INVALID` */
+export function documentsOf(specs: TrainSpecs): TrainDocuments {
+  const { train, clusters } = specs;
+  const names = new Set<string>();
+  for (const { name } of clusters) {
+    if (names.has(name))
+      throw new RollgateError('SPEC_INVALID', `the cluster ${name} is given twice`, 'Keep one of the two.');
+    names.add(name);
+  }
+  const problems = trainProblems(specs);
+  if (problems.length === 0) return packTrain(train, clusters);
+  throw new RollgateError(
+    'SPEC_INVALID',
+    problems.map((p) => `${train.name} ${writePath(['spec', ...p.path])}: ${p.message}`).join('\n'),
+    problems.map((p) => p.remedy).join('\n'),
+  );
+}
+
+/**
+ * @returns the id of the train: that of the first execution
+ * @throws RollgateError `RUN_ALREADY_RUNNING`
+ */
+export async function startTrain(session: Session, documents: TrainDocuments): Promise<string> {
+  const { name, to } = documents.spec;
+  const { system, clusters } = documents.fleet;
+  const workflowId = trainIdOf(name);
+  try {
+    const handle = await session.client.workflow.start(trainWorkflowType, {
+      ...{ workflowId, taskQueue: session.taskQueue, args: [documents] },
+      ...{ workflowIdConflictPolicy: 'FAIL', workflowIdReusePolicy: 'ALLOW_DUPLICATE' },
+      staticSummary: `train ${name}: ${counted(clusters.length, 'cluster')} of ${system} to ${to}`,
+      memo: { to, system, clusters: clusters.length, status: 'running', startedAt: new Date().toISOString() },
+    });
+    return handle.firstExecutionRunId;
+  } catch (error) {
+    if (!(error instanceof WorkflowExecutionAlreadyStartedError)) throw asRollgateError(error, workflowId);
+    throw new RollgateError(
+      'RUN_ALREADY_RUNNING',
+      `the train ${name} is in progress (${workflowId})`,
+      `rollgate train status ${name} shows it; rollgate train update -f … gives it these documents.`,
+      { cause: error },
+    );
+  }
+}

@@ -1,0 +1,25 @@
+import {
+  ClusterFormationSpec,
+  ClusterGrowthSpec,
+  ClusterSpec,
+  PipelineSpec,
+  RollingUpgradeSpec,
+  StorageChangeSpec,
+  StorageMigrationSpec,
+  VersionSwitchSpec,
+} from './spec.js';
+import { ReleaseTrainSpec } from './train/spec.js';
+
+/** The documents that users write, by their `kind`. */
+export const kinds = {
+  Cluster: ClusterSpec,
+  RollingUpgrade: RollingUpgradeSpec,
+  VersionSwitch: VersionSwitchSpec,
+  ClusterFormation: ClusterFormationSpec,
+  ClusterGrowth: ClusterGrowthSpec,
+  StorageChange: StorageChangeSpec,
+  StorageMigration: StorageMigrationSpec,
+  Pipeline: PipelineSpec,
+  ReleaseTrain: ReleaseTrainSpec,
+} as const;
+export type Kind = keyof typeof kinds;

@@ -1,0 +1,121 @@
+import { randomBytes } from 'node:crypto';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterAll, describe, expect, test } from 'vitest';
+import { checkTrain, loadSpecs, parseSpecs, SpecError } from '../../../../client/spec/index.js';
+import { documentsOf } from '../../../../client/train/start.js';
+import { clusterText, fiveClusters, trainExample } from '../../../support/client/train-files.js';
+
+const five = fiveClusters.map((name) => clusterText(name));
+const parse = (train: string, clusters: readonly string[]) =>
+  parseSpecs([
+    { file: 'train.yaml', text: train },
+    ...clusters.map((text, i) => ({ file: `${i}.yaml`, text })),
+  ]);
+
+function problems(train: string, clusters: readonly string[]): string[] {
+  try {
+    parse(train, clusters);
+    return [];
+  } catch (error) {
+    if (!(error instanceof SpecError)) throw error;
+    expect(error.exitCode).toBe(2);
+    return error.problems.map((p) => `${p.file}:${p.line} ${p.path}: ${p.message} → ${p.remedy}`);
+  }
+}
+
+const eightLines = trainExample('train.yaml');
+const windows = (from: string, to: string): string =>
+  `windows: [{ from: '${from}', to: '${to}', timezone: UTC }]`;
+
+describe('R-SPEC-2: the document ReleaseTrain', () => {
+  test('five clusters take eight lines', () => {
+    expect(eightLines.trim().split('\n')).toHaveLength(8);
+    const { fleet } = documentsOf(checkTrain(parse(eightLines, five.toReversed())));
+    expect(fleet.clusters.map((c) => c.name)).toEqual(fiveClusters);
+  });
+
+  test('a fleet is sorted by the labels in the metadata of its clusters', () => {
+    const clusters = [
+      clusterText('big', { team: 'payments', env: 'production', tier: '1', product: 'shop' }),
+      clusterText('tiny', { team: 'payments', env: 'production', tier: '3' }),
+      clusterText('trial', { team: 'payments', env: 'staging' }),
+      clusterText('theirs', { team: 'search' }),
+    ];
+    const { spec, fleet } = documentsOf(checkTrain(parse(trainExample('fleet.yaml'), clusters)));
+    expect(fleet.clusters.map((c) => `${c.wave} ${c.name}`)).toEqual([
+      'canary trial',
+      'small tiny',
+      'rest big',
+    ]);
+    expect(spec).toMatchObject({ deadline: '2027-01-31', notify: [{ slack: 'env:SLACK_WEBHOOK' }, {}] });
+  });
+
+  test('labels in the spec of a cluster are sent to its metadata; its absence from the train is not told besides', () => {
+    expect(
+      problems(eightLines, [clusterText('staging', {}, 'labels: { env: a }'), ...five.slice(1)]),
+    ).toEqual(['0.yaml:10 spec: unknown key "labels" → did you mean metadata.labels?']);
+  });
+
+  test('a label that YAML reads as a number', () => {
+    expect(problems(eightLines, [clusterText('staging', { tier: 3 }), ...five.slice(1)])).toEqual([
+      expect.stringMatching(/metadata\.labels\.tier.* write tier: "3" in quotes/),
+    ]);
+    expect(problems(eightLines.replace('[staging]', '{ tier: 3 }'), five)).toEqual([
+      expect.stringMatching(/^train\.yaml:7 spec\.waves\[0\]\.clusters\.tier.* write tier: "3" in quotes/),
+    ]);
+  });
+
+  test('what does not fit between train and clusters has a file, a line, a key and a remedy', () => {
+    expect(problems(eightLines, [...five.slice(0, 4), clusterText('serach')])).toEqual([
+      expect.stringMatching(/^train\.yaml:7 spec\.waves: no wave takes serach → Add a last wave/),
+      expect.stringMatching(/^train\.yaml:8 spec\.waves\[1\]\.clusters: search has no Cluster document → /),
+    ]);
+    expect(problems(eightLines, [])).toEqual([expect.stringMatching(/no Cluster document.*-f clusters\//)]);
+  });
+
+  test('windows of train and cluster that never meet', () => {
+    const train = `${eightLines}  ${windows('10:00', '12:00')}\n`;
+    const withOwn = (from: string) => [clusterText('staging', {}, windows(from, '14:00')), ...five.slice(1)];
+    expect(problems(train, withOwn('11:59'))).toEqual([]);
+    expect(problems(train, withOwn('12:00'))).toEqual([
+      expect.stringMatching(/^train\.yaml:9 spec\.windows: .* never meet those of staging/),
+    ]);
+  });
+
+  test('specs that a program has made are checked too: twice the same, and more than Temporal takes', () => {
+    const { train, clusters } = checkTrain(parse(eightLines, five));
+    expect(() => documentsOf({ train, clusters: [...clusters, ...clusters] })).toThrow(
+      /staging is given twice/,
+    );
+    const heavy = clusters.map((c) => ({ ...c, settings: { text: randomBytes(250_000).toString('hex') } }));
+    expect(() => documentsOf({ train, clusters: heavy })).toThrow(
+      /5 clusters .* KiB; Temporal has room for 1536/,
+    );
+  });
+});
+
+describe('R-SPEC-1: a folder in place of files', () => {
+  const root = mkdtempSync(join(tmpdir(), 'rollgate-folder-'));
+  afterAll(() => rmSync(root, { recursive: true }));
+
+  test('its documents and those below it, sorted, each once; nothing hidden, and no other files', async () => {
+    const files = {
+      ...{ 'c.yaml': clusterText('c'), 'b/x.yml': clusterText('b'), 'a.json': clusterText('a') },
+      ...{ 'README.md': '# x', '.hidden.yaml': 'x', '.git/x.yaml': 'x', 'c.yaml~': 'x' },
+    };
+    for (const [name, text] of Object.entries(files)) {
+      mkdirSync(dirname(join(root, name)), { recursive: true });
+      writeFileSync(join(root, name), text);
+    }
+    symlinkSync(root, join(root, 'b/circle'));
+    symlinkSync('absent', join(root, 'dangling'));
+    expect([...(await loadSpecs([root, join(root, 'c.yaml')])).clusters.keys()]).toEqual(['a', 'b', 'c']);
+
+    symlinkSync('absent', join(root, 'd.yaml'));
+    await expect(loadSpecs([root])).rejects.toMatchObject({
+      problems: [{ file: join(root, 'd.yaml'), message: 'there is no such file' }],
+    });
+  });
+});
