@@ -1,6 +1,6 @@
 import { Context } from '@temporalio/activity';
 import { answers, healthy, notKnown } from '../core/gates/facts.js';
-import type { ClusterSpec, ClusterView, EffectContext, NodeId } from '../core/index.js';
+import type { ClusterSpec, ClusterView, Drained, EffectContext, NodeId } from '../core/index.js';
 import { findNode, isAnothers, nodeSpec, otherServer, RollgateError, valueOf } from '../core/index.js';
 import { changeLevel } from './change-level.js';
 import type { ActivityDependencies } from './effect.js';
@@ -21,8 +21,12 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       await endLeftProbes(deps, cluster, runId, ctx);
       await Promise.all(cluster.nodes.map((node) => deps.host(node).hold(node, holder, ctx)));
     },
-    releaseData: async ({ cluster, runId }, ctx) => {
-      await Promise.all(cluster.nodes.map((node) => deps.host(node).release(node, runId, ctx)));
+    releaseData: async ({ cluster, runId, timersOnly }, ctx) => {
+      const released = cluster.nodes.map(async (node) => {
+        const host = deps.host(node);
+        await (timersOnly ? host.releaseTimers?.(node, runId, ctx) : host.release(node, runId, ctx));
+      });
+      await Promise.all(released);
     },
 
     createScratch: ({ cluster }, ctx) => deps.system(cluster).scratch.create(cluster, ctx),
@@ -300,13 +304,15 @@ async function drain(
   node: NodeId,
   timeoutMs: number,
   ctx: EffectContext,
-): Promise<void> {
+): Promise<Drained> {
   const spec = nodeSpec(cluster, node);
   const router = deps.router(cluster);
   // A node that is out is drained again: of several routers the last may not have done its part.
   await router.drain(cluster, spec, ctx);
-  await verifyRouting(deps, cluster, node, ['drained', 'not-managed'], ctx);
-  await deps.system(cluster).leadership?.handOver(cluster, node, timeoutMs, ctx);
+  const state = await verifyRouting(deps, cluster, node, ['drained', 'not-managed'], ctx);
+  const { leadership } = deps.system(cluster);
+  await leadership?.handOver(cluster, node, timeoutMs, ctx);
+  return state === 'not-managed' && !leadership ? 'unnoticed' : undefined;
 }
 
 async function verifyRouting(
@@ -315,9 +321,9 @@ async function verifyRouting(
   node: NodeId,
   wanted: readonly string[],
   ctx: EffectContext,
-): Promise<void> {
+): Promise<string> {
   const state = await deps.router(cluster).state(cluster, nodeSpec(cluster, node), ctx);
-  if (wanted.includes(state)) return;
+  if (wanted.includes(state)) return state;
   throw new RollgateError(
     'HOST_UNKNOWN',
     `the router says ${node} is ${state}, not ${wanted.join(' or ')}`,

@@ -9,6 +9,7 @@ import {
   type Host,
   messageOf,
   type NodeSpec,
+  type NotAfter,
   type ProbeRunner,
   RollgateError,
   type Router,
@@ -17,6 +18,7 @@ import {
   type Switchover,
   type VersionSwitchFacet,
 } from '../core/index.js';
+import { requireInTime } from './not-after.js';
 import type { RehearsedActivities } from './rehearsals.js';
 
 /** How often a living effect tells Temporal so, ms: well below the shortest heartbeat timeout. */
@@ -70,7 +72,7 @@ export async function effect<T>(
   }
 }
 
-interface AnyInput {
+interface AnyInput extends NotAfter {
   readonly runId: string;
 }
 type AnyEffect = (input: AnyInput, ctx: EffectContext) => Promise<unknown>;
@@ -81,22 +83,26 @@ type Effects<A> = {
 };
 
 type Made<A, E> = Pick<A, keyof E & keyof A>;
-type Secrets = Pick<ActivityDependencies, 'secrets'>;
+type Needed = Pick<ActivityDependencies, 'secrets' | 'system' | 'router'>;
 
-const asActivities = <A, E>({ secrets }: Secrets, run: typeof effect, effects: E): Made<A, E> =>
+const asActivities = <A, E>(deps: Needed, run: typeof effect, effects: E): Made<A, E> =>
   Object.fromEntries(
     Object.entries(effects as Readonly<Record<string, AnyEffect>>).map(([name, body]) => [
       name,
-      (input: AnyInput) => run(input.runId, secrets, (ctx) => body(input, ctx)),
+      (input: AnyInput) =>
+        run(input.runId, deps.secrets, async (ctx) => {
+          await requireInTime(deps, input, ctx);
+          return body(input, ctx);
+        }),
     ]),
   ) as Made<A, E>;
 
 /** Effects that change nothing, as Temporal calls them; also those that may run twice at the same time. */
-export const looking = <E extends Partial<Effects<Activities>>>(deps: Secrets, effects: E) =>
+export const looking = <E extends Partial<Effects<Activities>>>(deps: Needed, effects: E) =>
   asActivities<Activities, E>(deps, effect, effects);
 
 /** Effects that change something, as Temporal calls them: see {@link change}. Each has its rehearsal in `rehearsals.ts`. */
-export const changing = <E extends Partial<Effects<RehearsedActivities>>>(deps: Secrets, effects: E) =>
+export const changing = <E extends Partial<Effects<RehearsedActivities>>>(deps: Needed, effects: E) =>
   asActivities<RehearsedActivities, E>(deps, change, effects);
 
 /** Details of a failure: `[{ remedy }]`. `final`: not to be tried again, whatever its code says. */

@@ -15,6 +15,7 @@ import {
   valueOf,
 } from '../core/index.js';
 import { planFormation } from '../core/kinds/cluster-formation/plan.js';
+import { withCalendars } from '../core/schedule/in-plans.js';
 import { type ActivityDependencies, changing, looking, needed, sleep } from './effect.js';
 import { pinArtifacts } from './pin-artifacts.js';
 import { observed } from './observed.js';
@@ -57,7 +58,7 @@ export function createFormationReading(deps: ActivityDependencies) {
         observedAt: new Date().toISOString(),
         digest: sha256,
       });
-      return { ...plan, artifacts: pinned.artifacts };
+      return withCalendars({ ...plan, artifacts: pinned.artifacts }, [formation, cluster], Date.now());
     },
   });
 }

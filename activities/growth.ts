@@ -7,6 +7,7 @@ import {
 } from '../core/kinds/cluster-growth/checkpoints.js';
 import type { EffectContext } from '../core/ports/context.js';
 import type { JoiningNode, OfRun } from '../core/run/node-activities.js';
+import { withCalendars } from '../core/schedule/in-plans.js';
 import { nodeSpec } from '../core/spec.js';
 import { valueOf } from '../core/view.js';
 import { withOnly } from '../core/with-only.js';
@@ -18,7 +19,8 @@ import { requireNone } from './rehearsals.js';
 /** The activities of a growth (R-FORM 5). */
 export const createGrowthActivities = (deps: ActivityDependencies) => ({
   ...looking(deps, {
-    makeGrowthPlan: (input, ctx) => makeGrowthPlan(deps, input, ctx),
+    makeGrowthPlan: async (input, ctx) =>
+      withCalendars(await makeGrowthPlan(deps, input, ctx), [input.growth, input.cluster], Date.now()),
 
     rehearseGrowth: async ({ cluster, wanted }, ctx) => {
       const modes = Object.entries(await modesOf(deps, cluster, [...wanted.rebuild, ...wanted.add], ctx));

@@ -6,11 +6,13 @@ import { createGrowthActivities } from './growth.js';
 import { createMigrationChanging, createMigrationReading } from './migration.js';
 import { createReadingActivities } from './reading.js';
 import { createStorageActivities } from './storage.js';
+import { createWindowActivities } from './windows.js';
 
 export { type ActivityDependencies, effectInProgress } from './effect.js';
 
 export const createActivities = (deps: ActivityDependencies): Activities => ({
   ...createReadingActivities(deps),
+  ...createWindowActivities(deps),
   ...createChangingActivities(deps),
   ...createFormationReading(deps),
   ...createFormationChanging(deps),

@@ -10,6 +10,7 @@ import {
 } from '../core/index.js';
 import { withoutAccepted } from '../core/kinds/storage-migration/loss.js';
 import { planMigration } from '../core/kinds/storage-migration/plan.js';
+import { withCalendars } from '../core/schedule/in-plans.js';
 import { awaitStall } from './await-stall.js';
 import { type ActivityDependencies, changing, looking, needed, toFailure } from './effect.js';
 import { seePair } from './plan-facts.js';
@@ -30,7 +31,11 @@ const mostTables = 1000;
 export const createMigrationReading = (deps: ActivityDependencies) =>
   looking(deps, {
     makeMigrationPlan: async ({ pair, migration }, ctx) =>
-      planMigration({ ...(await seePair(deps, pair, ctx)), migration }),
+      withCalendars(
+        planMigration({ ...(await seePair(deps, pair, ctx)), migration }),
+        [migration, pair.source, pair.destination],
+        Date.now(),
+      ),
 
     listTables: async ({ pair, side, direction, from }, ctx) => {
       const tables = await facetOf(deps, pair).tables(pair, side, direction, ctx);

@@ -1,6 +1,7 @@
 import { Context } from '@temporalio/activity';
 import { RollgateError } from '../core/errors.js';
-import { type ArtifactReport, type GateVerdict, nodeSpec } from '../core/index.js';
+import { type ArtifactReport, documentOf, type GateVerdict, nodeSpec } from '../core/index.js';
+import { withCalendars, withCalendarsOfStages } from '../core/schedule/in-plans.js';
 import { awaitGates } from './await-gates.js';
 import { type ActivityDependencies, looking, needed } from './effect.js';
 import { makeDrainPlan, makePipelinePlan, makePlan, makeSwitchPlan } from './make-plan.js';
@@ -23,12 +24,19 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
       return { ...view, obstacles: [...view.obstacles, ...around] };
     },
 
-    makePlan: (input, ctx) => makePlan(deps, input, ctx),
+    makePlan: async (input, ctx) =>
+      withCalendars(await makePlan(deps, input, ctx), [input.upgrade, input.cluster], Date.now()),
 
     makeDrainPlan: (input, ctx) => makeDrainPlan(deps, input, ctx),
-    makeSwitchPlan: (input, ctx) => makeSwitchPlan(deps, input, ctx),
+    makeSwitchPlan: async (input, ctx) =>
+      withCalendars(await makeSwitchPlan(deps, input, ctx), [input.versionSwitch, input.cluster], Date.now()),
 
-    makePipelinePlan: (input, ctx) => makePipelinePlan(deps, input, ctx),
+    makePipelinePlan: async (input, ctx) => {
+      const documents = input.stages.map((s) =>
+        'migration' in s ? [s.migration, s.cluster, s.destination] : [documentOf(s), s.cluster],
+      );
+      return withCalendarsOfStages(await makePipelinePlan(deps, input, ctx), documents, Date.now());
+    },
 
     awaitGates: (input, ctx) => awaitGates(deps, input, ctx, Context.current().info.startToCloseTimeoutMs),
 

@@ -2,6 +2,7 @@ import { planStorageChange } from '../core/kinds/storage-change/plan.js';
 import { changingNodes, type StorageViews } from '../core/kinds/storage-change/run.js';
 import type { EffectContext } from '../core/ports/context.js';
 import type { ChangingNode, StorageFacet } from '../core/ports/storage.js';
+import { withCalendars } from '../core/schedule/in-plans.js';
 import { type ClusterSpec, nodeSpec } from '../core/spec.js';
 import { type ActivityDependencies, changing, looking, needed } from './effect.js';
 import { observed } from './observed.js';
@@ -44,7 +45,8 @@ export function createStorageActivities(deps: ActivityDependencies) {
           system.storage?.inspect(cluster, nodes, ctx),
           look(cluster, nodes, ctx),
         ]);
-        return planStorageChange({ facts, storageChange, prospect, storages });
+        const plan = planStorageChange({ facts, storageChange, prospect, storages });
+        return withCalendars(plan, [storageChange, cluster], Date.now());
       },
       rehearseStorage: ({ cluster, of }, ctx) =>
         requireNone(async () => (await facetOf(cluster).inspect(cluster, [of], ctx)).obstacles, ctx),

@@ -45,7 +45,12 @@ export function wayBack(state: RunState): {
       `Choose one: rollgate upgrade FILE --to ${to} --downgrade`,
     );
   }
-  return { cluster, upgrade: { ...upgrade, name: `back-to-${to}`, to, downgrade: true } };
+  // A rollback waits for no window.
+  const atAnyTime = { windows: undefined, freezes: undefined };
+  return {
+    cluster: { ...cluster, ...atAnyTime },
+    upgrade: { ...upgrade, ...atAnyTime, name: `back-to-${to}`, to, downgrade: true },
+  };
 }
 
 const afterTheEnd = {

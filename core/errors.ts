@@ -55,6 +55,7 @@ export const errorCatalogue = {
   // the run
   REHEARSAL_FAILED: { exit: 1, retryable: false },
   GATE_HELD: { exit: 1, retryable: false },
+  WINDOW_CLOSED: { exit: 1, retryable: false },
   APPROVAL_REJECTED: { exit: 1, retryable: false },
   APPROVAL_EXPIRED: { exit: 1, retryable: false },
   SWITCHOVER_TIMED_OUT: { exit: 1, retryable: false },

@@ -22,6 +22,8 @@ export const examples: Readonly<Record<string, string>> = {
   skip: 'rollgate skip orders --step replace/pg-2',
   rollback: 'rollgate rollback orders --reason latency',
   abort: 'rollgate abort orders',
+  proceed: 'rollgate proceed orders --reason "the fix cannot wait until Tuesday"',
+  reschedule: 'rollgate reschedule orders -f cluster.yaml -f upgrade.yaml',
   grow: 'rollgate grow cluster.yaml --add pg-2 pg-3',
   'change-storage': 'rollgate change-storage cluster.yaml --directory /srv/fast/orders --checksums',
   drain: 'rollgate drain -f cluster.yaml pg-2',

@@ -11,6 +11,7 @@ import { explainCommand } from './commands/explain.js';
 import { formCommand } from './commands/form.js';
 import { changeStorageCommand, growCommand } from './commands/grow.js';
 import { hostAccessCommand } from './commands/host-access.js';
+import { rescheduleCommand } from './commands/reschedule.js';
 import { listCommand, reportCommand, statusCommand, watchCommand } from './commands/runs.js';
 import { migrateCommand, planCommand, startCommand } from './commands/start.js';
 import { upgradeCommand } from './commands/upgrade.js';
@@ -85,7 +86,7 @@ export function buildProgram(context: CliContext): { program: Command; cli: Cli 
       reportCommand(cli),
       explainCommand(cli),
     ],
-    'Steer a run:': plainControls.map((action) => controlCommand(cli, action)),
+    'Steer a run:': [...plainControls.map((action) => controlCommand(cli, action)), rescheduleCommand(cli)],
     'Nodes and members:': [
       growCommand(cli),
       changeStorageCommand(cli),

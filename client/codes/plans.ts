@@ -24,6 +24,11 @@ export const ofPlans: Codes = {
     means: 'Two nodes take writes.',
     help: 'Find out which one clients have written to, and rebuild the other as its replica.',
   },
+  WINDOWS_NEVER_MEET: {
+    means: 'The windows of the run and those of its cluster are not open together once in a year.',
+    help: 'Let them overlap by more than their `reserve`, or leave one of them out.',
+    see: 'docs/windows.md',
+  },
   CUT_OFF: {
     means: 'A run has stopped nodes and not brought them back: it goes on still, or it was terminated.',
     help: 'Let it end. If it was terminated, start the same upgrade again: it brings them back first.',

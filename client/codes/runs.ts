@@ -229,6 +229,12 @@ export const ofRuns: Readonly<Record<ErrorCode, Explained>> = {
     help: 'Remove the cause, then `rollgate retry`; or `rollgate rollback`.',
     see: 'docs/operate.md#a-gate-is-not-met',
   },
+  WINDOW_CLOSED: {
+    means:
+      'The first change of a step came to a worker after its window had closed, and was not made. Only the history in Temporal shows this: it is no failure of the run.',
+    help: 'Nothing: the run waits for the next window. `rollgate proceed` lets the step begin at once.',
+    see: 'docs/windows.md',
+  },
   APPROVAL_REJECTED: {
     means: 'Somebody has refused the step that waited for approval.',
     help: '`rollgate retry` asks again; `rollgate rollback` goes back.',

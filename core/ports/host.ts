@@ -158,6 +158,8 @@ export interface Host {
   hold(node: NodeSpec, holder: Holder, ctx: EffectContext): Promise<void>;
   /** The run works on it no more. Idempotent. */
   release(node: NodeSpec, runId: string, ctx: EffectContext): Promise<void>;
+  /** The run waits for long: what `hold` has stopped on the machine runs again, until the next `hold`. Idempotent. */
+  releaseTimers?(node: NodeSpec, runId: string, ctx: EffectContext): Promise<void>;
   /** What of the host forbids a run on its node, besides the node itself, e.g. who else restarts it. */
   obstacles?(
     node: NodeSpec,

@@ -22,6 +22,7 @@ import type { Backup, Member, SeedSnapshot, StandaloneView } from '../ports/data
 import type { DataMode, ModeRecord } from '../ports/host.js';
 import type { ProbePlace } from '../ports/probe.js';
 import type { RoutingState } from '../ports/router.js';
+import type { Calendar } from '../schedule/calendar.js';
 import type {
   ClusterFormationSpec,
   ClusterSpec,
@@ -42,6 +43,24 @@ export interface Target {
   readonly cluster: ClusterSpec;
   readonly runId: string;
 }
+
+/** Of the first change of a step that disturbs clients. */
+export interface NotAfter {
+  /** When its window closes, ms since 1970: from then on it refuses with `WINDOW_CLOSED`. Absent: it is never late. */
+  readonly notAfter?: number;
+}
+
+/** Whether a step may begin now. `opens` absent: not within a year; `at` is ms since 1970, `text` for people. */
+export type CalendarLook =
+  | ({ readonly kind: 'open' } & NotAfter)
+  | {
+      readonly kind: 'closed';
+      readonly why: string;
+      readonly opens?: { readonly at: number; readonly text: string };
+    };
+
+/** `unnoticed`: no router has the node, and it hands nothing over, so its clients are where they were. */
+export type Drained = 'unnoticed' | undefined;
 
 export type GateWait = {
   readonly verdicts: readonly GateVerdict[];
@@ -108,6 +127,10 @@ export interface ReadingActivities extends NodeReadingActivities {
   ): Promise<GateWait>;
   /** Returns when writers have waited too long, when more is known of why, and when they go on. */
   watchWriters(input: Target & { known?: Stall }): Promise<WatchedWriters>;
+  /** By the clock of the worker, and its rules of time zones. */
+  lookAtCalendars(input: { runId: string; calendars: readonly Calendar[] }): Promise<CalendarLook>;
+  /** Returns who leads and who follows whom, in words, as soon as that is not what is `known`. */
+  watchPrimaries(input: Target & { known?: string; pollMs: number }): Promise<string>;
   verifyArtifact(input: Target & { node: NodeId; version: string }): Promise<GateVerdict>;
   /** What the router says of the node now. */
   readRouting(input: Target & { node: NodeId }): Promise<RoutingState>;
@@ -131,7 +154,8 @@ export interface ReadingActivities extends NodeReadingActivities {
 export interface ChangingActivities extends NodeChangingActivities {
   /** No run of another cluster name works on the same data from here on. */
   holdData(input: Target): Promise<void>;
-  releaseData(input: Target): Promise<void>;
+  /** `timersOnly`: the data stays the run's, and only the machines' own updates may run again. */
+  releaseData(input: Target & { timersOnly?: true }): Promise<void>;
   createScratch(input: Target): Promise<void>;
   dropScratch(input: Target): Promise<void>;
   /** `also`: a second cluster to which the writes may move; the probe follows them as an ordinary client. */
@@ -144,7 +168,7 @@ export interface ChangingActivities extends NodeChangingActivities {
     input: Target & { token: string; from: NodeId; on: readonly NodeId[]; timeoutMs: number; pollMs: number },
   ): Promise<GateVerdict>;
   /** @param input.timeoutMs for the node to hand over the further groups that it leads */
-  drainNode(input: Target & { node: NodeId; timeoutMs?: number }): Promise<void>;
+  drainNode(input: Target & { node: NodeId; timeoutMs?: number }): Promise<Drained>;
   /** @param input.staysOut it may lead again, and gets no clients */
   restoreNode(input: Target & { node: NodeId; staysOut?: true }): Promise<void>;
   borrowSetting(input: Target & { borrowed: BorrowedSetting }): Promise<void>;

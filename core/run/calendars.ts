@@ -1,6 +1,6 @@
 import type { RunState } from '../kinds/registry.js';
 import { clusterOfRun } from '../pipeline/chapter.js';
-import { calendarOf, type RunCalendars } from '../schedule/calendar.js';
+import { type Calendar, calendarOf, isAlwaysOpen, type RunCalendars } from '../schedule/calendar.js';
 import { documentOf } from './documents.js';
 
 /** The windows and freezes that hold now. A later stage of a pipeline may be of another cluster, which keeps its own. */
@@ -10,4 +10,11 @@ export function ownCalendars(state: RunState): RunCalendars {
     run: told?.run ?? calendarOf(documentOf(spec)),
     cluster: told && run.cluster === clusterOfRun(state) ? told.cluster : calendarOf(spec.cluster),
   };
+}
+
+/** Those that are not always open; all must be. A migration disturbs the clients of two clusters. */
+export function calendarsOf(state: RunState): Calendar[] {
+  const { run, cluster } = ownCalendars(state);
+  const others = 'destination' in state.spec ? [calendarOf(state.spec.destination)] : [];
+  return [run, cluster, ...others].filter((calendar) => !isAlwaysOpen(calendar));
 }

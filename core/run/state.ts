@@ -181,6 +181,16 @@ export interface Stall {
   readonly relief?: WaitingWriter['relief'];
 }
 
+/** A time for which windows or freezes have held a step. Times are ISO 8601. */
+export interface WindowWait {
+  readonly step: StepId;
+  readonly why: string;
+  readonly from: string;
+  to?: string;
+  /** Probe and update timers were given back for it. */
+  rested?: true;
+}
+
 /** What the state of every run has. */
 export interface RunRecord {
   readonly schemaVersion: 1;
@@ -199,6 +209,12 @@ export interface RunRecord {
   calendars?: RunCalendars;
   /** The step that a person has told not to wait for its window. */
   proceeding?: StepId;
+  /** The latest hundred. */
+  waits?: readonly WindowWait[];
+  /** Since when the probe is stopped, and the machines' update timers run, because the run waits. ISO 8601. */
+  restingSince?: string;
+  /** The step whose burn-in was over when it began to wait for its window. */
+  burntIn?: StepId;
   plan?: Plan;
   direction: 'forward' | 'back';
   /** The step in progress. */

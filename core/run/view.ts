@@ -335,13 +335,19 @@ export function writesText(writes: NonNullable<RunState['writes']>): string {
 
 function leftOver(state: RunState): ViewLine[] {
   const over = state.status.kind === 'ended';
+  const rests = !over && state.restingSince !== undefined;
   return [
-    ...state.borrowed.map((b) =>
-      line(
-        `${over ? 'STILL BORROWED' : 'borrowed'} ${b.id}; give back: ${b.giveBack}`,
-        over ? 'bad' : 'plain',
+    ...(rests
+      ? [line(`given back since ${state.restingSince ?? ''}, until it goes on: probe and update timers`)]
+      : []),
+    ...state.borrowed
+      .filter((b) => !rests || b.kind !== 'probe')
+      .map((b) =>
+        line(
+          `${over ? 'STILL BORROWED' : 'borrowed'} ${b.id}; give back: ${b.giveBack}`,
+          over ? 'bad' : 'plain',
+        ),
       ),
-    ),
     ...chaptersOf(state)
       .flatMap((chapter) => chapter.leftUndone)
       .map((l) => line(`LEFT UNDONE ${l.what}: ${l.error}; undo: ${l.command}`, 'bad')),

@@ -1,6 +1,6 @@
 import { DateTime } from 'luxon';
 import type { FreezeSpec, WindowSpec } from '../spec.js';
-import { type Calendar, timeZoneOf } from './calendar.js';
+import type { Calendar } from './calendar.js';
 
 /*
  * For activities alone: the rules of time zones are those of the worker that is asked. Times are ms since 1970.
@@ -22,8 +22,10 @@ const horizonMs = 366 * dayMs;
 
 /** Whether a step may begin now by all of these calendars, and if not, when. */
 export function opennessAt(calendars: readonly Calendar[], now: number): Openness {
+  const zoneOf = (own: Calendar): string =>
+    [own, ...calendars].find((c) => c.windows)?.windows?.[0]?.timezone ?? 'UTC';
   const freezes = calendars.flatMap((own) =>
-    (own.freezes ?? []).map((freeze) => frozen(freeze, timeZoneOf([own, ...calendars]))),
+    (own.freezes ?? []).map((freeze) => frozen(freeze, zoneOf(own))),
   );
   const windows = calendars.flatMap((c) => (c.windows ? [c.windows] : []));
   const frozenAt = (time: number) => freezes.find((f) => f.from <= time && time < f.to);

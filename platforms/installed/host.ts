@@ -110,6 +110,10 @@ export function createInstalledHost({
       await releaseRestarts(machine, ctx);
       await removeHolder(machine, ctx);
     },
+    async releaseTimers(node, runId, ctx) {
+      const machine = machineOf(node);
+      if ((await holder(machine, ctx))?.runId === runId) await releaseRestarts(machine, ctx);
+    },
     async obstacles(node, launch, artifacts, ctx) {
       const machine = machineOf(node);
       const rights = look(() => missingRights(machine, rootCommands(machine, artifacts), ctx));

@@ -18,8 +18,9 @@ export function modelHost(model: Model): Host {
     },
     claim: () => Promise.resolve(),
     holder: () => Promise.resolve(undefined),
-    hold: () => Promise.resolve(),
-    release: () => Promise.resolve(),
+    hold: ({ id }) => Promise.resolve(void model.timersStopped.add(id)),
+    release: ({ id }) => Promise.resolve(void model.timersStopped.delete(id)),
+    releaseTimers: ({ id }) => Promise.resolve(void model.timersStopped.delete(id)),
     verifyArtifact: (node, version, artifact) =>
       Promise.resolve({
         node: node.id,

@@ -115,6 +115,10 @@ export class Model {
   comparesHosts = true;
   /** Called before each effect; may throw to make it fail. */
   onEffect: (effect: string) => void | Promise<void> = () => undefined;
+  /** Called when a worker takes a task from its queue; may change what the task says. */
+  onTask: (name: string, input: { notAfter?: number }) => void | Promise<void> = () => undefined;
+  /** Nodes on whose machines the update timers are stopped. */
+  readonly timersStopped = new Set<string>();
   /** Called when an effect has happened; may throw so that nobody learns of it. */
   afterEffect: (effect: string) => void | Promise<void> = () => undefined;
   readonly levels: ModelLevels | undefined;
@@ -127,6 +131,10 @@ export class Model {
   readonly disks: ModelDisks = newDisks();
   /** `routing` of its cluster file. */
   routing: { readonly kind: string } = { kind: 'none' };
+  /** No router has its nodes. */
+  unrouted = false;
+  /** Windows and freezes of its cluster file. */
+  calendar: Pick<ClusterSpec, 'windows' | 'freezes'> = {};
   /** Who writes and waits; `undefined`: nobody looks. */
   waiting: WaitingWriter[] | undefined;
   /** Of a router that can hold them: where they write, whether they wait, and whom alone it can send them to. */
@@ -327,6 +335,7 @@ export class Model {
       name,
       system: 'model',
       routing: this.routing,
+      ...this.calendar,
       nodes: this.nodes.map((n, i) => ({
         id: n.id,
         group: n.group,
@@ -437,12 +446,13 @@ export function modelDependencies(model: Model, ledger: Partial<WriteLedger> = {
 function modelRouter(model: Model): Router {
   return {
     drain: async (_cluster, node) => {
-      if (model.node(node.id).routed)
+      if (!model.unrouted && model.node(node.id).routed)
         await model.effect(`drain ${node.id}`, () => (model.node(node.id).routed = false));
     },
     restore: (_cluster, node) =>
       model.effect(`restore ${node.id}`, () => (model.node(node.id).routed = true)),
-    state: (_cluster, node) => Promise.resolve(model.node(node.id).routed ? 'routed' : 'drained'),
+    state: (_cluster, node) =>
+      Promise.resolve(model.unrouted ? 'not-managed' : model.node(node.id).routed ? 'routed' : 'drained'),
     ...(model.clients && holding(model, model.clients)),
   };
 }

@@ -68,7 +68,8 @@ const failureOf = ({ name, chapter }: StageRow): string[] => {
 };
 
 const waitingOf = ({ name, chapter }: StageRow): string[] => {
-  const waiting = chapter?.summary.waiting;
+  const { waiting, waitingForWindow } = chapter?.summary ?? {};
+  if (waitingForWindow) return [`${name}: ${waitingForWindow.text}`];
   return waiting
     ? [
         `${name}: for the approval of ${waiting.step} (${waiting.title}) until ${formatTime(waiting.expiresAt)} UTC`,

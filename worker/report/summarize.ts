@@ -1,6 +1,6 @@
 import { type FormationRunState, migrationIn, type NodeProgress, type RunState } from '../../core/index.js';
 import { kindOfSpec } from '../../core/kinds/registry.js';
-import { endedAtOf, failedWith, outcomeOf, phaseOf, waitsFor } from '../../core/run/status.js';
+import { endedAtOf, failedWith, outcomeOf, phaseOf, waitsFor, windowAwaited } from '../../core/run/status.js';
 import { gapOfSwitchover, measurementOf, migrationOf, writesOf } from './summarize-writes.js';
 import type { Summary } from './summary-schema.js';
 
@@ -60,6 +60,8 @@ export function summarize(state: RunState): Summary {
       causes: state.stall.causes.map(({ code, message, remedy }) => ({ code, message, remedy })),
     },
     waiting: waitsFor(state),
+    waitingForWindow: windowAwaited(state),
+    windowWaits: state.waits,
     decisions: state.decisions,
     borrowed: state.borrowed,
     leftUndone: state.leftUndone,

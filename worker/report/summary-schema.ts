@@ -395,6 +395,30 @@ export const Summary = z.strictObject({
     .strictObject({ step: z.string(), title: z.string(), since: Time, expiresAt: Time })
     .optional()
     .describe('The approval that is waited for.'),
+  waitingForWindow: z
+    .strictObject({
+      step: z.string(),
+      title: z.string(),
+      since: Time,
+      why: z.string(),
+      opensAt: Time.optional(),
+      text: z.string(),
+    })
+    .optional()
+    .describe('The step that waits for a window, or for the end of a freeze.'),
+  windowWaits: z
+    .array(
+      z.strictObject({
+        step: z.string(),
+        why: z.string(),
+        from: Time,
+        to: Time.optional(),
+        rested: z.literal(true).optional(),
+      }),
+    )
+    .readonly()
+    .optional()
+    .describe('When windows and freezes have held a step. rested: the probe was stopped for that time.'),
   decisions: z.array(
     z.strictObject({
       action: z.string(),

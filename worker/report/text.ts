@@ -24,6 +24,7 @@ import {
 import { cutLines, formatLossWindow, formatSide, migrationLines, moveLines } from './migration-text.js';
 import { formatGapOf, formatSwitchover, nodesByShard, shardsOf } from './shards.js';
 import type { Summary } from './summary-schema.js';
+import { windowLines } from './window-waits.js';
 
 const labelWidth = 11;
 
@@ -41,6 +42,7 @@ export function renderText(summary: Summary): string {
     failure('failure', summary.failure),
     failure('cause', summary.cause),
     labelled('waiting', waiting(summary)),
+    labelled('windows', windowLines(summary)),
     nodes(summary),
     labelled('compared', comparisonsIn(summary.gates)),
     labelled('formation', formationLines(summary)),

@@ -5,7 +5,7 @@ import type { FormationView } from '../../core/run/activities.js';
 import { failedWith } from '../../core/run/status.js';
 import { valueOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';
-import { type Answer, approvalFor, attempt, attemptApproved } from '../engine/attempt.js';
+import { type Answer, approvalFor, attempt, attemptDisturbing } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failStep } from '../engine/failure.js';
 import { finish } from '../engine/finish.js';
@@ -35,10 +35,14 @@ export async function clusterFormation(input: FormationInput): Promise<RunState>
 
 function createRun(input: FormationInput): FormationRun {
   const { cluster, formation, stages } = input;
-  return runOf(input.state ?? begin(input), { goBack, giveUp, isResumable: true }, (state) => ({
+  return runOf(input.state ?? begin(input), { goBack, giveUp, isHalfDone, isResumable: true }, (state) => ({
     ...{ cluster, formation, stages, state },
   }));
 }
+
+/** From the stop of the standalone until the seed serves, clients have nobody. */
+const isHalfDone = ({ state }: FormationRun): boolean =>
+  ['preparing', 'seeded'].includes(state.formation.mode);
 
 function begin({ cluster, formation, stages }: FormationInput): FormationRunState {
   const fresh = newState<FormationRunState>({ cluster, formation, stages });
@@ -102,7 +106,7 @@ function take(
 ): Promise<Answer> {
   const id = `${next.stage}/${next.node}`;
   const title = titles[next.stage](next.node);
-  return attemptApproved(run, id, title, next.node, async () => {
+  return attemptDisturbing(run, id, title, next.node, async () => {
     switch (next.stage) {
       case 'init':
         return initSeed(run);

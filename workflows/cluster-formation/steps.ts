@@ -2,7 +2,7 @@ import { endGates, serveGates } from '../../core/gates/of-step.js';
 import type { FormationRunState } from '../../core/kinds/cluster-formation/run.js';
 import { comparesCopies } from '../../core/plan/capabilities.js';
 import type { DataMode } from '../../core/ports/host.js';
-import type { FormationView } from '../../core/run/activities.js';
+import type { FormationView, NotAfter } from '../../core/run/activities.js';
 import type { NodeId } from '../../core/view.js';
 import { act } from '../engine/activities.js';
 import { now } from '../engine/failure.js';
@@ -11,6 +11,7 @@ import { focus, membersOf } from '../engine/loop.js';
 import { publish } from '../engine/publish.js';
 import { addEvent, progressOf, setStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
+import { begin } from '../engine/windows.js';
 import { addMember, moveLeader, otherVoters, takeOutMember } from '../nodes/membership.js';
 
 export type FormationRun = Run<FormationRunState>;
@@ -19,6 +20,7 @@ export type FormationRun = Run<FormationRunState>;
 async function reach(
   run: FormationRun,
   milestone: { name: string; mode: DataMode; from: readonly DataMode[]; next: string; node?: NodeId },
+  limit: NotAfter = {},
 ): Promise<void> {
   const {
     formation: state,
@@ -35,6 +37,7 @@ async function reach(
     from: milestone.from,
     checkpoint: milestone.name,
     resumeHint,
+    ...limit,
   });
   if (node === spec.seed) {
     state.mode = milestone.mode;
@@ -62,8 +65,10 @@ export async function initSeed(run: FormationRun): Promise<void> {
   const { seed, version } = spec;
   const { timeouts, poll } = run.settings;
   focus(run, [seed]);
-  setStatus(run, seed, 'draining');
-  await reach(run, { ...preparing, name: 'mode-preparing-written' });
+  await begin(run, seed, (limit) => {
+    setStatus(run, seed, 'draining');
+    return reach(run, { ...preparing, name: 'mode-preparing-written' }, limit);
+  });
   await act('stopStandalone', `stop the standalone ${seed}`, {
     ...run.target,
     ...{ seed, timeoutMs: timeouts.stop, pollMs: poll },

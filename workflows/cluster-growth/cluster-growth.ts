@@ -4,7 +4,7 @@ import type { Plan } from '../../core/plan/plan.js';
 import type { ClusterView, NodeId } from '../../core/view.js';
 import { withOnly } from '../../core/with-only.js';
 import { act } from '../engine/activities.js';
-import { type Answer, approvalFor, attempt, attemptApproved } from '../engine/attempt.js';
+import { type Answer, approvalFor, attempt, attemptDisturbing } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failStep } from '../engine/failure.js';
 import { finish, verifyEnd } from '../engine/finish.js';
@@ -111,7 +111,7 @@ function forward(run: GrowthRun, view: ClusterView): Promise<Answer> | undefined
   const { open } = run.state;
   const [node] = open;
   if (node === undefined) return proveRestarts(run, view);
-  return attemptApproved(run, `${howOf(run, node)}/${node}`, `Let ${node} join`, node, async () => {
+  return attemptDisturbing(run, `${howOf(run, node)}/${node}`, `Let ${node} join`, node, async () => {
     await join(run, node);
     open.shift();
   });

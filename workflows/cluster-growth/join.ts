@@ -3,11 +3,13 @@ import type { GrowthRunState } from '../../core/kinds/cluster-growth/run.js';
 import type { JoiningNode } from '../../core/run/node-activities.js';
 import type { NodeId } from '../../core/view.js';
 import { act, actLong } from '../engine/activities.js';
+import { Deferred } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
 import { focus } from '../engine/loop.js';
 import { addEvent, progressOf, setStatus } from '../engine/record.js';
 import { interruptible, type Run, targetWith } from '../engine/run.js';
 import { push, settle } from '../engine/saga.js';
+import { begin } from '../engine/windows.js';
 import { borrowRouting, rejoin } from '../nodes/replace.js';
 import { inPlace } from '../nodes/restarts.js';
 
@@ -96,11 +98,24 @@ function rehearse(run: GrowthRun, version: string): Promise<void> {
 
 async function fill(run: GrowthRun, node: NodeId, version: string): Promise<void> {
   const input = { ...run.target, ...joinerOf(run, node) };
-  push(run, { id: joinerId(node), kind: 'withdraw-node', node });
-  setStatus(run, node, 'joining');
-  // A router would send it clients as soon as it answers, however far behind it is.
-  await act('drainNode', `keep clients away from ${node}`, { ...run.target, node });
-  noteKept(run, node, await act('clearNode', `leave ${node} stopped and without data`, input));
+  try {
+    await begin(run, node, async (limit) => {
+      push(run, { id: joinerId(node), kind: 'withdraw-node', node });
+      setStatus(run, node, 'joining');
+      // A router would send it clients as soon as it answers, however far behind it is.
+      const drained = await act('drainNode', `keep clients away from ${node}`, {
+        ...run.target,
+        ...limit,
+        node,
+      });
+      const what = `leave ${node} stopped and without data`;
+      noteKept(run, node, await act('clearNode', what, { ...input, ...(drained === 'unnoticed' && limit) }));
+    });
+  } catch (error) {
+    // A node that is to be made anew has its data still.
+    if (error instanceof Deferred) settle(run, joinerId(node));
+    throw error;
+  }
   if (run.state.plan?.growth?.install.includes(node) === true)
     await act('installArtifact', `install ${version} on ${node}`, { ...run.target, node, version });
   addEvent(run, 'step', `${node} gets its data`, node);

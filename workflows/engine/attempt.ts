@@ -3,12 +3,15 @@ import type { PlanStep } from '../../core/plan/plan.js';
 import type { NodeStatus } from '../../core/run/state.js';
 import { failedWith } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
-import { failureOf, Interrupted, now, Overtaken } from './failure.js';
+import { writesFirst } from './attend.js';
+import { Deferred, failureOf, Interrupted, now, Overtaken } from './failure.js';
 import { addEvent, setStatus } from './record.js';
+import { wakeIfItCan } from './rest.js';
 import type { Run, Unblock } from './run.js';
 import { awaitApproval, awaitUnblock } from './safe-point.js';
 import { compensate } from './saga.js';
 import { setFailure } from './status.js';
+import { awaitWindow, isProceeding } from './windows.js';
 import { letWritersGo } from './writers.js';
 
 /** Attempts that only look: they are no steps, unless the plan has them as such. */
@@ -46,7 +49,9 @@ export async function attempt(
   if (isStep) state.steps.push(progress);
   try {
     if (id === 'prepare' && planned?.approval === true) await awaitApproval(run, id, planned.title);
+    if (isStep && state.direction === 'back') await wakeIfItCan(run);
     const found = await body();
+    if (isProceeding(state, id)) state.proceeding = undefined;
     progress.endedAt = now();
     progress.result = 'done';
     state.step = undefined;
@@ -55,7 +60,12 @@ export async function attempt(
   } catch (error) {
     progress.endedAt = now();
     progress.result = resultOf(error);
+    // The step has not begun yet.
+    if (error instanceof Deferred) state.steps = state.steps.filter((s) => s !== progress);
+    if (!(error instanceof Overtaken)) state.proceeding = undefined;
     return await afterFailure(run, error, at);
+  } finally {
+    run.unbegun = undefined;
   }
 }
 
@@ -100,7 +110,7 @@ async function afterFailure(
   };
   const overtaken = overtakenBy(run, error);
   if (overtaken !== undefined) {
-    addEvent(run, 'step', overtaken);
+    if (overtaken !== '') addEvent(run, 'step', overtaken);
     if (!stopped) await putBack();
     return 'done';
   }
@@ -131,15 +141,6 @@ async function afterFailure(
     return 'done';
   }
   return (await turn(run)) ? 'done' : 'abort';
-}
-
-/** An operator may take a day; clients do not wait for that. */
-async function writesFirst(run: Run): Promise<void> {
-  try {
-    await run.procedure.settle?.(run);
-  } catch (error) {
-    addEvent(run, 'failure', failureOf(error).message);
-  }
 }
 
 /** Why the step does not fit the cluster any more: the next turn decides from how the cluster is now. */
@@ -190,3 +191,10 @@ export async function attemptApproved(
   if (run.state.steps.at(-1)?.result === 'done') run.state.steps.pop();
   return answer;
 }
+
+/** The next step, of those that disturb clients: once it is approved, and then in a window. */
+export const attemptDisturbing: typeof attemptApproved = (run, id, title, node, body) =>
+  attemptApproved(run, id, title, node, async () => {
+    await awaitWindow(run, node);
+    await body();
+  });

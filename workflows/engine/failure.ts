@@ -23,6 +23,9 @@ export class Overtaken extends Error {
   override readonly name = 'Overtaken';
 }
 
+/** The step has not begun, because of its window or a pause. It has a message where the timeline does not say why already. */
+export class Deferred extends Overtaken {}
+
 export function failStep(code: string, message: string, remedy: string, node?: NodeId): never {
   throw new StepFailure({ code, message, remedy, node, at: now() });
 }

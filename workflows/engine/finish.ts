@@ -11,10 +11,10 @@ import type { NodeId } from '../../core/view.js';
 import { act } from './activities.js';
 import { failStep, failureOf, now } from './failure.js';
 import { passGates } from './gates.js';
-import { compareAtEnd } from './prepare.js';
 import { publish } from './publish.js';
 import { addEvent } from './record.js';
 import { type Run, writable } from './run.js';
+import { compareAtEnd } from './safeguards.js';
 import { compensate, settle } from './saga.js';
 import { changeStatus, setFailure, setWork } from './status.js';
 

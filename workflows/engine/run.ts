@@ -57,6 +57,8 @@ export interface Procedure<S extends RunState = RunState> {
   isByCaller?(run: Run<S>): boolean;
   /** What an operator does about a gate that does not pass. */
   readonly remedyOfGate?: string;
+  /** Whether clients are without something until the next step is done, though no node is out of service. */
+  isHalfDone?(run: Run<S>): boolean;
   /** Whether another run goes on from where this one has stopped. */
   readonly isResumable?: true;
 }
@@ -81,6 +83,10 @@ export interface Run<S extends RunState = RunState> {
   waiting?: CancellationScope;
   /** The wait that no request interrupts, unless writers wait in vain meanwhile. */
   underway?: CancellationScope;
+  /** The step in progress has not disturbed a client yet. `drained`: its node is out of a routing that there is not. */
+  unbegun?: 'untouched' | 'drained';
+  /** Who led and who followed when a run that waits looked last. */
+  roles?: string;
   /** How the run is about to end: it waits for little any more, and for nothing once it is aborted. */
   ending?: Ending;
   /** No request of an operator takes effect now: a switchover is under way and ends within its own time. */

@@ -1,11 +1,14 @@
 import { allHandlersFinished, condition, continueAsNew, workflowInfo } from '@temporalio/workflow';
 import type { RunState } from '../../core/kinds/registry.js';
+import { isPausedBy } from '../../core/run/pauses.js';
 import { failedWith, type RunFailure, type Work } from '../../core/run/status.js';
 import { rejoinCommand } from '../../core/run/view.js';
 import type { NodeId } from '../../core/view.js';
+import { attend } from './attend.js';
 import { failStep, Interrupted, now } from './failure.js';
 import { isHeld } from './held.js';
 import { addEvent } from './record.js';
+import { longWaitMs, rest } from './rest.js';
 import { checkInterrupt, type Run, type Unblock } from './run.js';
 import { changeStatus, openOf, setWork } from './status.js';
 
@@ -17,11 +20,9 @@ export async function safePoint(run: Run, work: Work): Promise<void> {
   const { state } = run;
   checkInterrupt(run);
   if (isHeld(run)) {
-    changeStatus(state, { kind: 'paused', work, failure: failedWith(state) });
-    addEvent(run, 'step', 'paused before the next step');
-    await condition(() => !isHeld(run) || run.interrupt !== undefined);
+    await hold(run, work);
     checkInterrupt(run);
-    addEvent(run, 'step', 'resumed');
+    if (!isHeld(run)) addEvent(run, 'step', 'resumed');
   }
   setWork(state, work);
   if (workflowInfo().continueAsNewSuggested) {
@@ -29,6 +30,29 @@ export async function safePoint(run: Run, work: Work): Promise<void> {
     // A request that came meanwhile is not part of the state: it takes effect here, before the history changes.
     checkInterrupt(run);
     await continueAsNew<(input: unknown) => Promise<RunState>>(run.carry(state));
+  }
+}
+
+/** Returns when the run may go on, or needs a new history. */
+async function hold(run: Run, work: Work): Promise<void> {
+  const { state } = run;
+  const show = (): void => {
+    if (isHeld(run)) changeStatus(state, { kind: 'paused', work, failure: failedWith(state) });
+  };
+  const byPerson = (): boolean => isPausedBy(state, undefined);
+  const isOver = (): boolean => !isHeld(run) || run.interrupt !== undefined;
+  state.proceeding = undefined;
+  show();
+  addEvent(run, 'step', 'paused before the next step');
+  while (!isOver()) {
+    if (byPerson()) {
+      // A person may be working on the nodes: nothing is put right behind their back.
+      show();
+      await condition(() => !byPerson() || run.interrupt !== undefined);
+      continue;
+    }
+    if (await attend(run, show, () => isOver() || byPerson(), longWaitMs)) await rest(run);
+    if (workflowInfo().continueAsNewSuggested) return;
   }
 }
 
@@ -43,6 +67,7 @@ export async function awaitApproval(run: Run, step: string, title: string): Prom
   changeStatus(state, { ...openOf(state), kind: 'waiting-for-approval', approval });
   addEvent(run, 'step', `waits for approval of ${step} until ${expiresAt}`);
   delete run.verdict;
+  state.proceeding = undefined;
   const answered = await condition(
     () => run.verdict !== undefined || run.interrupt !== undefined,
     expireAfter,

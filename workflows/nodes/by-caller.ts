@@ -9,6 +9,7 @@ import { addEvent, progressOf, setStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
 import { awaitCaller } from '../engine/safe-point.js';
 import { borrow, withdraw } from '../engine/saga.js';
+import { begin } from '../engine/windows.js';
 import { attach, gatesOf, rejoin, type Replace, takeOut } from './replace.js';
 
 /** How soon a node that could not be taken out again is tried once more, ms. */
@@ -80,7 +81,7 @@ export async function replaceByCaller(run: Run, step: Replace, view: ClusterView
   const { node, to } = step;
   if (progressOf(run, node).withCaller === undefined) {
     await takeOut(run, step, view);
-    handOver(run, node);
+    await begin(run, node, () => Promise.resolve(handOver(run, node)));
     setStatus(run, node, 'upgrading');
   }
   await takeBack(run, step, async () => {

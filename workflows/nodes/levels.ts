@@ -5,12 +5,13 @@ import type { UpgradeRunState } from '../../core/kinds/rolling-upgrade/run.js';
 import type { SwitchRecord } from '../../core/run/state.js';
 import { type ClusterView, type NodeId, valueOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';
-import { now } from '../engine/failure.js';
+import { Deferred, now } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
-import { compareCopies, saveAndCompare } from '../engine/prepare.js';
 import { addEvent } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
+import { compareCopies, saveAndCompare } from '../engine/safeguards.js';
 import { push, settle } from '../engine/saga.js';
+import { awaitWindow, begin } from '../engine/windows.js';
 
 type Switch = Extract<NextStep, { kind: 'switch' }>;
 
@@ -47,12 +48,20 @@ export async function switchLevel(
   // Copies are compared again at the last moment: the approval may have taken a day.
   await saveAndCompare(run, `${how === 'cancel' ? 'before-cancelling' : 'before-level'}-${to}`);
   if (how === 'lower') {
-    push(run, { id: levelId(group), kind: 'cancel-downgrade', group });
-    await act('startDowngrade', `downgrade the feature level of ${group} to ${to}`, { ...run.target, to });
+    await begin(run, undefined, (limit) => {
+      push(run, { id: levelId(group), kind: 'cancel-downgrade', group });
+      return act('startDowngrade', `downgrade the feature level of ${group} to ${to}`, {
+        ...run.target,
+        ...limit,
+        to,
+      });
+    });
     addEvent(run, 'switch', `${group} is being downgraded to feature level ${to}`);
   }
   if (how === 'cancel') {
-    await act('cancelDowngrade', `withdraw the downgrade of ${group}`, run.target);
+    await begin(run, undefined, (limit) =>
+      act('cancelDowngrade', `withdraw the downgrade of ${group}`, { ...run.target, ...limit }),
+    );
     settle(run, levelId(group));
     addEvent(run, 'switch', `the downgrade of ${group} is withdrawn`);
   }
@@ -100,14 +109,22 @@ export async function latch(
 const groupOf = ({ nodes }: Run['state'], id: NodeId): string | undefined =>
   nodes.find((n) => n.id === id)?.group;
 
-/** Every node has to be healthy for so long. */
+/** Every node has to be healthy for so long; then the window is waited for. A burn-in may be longer than any window. */
 export async function burnIn(run: Run, to: string, gates: readonly Gate[], forMs: number): Promise<void> {
-  if (gates.length === 0) return;
-  await passGates(run, {
-    what: `every node holds for ${forMs} ms before feature level ${to}`,
-    timeoutMs: run.settings.timeouts.gate + forMs,
-    gates,
-  });
+  const { state } = run;
+  if (gates.length > 0 && state.burntIn !== state.step)
+    await passGates(run, {
+      what: `every node holds for ${forMs} ms before feature level ${to}`,
+      timeoutMs: run.settings.timeouts.gate + forMs,
+      gates,
+    });
+  state.burntIn = undefined;
+  try {
+    await awaitWindow(run);
+  } catch (error) {
+    if (error instanceof Deferred) state.burntIn = state.step;
+    throw error;
+  }
 }
 
 /** The last node has changed, or gone: the feature level that was cleared must come up on every node, or the step has failed. */

@@ -9,6 +9,7 @@ import { focus, membersOf } from '../engine/loop.js';
 import { addEvent, progressOf, setStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
 import { push, settle } from '../engine/saga.js';
+import { begin } from '../engine/windows.js';
 import { borrowRouting } from './replace.js';
 import { switchOver } from './switchover.js';
 
@@ -43,8 +44,10 @@ export async function addMember(
   const learner = learnerId(node);
   push(run, { id: learner, kind: 'remove-learner', node });
   await act('installArtifact', `install ${version} on ${node}`, { ...run.target, node, version });
-  setStatus(run, node, 'upgrading');
-  await act('addLearner', `enter ${node} as a learner`, { ...run.target, node });
+  await begin(run, node, (limit) => {
+    setStatus(run, node, 'upgrading');
+    return act('addLearner', `enter ${node} as a learner`, { ...run.target, ...limit, node });
+  });
   await act('startMember', `start ${node} on an empty directory`, { ...run.target, node });
   setStatus(run, node, 'rejoining');
   await passGates(run, {
@@ -122,13 +125,17 @@ export async function takeOutMember(run: Run, node: NodeId, seen: MembersView): 
     gates: leaveGates(node, run.settings),
   });
   if (isRouted(run)) {
-    borrowRouting(run, node);
-    await act('drainNode', `drain ${node}`, { ...run.target, node });
+    await begin(run, node, (limit) => {
+      borrowRouting(run, node);
+      return act('drainNode', `drain ${node}`, { ...run.target, ...limit, node });
+    });
   }
-  await act('removeMember', `remove ${node}`, {
-    ...run.target,
-    ...{ node, timeoutMs: timeouts.stop, pollMs: poll },
-  });
+  await begin(run, node, (limit) =>
+    act('removeMember', `remove ${node}`, {
+      ...run.target,
+      ...{ ...limit, node, timeoutMs: timeouts.stop, pollMs: poll },
+    }),
+  );
   focus(
     run,
     members.filter((id) => id !== node),

@@ -3,6 +3,7 @@ import { fittingGates, levelGates, replaceGates } from '../../core/gates/of-step
 import type { RunState } from '../../core/kinds/registry.js';
 import type { NextStep } from '../../core/kinds/rolling-upgrade/next-step.js';
 import { runsLater } from '../../core/plan/version-path.js';
+import type { Drained, NotAfter } from '../../core/run/activities.js';
 import { type ClusterView, findNode, type NodeId, unknown, valueOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';
 import { failStep, now, Overtaken } from '../engine/failure.js';
@@ -10,6 +11,7 @@ import { passGates, requirePass } from '../engine/gates.js';
 import { addEvent, progressOf, setStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
 import { borrow, borrowSettings, giveBackSettings, settle } from '../engine/saga.js';
+import { begin } from '../engine/windows.js';
 import { settleDowngrade } from './levels.js';
 
 export type Replace = Extract<NextStep, { kind: 'replace' }>;
@@ -70,12 +72,10 @@ export async function takeOut(
   const window = findNode(seen ?? view, node)?.stop;
   if (window?.verdict === 'hold' && window.window) await borrowSettings(run, window.window.borrow);
 
-  setStatus(run, node, 'draining');
-  const routing = isByCaller(run) ? await routingOf(run, node) : 'routed';
-  // A node that others have taken out of routing stays out; but what it hands over, it may lead again.
-  if (routing === 'routed' || run.state.plan?.means?.handsOver === true)
-    borrowRouting(run, node, routing === 'drained');
-  await act('drainNode', `drain ${node}`, { ...run.target, node, timeoutMs: settings.timeouts.drain });
+  const { unbegun } = run;
+  const result = await begin(run, node, (limit) => drain(run, node, limit));
+  // Then its stop is what clients feel first.
+  if (result === 'unnoticed' && unbegun !== undefined) run.unbegun = 'drained';
   const { draining } = gatesOf(run, step, now());
   const drained = await passGates(run, {
     what: `${node} drains`,
@@ -85,6 +85,20 @@ export async function takeOut(
   });
   setStatus(run, node, 'drained');
   return drained ?? view;
+}
+
+async function drain(run: Run, node: NodeId, limit: NotAfter): Promise<Drained> {
+  setStatus(run, node, 'draining');
+  const routing = isByCaller(run) ? await routingOf(run, node) : 'routed';
+  // A node that others have taken out of routing stays out; but what it hands over, it may lead again.
+  if (routing === 'routed' || run.state.plan?.means?.handsOver === true)
+    borrowRouting(run, node, routing === 'drained');
+  return act('drainNode', `drain ${node}`, {
+    ...run.target,
+    ...limit,
+    node,
+    timeoutMs: run.settings.timeouts.drain,
+  });
 }
 
 async function verifyArtifact(run: Run, node: NodeId, version: string): Promise<void> {
@@ -170,15 +184,25 @@ export const allowedVersions = (run: Run): string[] => [
 
 async function swap(run: Run, step: Replace): Promise<void> {
   const { node, to } = step;
-  setStatus(run, node, 'upgrading');
-  await stop(run, node);
+  await stop(run, node, 'upgrading');
   await act('installArtifact', `install ${to} on ${node}`, { ...run.target, node, version: to });
   await startAgain(run, step);
 }
 
-export function stop({ settings, target }: Run, node: NodeId): Promise<void> {
-  const { accept, timeouts, poll } = settings;
-  return act('stopNode', `stop ${node}`, { ...target, node, accept, timeoutMs: timeouts.stop, pollMs: poll });
+/** @param status of the node from then on */
+export function stop(run: Run, node: NodeId, status: 'upgrading' | 'restarting'): Promise<void> {
+  const { accept, timeouts, poll } = run.settings;
+  return begin(run, node, (limit) => {
+    setStatus(run, node, status);
+    return act('stopNode', `stop ${node}`, {
+      ...run.target,
+      ...limit,
+      node,
+      accept,
+      timeoutMs: timeouts.stop,
+      pollMs: poll,
+    });
+  });
 }
 
 /** As a replica; a node that runs is left alone. Returns when it serves. */

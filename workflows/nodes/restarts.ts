@@ -5,7 +5,7 @@ import { successorsOf } from '../../core/kinds/node-drain/plan.js';
 import type { UpgradeRunState } from '../../core/kinds/rolling-upgrade/run.js';
 import { type ClusterView, findNode, type NodeId, nodesOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';
-import { type Answer, attempt, attemptApproved } from '../engine/attempt.js';
+import { type Answer, attempt, attemptDisturbing } from '../engine/attempt.js';
 import { now } from '../engine/failure.js';
 import { addEvent, progressOf, setStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
@@ -33,20 +33,26 @@ export function proveRestarts(run: Run, view: ClusterView): Promise<Answer> | un
     const left = nodes.map((n) => n.id).filter((node) => progressOf(run, node).restartedAt === undefined);
     const replica = left.find((node) => !primaries.includes(node));
     if (replica !== undefined)
-      return attemptApproved(run, `restart/${replica}`, `Restart ${replica}`, replica, () =>
+      return attemptDisturbing(run, `restart/${replica}`, `Restart ${replica}`, replica, () =>
         restart(run, replica, view),
       );
     const [primary] = left;
     if (primary === undefined) continue;
-    return attemptApproved(run, `restart-primary/${id}`, `Switch over from ${primary}`, primary, async () => {
-      progressOf(run, primary).startedAt ??= now();
-      await rehearseRestart(run, primary);
-      await movePrimary(run, primary, view);
-      // A fence has stopped it, and it has come back as a replica.
-      if (run.state.plan?.means?.switchover !== 'fence') return;
-      noteRestart(run, primary);
-      setStatus(run, primary, 'complete');
-    });
+    return attemptDisturbing(
+      run,
+      `restart-primary/${id}`,
+      `Switch over from ${primary}`,
+      primary,
+      async () => {
+        progressOf(run, primary).startedAt ??= now();
+        await rehearseRestart(run, primary);
+        await movePrimary(run, primary, view);
+        // A fence has stopped it, and it has come back as a replica.
+        if (run.state.plan?.means?.switchover !== 'fence') return;
+        noteRestart(run, primary);
+        setStatus(run, primary, 'complete');
+      },
+    );
   }
   return returnPrimary(run, view);
 }
@@ -83,7 +89,7 @@ export function returnPrimary(run: Run, view: ClusterView): Promise<Answer> | un
     const [primary] = primaries;
     const last = run.state.switchovers.findLast((s) => s.group === id && s.result === 'done');
     if (home === undefined || primary === undefined || !last || [primary, last.to].includes(home)) continue;
-    return attemptApproved(run, `return/${id}`, `Switch back to ${home}`, primary, () =>
+    return attemptDisturbing(run, `return/${id}`, `Switch back to ${home}`, primary, () =>
       movePrimary(run, primary, view),
     );
   }
@@ -132,8 +138,7 @@ async function restart(run: Run, node: NodeId, view: ClusterView): Promise<void>
 }
 
 async function stopAndStart(run: Run, node: NodeId): Promise<void> {
-  setStatus(run, node, 'restarting');
-  await stop(run, node);
+  await stop(run, node, 'restarting');
   await startAgain(run, inPlace(run, node));
   noteRestart(run, node);
 }

@@ -8,9 +8,9 @@ import { type ClusterView, type GroupId, type NodeId, type NodeView, valueOf } f
 import { act } from '../engine/activities.js';
 import { failureOf } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
-import { holdData } from '../engine/prepare.js';
 import { addEvent, progressOf, remember, setStatus } from '../engine/record.js';
 import { type Run, shielded } from '../engine/run.js';
+import { holdData } from '../engine/safeguards.js';
 import { settle } from '../engine/saga.js';
 import { asidesIn } from './replace.js';
 import { confirmSwitchover, settlePrimary } from './switchover.js';

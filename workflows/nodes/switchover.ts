@@ -4,19 +4,20 @@ import { promotedGates, switchoverGates } from '../../core/gates/of-step.js';
 import type { NextStep } from '../../core/kinds/rolling-upgrade/next-step.js';
 import type { UpgradeRunState } from '../../core/kinds/rolling-upgrade/run.js';
 import { seesToPrimary } from '../../core/plan/capabilities.js';
-import type { SettledPrimary } from '../../core/run/activities.js';
+import type { NotAfter, SettledPrimary } from '../../core/run/activities.js';
 import type { SwitchoverRecord } from '../../core/run/state.js';
 import { failedWith } from '../../core/run/status.js';
 import type { Move } from '../../core/switchover/next-step.js';
 import { type ClusterView, findNode, type GroupId, type NodeId, valueOf } from '../../core/view.js';
 import { act, actPatiently, actUrgently } from '../engine/activities.js';
-import { failStep, Interrupted, now, Overtaken } from '../engine/failure.js';
+import { Deferred, failStep, Interrupted, now, Overtaken } from '../engine/failure.js';
 import { passGates, requirePass } from '../engine/gates.js';
-import { runProbe } from '../engine/prepare.js';
 import { addEvent } from '../engine/record.js';
 import { type Run, shielded, unlessAsked, unlessStalled } from '../engine/run.js';
+import { runProbe } from '../engine/safeguards.js';
 import { borrowSettings, giveBackSettings } from '../engine/saga.js';
 import { changeStatus, openOf } from '../engine/status.js';
+import { begin } from '../engine/windows.js';
 import { allowedVersions, asidesIn } from './replace.js';
 
 type Switchover = Extract<NextStep, { kind: 'switchover' }>;
@@ -55,23 +56,26 @@ export async function switchOver(
   let asked = false;
   try {
     await makeReady(run, step, seen);
-    asked = true;
     // No operator's request interrupts from here on: the switchover ends within its own time, done or taken back.
-    await shielded(run, async () => {
-      const settled = await settlePrimary(run, id, { from, candidates, epoch });
-      take(record, settled);
-      if (settled.refused) {
-        asked = false;
-        const { code, message, remedy } = settled.refused;
-        failStep(code, message, remedy, from);
-      }
-      await verify(
-        run,
-        record,
-        group.nodes.map((n) => n.id),
-      );
-    });
+    await begin(run, from, (limit) =>
+      shielded(run, async () => {
+        asked = true;
+        const settled = await settlePrimary(run, id, { from, candidates, epoch }, [], limit);
+        take(record, settled);
+        if (settled.refused) {
+          asked = false;
+          const { code, message, remedy } = settled.refused;
+          failStep(code, message, remedy, from);
+        }
+        await verify(
+          run,
+          record,
+          group.nodes.map((n) => n.id),
+        );
+      }),
+    );
   } catch (error) {
+    if (error instanceof Deferred) state.switchovers.pop();
     record.endedAt = now();
     // The next turn looks first what has become of a switchover that was asked for and failed.
     record.result = asked ? 'failed' : 'restored';
@@ -130,6 +134,7 @@ export async function settlePrimary(
   group: GroupId,
   move?: Move & { readonly epoch: number },
   leave: readonly NodeId[] = [],
+  limit: NotAfter = {},
 ): Promise<SettledPrimary> {
   const { state, settings, target } = run;
   const { timeouts, poll } = settings;
@@ -145,6 +150,8 @@ export async function settlePrimary(
     const ask = (): Promise<SettledPrimary> =>
       call('settlePrimary', what, {
         ...{ ...target, group, leave, reported, waitMs, asides: asidesIn(run) },
+        // A switchover that has left the group without a primary has begun.
+        ...(reported === undefined && wanted && limit),
         ...(wanted && { move: { ...wanted, timeoutMs: timeouts.switchover } }),
         ...{ stopMs: timeouts.stop, startMs: timeouts.start, pollMs: Math.min(poll, 20) },
       });

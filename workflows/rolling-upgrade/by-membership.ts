@@ -7,7 +7,7 @@ import type { MembersView } from '../../core/run/activities.js';
 import type { Ending } from '../../core/run/status.js';
 import { findNode, type NodeId, valueOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';
-import { type Answer, approvalFor, attempt, attemptApproved } from '../engine/attempt.js';
+import { type Answer, approvalFor, attempt, attemptDisturbing } from '../engine/attempt.js';
 import { failStep } from '../engine/failure.js';
 import { verifyEnd } from '../engine/finish.js';
 import { focus, loop, membersOf, patienceMs } from '../engine/loop.js';
@@ -79,7 +79,7 @@ function take(run: Run<UpgradeRunState>, next: Step, seen: MembersView): Promise
   const learnerLag = run.state.spec.upgrade.learnerLag;
   switch (next.kind) {
     case 'add':
-      return attemptApproved(run, `add/${next.node}`, `Add ${next.node}`, next.node, () =>
+      return attemptDisturbing(run, `add/${next.node}`, `Add ${next.node}`, next.node, () =>
         addMember(run, next.node, seen, {
           version: versionFor(run, next.node),
           learnerLag,
@@ -87,7 +87,7 @@ function take(run: Run<UpgradeRunState>, next: Step, seen: MembersView): Promise
         }),
       );
     case 'remove':
-      return attemptApproved(run, `remove/${next.node}`, `Remove ${next.node}`, next.node, async () => {
+      return attemptDisturbing(run, `remove/${next.node}`, `Remove ${next.node}`, next.node, async () => {
         await giveNewOnesClients(run);
         await takeOutMember(run, next.node, seen);
         const left = membersOf(seen).filter((id) => id !== next.node);
@@ -98,7 +98,7 @@ function take(run: Run<UpgradeRunState>, next: Step, seen: MembersView): Promise
     case 'switchover': {
       const [first] = next.candidates;
       const version = first === undefined ? '' : versionFor(run, first);
-      return attemptApproved(
+      return attemptDisturbing(
         run,
         `switchover/${next.group}`,
         `Switch over from ${next.from}`,

@@ -9,7 +9,7 @@ import { isOfSeries } from '../../core/plan/version-path.js';
 import { type Ending, failedWith } from '../../core/run/status.js';
 import type { ClusterView, NodeId } from '../../core/view.js';
 import { act } from '../engine/activities.js';
-import { type Answer, approvalFor, attempt, attemptApproved } from '../engine/attempt.js';
+import { type Answer, approvalFor, attempt, attemptDisturbing } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failStep, now } from '../engine/failure.js';
 import { finish, verifyEnd } from '../engine/finish.js';
@@ -159,7 +159,7 @@ async function take(
   if (next.kind === 'replace') {
     const id = `replace/${next.node}`;
     const title = state.direction === 'forward' ? `Replace ${next.node}` : `Put ${next.node} back`;
-    return attemptApproved(run, id, title, next.node, async () => {
+    return attemptDisturbing(run, id, title, next.node, async () => {
       await (isByCaller(run) ? replaceByCaller : replaceNode)(run, next, view);
       const left = state.nodes.some((n) => n.group === next.group && n.status !== 'complete');
       if (!left) await awaitLevel(run, next.group, levelAtEnd(state));
@@ -174,7 +174,7 @@ async function take(
   }
   const id = `switchover/${next.group}`;
   const title = `Switch over from ${next.from}`;
-  return attemptApproved(run, id, title, next.from, () =>
+  return attemptDisturbing(run, id, title, next.from, () =>
     switchOver(run, next, view, gatesBefore(run, next)),
   );
 }

@@ -9,11 +9,12 @@ import {
 import type { WhichStorage } from '../../core/ports/storage.js';
 import type { ClusterView, NodeId, Position } from '../../core/view.js';
 import { act, actLong } from '../engine/activities.js';
-import { now } from '../engine/failure.js';
+import { Deferred, now } from '../engine/failure.js';
 import { passGates, requirePass } from '../engine/gates.js';
 import { addEvent, setStatus } from '../engine/record.js';
 import { interruptible, type Run } from '../engine/run.js';
 import { borrow, push, settle } from '../engine/saga.js';
+import { begin, stayForWindow } from '../engine/windows.js';
 import { borrowRouting, catchUp, rejoin, startAgain, stop, takeOut } from '../nodes/replace.js';
 import { inPlace, rehearseRestart } from '../nodes/restarts.js';
 import { outOfService } from '../nodes/settle.js';
@@ -89,9 +90,12 @@ async function makeAndCompare(run: StorageRun, node: NodeId): Promise<void> {
     node,
     gates: fed,
   });
+  // Where no router has taken its clients, they have felt nothing so far, and the copy may have taken longer than a window.
+  await stayForWindow(run);
   // By its canary something has been fed, also where no client writes.
   await catchUp(run, step);
   await compare(run, node, at, 'after');
+  await stayForWindow(run);
   // The gates before the drain may be hours old.
   await passGates(run, { what: `before ${node} is cut over`, timeoutMs: timeouts.gate, node, gates: again });
 }
@@ -127,12 +131,24 @@ const feed = (run: StorageRun, node: NodeId, which: WhichStorage): Promise<void>
 
 async function cutOver(run: StorageRun, node: NodeId, use: WhichStorage): Promise<void> {
   const stops = run.state.plan?.storage?.stopsNode === true;
-  setStatus(run, node, stops ? 'restarting' : 'rejoining');
-  if (stops) await stop(run, node);
-  // From here on either of them may be the one with the last writes.
-  settle(run, `new-storage/${node}`);
-  noteBoth(run, node);
-  await actLong('cutOverStorage', `let ${node} serve from the ${use} storage`, { ...about(run, node), use });
+  if (stops) await stop(run, node, 'restarting');
+  const { compensations } = run.state;
+  try {
+    await begin(run, node, (limit) => {
+      if (!stops) setStatus(run, node, 'rejoining');
+      // From here on either of them may be the one with the last writes.
+      settle(run, `new-storage/${node}`);
+      noteBoth(run, node);
+      return actLong('cutOverStorage', `let ${node} serve from the ${use} storage`, {
+        ...about(run, node),
+        ...limit,
+        use,
+      });
+    });
+  } catch (error) {
+    if (error instanceof Deferred) run.state.compensations = compensations;
+    throw error;
+  }
   addEvent(run, 'step', `${node} is cut over to the ${use} storage`, node);
 }
 

@@ -10,15 +10,16 @@ import type { Plan } from '../../core/plan/plan.js';
 import { type Ending, failedWith } from '../../core/run/status.js';
 import { type ClusterView, valueOf } from '../../core/view.js';
 import { act, actLong } from '../engine/activities.js';
-import { type Answer, approvalFor, attempt, attemptApproved } from '../engine/attempt.js';
+import { type Answer, approvalFor, attempt, attemptApproved, attemptDisturbing } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failStep, now } from '../engine/failure.js';
 import { finish, verifyEnd } from '../engine/finish.js';
 import { loop } from '../engine/loop.js';
 import { outcome } from '../engine/outcome.js';
-import { acceptPlan, holdData, needsPrepare, planned, prepareOnce } from '../engine/prepare.js';
+import { acceptPlan, needsPrepare, planned, prepareOnce } from '../engine/prepare.js';
 import { addEvent, progressOf, setStatus } from '../engine/record.js';
 import { checkInterrupt, newState, type Procedure, runOf } from '../engine/run.js';
+import { holdData } from '../engine/safeguards.js';
 import { settle } from '../engine/saga.js';
 import { setFailure, setWork } from '../engine/status.js';
 import { whileWritersAreWatched } from '../engine/writers.js';
@@ -148,12 +149,16 @@ function take(run: StorageRun, next: OpenNode, view: ClusterView): Promise<Answe
       setStatus(run, id, 'pending');
     });
   if (next.cutsOver && valueOf(role) === 'primary')
-    return attemptApproved(run, `switchover/${group}`, `Switch over from ${id}`, id, () =>
+    return attemptDisturbing(run, `switchover/${group}`, `Switch over from ${id}`, id, () =>
       movePrimary(run, id, view),
     );
   return isForward
-    ? attemptApproved(run, `change/${id}`, `Change the storage of ${id}`, id, () =>
-        changeNode(run, next, view),
+    ? (next.cutsOver ? attemptDisturbing : attemptApproved)(
+        run,
+        `change/${id}`,
+        `Change the storage of ${id}`,
+        id,
+        () => changeNode(run, next, view),
       )
     : attempt(run, `change/${id}`, `Put ${id} back on its old storage`, id, () =>
         changeBack(run, next, view),

@@ -23,6 +23,7 @@ import { passGates } from '../engine/gates.js';
 import { publish } from '../engine/publish.js';
 import { addEvent, recordVerdicts } from '../engine/record.js';
 import { borrow, settle } from '../engine/saga.js';
+import { begin } from '../engine/windows.js';
 import { cutId, cutOf, inLanes, type MigrationRun, partsOf, tablesOf } from './migration-run.js';
 
 /** The most tables in which rows that differ are looked for: more tell no more. */
@@ -42,19 +43,25 @@ export async function compareAtCut(
 ): Promise<void> {
   const { spec, state, target } = partsOf(run);
   const { maxWritePause } = spec.cutover;
+  const { unbegun } = run;
   for (let attempt = 1; ; attempt++) {
     const cutName = attempt === 1 ? name : `${name}.${attempt}`;
-    borrow(run, cutOf(cutName), { kind: 'release-cut', name: cutName });
-    const cut = await actLong('makeCut', `make the cut ${cutName}`, {
-      ...target,
-      name: cutName,
-      ...(direction === undefined ? { export: state.export } : { direction }),
-      maxWritePauseMs: maxWritePause,
-      timeoutMs: spec.timeouts.gate,
+    const cut = await begin(run, undefined, (limit) => {
+      borrow(run, cutOf(cutName), { kind: 'release-cut', name: cutName });
+      return actLong('makeCut', `make the cut ${cutName}`, {
+        ...target,
+        ...limit,
+        name: cutName,
+        ...(direction === undefined ? { export: state.export } : { direction }),
+        maxWritePauseMs: maxWritePause,
+        timeoutMs: spec.timeouts.gate,
+      });
     });
     const unread = await compareCut(run, cut, name, direction);
     await releaseCut(run, cutName);
     if (unread.length === 0) return;
+    // The next cut lets writes wait again, and may be hours after this one.
+    run.unbegun = unbegun;
     if (attempt === cuts) {
       failStep(
         'CUT_REFUSED',

@@ -11,7 +11,7 @@ import {
 } from '../../core/kinds/storage-migration/migration.js';
 import { cutoverValidation } from '../../core/kinds/storage-migration/phases.js';
 import type { SideSwitch } from '../../core/kinds/storage-migration/state.js';
-import type { SentClients } from '../../core/run/activities.js';
+import type { NotAfter, SentClients } from '../../core/run/activities.js';
 import { valueOf } from '../../core/view.js';
 import { act, actLong, actPatiently } from '../engine/activities.js';
 import { failStep, failureOf, now } from '../engine/failure.js';
@@ -19,6 +19,7 @@ import { passGates } from '../engine/gates.js';
 import { addEvent } from '../engine/record.js';
 import { checkInterrupt, shielded } from '../engine/run.js';
 import { borrow, borrowSettings, giveBackSettings, settle, withdraw } from '../engine/saga.js';
+import { begin } from '../engine/windows.js';
 import { awaitStream, releaseCut } from './compare.js';
 import {
   bookkeeping,
@@ -56,13 +57,14 @@ export async function moveWrites(run: MigrationRun, direction: Direction): Promi
   }
   // A request that came until now takes effect here; a later one is told when it will.
   checkInterrupt(run);
-  await switchSides(run, direction, validation);
+  await begin(run, undefined, (limit) => switchSides(run, direction, validation, limit));
 }
 
 async function switchSides(
   run: MigrationRun,
   direction: Direction,
   validation: PassedValidation,
+  limit: NotAfter = {},
 ): Promise<void> {
   const { state, pair } = partsOf(run);
   const record: SideSwitch = {
@@ -71,9 +73,10 @@ async function switchSides(
   };
   state.switches.push(record);
   try {
-    await shielded(run, () => closeAndOpen(run, direction, validation, record));
+    await shielded(run, () => closeAndOpen(run, direction, validation, record, limit));
   } catch (error) {
     record.result = 'undone';
+    if (failureOf(error).code === 'WINDOW_CLOSED') state.switches.pop();
     throw error;
   }
   addEvent(run, 'migration', `${pair[state.authority].name} takes the writes`);
@@ -109,9 +112,10 @@ async function closeAndOpen(
   direction: Direction,
   validation: PassedValidation,
   record: SideSwitch,
+  limit: NotAfter,
 ): Promise<void> {
   const { state, pair, target } = partsOf(run);
-  const fence = await closeSender(run, direction);
+  const fence = await closeSender(run, direction, limit);
   record.position = fence.position;
   const opens = `open ${pair[receiverOf(direction)].name}`;
   try {
@@ -140,7 +144,7 @@ async function closeAndOpen(
   else borrow(run, bookkeeping(), { kind: 'discard-migration' });
 }
 
-async function closeSender(run: MigrationRun, direction: Direction): Promise<SideFence> {
+async function closeSender(run: MigrationRun, direction: Direction, limit: NotAfter): Promise<SideFence> {
   const { spec, state, pair, target } = partsOf(run);
   const closes = pair[senderOf(direction)].name;
   borrow(run, fenceOf(direction, closes), { kind: 'unfence-side', direction });
@@ -148,6 +152,7 @@ async function closeSender(run: MigrationRun, direction: Direction): Promise<Sid
     // The fence is tried again and again: no client waits while a side cannot be reached.
     state.fence = await actPatiently('fenceSide', `close ${closes}`, {
       ...target,
+      ...limit,
       ...{ direction, maxWritePauseMs: spec.cutover.maxWritePause, timeoutMs: spec.timeouts.switchover },
     });
   } catch (error) {

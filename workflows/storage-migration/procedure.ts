@@ -79,6 +79,9 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
     );
   },
 
+  // The comparison after a cut-back belongs to it.
+  isHalfDone: (run) => isHalfMoved(run, 'forward') || run.state.migration.phase === 'cut-back',
+
   meanwhile: whileCommitsPass,
 
   undo: undoInMigration,

@@ -16,11 +16,13 @@ import { finish } from '../engine/finish.js';
 import { loop } from '../engine/loop.js';
 import { outcome } from '../engine/outcome.js';
 import { acceptPlan, makeScratch, planned, startProbe } from '../engine/prepare.js';
+import { wake } from '../engine/rest.js';
 import { interruptible } from '../engine/run.js';
 import { awaitApproval } from '../engine/safe-point.js';
 import { borrow } from '../engine/saga.js';
 import type { Stage } from '../engine/stage.js';
 import { setFailure } from '../engine/status.js';
+import { awaitWindow, isProceeding } from '../engine/windows.js';
 import { goOnAlone, requireBothSides } from './alone.js';
 import { compareAtCut } from './compare.js';
 import { bootstrap, compareExport, dualWrite, exportSource } from './copy.js';
@@ -139,7 +141,11 @@ async function validate(run: MigrationRun): Promise<void> {
   await requireNothingLeftBehind(run, 'forward');
   // After a cut-back the comparison is new. After a failure it is made again: something may have been mended.
   const fresh = momentOfCutover(cutoverValidation(state), undefined, now()).kind === 'now';
-  if (!fresh || failedWith(run.state) !== undefined) await compareAtCut(run, cutoverCut(state), 'forward');
+  if (!fresh || failedWith(run.state) !== undefined) {
+    // Writes wait for a cut. A cutover that is to proceed does so with the comparison that it needs.
+    await (isProceeding(run.state, 'cutover') ? wake(run) : awaitWindow(run));
+    await compareAtCut(run, cutoverCut(state), 'forward');
+  }
   enter(run, 'awaiting-approval');
 }
 
@@ -149,6 +155,7 @@ async function cutOver(run: MigrationRun): Promise<void> {
   const time = next(run);
   if (time > 1) await awaitApproval(run, nth('cutover', time), 'Move the writes to the destination again');
   if (!isHalfMoved(run, 'forward')) {
+    await awaitWindow(run);
     await awaitMoment(run);
     try {
       await requireNothingLeftBehind(run, 'forward');

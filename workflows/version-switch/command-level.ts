@@ -2,15 +2,17 @@ import { levelSince } from '../../core/gates/levels.js';
 import { commandGates } from '../../core/gates/of-step.js';
 import type { RunState } from '../../core/kinds/registry.js';
 import type { SwitchRunState } from '../../core/kinds/version-switch/run.js';
+import type { NotAfter } from '../../core/run/activities.js';
 import type { SwitchRecord } from '../../core/run/state.js';
 import { type ClusterView, type GroupId, type GroupView, valueOf } from '../../core/view.js';
 import { act, actPatiently } from '../engine/activities.js';
 import { now, Overtaken } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
-import { compareCopies, runProbe, saveAndCompare } from '../engine/prepare.js';
 import { addEvent, remember } from '../engine/record.js';
 import { checkInterrupt, type Run } from '../engine/run.js';
+import { compareCopies, runProbe, saveAndCompare } from '../engine/safeguards.js';
 import { push, settle } from '../engine/saga.js';
+import { begin } from '../engine/windows.js';
 import { burnIn, latch, levelReached } from '../nodes/levels.js';
 
 type SwitchRun = Run<SwitchRunState>;
@@ -79,10 +81,12 @@ export async function commandLevel(
 
   // From here on a request to roll back has to know that the feature level may have changed.
   checkInterrupt(run);
-  if (forward && plan?.pointOfNoReturn === undefined)
-    push(run, { id: levelId, kind: 'restore-level', level: from });
-  for (const { record } of steps) record.clearedAt = now();
-  await command(run, { from, to });
+  await begin(run, undefined, (limit) => {
+    if (forward && plan?.pointOfNoReturn === undefined)
+      push(run, { id: levelId, kind: 'restore-level', level: from });
+    for (const { record } of steps) record.clearedAt = now();
+    return command(run, { from, to }, limit);
+  });
   // A committed entry has no half that could be left: from now on the loop itself goes on or back.
   settle(run, levelId);
   addEvent(run, 'switch', `the switch to feature level ${to} is committed`);
@@ -121,9 +125,17 @@ async function lookOnceMore(
 }
 
 /** A command that has failed may have taken effect all the same: the cluster says so, and not the reply. */
-async function command(run: SwitchRun, { from, to }: { from: string; to: string }): Promise<void> {
+async function command(
+  run: SwitchRun,
+  { from, to }: { from: string; to: string },
+  limit: NotAfter,
+): Promise<void> {
   try {
-    await actPatiently('changeLevel', `switch the feature level ${from} → ${to}`, { ...run.target, to });
+    await actPatiently('changeLevel', `switch the feature level ${from} → ${to}`, {
+      ...run.target,
+      ...limit,
+      to,
+    });
   } catch (error) {
     const view = await act('observeCluster', 'observe what has come of the switch', run.target);
     remember(run, view);

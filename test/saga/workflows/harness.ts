@@ -205,6 +205,28 @@ export async function createTemporalHarness(
   return { ...harness, client };
 }
 
+interface Task {
+  readonly cluster?: ClusterSpec;
+  readonly pair?: { readonly source: ClusterSpec };
+  notAfter?: number;
+}
+
+const throughQueue = (
+  taken: (name: string, input: Task) => void | Promise<void>,
+  all: Activities,
+): Activities =>
+  Object.fromEntries(
+    Object.entries(all as unknown as Record<string, (input: Task) => Promise<unknown>>).map(
+      ([name, activity]) => [
+        name,
+        async (input: Task) => {
+          await taken(name, input);
+          return activity(input);
+        },
+      ],
+    ),
+  ) as unknown as Activities;
+
 async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Promise<Harness> {
   const models = new Map<string, ActivityDependencies>();
   const of = (cluster: { name: string }): ActivityDependencies => {
@@ -214,28 +236,35 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
   };
   const byRun = (runId: string): ActivityDependencies => of({ name: runOf.get(runId) ?? '' });
   const runOf = new Map<string, string>();
+  const names = new Map<Model, string>();
+  const taken = (name: string, input: Task): void | Promise<void> =>
+    [...names]
+      .find(([, its]) => its === (input.cluster ?? input.pair?.source)?.name)?.[0]
+      .onTask(name, input);
   const engine = await begin(
-    createActivities({
-      system: (cluster) => of(cluster).system(cluster),
-      host: (node) => hostOf(models, node),
-      router: (cluster) => of(cluster).router(cluster),
-      secrets: { resolve: (ref) => Promise.resolve(ref), redact: (text) => text },
-      temporal: 'the model',
-      probe: {
-        start: (cluster, runId, opts, ctx) => {
-          runOf.set(runId, cluster.name);
-          return of(cluster).probe.start(cluster, runId, opts, ctx);
+    throughQueue(
+      taken,
+      createActivities({
+        system: (cluster) => of(cluster).system(cluster),
+        host: (node) => hostOf(models, node),
+        router: (cluster) => of(cluster).router(cluster),
+        secrets: { resolve: (ref) => Promise.resolve(ref), redact: (text) => text },
+        temporal: 'the model',
+        probe: {
+          start: (cluster, runId, opts, ctx) => {
+            runOf.set(runId, cluster.name);
+            return of(cluster).probe.start(cluster, runId, opts, ctx);
+          },
+          stop: (runId, ctx) => byRun(runId).probe.stop(runId, ctx),
+          ledger: (cluster, runId, ctx) => of(cluster).probe.ledger(cluster, runId, ctx),
         },
-        stop: (runId, ctx) => byRun(runId).probe.stop(runId, ctx),
-        ledger: (cluster, runId, ctx) => of(cluster).probe.ledger(cluster, runId, ctx),
-      },
-      backupFile: (runId, name) => Promise.resolve(`/backups/${runId}/${name}`),
-      writeArtifacts: (state) => of({ name: state.run.cluster }).writeArtifacts(state),
-    }),
+        backupFile: (runId, name) => Promise.resolve(`/backups/${runId}/${name}`),
+        writeArtifacts: (state) => of({ name: state.run.cluster }).writeArtifacts(state),
+      }),
+    ),
   );
   const start = async (type: WorkflowType, cluster: ClusterSpec, input: unknown): Promise<TestRun> =>
     testRun(await engine.start(type, `rollgate/${cluster.name}`, input));
-  const names = new Map<Model, string>();
   const clusterOf = (model: Model): ClusterSpec => {
     const name = names.get(model) ?? `m-${randomUUID().slice(0, 8)}`;
     names.set(model, name);

@@ -13,7 +13,8 @@ import {
 } from '../format.js';
 import { formatLossWindow } from '../migration-text.js';
 import type { Summary } from '../summary-schema.js';
-import { html, type Markup, ms, time } from './markup.js';
+import { windowLines } from '../window-waits.js';
+import { html, join, type Markup, ms, time } from './markup.js';
 
 export const outcomeWords: Readonly<Record<Summary['run']['outcome'], string>> = {
   completed: 'Completed',
@@ -227,6 +228,15 @@ export function waitingBox({ waiting, plan }: Summary, stage?: Markup): Markup |
       ${time(waiting.expiresAt)} UTC. No answer by then is a rejection.
     </p>
     ${priceAfter !== undefined && html`<p>${priceAfter}</p>`}
+  </section>`;
+}
+
+export function windowsBox(summary: Summary): Markup | undefined {
+  const lines = windowLines(summary);
+  if (lines.length === 0) return undefined;
+  return html`<section class="notice">
+    <h2>${summary.waitingForWindow ? 'Waits' : 'Waited'} for a window</h2>
+    ${join(lines.map((line) => html`<p>${line}</p>`))}
   </section>`;
 }
 

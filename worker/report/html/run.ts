@@ -11,6 +11,7 @@ import {
   unobservedBox,
   violationAlarm,
   waitingBox,
+  windowsBox,
 } from './head.js';
 import { eventsSection, guaranteesSection, logSection } from './log.js';
 import { html, type Markup } from './markup.js';
@@ -26,7 +27,7 @@ import { timelineSection } from './timeline/timeline.js';
  */
 export const runSections = (summary: Summary, state: RunState): Markup =>
   html`${stallAlarm(summary)} ${lossAlarm(summary)} ${violationAlarm(summary)} ${failureBox(summary)}
-  ${causeBox(summary)} ${waitingBox(summary)} ${unobservedBox(summary)}
+  ${causeBox(summary)} ${waitingBox(summary)} ${windowsBox(summary)} ${unobservedBox(summary)}
   ${figures(summary)}${shardsSection(summary)} ${timelineSection(summary, state)} ${nodesSection(summary)}
   ${formationSection(summary)} ${migrationSection(summary)} ${switchoversSection(summary)}
   ${switchesSection(summary)} ${backupsSection(summary)} ${writesSection(summary)} ${gatesSection(summary)}

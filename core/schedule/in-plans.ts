@@ -1,0 +1,75 @@
+import type { PipelinePlan, Plan } from '../plan/plan.js';
+import type { StorageMigrationSpec, WindowSpec } from '../spec.js';
+import { type Calendar, calendarOf, isAlwaysOpen, timeZoneOf } from './calendar.js';
+import { opennessAt, wallTime } from './openings.js';
+
+/*
+ * For activities alone, as `openings.ts`. The hash stays what it was: windows say when a plan is followed, not what it does.
+ */
+
+type Document = Calendar & Partial<Pick<StorageMigrationSpec, 'cutover'>>;
+
+/**
+ * The plan with a note on when its steps may begin; refused where they never may.
+ * @param documents of the run, then of its clusters
+ */
+export function withCalendars(plan: Plan, documents: readonly Document[], now: number): Plan {
+  const calendars = documents.map(calendarOf).filter((calendar) => !isAlwaysOpen(calendar));
+  if (calendars.length === 0 || plan.kind === 'done') return plan;
+  // A freeze is over one day.
+  const windows = [...calendars.map((c) => c.windows), ...documents.map(cutoverHours)].filter(
+    (w) => w !== undefined,
+  );
+  const together = opennessAt(
+    windows.map((of) => ({ windows: of })),
+    now,
+  );
+  if (together.kind === 'open' || together.next)
+    return { ...plan, notes: [...plan.notes, noteOn(calendars, now)] };
+  const refusal = {
+    code: 'WINDOWS_NEVER_MEET',
+    message: `these are not open together once in a year, with their reserves: ${windows.map(windowsText).join('; ')}`,
+    remedy: 'Let the windows of the run and those of its cluster overlap, or leave one of them out.',
+  };
+  return { ...plan, kind: 'refused', refusals: [...plan.refusals, refusal] };
+}
+
+/** @param documents of each stage */
+export function withCalendarsOfStages(
+  whole: PipelinePlan,
+  documents: readonly (readonly Document[])[],
+  now: number,
+): PipelinePlan {
+  const stages = whole.stages.map((s, i) => ({ ...s, plan: withCalendars(s.plan, documents[i] ?? [], now) }));
+  return { ...whole, stages, kind: stages.some((s) => s.plan.kind === 'refused') ? 'refused' : whole.kind };
+}
+
+/** Its last minute belongs to it. */
+function cutoverHours({ cutover }: Document): WindowSpec[] | undefined {
+  const { window } = cutover ?? {};
+  return window && [{ from: window.from, to: `${window.to}:59`, timezone: 'UTC' }];
+}
+
+const windowsText = (windows: readonly WindowSpec[]): string =>
+  windows
+    .map(({ days, from, to, timezone, reserve = 0 }) => {
+      const spare = reserve % 60_000 === 0 ? `${reserve / 60_000} min` : `${reserve / 1000} s`;
+      return `${days?.join(', ') ?? 'daily'} ${from}–${to} ${timezone}${reserve > 0 ? ` but for the last ${spare}` : ''}`;
+    })
+    .join(' or ');
+
+function noteOn(calendars: readonly Calendar[], now: number): string {
+  const windows = calendars.flatMap((c) => (c.windows ? [windowsText(c.windows)] : []));
+  const freezes = calendars.flatMap((c) => c.freezes ?? []).map((f) => `from ${f.from} to ${f.to}`);
+  const rule = [
+    ...(windows.length > 0 ? [`only ${windows.join(', and only ')}`] : []),
+    ...(freezes.length > 0 ? [`not ${freezes.join(' or ')}`] : []),
+  ].join(', and ');
+  const seen = opennessAt(calendars, now);
+  const at = (time: number): string => wallTime(time, timeZoneOf(calendars));
+  const stands =
+    seen.kind === 'open'
+      ? `they may now${Number.isFinite(seen.to) ? `, until ${at(seen.to)}` : ''}`
+      : `it is ${seen.why} now, and ${seen.next ? `the next opening is ${at(seen.next.from)}` : 'nothing opens within a year'}`;
+  return `steps that disturb clients begin ${rule}; ${stands}`;
+}

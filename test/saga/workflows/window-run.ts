@@ -1,0 +1,55 @@
+import { expect } from 'vitest';
+import { type RunState, windowAwaited } from '../../../core/index.js';
+import type { Calendar } from '../../../core/schedule/calendar.js';
+import type { Model } from '../../fakes/model.js';
+import type { TestRun } from './harness.js';
+
+const dayMs = 86_400_000;
+
+/** As a freeze has it, in UTC, to the second. */
+export const wall = (time: number): string => new Date(time).toISOString().slice(0, 19).replace('T', ' ');
+
+const today = Math.floor(Date.now() / dayMs) * dayMs;
+/** When `closed` ends, and when `open` does. */
+export const turn = today + 9 * dayMs;
+
+export const closed = { freezes: [{ from: wall(today - dayMs), to: wall(turn), reason: 'year end' }] };
+export const open = { freezes: [{ from: wall(turn), to: wall(turn + dayMs) }] };
+
+export const reschedule = (run: TestRun, calendar: Calendar, cluster: Calendar = {}): Promise<unknown> =>
+  run.update('reschedule', { by: 'ann', calendars: { run: calendar, cluster } });
+
+export const waiting = (run: TestRun, step: string): Promise<RunState> =>
+  run.until(`${step} waits for a window`, (s) => windowAwaited(s)?.step === step);
+
+export const proceed = (run: TestRun): Promise<unknown> =>
+  run.update('proceed', { by: 'ann', reason: 'urgent' });
+
+/** Once, before this effect. */
+export function before(model: Pick<Model, 'onEffect'>, effect: string, what: () => Promise<unknown>): void {
+  model.onEffect = async (now) => {
+    if (now !== effect) return;
+    model.onEffect = () => undefined;
+    await what();
+  };
+}
+
+/** The first task of this name that has a limit lies in its queue until the window of a run that began as `open` has closed. */
+export function lateInQueue(model: Model, activity: string, run: () => TestRun): void {
+  model.onTask = async (name, input) => {
+    if (name !== activity || input.notAfter === undefined) return;
+    model.onTask = () => undefined;
+    expect(input.notAfter).toBe(turn);
+    await reschedule(run(), closed);
+    input.notAfter = Date.now();
+  };
+}
+
+/** Nothing has failed, and no step is in the record that did not begin. */
+export function expectSmooth(state: RunState): void {
+  expect(state.status).toMatchObject({ kind: 'ended', outcome: 'completed' });
+  expect(state.timeline.filter((e) => e.kind === 'failure')).toEqual([]);
+  expect(state.steps.filter((s) => s.result !== 'done')).toEqual([]);
+  expect(state.switchovers.filter((s) => s.result !== 'done')).toEqual([]);
+  expect([state.borrowed, state.leftUndone]).toEqual([[], []]);
+}

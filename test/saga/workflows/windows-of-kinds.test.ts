@@ -1,0 +1,211 @@
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { migrationIn, outcomeOf, waitsFor, windowAwaited } from '../../../core/index.js';
+import { withoutData } from '../../fakes/model-disks.js';
+import { MigrationModel } from '../../fakes/model-migration.js';
+import { Model } from '../../fakes/model.js';
+import { createHarness, type Harness, type TestRun } from './harness.js';
+import { approve, expectAccepted } from './migration-run.js';
+import {
+  before,
+  closed,
+  expectSmooth,
+  lateInQueue,
+  open,
+  proceed,
+  reschedule,
+  waiting,
+} from './window-run.js';
+
+let harness: Harness;
+beforeAll(async () => {
+  harness = await createHarness();
+});
+afterAll(() => harness.close());
+
+const unasked = { switch: { approval: false } };
+const byMembership = {
+  to: '3.6.0',
+  strategy: 'by-membership',
+  replacements: { a: 'd', b: 'e', c: 'f' },
+  ...unasked,
+};
+
+interface Kind {
+  readonly model: () => Model;
+  readonly start: (model: Model, calendar: object) => Promise<TestRun>;
+  /** Every step that waits, in order. */
+  readonly steps: readonly string[];
+  /** The first change of a step → that step, and the effect that must not come. */
+  readonly late: Readonly<Record<string, readonly [step: string, effect: string]>>;
+}
+
+const kinds: Readonly<Record<string, Kind>> = {
+  'an upgrade with a feature level': {
+    model: () => new Model('3.5.1', undefined, { levels: true }),
+    start: (model, calendar) => harness.start(model, { to: '3.6.0', ...unasked, ...calendar }),
+    steps: ['replace/b', 'replace/c', 'switchover/default', 'switch/default', 'replace/a'],
+    late: { settlePrimary: ['switchover/default', 'transfer'] },
+  },
+  'an upgrade by membership': {
+    model: () => new Model('3.5.1', undefined, { spares: ['d', 'e', 'f'] }),
+    start: (model, calendar) => harness.start(model, { ...byMembership, ...calendar }),
+    steps: [
+      'add/e',
+      'remove/b',
+      'add/f',
+      'remove/c',
+      'add/d',
+      'switchover/default',
+      'switch/default',
+      'remove/a',
+    ],
+    late: { addLearner: ['add/e', 'learner'], removeMember: ['remove/b', 'remove b'] },
+  },
+  'a version switch': {
+    model: () => new Model('1.1', undefined, { commanded: { lowers: true } }),
+    start: (model, calendar) => harness.switch(model, { approval: false, ...calendar }),
+    steps: ['switch'],
+    late: { changeLevel: ['switch', 'raise'] },
+  },
+  'a formation': {
+    model: () => new Model('3.6.0', undefined, { standalone: true }),
+    start: (model, calendar) => harness.form(model, { ...calendar }),
+    steps: ['init/a', 'expand/b', 'expand/c'],
+    late: { writeMode: ['init/a', 'mode'] },
+  },
+  'a growth': {
+    model: () => withoutData(new Model(), ['c']),
+    start: (model, calendar) => harness.grow(model, { add: ['c'], ...calendar }),
+    steps: ['add/c', 'restart/b', 'restart/c', 'restart-primary/default', 'return/default'],
+    late: { drainNode: ['add/c', 'drain'] },
+  },
+  'a change of storage': {
+    model: () => new Model(),
+    start: (model, calendar) => harness.changeStorage(model, { ...calendar }),
+    steps: [
+      ...['change/b', 'change/c', 'switchover/default', 'change/a'],
+      ...['restart/a', 'restart/c', 'restart-primary/default'],
+    ],
+    late: { drainNode: ['change/b', 'drain'] },
+  },
+};
+
+/** Let each step that waits proceed. @returns those steps */
+async function stepByStep(run: TestRun): Promise<string[]> {
+  const steps: string[] = [];
+  for (;;) {
+    const state = await run.until(
+      'the next step waits',
+      (s) => outcomeOf(s) !== 'running' || (windowAwaited(s) !== undefined && s.proceeding === undefined),
+    );
+    const { step } = windowAwaited(state) ?? {};
+    if (step === undefined) return steps;
+    steps.push(step);
+    await proceed(run);
+  }
+}
+
+describe.concurrent.each(Object.entries(kinds))('R-TRAIN-2: windows in %s', (_, kind) => {
+  it('each step that disturbs clients waits, and no other', async () => {
+    const run = await kind.start(kind.model(), closed);
+    expect(await stepByStep(run)).toEqual(kind.steps);
+    expectSmooth(await run.result());
+  });
+
+  it.each(Object.entries(kind.late))('failure 3: %s comes late', async (activity, [step, effect]) => {
+    const model = kind.model();
+    const seen = (): boolean => model.effects.some((e) => e.startsWith(effect));
+    lateInQueue(model, activity, () => run);
+    const run = await kind.start(model, open);
+    await waiting(run, step);
+    expect(seen()).toBe(false);
+    await reschedule(run, {});
+    expectSmooth(await run.result());
+    expect(seen()).toBe(true);
+  });
+});
+
+describe.concurrent('R-TRAIN-2: windows and what takes long', () => {
+  it('a burn-in is not done again after the wait: it may be longer than any window', async () => {
+    const model = new Model('1.1', undefined, { commanded: { lowers: true } });
+    const run = await harness.switch(model, { approval: false, burnIn: '100ms', ...closed });
+    const held = (await waiting(run, 'switch')).gates.filter((g) => g.name === 'soak-held');
+    await reschedule(run, {});
+    const state = await run.result();
+    expectSmooth(state);
+    expect(held).not.toEqual([]);
+    expect(state.gates.filter((g) => g.name === 'soak-held')).toEqual(held);
+  });
+
+  it('the backup of the start is made again after the wait', async () => {
+    const run = await harness.start(new Model('3.5.1', undefined, { levels: true }), {
+      to: '3.5.2',
+      ...closed,
+    });
+    await waiting(run, 'replace/b');
+    await reschedule(run, {});
+    expect((await run.result()).backups.map((b) => b.name)).toEqual(['before-start', 'after-waiting']);
+  });
+
+  it('a node without a router keeps its new storage, and its clients, until the cutover may begin', async () => {
+    const model = new Model();
+    model.unrouted = true;
+    before(model, 'compare b', () => reschedule(run, closed));
+    const run = await harness.changeStorage(model);
+    await waiting(run, 'change/b');
+    expect(model.effects.filter((e) => /^(stop|use|drop) /.test(e))).toEqual([]);
+    await reschedule(run, {});
+    expectSmooth(await run.result());
+    expect(model.effects).not.toContain('drop b new');
+  });
+
+  it('new windows count for the stages that follow', async () => {
+    const model = new Model();
+    const run = await harness.pipe(model, ['1.1', '1.2'], { upgrade: { approvals: { before: ['finish'] } } });
+    await run.until('the first stage is done', (s) => waitsFor(s) !== undefined);
+    await reschedule(run, closed);
+    await run.handle.signal('approve');
+    const state = await run.until('it waits', (s) => windowAwaited(s) !== undefined);
+    expect([state.pipeline?.stage, ...model.nodes.map((n) => n.version)]).toEqual([1, '1.1', '1.1', '1.1']);
+    await run.update('abort');
+    await run.result();
+  });
+});
+
+describe.concurrent('R-TRAIN-2: windows in a migration', () => {
+  it("it copies at any time; its cut and its cutover wait, also for the destination's windows", async () => {
+    const model = new MigrationModel();
+    model.clusters.destination.calendar = closed;
+    const run = await harness.migrate(model);
+    expect(await stepByStep(run)).toEqual(['validate/cutover', 'cutover']);
+    expectAccepted(model, await run.result());
+  });
+
+  it.each([
+    ['makeCut', 'validate/cutover'],
+    ['fenceSide', 'cutover'],
+  ])('failure 3: %s comes late', async (activity, step) => {
+    const model = new MigrationModel();
+    lateInQueue(model.clusters.source, activity, () => run);
+    const run = await harness.migrate(model, open);
+    const state = await waiting(run, step);
+    expect([model.copies.source.open, migrationIn(state)?.switches]).toEqual([true, []]);
+    expect(model.effects).not.toContain('fence source');
+    await reschedule(run, {});
+    expectAccepted(model, await run.result());
+  });
+
+  it('a cut-back waits for no window, and the cutover after it does', async () => {
+    const model = new MigrationModel();
+    const run = await harness.migrate(model, { observe: { for: '0ms', acceptance: true } });
+    await run.until('acceptance waits', (s) => waitsFor(s)?.step === 'accept');
+    await reschedule(run, closed);
+    await run.update('rollback');
+    await approve(run, 'cutover/2');
+    const state = await waiting(run, 'cutover/2');
+    expect([migrationIn(state)?.authority, model.copies.source.open]).toEqual(['source', true]);
+    await reschedule(run, {});
+    await approve(run, 'accept');
+    expectAccepted(model, await run.result());
+  });
+});

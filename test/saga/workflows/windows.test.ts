@@ -1,0 +1,310 @@
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { wayBack } from '../../../client/way-back.js';
+import { outcomeOf, phaseOf, waitsFor, windowAwaited } from '../../../core/index.js';
+import { renderHtml } from '../../../worker/report/html/run.js';
+import { summarize } from '../../../worker/report/summarize.js';
+import { Summary } from '../../../worker/report/summary-schema.js';
+import { renderText } from '../../../worker/report/text.js';
+import { describe as markdown } from '../../../workflows/engine/publish.js';
+import { Model } from '../../fakes/model.js';
+import { createForgetfulHarness, createHarness, type Harness, type TestRun } from './harness.js';
+import { refusalOf } from './migration-run.js';
+import {
+  before,
+  closed,
+  expectSmooth,
+  lateInQueue,
+  open,
+  proceed,
+  reschedule,
+  turn,
+  waiting,
+  wall,
+} from './window-run.js';
+
+let harness: Harness;
+beforeAll(async () => {
+  harness = await createHarness();
+});
+afterAll(() => harness.close());
+
+const felt = (model: Model): string[] => model.effects.filter((e) => /^(drain|stop|fence|promote) /.test(e));
+const patiently = { timeout: 120_000 };
+
+/** `b` is done, and `c` waits for days. */
+async function halfWay(model: Model, upgrade: Record<string, unknown> = {}): Promise<TestRun> {
+  before(model, 'stop b', () => reschedule(run, closed));
+  const run = await harness.start(model, upgrade);
+  await waiting(run, 'replace/c');
+  return run;
+}
+
+async function reopened(run: TestRun): Promise<void> {
+  await reschedule(run, {});
+  expectSmooth(await run.result());
+}
+
+describe.concurrent('R-TRAIN-2: a step that disturbs clients begins only in a window', () => {
+  it('a run waits, without probe and with the timers of the machines, and goes on by itself when it opens', async () => {
+    const model = new Model();
+    const run = await harness.start(model, closed);
+    const state = await waiting(run, 'replace/b');
+    expect([felt(model), model.probing, [...model.timersStopped]]).toEqual([[], false, []]);
+    expect(windowAwaited(state)).toMatchObject({
+      why: 'in the freeze "year end"',
+      opensAt: new Date(turn).toISOString(),
+    });
+    expect(markdown(state)).toMatch(
+      /replace\/b waits until \w{3} [\d-]+ 00:00 UTC: it is in the freeze "year end"/,
+    );
+    expect(markdown(state)).toContain(`rollgate proceed ${state.run.cluster} --reason`);
+    expect(state.plan?.notes.at(-1)).toContain('the next opening is');
+
+    const end = Math.ceil(Date.now() / 1000) * 1000 + 1000;
+    before(model, 'drain b', () => {
+      seen.push(Date.now() >= end, model.probing, model.timersStopped.size === 3);
+      return Promise.resolve();
+    });
+    const seen: boolean[] = [];
+    await reschedule(run, { freezes: [{ from: '2020-01-01', to: wall(end) }] });
+    const over = await run.result();
+    expectSmooth(over);
+    expect(seen).toEqual([true, true, true]);
+    const summary = Summary.parse(summarize(over));
+    const said = /replace\/b waited .* the probe was stopped, so clients were not observed/;
+    expect(renderText(summary)).toMatch(said);
+    expect(renderHtml(summary, over)).toMatch(said);
+  });
+
+  it('the window is asked for after the approval', async () => {
+    const model = new Model();
+    const run = await harness.start(model, { ...open, approvals: { before: ['switchover'] } });
+    await run.until('the approval', (s) => waitsFor(s) !== undefined);
+    await reschedule(run, {}, closed);
+    await run.handle.signal('approve');
+    await waiting(run, 'switchover/default');
+    expect(model.effects).not.toContain('fence a');
+    await reopened(run);
+  });
+
+  it('a short wait half-way keeps the probe', async () => {
+    const model = new Model();
+    const soon = { freezes: [{ from: '2020-01-01', to: wall(Date.now() + 30 * 60_000) }] };
+    before(model, 'stop b', () => reschedule(run, soon));
+    const run = await harness.start(model);
+    await waiting(run, 'replace/c');
+    expect([model.probing, model.timersStopped.size]).toEqual([true, 3]);
+    await reschedule(run, closed);
+    await run.until('it rests', (s) => windowAwaited(s)?.why.includes('year end') === true);
+    expect([model.probing, model.timersStopped.size]).toEqual([false, 0]);
+    await reopened(run);
+  });
+
+  it('failure 3: it closes between two nodes: the node that is out is finished, the next one waits', async () => {
+    const model = new Model();
+    const run = await halfWay(model);
+    expect(model.node('b')).toMatchObject({ version: '1.1', running: true, routed: true });
+    expect(felt(model)).toEqual(['drain b', 'stop b']);
+    await reopened(run);
+  });
+
+  it('failure 3: it closes while a gate holds', async () => {
+    const model = new Model();
+    model.afterEffect = (effect) => {
+      if (effect === 'probe' && model.node('b').lag === 0) model.node('b').inSync = false;
+    };
+    const run = await harness.start(model);
+    await run.until('a gate holds', (s) => s.gates.some((g) => g.verdict === 'hold'));
+    await reschedule(run, closed);
+    model.afterEffect = () => undefined;
+    model.node('b').inSync = true;
+    await run.until('it waits', (s) => windowAwaited(s) !== undefined);
+    expect(felt(model)).toEqual([]);
+    await reopened(run);
+  });
+
+  it.each([
+    ['drainNode', 'replace/b', 0],
+    ['settlePrimary', 'switchover/default', 4],
+  ])('failure 3: it closes while %s lies in the queue', async (activity, step, done) => {
+    const model = new Model();
+    lateInQueue(model, activity, () => run);
+    const run = await harness.start(model, open);
+    const state = await waiting(run, step);
+    expect(felt(model)).toHaveLength(done);
+    expect(state.timeline.map((e) => e.text).join('\n')).toContain(`${step} is not begun: its window closed`);
+    await reopened(run);
+  });
+
+  it('failure 3: without a router it is the stop that must not come late', async () => {
+    const model = new Model();
+    model.unrouted = true;
+    lateInQueue(model, 'stopNode', () => run);
+    const run = await harness.start(model, open);
+    const state = await waiting(run, 'replace/b');
+    expect(felt(model)).toEqual([]);
+    expect(state.nodes.map((n) => [n.status, n.swappedAt])).toEqual(Array(3).fill(['pending', undefined]));
+    await reopened(run);
+  });
+
+  it.each([
+    ['before', 'onEffect', []],
+    ['after', 'afterEffect', ['fence a']],
+  ] as const)(
+    'failure 3: a worker dies %s the fence, and the next comes after the window',
+    async (_, when, fences) => {
+      const model = new Model();
+      let isLate = false;
+      model[when] = async (effect) => {
+        if (effect !== 'fence a' || isLate) return;
+        isLate = true;
+        await reschedule(run, closed);
+        throw new Error('the worker is gone');
+      };
+      model.onTask = (_name, input) => {
+        if (isLate && input.notAfter !== undefined) input.notAfter = Date.now();
+      };
+      const run = await harness.start(model, open);
+      await waiting(run, fences.length === 0 ? 'switchover/default' : 'replace/a');
+      expect(model.effects.filter((e) => e === 'fence a')).toEqual(fences);
+      expect(model.primary?.id === 'a').toBe(fences.length === 0);
+      await reopened(run);
+    },
+  );
+
+  it('failure 4: windows of run and cluster that never meet are refused by the plan', async () => {
+    const model = new Model();
+    const hours = { from: '10:00', to: '12:00', timezone: 'Europe/Berlin' };
+    model.calendar = { windows: [{ ...hours, days: ['sun'] }] };
+    const state = await (await harness.start(model, { windows: [{ ...hours, days: ['mon'] }] })).result();
+    expect(state.plan?.refusals).toMatchObject([{ code: 'WINDOWS_NEVER_MEET' }]);
+    expect([outcomeOf(state), model.effects]).toEqual(['failed', []]);
+  });
+
+  it('failure 5: abort while it waits', async () => {
+    const model = new Model();
+    const run = await halfWay(model);
+    expect(await run.update('abort')).toEqual({ accepted: true, effect: 'at once' });
+    const state = await run.result();
+    expect([outcomeOf(state), state.borrowed, state.writes?.lost]).toEqual(['aborted', [], 0]);
+    expect(felt(model)).toEqual(['drain b', 'stop b']);
+  });
+
+  it('failure 5: a rollback waits for no window, and is measured', async () => {
+    const model = new Model();
+    const run = await halfWay(model);
+    let measured = false;
+    before(model, 'stop b', () => Promise.resolve((measured = model.probing)));
+    await run.update('rollback');
+    expect(outcomeOf(await run.result())).toBe('rolled-back');
+    expect([model.node('b').version, measured]).toEqual(['1.0', true]);
+  });
+
+  it('failure 5: proceed needs a reason and a step that waits, and lets that one alone begin', async () => {
+    const model = new Model();
+    before(model, 'stop b', async () => {
+      early = await refusalOf(proceed(run));
+    });
+    let early = '';
+    const run = await harness.start(model, closed);
+    await waiting(run, 'replace/b');
+    expect(await refusalOf(run.update('proceed', { by: 'ann' }))).toContain('a reason is needed');
+    await proceed(run);
+    const state = await waiting(run, 'replace/c');
+    expect(early).toContain('no step waits for a window');
+    expect(felt(model)).toEqual(['drain b', 'stop b']);
+    expect(state.decisions).toMatchObject([
+      { action: 'proceed', by: 'ann', reason: 'urgent', step: 'replace/b' },
+    ]);
+    await reopened(run);
+  });
+
+  it('failure 5: a pause while it waits holds it when the window opens', async () => {
+    const model = new Model();
+    const run = await halfWay(model);
+    await run.update('pause', { by: 'ann' });
+    await run.until('paused', (s) => phaseOf(s) === 'paused');
+    await reschedule(run, {});
+    expect([phaseOf(await run.status()), model.probing, felt(model).length]).toEqual(['paused', false, 2]);
+    await run.update('resume');
+    expectSmooth(await run.result());
+  });
+
+  it.each(['a window', 'the owner of a pause'])(
+    'failure 5: a failover while it waits for %s is seen to at once, and the step is decided anew',
+    async (what) => {
+      const model = new Model();
+      const run = await halfWay(model);
+      if (what !== 'a window') {
+        await run.update('pause', { owner: 'train' });
+        await run.until('paused', (s) => phaseOf(s) === 'paused');
+      }
+      Object.assign(model.node('a'), { role: 'replica', upstream: 'c', epoch: 2 });
+      Object.assign(model.node('c'), { role: 'primary', upstream: undefined, epoch: 2 });
+      model.epoch = 2;
+      await vi.waitFor(() => expect(model.node('b').upstream).toBe('c'), patiently);
+      expect(felt(model).filter((e) => !e.endsWith(' b'))).toEqual([]);
+      await reschedule(run, {});
+      await run.update('resume', { owner: 'train' });
+      expect(outcomeOf(await run.result())).toBe('completed');
+      expect(felt(model).filter((e) => !e.endsWith(' b'))[0]).toBe('drain a');
+    },
+  );
+
+  it('failure 5: new windows are looked at at once; the same ones change nothing; unknown ones begin nothing', async () => {
+    const model = new Model();
+    const run = await halfWay(model);
+    const { since } = windowAwaited(await run.status()) ?? {};
+    expect(await reschedule(run, closed)).toEqual({ accepted: true, effect: 'already' });
+    await reschedule(run, { windows: [{ from: '00:00', to: '24:00', timezone: 'Mars/Olympus' }] });
+    const state = await run.until(
+      'it says so',
+      (s) => windowAwaited(s)?.why.includes('Mars/Olympus') === true,
+    );
+    expect([windowAwaited(state)?.since, state.decisions.length, felt(model).length]).toEqual([since, 2, 2]);
+    await reopened(run);
+  });
+
+  it('a node that a failure has left down is brought back in a freeze', async () => {
+    const model = new Model();
+    model.dyingVersions.add('1.1');
+    const run = await harness.start(model, { timeouts: { start: '2s' } });
+    await run.until('blocked', (s) => phaseOf(s) === 'blocked');
+    await reschedule(run, closed);
+    model.dyingVersions.clear();
+    await run.update('retry');
+    await waiting(run, 'replace/c');
+    expect(model.node('b')).toMatchObject({ version: '1.1', running: true, routed: true });
+    await run.update('abort');
+    await run.result();
+  });
+
+  it('drain, rejoin and the way back after an upgrade never wait', async () => {
+    const model = new Model();
+    model.calendar = closed;
+    const drain = await harness.drain(model, 'a');
+    await drain.until('it is out', (s) => phaseOf(s) === 'waiting-for-caller');
+    await drain.update('rejoin');
+    expect(outcomeOf(await drain.result())).toBe('completed');
+
+    const run = await harness.start(model, closed);
+    await run.until('it waits', (s) => windowAwaited(s) !== undefined);
+    await reschedule(run, {});
+    const back = await harness.start(model, {}, wayBack(await run.result()));
+    expectSmooth(await back.result());
+    expect(model.nodes.map((n) => n.version)).toEqual(['1.0', '1.0', '1.0']);
+  });
+
+  it('windows, the wait and a proceed pass continue-as-new', async () => {
+    const forgetful = await createForgetfulHarness();
+    const model = new Model();
+    const run = await forgetful.start(model, open);
+    before(model, 'stop b', () => reschedule(run, closed));
+    await waiting(run, 'replace/c');
+    await proceed(run);
+    await waiting(run, 'switchover/default');
+    expect(await run.continued()).toBe(true);
+    await reopened(run);
+    await forgetful.close();
+  });
+});

@@ -1,0 +1,65 @@
+import { act } from './activities.js';
+import { failureOf, now } from './failure.js';
+import { addEvent } from './record.js';
+import type { Run } from './run.js';
+import { holdData, runProbe, saveAndCompare } from './safeguards.js';
+
+/** A wait of more than this is worth giving back probe and timers for, ms. The lease of the probe lasts a day. */
+export const longWaitMs = 3_600_000;
+
+const has = ({ state }: Run, id: string): boolean => state.compensations.some((c) => c.id === id);
+
+/** Whether no step has changed anything of the user's so far. */
+export const isAtStart = ({ state }: Run): boolean =>
+  state.steps.every((s) => s.id === 'prepare' || s.result !== 'done');
+
+/**
+ * Before a long wait: the probe stops, and the machines get their own updates again. The data stays the run's, and the
+ * journals of the probe go on later.
+ */
+export async function rest(run: Run): Promise<void> {
+  const { state, target } = run;
+  if (state.restingSince !== undefined || !(has(run, 'probe') || has(run, 'data-lock'))) return;
+  state.restingSince = now();
+  if (has(run, 'probe')) {
+    await unlessItFails(run, 'the probe may write on', async () => {
+      await act('stopProbe', 'stop the probe while the run waits', { ...target, place: state.probePlace });
+      addEvent(run, 'probe', 'the probe is stopped while the run waits');
+    });
+  }
+  if (!has(run, 'data-lock')) return;
+  await unlessItFails(run, 'the update timers of a machine may stay stopped', () =>
+    act('releaseData', 'let the machines have their updates while the run waits', {
+      ...{ ...target, cluster: state.spec.cluster, timersOnly: true },
+    }),
+  );
+}
+
+/** Take again what {@link rest} has given back. */
+export async function wake(run: Run): Promise<void> {
+  const { state } = run;
+  if (state.restingSince === undefined) return;
+  if (has(run, 'data-lock')) await holdData(run);
+  // That of the start may be weeks old.
+  if (state.direction === 'forward' && state.backups.length > 0 && isAtStart(run))
+    await saveAndCompare(run, 'after-waiting');
+  if (has(run, 'probe')) {
+    await runProbe(run, 'let the probe write again');
+    addEvent(run, 'probe', 'the probe writes again');
+  }
+  state.restingSince = undefined;
+}
+
+/** A rollback or a repair is not kept from its work by a probe that does not start. */
+export async function wakeIfItCan(run: Run): Promise<void> {
+  if (run.state.restingSince === undefined) return;
+  await unlessItFails(run, 'the run goes on unmeasured, or beside the updates of a machine', () => wake(run));
+}
+
+async function unlessItFails(run: Run, otherwise: string, body: () => Promise<void>): Promise<void> {
+  try {
+    await body();
+  } catch (error) {
+    addEvent(run, 'failure', `${otherwise}: ${failureOf(error).message}`);
+  }
+}

@@ -1,0 +1,165 @@
+import { workflowInfo } from '@temporalio/workflow';
+import type { RunState } from '../../core/kinds/registry.js';
+import type { CalendarLook, NotAfter } from '../../core/run/activities.js';
+import { calendarsOf } from '../../core/run/calendars.js';
+import type { WindowWait } from '../../core/run/state.js';
+import type { AwaitedWindow } from '../../core/run/status.js';
+import type { NodeId } from '../../core/view.js';
+import { watch } from './activities.js';
+import { attend } from './attend.js';
+import { Deferred, failureOf, now } from './failure.js';
+import { cannotWait, isHeld, isHeldByOwner } from './held.js';
+import { addEvent } from './record.js';
+import { isAtStart, longWaitMs, rest, wake, wakeIfItCan } from './rest.js';
+import { checkInterrupt, interruptible, type Run } from './run.js';
+import { changeStatus, openOf } from './status.js';
+
+type Closed = Extract<CalendarLook, { kind: 'closed' }>;
+
+/** Between two looks at a closed window: a worker may learn new rules of a time zone, or its clock be behind. In ms. */
+const lookAgain = { least: 1000, most: 6 * 3_600_000 };
+
+const mostWaits = 100;
+
+/**
+ * At the head of a step that disturbs clients; its first change is made by {@link begin}.
+ * @throws Deferred when it had to wait: what was seen before is old by then
+ */
+export async function awaitWindow(run: Run, node?: NodeId): Promise<void> {
+  if (cannotWait(run, node)) return wakeIfItCan(run);
+  if (isHeldByOwner(run)) throw new Deferred();
+  const seen = await look(run);
+  if (seen.kind === 'closed') {
+    await waitOut(run, seen, true);
+    throw new Deferred();
+  }
+  endWait(run.state);
+  if (!isProceeding(run.state, run.state.step)) run.state.proceeding = undefined;
+  await wake(run);
+  run.unbegun = 'untouched';
+}
+
+/** In a step that has worked for hours without disturbing anybody, and would lose that: it stays, and asks its gates again. */
+export async function stayForWindow(run: Run): Promise<void> {
+  if (run.unbegun === undefined) return;
+  const seen = await look(run);
+  if (seen.kind === 'open') return;
+  await waitOut(run, seen, false);
+  await wake(run);
+}
+
+/**
+ * Make the first change of a step, if its window is open still: gates may have held for minutes.
+ *
+ * @param node whose progress is put back where nothing is changed
+ * @param change gives the limit to its activity, which refuses when it comes later
+ * @throws Deferred
+ */
+export async function begin<T>(
+  run: Run,
+  node: NodeId | undefined,
+  change: (limit: NotAfter) => Promise<T>,
+): Promise<T> {
+  if (run.unbegun === undefined) return change({});
+  const { state } = run;
+  const seen = await look(run);
+  if (seen.kind === 'closed')
+    throw new Deferred(`${state.step ?? ''} is not begun: it is ${seen.why} by now`);
+  if (run.unbegun === 'untouched' && isHeldByOwner(run)) throw new Deferred();
+  const progress = state.nodes.find((n) => n.id === node);
+  const { status, swappedAt, startedAt } = progress ?? {};
+  run.unbegun = undefined;
+  try {
+    return await change(seen.notAfter === undefined ? {} : { notAfter: seen.notAfter });
+  } catch (error) {
+    const { code, message } = failureOf(error);
+    if (code !== 'WINDOW_CLOSED') throw error;
+    if (progress) Object.assign(progress, { status, swappedAt, startedAt });
+    throw new Deferred(`${state.step ?? ''} is not begun: ${message}`);
+  }
+}
+
+const verbOf = (step: string | undefined): string | undefined => step?.split('/')[0];
+
+/**
+ * Whether a person has told this step not to wait. The run looks at the nodes again before it, and may then take another
+ * replica first.
+ */
+export const isProceeding = ({ proceeding }: RunState, step: string | undefined): boolean =>
+  proceeding !== undefined && verbOf(proceeding) === verbOf(step);
+
+/** A run without windows and freezes asks nobody, as runs did before there were any. */
+async function look(run: Run): Promise<CalendarLook> {
+  const { state } = run;
+  for (;;) {
+    const told = state.calendars;
+    const calendars = calendarsOf(state);
+    if (calendars.length === 0 || isProceeding(state, state.step)) return { kind: 'open' };
+    const seen = await interruptible(run, () =>
+      watch('lookAtCalendars', `may ${state.step ?? 'the step'} begin now?`, {
+        runId: state.run.id,
+        calendars,
+      }),
+    );
+    checkInterrupt(run);
+    if (state.calendars === told) return seen;
+  }
+}
+
+/** @param mayLeave for a pause, and for a new history: both are had at the safe point */
+async function waitOut(run: Run, first: Closed, mayLeave: boolean): Promise<void> {
+  const { state } = run;
+  const wait = waitOf(state, first);
+  const title = state.steps.at(-1)?.title ?? wait.step;
+  state.proceeding = undefined;
+  const isOver = (): boolean =>
+    run.interrupt !== undefined || state.proceeding !== undefined || (mayLeave && isHeld(run));
+  let said: string | undefined;
+  try {
+    for (let seen: CalendarLook = first; seen.kind === 'closed'; seen = await look(run)) {
+      const told = state.calendars;
+      const window = awaited(wait, title, seen);
+      const opensAt = seen.opens?.at ?? Infinity;
+      if (isAtStart(run) || opensAt - Date.now() > longWaitMs) await rest(run);
+      if (state.restingSince !== undefined) wait.rested = true;
+      if (window.text !== said) addEvent(run, 'step', window.text);
+      said = window.text;
+      await attend(
+        run,
+        () => changeStatus(state, { ...openOf(state), kind: 'waiting-for-window', window }),
+        () => isOver() || state.calendars !== told,
+        Math.min(Math.max(opensAt - Date.now(), lookAgain.least), lookAgain.most),
+      );
+      if (isOver()) break;
+      // The same wait goes on in the next execution.
+      if (mayLeave && workflowInfo().continueAsNewSuggested) return;
+    }
+    endWait(state);
+    checkInterrupt(run);
+  } finally {
+    changeStatus(state, openOf(state));
+  }
+}
+
+function waitOf(state: RunState, { why }: Closed): WindowWait {
+  const { waits = [], step = '' } = state;
+  const last = waits.at(-1);
+  if (last?.step === step && last.to === undefined) return last;
+  endWait(state);
+  const wait = { step, why, from: now() };
+  state.waits = [...waits, wait].slice(-mostWaits);
+  return wait;
+}
+
+function endWait({ waits }: RunState): void {
+  const last = waits?.at(-1);
+  if (last) last.to ??= now();
+}
+
+const awaited = ({ step, from }: WindowWait, title: string, { why, opens }: Closed): AwaitedWindow => ({
+  ...{ step, title, since: from, why },
+  ...(opens && { opensAt: new Date(opens.at).toISOString() }),
+  text: opens
+    ? `${step} waits until ${opens.text}: it is ${why}`
+    : `${step} waits, and nothing opens within a year: it is ${why}`,
+});
