@@ -60,7 +60,7 @@ export function objectionToTrain(
     case 'abort':
       return undefined;
     case 'update':
-      return input.documents?.spec && input.documents.fleet
+      return input.documents?.spec && input.documents.fleet && input.documents.packs
         ? updateObjection(train, input.documents)
         : 'no documents are given';
   }

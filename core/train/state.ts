@@ -68,6 +68,7 @@ export interface Terms {
   readonly hash: string;
   /** The documents that the plan was made from. */
   readonly of: string;
+  /** When the plan was asked for. */
   readonly at: string;
   readonly from: string;
   /** Windows of possible loss that the plan opens, and that it has a point of no return. */
@@ -93,6 +94,8 @@ export interface ClusterProgress {
   readonly acknowledged?: number;
   readonly lost?: number;
   readonly gapMs?: number;
+  /** Starts of this attempt that ended in an error, and started nothing. */
+  readonly misses?: number;
   /** pending: somebody else's run is in progress. */
   readonly busy?: true;
   readonly terms?: Terms;
@@ -189,6 +192,10 @@ export interface TrainProgress {
     readonly since: string;
   };
   metrics: Record<string, MetricProgress>;
+  /** Acknowledged writes that its runs have lost, also in attempts that were followed by another. */
+  lost?: number;
+  /** Nothing starts, because of a metric or because Temporal does not answer. */
+  dark?: { readonly since: string; readonly isTold?: true };
   /** How long the last runs took, ms. */
   took: number[];
   /** `endsAt` absent: some cluster has no opening within a year. `late`: those that will end after the deadline. */
@@ -224,7 +231,13 @@ export interface RunMark {
 
 /** The effects of a train. None of them can roll a run back, abort or terminate it. Each may be done twice. */
 export type TrainAction = { readonly title: string } & (
-  | { readonly kind: 'plan'; readonly cluster: string; readonly attempt: number; readonly of: string }
+  | {
+      readonly kind: 'plan';
+      readonly cluster: string;
+      readonly attempt: number;
+      readonly of: string;
+      readonly at?: string;
+    }
   | {
       readonly kind: 'start';
       readonly cluster: string;

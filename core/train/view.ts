@@ -194,7 +194,7 @@ function footer({ progress }: Train, clusters: readonly ShownCluster[], hidden: 
     (a, c) => ((c.gapMs ?? 0) > (a?.gapMs ?? -1) ? c : a),
     undefined,
   );
-  const lost = sum((c) => c.lost);
+  const lost = progress.lost ?? 0;
   const { forecast, outbox } = progress;
   const stuck = outbox.find((m) => m.error !== undefined);
   return [

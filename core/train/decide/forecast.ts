@@ -32,22 +32,24 @@ export function forecast(
     const lanes = Array.from({ length: wave.atOnce }, () => time);
     const freeAt = new Map<string, number>();
     // As the train does it: whoever can begin first does.
-    const waiting = members.filter((c) => takesMs(c) !== undefined);
+    const waiting = members.flatMap((cluster) => {
+      const ms = takesMs(cluster);
+      return ms === undefined ? [] : [{ cluster, ms, keys: apartKeys(cluster, wave.apart) }];
+    });
     while (waiting.length > 0) {
       const free = Math.min(...lanes);
       let next = { index: 0, from: Infinity };
-      for (const [index, cluster] of waiting.entries()) {
-        const keys = apartKeys(cluster, wave.apart);
-        const ready = Math.max(free, ...keys.map((key) => freeAt.get(key) ?? 0));
-        const from = ready < next.from ? chanceOf(cluster, ready, takesMs(cluster) ?? 0).from : Infinity;
+      for (const [index, { cluster, ms, keys }] of waiting.entries()) {
+        const ready = keys.reduce((latest, key) => Math.max(latest, freeAt.get(key) ?? 0), free);
+        const from = ready < next.from ? chanceOf(cluster, ready, ms).from : Infinity;
         if (from < next.from) next = { index, from };
         if (from === free) break;
       }
-      for (const cluster of waiting.splice(next.index, 1)) {
-        const to = next.from + (takesMs(cluster) ?? 0);
+      for (const { cluster, ms, keys } of waiting.splice(next.index, 1)) {
+        const to = next.from + ms;
         runs.set(cluster.name, { from: next.from, to });
         lanes[lanes.indexOf(free)] = to;
-        for (const key of apartKeys(cluster, wave.apart)) freeAt.set(key, to);
+        for (const key of keys) freeAt.set(key, to);
       }
     }
     const done = doneAt(wave.name);

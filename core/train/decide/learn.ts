@@ -1,8 +1,8 @@
 import { duration } from '../../text.js';
-import type { ActionOutcome, SeenRun, Train, TrainAction } from '../state.js';
-import { own, progressIn } from '../state.js';
+import type { ActionOutcome, SeenRun, Terms, Train, TrainAction, TrainCluster } from '../state.js';
+import { isInProgress, own, progressIn } from '../state.js';
 import { clipped } from '../words.js';
-import { change, note, progressOf, type Turn } from './turn.js';
+import { change, documentsOf, note, progressOf, type Turn } from './turn.js';
 
 /** What is to be found out of one cluster. */
 export interface RunAsk {
@@ -18,6 +18,10 @@ export interface RunAsk {
 export const startWithinMs = 60_000;
 /** For the clocks of two workers to differ, ms. */
 const skewMs = 30_000;
+/** What has kept so many starts from happening is no accident, and would else be tried for ever with nobody told. */
+const mostMisses = 3;
+/** A cluster whose plan was asked for before that is planned again before it starts; longer than a plan may take, ms. */
+const freshPlanMs = 1_200_000;
 const keptDurations = 15;
 
 /** The clusters that the next decision needs a look at. */
@@ -82,33 +86,61 @@ function learnOutcome(
     // It is asked for again, and so is its opposite.
     if (action.kind !== 'reschedule') change(turn, cluster, { heldFor: '?' });
     else change(turn, cluster, { calendars: undefined });
-  } else if (action.kind === 'release') change(turn, cluster, { heldFor: undefined });
-  else if (action.kind === 'reschedule') change(turn, cluster, { calendars: action.calendars });
+  } else if (action.kind === 'release') {
+    // That it is paused was seen before this, and would pass for the pause of a person.
+    const { waits } = progressOf(turn, cluster);
+    change(turn, cluster, { heldFor: undefined, waits: waits?.phase === 'paused' ? undefined : waits });
+  } else if (action.kind === 'reschedule') change(turn, cluster, { calendars: action.calendars });
 }
 
 function learnPlan(
   turn: Turn,
-  { cluster, of }: Extract<TrainAction, { kind: 'plan' }>,
+  { cluster, of, at = turn.at }: Extract<TrainAction, { kind: 'plan' }>,
   outcome: ActionOutcome,
 ): void {
-  if (progressOf(turn, cluster).status !== 'pending') return;
-  const refuse = (why: string): void => {
-    change(turn, cluster, { status: 'refused', why: clipped(why), terms: undefined });
-    note(turn, `${cluster} is refused: ${why}`);
-  };
-  if (outcome.kind === 'unknown') refuse(`no plan could be made: ${outcome.why}`);
+  const { status, terms } = progressOf(turn, cluster);
+  const member = turn.train.fleet.clusters.find((c) => c.name === cluster);
+  // An update has come meanwhile: it may have mended what this plan refuses.
+  if (status !== 'pending' || !member || of !== documentsOf(turn)(member)) return;
+  if (outcome.kind === 'unknown') refuse(turn, cluster, `no plan could be made: ${outcome.why}`);
   else if (outcome.kind === 'busy' || outcome.kind === 'open' || outcome.kind === 'ended')
     learnRun(turn, cluster, outcome);
   else if (outcome.kind !== 'planned') return;
-  else if (outcome.plan === 'refused') refuse(outcome.why);
+  else if (outcome.plan === 'refused') refuse(turn, cluster, outcome.why);
   else if (outcome.plan === 'done') change(turn, cluster, { status: 'already', terms: undefined });
   else {
     const { from, risks } = outcome;
     const hash = turn.digest(JSON.stringify([cluster, of, from, risks])).slice(0, 10);
     change(turn, cluster, {
-      terms: { hash, of, at: turn.at, from: from.join(', '), ...(risks.length > 0 && { risks }) },
+      terms: { hash, of, at, from: from.join(', '), ...(risks.length > 0 && { risks }) },
     });
+    if (terms && terms.hash !== hash && terms.hash === own(turn.train.wanted.approved, cluster))
+      lapse(turn, member);
   }
+}
+
+/** What has changed one cluster has often changed more: all are planned again, so that a person is asked once, and not for each. */
+function lapse(turn: Turn, { name: cluster, wave }: TrainCluster): void {
+  note(turn, `${cluster} is no longer as it was approved`);
+  for (const { name } of turn.train.fleet.clusters.filter((c) => c.wave === wave)) {
+    const { status, terms } = progressOf(turn, name);
+    if (
+      status === 'pending' &&
+      terms &&
+      !isFresh(turn, terms) &&
+      terms.hash === own(turn.train.wanted.approved, name) &&
+      name !== cluster
+    )
+      change(turn, name, { terms: undefined });
+  }
+}
+
+export const isFresh = ({ now }: Turn, { at }: Terms): boolean => now - Date.parse(at) <= freshPlanMs;
+
+function refuse(turn: Turn, cluster: string, why: string): void {
+  const { attempt } = progressOf(turn, cluster);
+  turn.progress.clusters[cluster] = { status: 'refused', attempt, why: clipped(why) };
+  note(turn, `${cluster} is refused: ${why}`);
 }
 
 function backInLine(turn: Turn, cluster: string, isBusy: boolean): void {
@@ -122,52 +154,45 @@ function backInLine(turn: Turn, cluster: string, isBusy: boolean): void {
   });
 }
 
+/** @param seenAt not later than the look, ms since 1970 */
 function learnRun(turn: Turn, cluster: string, seen: SeenRun, seenAt = turn.now): void {
   const was = progressOf(turn, cluster);
-  if (seen.kind === 'unknown' || !['pending', 'starting', 'running'].includes(was.status)) return;
+  if (seen.kind === 'unknown' || !(was.status === 'pending' || isInProgress(was.status))) return;
   if (seen.kind === 'ended') return learnEnd(turn, cluster, seen);
   if (seen.kind === 'open') {
     const { runId, startedAt } = seen;
     const waits = seen.waits && { ...seen.waits, why: clipped(seen.waits.why) };
+    const isAsBefore = waits?.phase === was.waits?.phase;
     if (was.status !== 'running') note(turn, `${cluster}: its run was found in progress`);
-    else if (waits && waits.phase !== was.waits?.phase) note(turn, `${cluster}: ${waits.why}`);
-    // A run that goes on again may be news again.
-    const known = waits?.phase === was.waits?.phase ? was.known : undefined;
-    const isGoingOn =
-      was.waits?.phase === 'blocked' ? known : (known ?? was.known?.filter((k) => k !== 'told'));
+    else if (waits && !isAsBefore) note(turn, `${cluster}: ${waits.why}`);
     change(turn, cluster, {
-      status: 'running',
-      runId,
-      startedAt,
-      waits,
-      known: isGoingOn,
-      busy: undefined,
-      why: undefined,
+      ...{ status: 'running', runId, startedAt, waits, busy: undefined, why: undefined },
+      // A run that has gone on may be news again.
+      known: isAsBefore ? was.known : undefined,
     });
   } else if (was.status === 'running') {
-    const why = 'its run is not in Temporal any more, and nobody has seen how it ended';
     learnEnd(turn, cluster, {
-      kind: 'ended',
-      runId: was.runId ?? '',
-      startedAt: turn.at,
-      endedAt: turn.at,
-      outcome: 'cut-off',
-      why,
+      ...{ kind: 'ended', runId: was.runId ?? '', startedAt: was.startedAt ?? turn.at, endedAt: turn.at },
+      ...{ outcome: 'cut-off', why: 'its run is not in Temporal any more, and nobody has seen how it ended' },
     });
-  } else if (was.status === 'pending' || seenAt > Date.parse(was.startedAt ?? '') + startWithinMs + skewMs) {
+  } else if (was.status === 'pending') {
     // Whoever has worked on it may have changed it.
     if (was.busy && seen.kind === 'none') change(turn, cluster, { terms: undefined });
+    backInLine(turn, cluster, seen.kind === 'busy');
+  } else if (seenAt > Date.parse(was.startedAt ?? '') + startWithinMs + skewMs) {
+    const misses = (was.misses ?? 0) + 1;
+    if (misses >= mostMisses) return refuse(turn, cluster, `its run could not be started: ${was.why ?? ''}`);
+    change(turn, cluster, { misses });
     backInLine(turn, cluster, seen.kind === 'busy');
   }
 }
 
 const endings = {
-  ...{
-    failed: 'its run has failed',
-    aborted: 'its run was aborted',
-    'rolled-back': 'it went back to its former version',
-  },
-  ...{ 'cut-off': 'its run was cut off', completed: 'its run has completed' },
+  failed: 'its run has failed',
+  aborted: 'its run was aborted',
+  'rolled-back': 'it went back to its former version',
+  'cut-off': 'its run was cut off',
+  completed: 'its run has completed',
 } as const;
 
 function learnEnd(turn: Turn, cluster: string, seen: Extract<SeenRun, { kind: 'ended' }>): void {
@@ -185,6 +210,7 @@ function learnEnd(turn: Turn, cluster: string, seen: Extract<SeenRun, { kind: 'e
     ...{ status, attempt, runId, startedAt, tookMs, acknowledged, lost, gapMs },
     ...(!isWell && { why: clipped(why), known: known?.filter((k) => k !== 'told') }),
   };
+  if (lost) turn.progress.lost = (turn.progress.lost ?? 0) + lost;
   if (status === 'done') turn.progress.took = [...turn.progress.took, tookMs].slice(-keptDurations);
   const took = duration(Math.round(tookMs / 1000) * 1000);
   const said = {

@@ -86,7 +86,10 @@ function goOn(turn: Turn, { runs, metrics, began = turn.now }: TrainLook): void 
   else foresee(turn);
 }
 
-/** What is not known starts nothing, and neither does a metric that is bad. @returns whether there is none of it */
+/**
+ * What is not known starts nothing, and neither does a metric that is bad. After an hour of that people are told.
+ * @returns whether there is none of it
+ */
 function waitForTheUnknown(turn: Turn, runs: TrainLook['runs']): boolean {
   const { waits, metrics } = turn.progress;
   const count = waits.length;
@@ -101,7 +104,18 @@ function waitForTheUnknown(turn: Turn, runs: TrainLook['runs']): boolean {
     const how = verdict === 'bad' ? observed : `not known: ${observed}`;
     waits.push({ kind: 'metric', text: `nothing starts, because the metric ${name} is ${how}` });
   }
-  return waits.length === count;
+  const [first] = waits.slice(count);
+  const { since = turn.at, isTold } = turn.progress.dark ?? {};
+  const isDue = first && !isTold && turn.now - Date.parse(since) >= tellEveryMs;
+  if (isDue)
+    send(
+      turn,
+      'needs-person',
+      `since/${since}`,
+      `waits since ${told(turn, Date.parse(since))}: ${first.text}`,
+    );
+  turn.progress.dark = first && { since, isTold: isDue ? true : isTold };
+  return !first;
 }
 
 /** Pass the waves that are over, and work on the first that is not. @returns whether all are over */
@@ -194,7 +208,8 @@ function end(turn: Turn, ending: TrainEnding): void {
   const { clusters } = train.fleet;
   const left = clusters.filter((c) => isInProgress(statusNow(turn, c.name))).map((c) => c.name);
   const waiting = left.length === 0 ? '' : `; the runs of ${some(left)} wait for a person`;
-  const text = `${ending}: of ${counted(clusters.length, 'cluster')} ${tally(turn, clusters)}${waiting}`;
+  const lost = progress.lost === undefined ? '' : `; ${counted(progress.lost, 'acknowledged write')} lost`;
+  const text = `${ending}: of ${counted(clusters.length, 'cluster')} ${tally(turn, clusters)}${lost}${waiting}`;
   Object.assign(progress, { status: ending, endedAt: at, waits: [], forecast: undefined });
   note(turn, text);
   send(turn, 'ended', ending, `is ${text}`);

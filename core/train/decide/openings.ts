@@ -23,21 +23,22 @@ export function createChances(
   train: Pick<Train, 'spec' | 'fleet'>,
 ): (cluster: TrainCluster, time: number, takesMs: number) => Chance {
   // Hundreds of clusters have a few calendars, and ask about the same days.
-  const last = new Map<number | undefined, { readonly asked: number; readonly openness: Openness }>();
+  const known = new Map<number | undefined, { from: number; to: number; openness: Openness }[]>();
   const opennessOf = (cluster: TrainCluster, time: number): Openness => {
-    const { asked = Infinity, openness } = last.get(cluster.calendar) ?? {};
-    const holdsUntil = openness?.kind === 'open' ? openness.to : asked + 1;
-    if (openness && asked <= time && time < holdsUntil) return openness;
-    const found = opennessAt(calendarsOf(train, cluster), time);
-    last.set(cluster.calendar, { asked: time, openness: found });
-    return found;
+    const spans = known.get(cluster.calendar) ?? [];
+    const span = spans.findLast(({ from, to }) => from <= time && time < to);
+    if (span) return span.openness;
+    const openness = opennessAt(calendarsOf(train, cluster), time);
+    const to = openness.kind === 'open' ? openness.to : (openness.next ?? never).from;
+    known.set(cluster.calendar, [...spans, { from: time, to, openness }]);
+    return openness;
   };
   return (cluster, time, takesMs) => {
     const openness = opennessOf(cluster, time);
     if (openness.kind === 'closed') return { ...(openness.next ?? never), why: openness.why };
     const { from, to } = openness;
     if (to - time > Math.min(takesMs, (to - from) / 2)) return { from: time, to };
-    const after = opennessAt(calendarsOf(train, cluster), to);
+    const after = opennessOf(cluster, to);
     return {
       ...(after.kind === 'open' ? after : (after.next ?? never)),
       why: 'too near the end of the window for a whole run',

@@ -77,6 +77,13 @@ export const calendarsOf = (
 export const calendarsDigest = (turn: Turn, cluster: TrainCluster): string =>
   turn.digest(JSON.stringify(calendarsOf(turn.train, cluster))).slice(0, 8);
 
+/** What a plan is made from. Of the settings only what a person accepts belongs to it. */
+export function documentsOf(turn: Turn): (cluster: TrainCluster) => string {
+  const { accept, downgrade = false } = turn.train.spec.upgrade;
+  const accepted = turn.digest(JSON.stringify([accept.toSorted(), downgrade])).slice(0, 6);
+  return ({ digest }) => digest + accepted;
+}
+
 export const zoneOf = ({ spec, fleet }: Pick<Train, 'spec' | 'fleet'>): string =>
   timeZoneOf([spec, ...fleet.calendars]);
 

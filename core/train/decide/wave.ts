@@ -2,14 +2,23 @@ import type { WaveSpec } from '../spec.js';
 import { isInProgress, own, type TrainCluster } from '../state.js';
 import { counted, some } from '../words.js';
 import { apartKeys } from './forecast.js';
-import { startWithinMs } from './learn.js';
+import { isFresh, startWithinMs } from './learn.js';
 import { send } from './messages.js';
 import { type Chance, createChances, usualMs } from './openings.js';
-import { act, calendarsDigest, change, iso, note, progressOf, statusNow, told, type Turn } from './turn.js';
+import {
+  act,
+  calendarsDigest,
+  change,
+  documentsOf,
+  iso,
+  note,
+  progressOf,
+  statusNow,
+  told,
+  type Turn,
+} from './turn.js';
 
 const plansAtOnce = 10;
-/** A cluster whose plan is older is planned again before it starts, so that it is what was approved, ms. */
-const freshPlanMs = 600_000;
 
 /**
  * Plan, ask and start in the wave that is not done.
@@ -36,14 +45,17 @@ export function workOn(
   );
 }
 
-/** Of the settings only what a person accepts belongs to the terms. */
-const documentsOf = (turn: Turn, { digest }: TrainCluster): string =>
-  `${digest}${turn.train.spec.upgrade.accept.map((name) => ` ${name}`).join('')}${turn.train.spec.upgrade.downgrade === true ? ' down' : ''}`;
-
 function plan(turn: Turn, each: TrainCluster): void {
   const { name: cluster } = each;
   const { attempt = 1 } = progressOf(turn, cluster);
-  act(turn, { kind: 'plan', title: `plan ${cluster}`, cluster, attempt, of: documentsOf(turn, each) });
+  act(turn, {
+    kind: 'plan',
+    title: `plan ${cluster}`,
+    cluster,
+    attempt,
+    of: documentsOf(turn)(each),
+    at: turn.at,
+  });
 }
 
 /** The clusters whose terms a person has approved. The others are planned, and asked for once all of them are. */
@@ -55,9 +67,10 @@ function approved(
 ): TrainCluster[] {
   const { train, progress } = turn;
   const [unplanned, unasked, allowed] = [[] as TrainCluster[], [] as TrainCluster[], [] as TrainCluster[]];
+  const documents = documentsOf(turn);
   for (const cluster of pending) {
     const { terms, busy } = progressOf(turn, cluster.name);
-    if (terms?.of === documentsOf(turn, cluster))
+    if (terms?.of === documents(cluster))
       (own(train.wanted.approved, cluster.name) === terms.hash ? allowed : unasked).push(cluster);
     else if (!busy) unplanned.push(cluster);
   }
@@ -101,22 +114,25 @@ function startSome(turn: Turn, wave: WaveSpec, allowed: readonly TrainCluster[],
   for (const cluster of train.fleet.clusters) {
     const { status, busy } = progressOf(turn, cluster.name);
     if (isInProgress(status)) room -= 1;
-    if (isInProgress(status) || busy) for (const key of apartKeys(cluster, wave.apart)) taken.add(key);
+    else if (!busy) continue;
+    // A cluster that is tried again in an earlier wave heeds what the later one keeps apart.
+    const { apart = [] } = train.spec.waves.find((w) => w.name === cluster.wave) ?? {};
+    for (const key of apartKeys(cluster, [...wave.apart, ...apart])) taken.add(key);
   }
   const chanceOf = createChances(train);
   const takesMs = usualMs(progress.took) ?? 0;
   const chances = new Map<number | undefined, Chance>();
-  const [closed, kept] = [[] as { name: string; chance: Chance }[], [] as string[]];
+  const [closed, kept] = [[] as { name: string; chance: Chance }[], [] as { name: string; shared: string }[]];
   for (const cluster of allowed) {
     if (room <= 0) return;
     const chance = chances.get(cluster.calendar) ?? chanceOf(cluster, now, takesMs);
     chances.set(cluster.calendar, chance);
-    const keys = apartKeys(cluster, wave.apart);
+    const shared = cluster.apart?.find((key) => taken.has(key));
     if (chance.why !== undefined) closed.push({ name: cluster.name, chance });
-    else if (keys.some((key) => taken.has(key))) kept.push(cluster.name);
+    else if (shared !== undefined) kept.push({ name: cluster.name, shared });
     else {
       room -= 1;
-      for (const key of keys) taken.add(key);
+      for (const key of apartKeys(cluster, wave.apart)) taken.add(key);
       if (mayStart && !turn.occupied.has(cluster.name)) start(turn, wave, cluster, chance);
     }
   }
@@ -124,7 +140,7 @@ function startSome(turn: Turn, wave: WaveSpec, allowed: readonly TrainCluster[],
   if (kept.length > 0)
     progress.waits.push({
       kind: 'apart',
-      text: `${some(kept)}: a cluster with the same ${wave.apart.join(' or ')} has a run in progress`,
+      text: `${some(kept.map((c) => c.name))}: a cluster with the same ${[...new Set(kept.map((c) => c.shared.slice(0, c.shared.indexOf('='))))].join(' or ')} has a run in progress`,
     });
   if (closed.length > 0) waitForWindow(turn, closed);
 }
@@ -133,7 +149,7 @@ function start(turn: Turn, wave: WaveSpec, each: TrainCluster, { to }: Chance): 
   const { progress, now, at } = turn;
   const { name: cluster } = each;
   const { attempt = 1, terms } = progressOf(turn, cluster);
-  if (wave.approval && now - Date.parse(terms?.at ?? '') > freshPlanMs) return plan(turn, each);
+  if (wave.approval && !(terms && isFresh(turn, terms))) return plan(turn, each);
   const record = own(progress.waves, wave.name);
   if (record?.begunAt === undefined) {
     progress.waves[wave.name] = { ...record, begunAt: at };
