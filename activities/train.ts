@@ -5,7 +5,7 @@ import { asksOf, startWithinMs } from '../core/train/decide/learn.js';
 import { decide, type TrainLook } from '../core/train/decide/next.js';
 import type { ReleaseTrainSpec } from '../core/train/spec.js';
 import { upgradeOf } from '../core/train/upgrade.js';
-import type { ActionOutcome, RunMark, SeenRun, Train } from '../core/train/state.js';
+import type { ActionOutcome, RunMark, SeenRun, Train, TrainDecision } from '../core/train/state.js';
 import { clipped } from '../core/train/words.js';
 import { type ActivityDependencies, effect, sleep } from './effect.js';
 import { makePlan } from './make-plan.js';
@@ -39,13 +39,19 @@ export const createTrainActivities = (deps: ActivityDependencies, ports: TrainPo
       for (const began = performance.now(); performance.now() - began < quietMs;) {
         const look = await lookAt(meansOf(deps, ports, ctx), whole);
         const decision = decide(whole, look, Date.now(), sha256);
-        if (decision) return decision;
+        if (decision) return { ...decision, memo: memoOf(decision) };
         ctx.heartbeat({ waitingFor: train.progress.waits.map((w) => w.text) });
         await sleep(train.spec.lookEvery, ctx.signal);
       }
       return undefined;
     }),
   actForTrain: (input) => effect(input.runId, deps.secrets, (ctx) => act(meansOf(deps, ports, ctx), input)),
+});
+
+/** What lists and metrics know of a train without asking it. */
+const memoOf = ({ progress: { status, waits } }: TrainDecision) => ({
+  status,
+  needsPerson: waits.some(({ kind }) => kind === 'approval' || kind === 'person'),
 });
 
 const markOf = (trainId: string, { name: train, to }: ReleaseTrainSpec, attempt: number): RunMark => ({

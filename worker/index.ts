@@ -60,6 +60,12 @@ const shutdownGrace = '20s';
 const stickyTimeout = '1s';
 
 /**
+ * Activities wait far more than they compute, and a run has two at a time. With the SDK's 100 the watches of a wide wave of a train would
+ * take every place, and a promotion would wait for one.
+ */
+const activitiesAtOnce = 1000;
+
+/**
  * Serve runs until told to stop. Several may run at once; two or more are the production set-up, since a run
  * whose worker dies then goes on at once.
  *
@@ -94,6 +100,7 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
       activities: { ...createActivities(deps), ...createTrainActivities(deps, train) },
       interceptors: options.interceptors,
       stickyQueueScheduleToStartTimeout: stickyTimeout,
+      maxConcurrentActivityTaskExecutions: activitiesAtOnce,
       shutdownGraceTime: shutdownGrace,
       maxCachedWorkflows: options.maxCachedWorkflows,
       maxHeartbeatThrottleInterval: '500ms',

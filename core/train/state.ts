@@ -369,6 +369,8 @@ export const isHalted = ({ progress, wanted }: Pick<Train, 'progress' | 'wanted'
 export interface TrainDecision {
   readonly progress: TrainProgress;
   readonly actions: readonly TrainAction[];
+  /** For the memo of the workflow. It comes with the decision, so that a release can change it. */
+  readonly memo?: Readonly<Record<string, string | number | boolean>>;
 }
 
 /** Enter a decision, which must have been made from the train as it is now. Its actions are intentions from here on. */

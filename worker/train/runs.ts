@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
 import {
   type Client,
   type Connection,
@@ -37,7 +38,7 @@ interface Temporal {
 const answerMs = 15_000;
 /** For the clocks of a worker and of Temporal to differ, ms. */
 const skewMs = 300_000;
-/** Lists lag behind by seconds: before this time is over, a run that they lack may be there, ms. */
+/** Lists lag behind by seconds: so long they are waited for, ms. */
 const listLagMs = 10_000;
 
 const keyword = (name: string) => defineSearchAttributeKey(name, SearchAttributeType.KEYWORD);
@@ -66,11 +67,20 @@ export function createTrainRuns(temporal: Temporal): TrainRuns {
       throw error;
     }
   };
-  const listed = async (cluster: string, mark: RunMark, since: number) => {
-    const query = `WorkflowId = '${workflowIdOf(cluster)}' AND StartTime > '${new Date(since - skewMs).toISOString()}'`;
-    for await (const run of client.workflow.list({ query }))
-      if (isMarked(run, mark)) return describe(cluster, run.runId);
-    return undefined;
+  /** A list that has the latest run has those before it. */
+  const listed = async (latest: WorkflowExecutionDescription, mark: RunMark, from: number) => {
+    const query = `WorkflowId = '${latest.workflowId}' AND StartTime >= '${new Date(from).toISOString()}'`;
+    for (const until = Date.now() + listLagMs; Date.now() < until; await delay(250)) {
+      let isCurrent = false;
+      for await (const run of client.workflow.list({ query })) {
+        if (isMarked(run, mark)) return run.runId;
+        isCurrent ||= run.runId === latest.runId;
+      }
+      if (isCurrent) return undefined;
+    }
+    throw new Error(
+      `Temporal's list lacks the latest run of ${latest.workflowId}, and so perhaps one before it`,
+    );
   };
   return {
     look: ({ cluster, runId, since }, mark) =>
@@ -85,11 +95,11 @@ export function createTrainRuns(temporal: Temporal): TrainRuns {
         const isLeft = isOpen(latest) && markIn(latest).train === mark.train && markIn(latest).to === mark.to;
         if (isLeft || isMarked(latest, mark)) return seen(client, latest);
         // Only a run that was started after ours was asked for can hide it.
-        if (since === undefined || latest.startTime.getTime() < Date.parse(since) - skewMs) return other;
-        const hidden = await listed(cluster, mark, Date.parse(since));
-        if (hidden) return seen(client, hidden);
-        const isFresh = latest.startTime.getTime() > Math.max(Date.parse(since), Date.now() - listLagMs);
-        return isFresh ? { kind: 'busy' } : other;
+        const from = since === undefined ? Infinity : Date.parse(since) - skewMs;
+        if (latest.startTime.getTime() <= from) return other;
+        const hidden = await listed(latest, mark, from);
+        const ours = hidden === undefined ? undefined : await describe(cluster, hidden);
+        return ours ? seen(client, ours) : other;
       }),
 
     async start(input, mark) {

@@ -7,11 +7,12 @@ import {
   defineUpdate,
   setCurrentDetails,
   setHandler,
+  workflowInfo,
 } from '@temporalio/workflow';
 import { type ControlReply, statusQuery } from '../../core/run/control.js';
 import type { TrainControl, TrainControlInput } from '../../core/train/controls.js';
 import { objectionToTrain, recordRequest, takeControl, trainControls } from '../../core/train/controls.js';
-import type { Train, TrainState } from '../../core/train/state.js';
+import type { Train, TrainDocuments, TrainState } from '../../core/train/state.js';
 import { viewOfTrain } from '../../core/train/view.js';
 import { now } from '../engine/failure.js';
 import { markdownOf } from '../engine/publish.js';
@@ -25,16 +26,31 @@ export function shown(state: TrainState): Train {
   return train;
 }
 
-export function showTrain(state: TrainState): void {
-  setCurrentDetails(viewOfTrain(state).map(markdownOf).join('\n\n'));
+/** @param trouble stands above it */
+export function showTrain(state: TrainState, trouble?: string): void {
+  const above = trouble === undefined ? [] : [`**${trouble}**`];
+  try {
+    setCurrentDetails([...above, ...viewOfTrain(state).map(markdownOf)].join('\n\n'));
+  } catch (error) {
+    // A later release may have written the progress, and no picture is worth a train that stands still.
+    setCurrentDetails([...above, `This worker cannot show the train: ${String(error)}`].join('\n\n'));
+  }
+}
+
+/** What the loop and the controls tell each other. */
+export interface Loop {
+  /** Whoever has news cancels it. */
+  watching?: CancellationScope;
+  /** The history ends: no reply waits for a decision any more. */
+  isLeaving: boolean;
 }
 
 /** As those of a run: each control is an update, which can be refused, and a signal for the Temporal UI. */
-export function installTrainControls(state: TrainState, wake: () => void): void {
+export function installTrainControls(state: TrainState, loop: Loop): void {
   const take = (action: TrainControl, input: TrainControlInput): string => {
     const effect = takeControl(state, action, input, now());
     recordRequest(state, action, input, now(), true, effect);
-    wake();
+    loop.watching?.cancel();
     return effect;
   };
   const bySignal = (action: TrainControl, given: unknown): void => {
@@ -44,6 +60,8 @@ export function installTrainControls(state: TrainState, wake: () => void): void 
     const objection = objectionToTrain(state, action, whole);
     if (objection === undefined) take(action, whole);
     else recordRequest(state, action, whole, now(), false, objection);
+    // Signals that are refused fill the history too.
+    if (workflowInfo().continueAsNewSuggested) loop.watching?.cancel();
     showTrain(state);
   };
   CancellationScope.current().cancelRequested.catch(() =>
@@ -64,12 +82,16 @@ export function installTrainControls(state: TrainState, wake: () => void): void 
         const isTaken = (): boolean =>
           state.progress.revision >= revision &&
           (action !== 'pause' || state.underway.every((a) => a.kind !== 'start'));
-        await CancellationScope.nonCancellable(() => condition(isTaken, replyMs));
+        await CancellationScope.nonCancellable(() => condition(() => isTaken() || loop.isLeaving, replyMs));
         return { accepted: true, effect };
       },
       {
         validator(given?: TrainControlInput) {
-          const objection = objectionToTrain(state, action, checked(given));
+          const input = checked(given);
+          const objection =
+            action === 'update' && input.documents && !areWhole(input.documents)
+              ? 'the documents are not as rollgate packs them: rollgate train update -f …'
+              : objectionToTrain(state, action, input);
           if (objection !== undefined) throw ApplicationFailure.nonRetryable(objection, 'CONTROL_REFUSED');
         },
       },
@@ -85,4 +107,10 @@ function textsIn(given: unknown): TrainControlInput {
   return Object.fromEntries(
     entries.filter(([key, value]) => keys.includes(key) && typeof value === 'string'),
   );
+}
+
+/** As far as the workflow itself reads them. */
+function areWhole({ spec, fleet, packs }: Partial<TrainDocuments>): boolean {
+  if (![spec?.waves, fleet?.clusters, packs].every(Array.isArray)) return false;
+  return fleet?.clusters.every(({ pack }) => typeof packs?.[pack] === 'string') === true;
 }

@@ -4,20 +4,22 @@ import {
   allHandlersFinished,
   CancellationScope,
   condition,
-  continueAsNew,
   isCancellation,
+  makeContinueAsNewFunc,
   proxyActivities,
   upsertMemo,
   workflowInfo,
 } from '@temporalio/workflow';
 import type { TrainActivities } from '../../core/ports/train.js';
-import type { ActionOutcome, Train, TrainAction, TrainInput, TrainState } from '../../core/train/state.js';
+import type { ActionOutcome, Train, TrainAction, TrainDecision } from '../../core/train/state.js';
+import type { TrainInput, TrainState } from '../../core/train/state.js';
 import { newTrain, takeDecision, takeOutcome } from '../../core/train/state.js';
 import { now } from '../engine/failure.js';
-import { installTrainControls, shown, showTrain } from './controls.js';
+import { installTrainControls, type Loop, shown, showTrain } from './controls.js';
 
 /*
- * Histories of trains live for weeks, across releases of rollgate: nothing is decided here. What changes this loop needs `patched`.
+ * Histories of trains live for weeks, across releases of rollgate: nothing is decided here. What changes this loop or its numbers
+ * needs `patched`, and so does a change of what `core/train/controls.ts` accepts and does.
  */
 
 const { watchTrain } = proxyActivities<TrainActivities>({
@@ -34,56 +36,49 @@ const { actForTrain } = proxyActivities<TrainActivities>({
   retry: { initialInterval: 1000, maximumAttempts: 4 },
 });
 
-const turnsOfHistory = 40;
-const historyMs = 86_400_000;
-/** Actions of one decision that end within this time are news together, ms. */
+/** From here on a new history begins when nothing is underway. */
+const due = { turns: 40, ms: 86_400_000 };
+/** From here on in any case: each turn writes the whole train, and Temporal terminates at 50 MiB or 51,200 events. */
+const overdue = { turns: 80, bytes: 8 * 2 ** 20, events: 8192 };
+/** Actions that end within this time are news together, ms. */
 const togetherMs = 1000;
+/** For what is underway to end in a history that is overdue, ms. */
+const leaveMs = 5000;
+/** After a watch that has failed for good, ms. */
+const againMs = 60_000;
 
 /** A release train: watch until there is news, note what is to be done, do it. Its runs are ordinary ones, and outlive it. */
 export async function releaseTrain({ state: carried, ...documents }: TrainInput): Promise<Train> {
   const state: TrainState = carried
     ? { ...carried, ...documents }
     : newTrain(documents, workflowInfo().firstExecutionRunId, now());
-  let watching: CancellationScope | undefined;
-  const wake = (): void => watching?.cancel();
-  installTrainControls(state, wake);
+  const loop: Loop = { isLeaving: false };
+  const begin = (action: TrainAction): void =>
+    void outcomeOf(state, action).then((outcome) => {
+      takeOutcome(state, action, outcome);
+      loop.watching?.cancel();
+    });
+  const isQuiet = (): boolean => state.underway.length === 0 && allHandlersFinished();
+  installTrainControls(state, loop);
   showTrain(state);
+  // What the last history has not seen the end of.
+  state.underway.forEach(begin);
   const began = Date.now();
   for (let turns = 0; !state.progress.isOver; turns++) {
-    const isDue =
-      turns >= turnsOfHistory || Date.now() - began >= historyMs || workflowInfo().continueAsNewSuggested;
-    // A halt must not wait for a plan that hangs: so the train watches on until no action is underway.
-    if (isDue && state.underway.length === 0 && allHandlersFinished()) {
-      const { spec, fleet, packs, ...rest } = state;
-      await continueAsNew<typeof releaseTrain>({ spec, fleet, packs, state: rest });
-    }
-    const [revision, outcomes] = [state.wanted.revision, state.outcomes.length];
-    watching = new CancellationScope();
-    const train = { ...shown(state), requests: undefined };
-    const decision = await watching
-      .run(() =>
-        watchTrain.executeWithOptions({ summary: 'look at runs, clock and metrics' }, [
-          { runId: state.id, train },
-        ]),
-      )
-      .catch((error: unknown) => {
-        if (!isCancellation(error)) throw error;
-      });
-    watching = undefined;
-    // What came meanwhile is not in it.
-    if (!decision || state.wanted.revision !== revision || state.outcomes.length !== outcomes) continue;
-    const listed = JSON.stringify(memoOf(state));
+    await condition(() => isQuiet() || state.progress.revision !== state.wanted.revision, togetherMs);
+    const { continueAsNewSuggested, historySize, historyLength } = workflowInfo();
+    const isDue = turns >= due.turns || Date.now() - began >= due.ms || continueAsNewSuggested;
+    const isOverdue =
+      turns >= overdue.turns || historySize >= overdue.bytes || historyLength >= overdue.events;
+    // A halt must not wait for a plan that hangs: so the train watches on while it can.
+    if (turns > 0 && (isOverdue || (isDue && isQuiet()))) await leaveHistory(state, loop);
+    const decision = await nextDecision(state, loop);
+    if (!decision) continue;
     takeDecision(state, decision);
-    if (JSON.stringify(memoOf(state)) !== listed) upsertMemo(memoOf(state));
+    const { memo = {} } = decision;
+    if (Object.keys(memo).some((key) => workflowInfo().memo?.[key] !== memo[key])) upsertMemo(memo);
     showTrain(state);
-    for (const action of decision.actions) {
-      void outcomeOf(state, action).then((outcome) => {
-        takeOutcome(state, action, outcome);
-        wake();
-      });
-    }
-    await condition(() => state.underway.length === 0 || state.wanted.revision !== revision, togetherMs);
-    await condition(() => allHandlersFinished() || state.wanted.revision !== revision, togetherMs);
+    decision.actions.forEach(begin);
   }
   await condition(allHandlersFinished);
   const { status, events } = state.progress;
@@ -93,11 +88,40 @@ export async function releaseTrain({ state: carried, ...documents }: TrainInput)
   throw ApplicationFailure.create({ type: status, message, nonRetryable: true, details: [shown(state)] });
 }
 
-/** What lists and metrics know of a train without asking it. */
-const memoOf = ({ progress: { status, waits } }: Train) => ({
-  status,
-  needsPerson: waits.some(({ kind }) => kind === 'approval' || kind === 'person'),
-});
+/** @returns `undefined`: there is none that fits the train as it is now */
+async function nextDecision(state: TrainState, loop: Loop): Promise<TrainDecision | undefined> {
+  const [revision, outcomes] = [state.wanted.revision, state.outcomes.length];
+  const isSame = (): boolean => state.wanted.revision === revision && state.outcomes.length === outcomes;
+  const input = { runId: state.id, train: { ...shown(state), requests: undefined } };
+  loop.watching = new CancellationScope();
+  try {
+    const decision = await loop.watching.run(() =>
+      watchTrain.executeWithOptions({ summary: 'look at runs, clock and metrics' }, [input]),
+    );
+    return isSame() ? decision : undefined;
+  } catch (error) {
+    if (isCancellation(error)) return undefined;
+    if (!(error instanceof ActivityFailure)) throw error;
+    // Other documents or another release may mend it, and weeks of progress would end with the workflow.
+    showTrain(state, `Nothing is decided, and it is tried again each minute: ${whyOf(error)}`);
+    await condition(() => !isSame(), againMs);
+    return undefined;
+  } finally {
+    loop.watching = undefined;
+  }
+}
+
+/** Continue as new. An action that is underway still is done once more there, which each of them allows. */
+async function leaveHistory(state: TrainState, loop: Loop): Promise<never> {
+  // A plan changes nothing, and may take minutes.
+  await condition(() => state.underway.every(({ kind }) => kind === 'plan'), leaveMs);
+  loop.isLeaving = true;
+  await condition(allHandlersFinished);
+  const { spec, fleet, packs, ...rest } = state;
+  // By itself it would get the memo that this history began with.
+  const continueAsNew = makeContinueAsNewFunc<typeof releaseTrain>({ memo: workflowInfo().memo });
+  return continueAsNew({ spec, fleet, packs, state: rest });
+}
 
 async function outcomeOf(
   { id, spec, fleet, packs }: TrainState,
@@ -109,6 +133,8 @@ async function outcomeOf(
     return await actForTrain.executeWithOptions({ summary: action.title }, [input]);
   } catch (error) {
     if (!(error instanceof ActivityFailure)) throw error;
-    return { kind: 'unknown', why: error.cause?.message ?? error.message };
+    return { kind: 'unknown', why: whyOf(error) };
   }
 }
+
+const whyOf = (error: ActivityFailure): string => error.cause?.message ?? error.message;
