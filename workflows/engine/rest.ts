@@ -38,16 +38,18 @@ export async function rest(run: Run): Promise<void> {
 /** Take again what {@link rest} has given back. */
 export async function wake(run: Run): Promise<void> {
   const { state } = run;
-  if (state.restingSince === undefined) return;
-  if (has(run, 'data-lock')) await holdData(run);
+  const rests = state.restingSince !== undefined;
+  if (!rests && run.hasWaited !== true) return;
+  if (rests && has(run, 'data-lock')) await holdData(run);
   // That of the start may be weeks old.
   if (state.direction === 'forward' && state.backups.length > 0 && isAtStart(run))
     await saveAndCompare(run, 'after-waiting');
   if (has(run, 'probe')) {
-    await runProbe(run, 'let the probe write again');
-    addEvent(run, 'probe', 'the probe writes again');
+    await runProbe(run, 'see that the probe writes');
+    if (rests) addEvent(run, 'probe', 'the probe writes again');
   }
   state.restingSince = undefined;
+  run.hasWaited = false;
 }
 
 /** A rollback or a repair is not kept from its work by a probe that does not start. */

@@ -85,6 +85,8 @@ export interface Run<S extends RunState = RunState> {
   underway?: CancellationScope;
   /** The step in progress has not disturbed a client yet. `drained`: its node is out of a routing that there is not. */
   unbegun?: 'untouched' | 'drained';
+  /** A step has waited for its window, and the next one has not seen to the probe yet: its lease may be over. */
+  hasWaited?: boolean;
   /** Who led and who followed when a run that waits looked last. */
   roles?: string;
   /** How the run is about to end: it waits for little any more, and for nothing once it is aborted. */

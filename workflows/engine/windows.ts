@@ -112,6 +112,7 @@ async function waitOut(run: Run, first: Closed, mayLeave: boolean): Promise<void
   const wait = waitOf(state, first);
   const title = state.steps.at(-1)?.title ?? wait.step;
   state.proceeding = undefined;
+  run.hasWaited = true;
   const isOver = (): boolean =>
     run.interrupt !== undefined || state.proceeding !== undefined || (mayLeave && isHeld(run));
   let said: string | undefined;

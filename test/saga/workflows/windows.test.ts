@@ -100,6 +100,18 @@ describe.concurrent('R-TRAIN-2: a step that disturbs clients begins only in a wi
     await reopened(run);
   });
 
+  it('a probe that has ended during a short wait, as by its lease, writes again before the next step', async () => {
+    const model = new Model();
+    const soon = { freezes: [{ from: '2020-01-01', to: wall(Date.now() + 30 * 60_000) }] };
+    before(model, 'stop b', () => reschedule(run, soon));
+    const run = await harness.start(model);
+    await waiting(run, 'replace/c');
+    let measured = (model.probing = false);
+    before(model, 'drain c', () => Promise.resolve((measured = model.probing)));
+    await reopened(run);
+    expect(measured).toBe(true);
+  });
+
   it('failure 3: it closes between two nodes: the node that is out is finished, the next one waits', async () => {
     const model = new Model();
     const run = await halfWay(model);

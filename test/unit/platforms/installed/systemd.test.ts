@@ -68,6 +68,19 @@ test('R-HOST-2: timers that were active are stopped for the time of a run, and s
   expect(changes()).toEqual(['stop apt-daily.timer', 'start apt-daily.timer']);
 });
 
+test('R-TRAIN-2: a run that waits lets the timers run, keeps the data, and stops them again', async () => {
+  const holder = { cluster: 'a', temporal: 't', runId: 'r-1', since: '2026-01-01T00:00:00Z' };
+  await host.hold(node, holder, ctx(1));
+  await host.releaseTimers?.(node, 'another run', ctx(2));
+  expect(desk.read('active')).toBe('');
+  await host.releaseTimers?.(node, 'r-1', ctx(2));
+  expect([desk.read('active'), await host.holder(node, ctx())]).toEqual(['apt-daily.timer\n', holder]);
+  await host.hold(node, holder, ctx(3));
+  expect(desk.read('active')).toBe('');
+  await host.release(node, 'r-1', ctx(4));
+  expect(desk.read('active')).toBe('apt-daily.timer\n');
+});
+
 test('R-PLAN-5: whatever else restarts servers there is named, and what the login may not do', async () => {
   await host.start(node, launch, ctx(1));
   desk.write('active', 'puppet\npacemaker\napt-daily-upgrade.service\n');

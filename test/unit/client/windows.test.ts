@@ -1,0 +1,49 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it } from 'vitest';
+import { fakeRun, type Told } from '../../support/client/fake-client.js';
+import { rollgate } from '../../support/client/rollgate.js';
+import { rolling } from '../../support/client/run-states.js';
+import { specFile } from '../../support/client/spec-file.js';
+
+const { directory, file, remove } = specFile();
+afterAll(remove);
+
+const window = { from: '10:00', to: '16:00', timezone: 'Europe/Berlin' };
+const freezes = [{ from: '2026-12-18', to: '2027-01-05' }];
+
+/** The cluster with a window, and an upgrade of this name with a freeze. */
+function files(upgrade: string): string {
+  const path = join(directory, `${upgrade}.yaml`);
+  const text = readFileSync(file, 'utf8')
+    .replace('  nodes:', `  windows: [${JSON.stringify({ ...window, reserve: '1m' })}]\n  nodes:`)
+    .replace('orders-17.10', upgrade)
+    .replace('to: "17.10"', `to: "17.10", freezes: ${JSON.stringify(freezes)}`);
+  writeFileSync(path, text);
+  return path;
+}
+
+async function typed(argv: string[], state = rolling()) {
+  const told: Told[] = [];
+  const client = { get: () => Promise.resolve(fakeRun([state], told)) };
+  return { ...(await rollgate(argv, { client })), told };
+}
+
+describe('R-TRAIN-2: the commands for windows', () => {
+  it('proceed needs a reason', async () => {
+    expect(await typed(['proceed', 'orders'])).toMatchObject({ code: 2, told: [] });
+    expect((await typed(['proceed', 'orders', '--reason', 'urgent', '--by', 'ann'])).told).toEqual([
+      { action: 'proceed', input: { by: 'ann', reason: 'urgent' } },
+    ]);
+  });
+
+  it('reschedule sends what the files say; without its document the run keeps its own', async () => {
+    const cluster = { windows: [{ ...window, reserve: 60_000 }] };
+    const state = rolling({ calendars: { run: { windows: [window] }, cluster: {} } });
+    const own = await typed(['reschedule', 'orders', '-f', files(state.spec.upgrade.name)], state);
+    expect(own.told.map((t) => t.input.calendars)).toEqual([{ run: { freezes }, cluster }]);
+    const other = await typed(['reschedule', 'orders', '-f', files('another')], state);
+    expect(other.told.map((t) => t.input.calendars)).toEqual([{ run: { windows: [window] }, cluster }]);
+    expect(other.stderr).toContain('the run keeps its own windows and freezes');
+  });
+});
