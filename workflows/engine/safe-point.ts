@@ -34,7 +34,7 @@ export async function safePoint(run: Run, work: Work): Promise<void> {
 }
 
 /** Returns when the run may go on, or needs a new history. */
-async function hold(run: Run, work: Work): Promise<void> {
+export async function hold(run: Run, work: Work): Promise<void> {
   const { state } = run;
   const show = (): void => {
     if (isHeld(run)) changeStatus(state, { kind: 'paused', work, failure: failedWith(state) });

@@ -12,6 +12,7 @@ import { cannotWait, isHeld, isHeldByOwner } from './held.js';
 import { addEvent } from './record.js';
 import { isAtStart, longWaitMs, rest, wake, wakeIfItCan } from './rest.js';
 import { checkInterrupt, interruptible, type Run } from './run.js';
+import { hold } from './safe-point.js';
 import { changeStatus, openOf } from './status.js';
 
 type Closed = Extract<CalendarLook, { kind: 'closed' }>;
@@ -42,9 +43,13 @@ export async function awaitWindow(run: Run, node?: NodeId): Promise<void> {
 /** In a step that has worked for hours without disturbing anybody, and would lose that: it stays, and asks its gates again. */
 export async function stayForWindow(run: Run): Promise<void> {
   if (run.unbegun === undefined) return;
-  const seen = await look(run);
-  if (seen.kind === 'open') return;
-  await waitOut(run, seen, false);
+  for (let seen = await look(run); seen.kind === 'closed'; seen = await look(run)) {
+    await waitOut(run, seen, false);
+    while (isHeld(run)) {
+      await hold(run, openOf(run.state).work);
+      checkInterrupt(run);
+    }
+  }
   await wake(run);
 }
 
@@ -106,15 +111,17 @@ async function look(run: Run): Promise<CalendarLook> {
   }
 }
 
-/** @param mayLeave for a pause, and for a new history: both are had at the safe point */
+/**
+ * Returns when it is open, and for a `proceed` or a pause.
+ * @param mayLeave also for a new history, which is had at the safe point
+ */
 async function waitOut(run: Run, first: Closed, mayLeave: boolean): Promise<void> {
   const { state } = run;
   const wait = waitOf(state, first);
   const title = state.steps.at(-1)?.title ?? wait.step;
   state.proceeding = undefined;
   run.hasWaited = true;
-  const isOver = (): boolean =>
-    run.interrupt !== undefined || state.proceeding !== undefined || (mayLeave && isHeld(run));
+  const isOver = (): boolean => run.interrupt !== undefined || state.proceeding !== undefined || isHeld(run);
   let said: string | undefined;
   try {
     for (let seen: CalendarLook = first; seen.kind === 'closed'; seen = await look(run)) {

@@ -153,8 +153,11 @@ describe.concurrent('R-TRAIN-2: windows and what takes long', () => {
     before(model, 'compare b', () => reschedule(run, closed));
     const run = await harness.changeStorage(model);
     await waiting(run, 'change/b');
-    expect(model.effects.filter((e) => /^(stop|use|drop) /.test(e))).toEqual([]);
+    await run.update('pause');
     await reschedule(run, {});
+    await run.until('paused', (s) => s.status.kind === 'paused');
+    expect(model.effects.filter((e) => /^(stop|use|drop) /.test(e))).toEqual([]);
+    await run.update('resume');
     expectSmooth(await run.result());
     expect(model.effects).not.toContain('drop b new');
   });
