@@ -1,5 +1,6 @@
 import {
   type ChangingActivities,
+  failedWith,
   type GroupId,
   type MigrationChangingActivities,
   type NodeId,
@@ -73,7 +74,13 @@ export const crashScenario = <S extends Sample>(
       faults,
       after: async (context, ended) => {
         const { state } = ended;
-        expect('outcome', outcomeOf(state), outcome);
+        // The cluster is gone when somebody reads this.
+        const why = state.cause ?? failedWith(state);
+        expect(
+          `outcome${why ? ` (${why.step ?? ''} ${why.code}: ${why.message})` : ''}`,
+          outcomeOf(state),
+          outcome,
+        );
         if (options.proven !== false) {
           expect('lost writes', state.writes?.lost, 0);
           expect('writes were acknowledged', (state.writes?.acknowledged ?? 0) > 0, true);
