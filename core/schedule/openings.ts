@@ -53,13 +53,8 @@ export function opennessAt(calendars: readonly Calendar[], now: number): Opennes
 
 /** The opening that `time` lies in, or the next one. Windows that touch are one, with the reserve of the last. */
 function nextWindow(windows: readonly WindowSpec[], time: number): Opening {
-  // By the days of UTC, with some to spare for any zone. A window whose hour the clock skips comes a week later.
-  const today = Math.floor(time / dayMs);
-  const spans = windows
-    .flatMap((window) => Array.from({ length: 19 }, (_, i) => spanOn(window, today - 2 + i) ?? []).flat())
-    .sort((a, b) => a.from - b.from);
   let joined: Span | undefined;
-  for (const span of spans) {
+  for (const span of spansAround(windows, Math.floor(time / dayMs))) {
     if (joined && span.from <= joined.closes) {
       joined = {
         from: joined.from,
@@ -74,6 +69,21 @@ function nextWindow(windows: readonly WindowSpec[], time: number): Opening {
 
 interface Span extends Opening {
   readonly closes: number;
+}
+
+/** A forecast asks about the same days for each of hundreds of clusters. */
+const spansOfDays = new WeakMap<readonly WindowSpec[], Map<number, readonly Span[]>>();
+
+/** By the days of UTC, with some to spare for any zone. A window whose hour the clock skips comes a week later. */
+function spansAround(windows: readonly WindowSpec[], today: number): readonly Span[] {
+  const known = spansOfDays.get(windows) ?? new Map<number, readonly Span[]>();
+  const spans =
+    known.get(today) ??
+    windows
+      .flatMap((window) => Array.from({ length: 19 }, (_, i) => spanOn(window, today - 2 + i) ?? []).flat())
+      .sort((a, b) => a.from - b.from);
+  spansOfDays.set(windows, known.set(today, spans));
+  return spans;
 }
 
 /** 1 January 1970 was a Thursday. */

@@ -106,7 +106,7 @@ export function fleetProblems(spec: ReleaseTrainSpec, given: readonly ClusterSpe
 }
 
 /** Documents that are alike pack well together, and a start carries one pack. */
-const perPack = 32;
+const perPack = 64;
 
 /** Of a train without {@link fleetProblems}. */
 export function trainDocuments(

@@ -59,7 +59,7 @@ export interface Wanted {
   skipped: Record<string, Said>;
   /** Cluster → the attempt after which it gets another. */
   retried: Record<string, number>;
-  /** Cluster → the hash of the terms that were approved. */
+  /** Cluster → the hash of the terms that were approved; until it is on the target, for the state of a thousand clusters to be small. */
   approved: Record<string, string>;
 }
 
@@ -71,7 +71,7 @@ export interface Terms {
   /** When the plan was asked for. */
   readonly at: string;
   readonly from: string;
-  /** Windows of possible loss that the plan opens, and that it has a point of no return. */
+  /** Windows of possible loss that the plan opens, and that it has a point of no return. Kept until they are approved. */
   readonly risks?: readonly string[];
 }
 
@@ -135,6 +135,8 @@ export interface TrainWait {
   readonly text: string;
   /** When it ends by itself. */
   readonly until?: string;
+  /** It may last for ever, and no other message tells of it: one does after an hour. */
+  readonly isStandstill?: true;
   /** What a person may type. */
   readonly commands?: readonly string[];
 }
@@ -194,8 +196,8 @@ export interface TrainProgress {
   metrics: Record<string, MetricProgress>;
   /** Acknowledged writes that its runs have lost, also in attempts that were followed by another. */
   lost?: number;
-  /** Nothing starts, because of a metric or because Temporal does not answer. */
-  dark?: { readonly since: string; readonly isTold?: true };
+  /** Of the waits with `isStandstill`. */
+  standstill?: { readonly since: string; readonly isTold?: true };
   /** How long the last runs took, ms. */
   took: number[];
   /** `endsAt` absent: some cluster has no opening within a year. `late`: those that will end after the deadline. */
@@ -377,6 +379,8 @@ export interface TrainDecision {
 export function takeDecision(train: Train, { progress, actions }: TrainDecision): void {
   train.progress = { ...progress, clusters: Object.assign(train.progress.clusters, progress.clusters) };
   train.outcomes = [];
+  for (const [cluster, { status }] of Object.entries(progress.clusters))
+    if (isFinished(status)) Reflect.deleteProperty(train.wanted.approved, cluster);
   train.underway.push(...actions);
 }
 

@@ -39,12 +39,17 @@ export function forecast(
     while (waiting.length > 0) {
       const free = Math.min(...lanes);
       let next = { index: 0, from: Infinity };
-      for (const [index, { cluster, ms, keys }] of waiting.entries()) {
-        const ready = keys.reduce((latest, key) => Math.max(latest, freeAt.get(key) ?? 0), free);
+      // Of those with one calendar, none begins before the first could if nothing kept it apart.
+      const soonest = new Map<number | undefined, number>();
+      waiting.some(({ cluster, ms, keys }, index) => {
+        const open = soonest.get(cluster.calendar) ?? chanceOf(cluster, free, ms).from;
+        soonest.set(cluster.calendar, open);
+        if (open >= next.from) return false;
+        const ready = keys.reduce((latest, key) => Math.max(latest, freeAt.get(key) ?? 0), open);
         const from = ready < next.from ? chanceOf(cluster, ready, ms).from : Infinity;
         if (from < next.from) next = { index, from };
-        if (from === free) break;
-      }
+        return from === free;
+      });
       for (const { cluster, ms, keys } of waiting.splice(next.index, 1)) {
         const to = next.from + ms;
         runs.set(cluster.name, { from: next.from, to });

@@ -3,6 +3,7 @@ import type { ClusterProgress, MetricProgress } from '../state.js';
 import { isHalted, own } from '../state.js';
 import { clipped, counted } from '../words.js';
 import { send } from './messages.js';
+import type { CalledTurn } from './roll-call.js';
 import { act, calendarsDigest, calendarsOf, change, note, progressOf, statusNow, type Turn } from './turn.js';
 
 export interface MetricVerdict {
@@ -14,7 +15,7 @@ export interface MetricVerdict {
 const shownCauses = 5;
 
 /** Halt for what is new. What has halted the train before does not again: a person has seen it, and let the train go on. */
-export function halt(turn: Turn, metrics: Readonly<Record<string, MetricVerdict>>): void {
+export function halt(turn: CalledTurn, metrics: Readonly<Record<string, MetricVerdict>>): void {
   const { train, progress, at } = turn;
   const { lost, others } = causesInClusters(turn);
   const causes = [...lost, ...others, ...causesInMetrics(turn, metrics)];
@@ -37,7 +38,7 @@ export function halt(turn: Turn, metrics: Readonly<Record<string, MetricVerdict>
 export const isTroubled = ({ status, waits }: ClusterProgress): boolean =>
   status === 'failed' || status === 'refused' || waits?.phase === 'blocked';
 
-function causesInClusters(turn: Turn): { lost: string[]; others: string[] } {
+function causesInClusters(turn: CalledTurn): { lost: string[]; others: string[] } {
   const { spec, fleet } = turn.train;
   const { failed, writeGap = Infinity } = spec.halt;
   const limit =
@@ -50,9 +51,8 @@ function causesInClusters(turn: Turn): { lost: string[]; others: string[] } {
     change(turn, name, { known: [...new Set([...known, what, 'told' as const])] });
     return true;
   };
-  for (const { name } of fleet.clusters) {
+  for (const { name } of turn.notable) {
     const progress = progressOf(turn, name);
-    if (progress.status === 'pending') continue;
     const { lost: writes = 0, gapMs = 0 } = progress;
     if (writes > 0 && count(name, 'lost')) {
       lost.push(`${name} has lost ${counted(writes, 'acknowledged write')}`);
@@ -90,9 +90,9 @@ function causesInMetrics(turn: Turn, seen: Readonly<Record<string, MetricVerdict
 }
 
 /** For the first cluster that a person has to look at. */
-export function helpFor(turn: Turn): string[] {
+export function helpFor(turn: CalledTurn): string[] {
   const { name: train } = turn.train.spec;
-  const first = turn.train.fleet.clusters.find(
+  const first = turn.notable.find(
     ({ name }) => isTroubled(progressOf(turn, name)) && statusNow(turn, name) !== 'skipped',
   )?.name;
   if (first === undefined) return [];
@@ -105,13 +105,13 @@ export function helpFor(turn: Turn): string[] {
   ];
 }
 
-export const haltCommands = (turn: Turn): string[] => [
+export const haltCommands = (turn: CalledTurn): string[] => [
   ...helpFor(turn),
   `rollgate train resume ${turn.train.spec.name}`,
 ];
 
 /** Tell the runs in progress what they have not been told: to pause, to go on, or other windows. */
-export function steerRuns(turn: Turn): void {
+export function steerRuns(turn: CalledTurn): void {
   const { train, progress } = turn;
   const { paused } = train.wanted;
   const halted = isHalted({ ...train, progress }) ? progress.halt : undefined;
@@ -122,7 +122,7 @@ export function steerRuns(turn: Turn): void {
           key: `pause ${paused.revision}`,
           reason: `${paused.by} has paused the train${paused.reason === '' ? '' : `: ${paused.reason}`}`,
         };
-  for (const each of train.fleet.clusters) {
+  for (const each of turn.notable) {
     const { name: cluster } = each;
     const { status, runId = '', heldFor, calendars: has } = progressOf(turn, cluster);
     if (status !== 'running' || turn.occupied.has(cluster)) continue;

@@ -31,13 +31,14 @@ export function asksOf(train: Train): RunAsk[] {
   const inFlight = new Set(
     asking.flatMap((a) => (a.kind === 'start' || a.kind === 'plan' ? [a.cluster] : [])),
   );
-  return train.fleet.clusters.flatMap(({ name: cluster }): RunAsk[] => {
+  const asks: RunAsk[] = [];
+  for (const { name: cluster } of train.fleet.clusters) {
     const { status, attempt = 1, runId, startedAt: since, busy } = progressIn(train, cluster);
-    if (inFlight.has(cluster)) return [];
-    if (status === 'running') return [{ cluster, attempt, runId }];
-    if (status === 'starting') return [{ cluster, attempt, since }];
-    return status === 'pending' && (busy || !train.progress.isSurveyed) ? [{ cluster, attempt }] : [];
-  });
+    if (status === 'running') asks.push({ cluster, attempt, runId });
+    else if (status === 'starting') asks.push({ cluster, attempt, since });
+    else if (status === 'pending' && (busy || !train.progress.isSurveyed)) asks.push({ cluster, attempt });
+  }
+  return asks.filter(({ cluster }) => !inFlight.has(cluster));
 }
 
 /** Take what came of actions, what was seen, and whom people have given another attempt. */

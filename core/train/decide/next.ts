@@ -1,10 +1,11 @@
 import type { SeenRun, Train, TrainCluster, TrainDecision, TrainEnding } from '../state.js';
-import { isFinished, isHalted, isInProgress, own } from '../state.js';
+import { isHalted, isInProgress, own } from '../state.js';
 import { counted, some } from '../words.js';
 import { foresee } from './forecast.js';
 import { halt, haltCommands, helpFor, isTroubled, type MetricVerdict, steerRuns } from './halt.js';
 import { learn } from './learn.js';
 import { deliver, send } from './messages.js';
+import { type CalledTurn, callRoll, emptyWave } from './roll-call.js';
 import { beginTurn, change, iso, note, progressOf, statusNow, told, type Turn } from './turn.js';
 import { workOn } from './wave.js';
 
@@ -36,7 +37,10 @@ export function decide(
 ): TrainDecision | undefined {
   const turn = beginTurn(train, now, digest);
   const { progress, actions } = turn;
-  if (progress.endedAt === undefined) goOn(turn, look);
+  if (progress.endedAt === undefined) {
+    learn(turn, look.runs, look.began ?? now);
+    goOn(callRoll(turn), look);
+  }
   deliver(turn);
   if (progress.endedAt !== undefined && actions.length + train.underway.length === 0) {
     if (progress.outbox.length === 0 || now - Date.parse(progress.endedAt) > lastMessagesMs)
@@ -48,10 +52,9 @@ export function decide(
   return isNews ? { progress, actions } : undefined;
 }
 
-function goOn(turn: Turn, { runs, metrics, began = turn.now }: TrainLook): void {
+function goOn(turn: CalledTurn, { runs, metrics }: TrainLook): void {
   const { train, progress } = turn;
   const { paused, aborted } = train.wanted;
-  learn(turn, runs, began);
   halt(turn, metrics);
   steerRuns(turn);
   progress.approval = undefined;
@@ -69,9 +72,8 @@ function goOn(turn: Turn, { runs, metrics, began = turn.now }: TrainLook): void 
   const isKnown = waitForTheUnknown(turn, runs);
   const isThrough = !aborted && throughWaves(turn, isKnown && !halted && !paused);
   waitForPeople(turn, halted);
-  const inProgress = train.fleet.clusters
-    .map((c) => progressOf(turn, c.name))
-    .filter((p) => isInProgress(p.status));
+  tellOfStandstill(turn);
+  const inProgress = turn.notable.map((c) => progressOf(turn, c.name)).filter((p) => isInProgress(p.status));
   const works = inProgress.some((p) => p.waits === undefined) || turn.occupied.size > 0;
   if (isThrough)
     return end(
@@ -86,10 +88,7 @@ function goOn(turn: Turn, { runs, metrics, began = turn.now }: TrainLook): void 
   else foresee(turn);
 }
 
-/**
- * What is not known starts nothing, and neither does a metric that is bad. After an hour of that people are told.
- * @returns whether there is none of it
- */
+/** What is not known starts nothing, and neither does a metric that is bad. @returns whether there is none of it */
 function waitForTheUnknown(turn: Turn, runs: TrainLook['runs']): boolean {
   const { waits, metrics } = turn.progress;
   const count = waits.length;
@@ -98,40 +97,48 @@ function waitForTheUnknown(turn: Turn, runs: TrainLook['runs']): boolean {
   if (why !== undefined)
     waits.push({
       kind: 'unknown',
+      isStandstill: true,
       text: `nothing starts, because Temporal does not say how ${some(dark)} stands: ${why}`,
     });
   for (const [name, { verdict, observed }] of Object.entries(metrics)) {
     const how = verdict === 'bad' ? observed : `not known: ${observed}`;
-    waits.push({ kind: 'metric', text: `nothing starts, because the metric ${name} is ${how}` });
+    waits.push({
+      kind: 'metric',
+      isStandstill: true,
+      text: `nothing starts, because the metric ${name} is ${how}`,
+    });
   }
-  const [first] = waits.slice(count);
-  const { since = turn.at, isTold } = turn.progress.dark ?? {};
-  const isDue = first && !isTold && turn.now - Date.parse(since) >= tellEveryMs;
+  return waits.length === count;
+}
+
+function tellOfStandstill(turn: Turn): void {
+  const { progress, now, at } = turn;
+  const wait = progress.waits.find((w) => w.isStandstill);
+  const { since = at, isTold } = progress.standstill ?? {};
+  const isDue = wait && !isTold && now - Date.parse(since) >= tellEveryMs;
   if (isDue)
     send(
       turn,
       'needs-person',
       `since/${since}`,
-      `waits since ${told(turn, Date.parse(since))}: ${first.text}`,
+      `waits since ${told(turn, Date.parse(since))}: ${wait.text}`,
+      wait.commands,
     );
-  turn.progress.dark = first && { since, isTold: isDue ? true : isTold };
-  return !first;
+  progress.standstill = wait && { since, isTold: isDue ? true : isTold };
 }
 
 /** Pass the waves that are over, and work on the first that is not. @returns whether all are over */
-function throughWaves(turn: Turn, mayGoOn: boolean): boolean {
+function throughWaves(turn: CalledTurn, mayGoOn: boolean): boolean {
   const { train, progress, now, at } = turn;
-  const byWave = new Map<string, TrainCluster[]>(train.spec.waves.map((w) => [w.name, []]));
-  for (const cluster of train.fleet.clusters) byWave.get(cluster.wave)?.push(cluster);
   for (const wave of train.spec.waves) {
-    const members = byWave.get(wave.name) ?? [];
+    const { members, pending, unfinished } = turn.waves.get(wave.name) ?? emptyWave();
     let record = own(progress.waves, wave.name);
     progress.wave = wave.name;
-    if (!members.every(({ name }) => isFinished(statusNow(turn, name)))) {
+    if (unfinished > 0) {
       // A cluster that was skipped has got another attempt: the soak is that after the last run.
       if (record?.doneAt !== undefined)
         progress.waves[wave.name] = { ...record, doneAt: undefined, soakedAt: undefined };
-      workOn(turn, wave, members, mayGoOn);
+      workOn(turn, wave, pending, mayGoOn);
       return false;
     }
     if (record?.soakedAt !== undefined) continue;
@@ -157,9 +164,9 @@ function throughWaves(turn: Turn, mayGoOn: boolean): boolean {
 }
 
 /** Clusters that stay as they are until somebody does something. People are told of new ones, and not more than once an hour. */
-function waitForPeople(turn: Turn, halted: boolean): void {
-  const { train, progress, now, at } = turn;
-  const needy = train.fleet.clusters.flatMap(({ name }) => {
+function waitForPeople(turn: CalledTurn, halted: boolean): void {
+  const { progress, now, at } = turn;
+  const needy = turn.notable.flatMap(({ name }) => {
     const of = progressOf(turn, name);
     const isAsking =
       of.waits?.phase === 'waiting-for-approval' ||

@@ -49,7 +49,7 @@ export const statusNow = (turn: Turn, cluster: string): ClusterStatus =>
 export function change(turn: Turn, cluster: string, to: Partial<ClusterProgress>): void {
   const was = progressOf(turn, cluster);
   const differs = (key: keyof ClusterProgress): boolean =>
-    JSON.stringify(was[key]) !== JSON.stringify(to[key]);
+    was[key] !== to[key] && JSON.stringify(was[key]) !== JSON.stringify(to[key]);
   if ((Object.keys(to) as (keyof ClusterProgress)[]).some(differs))
     turn.progress.clusters[cluster] = { ...was, ...to };
 }

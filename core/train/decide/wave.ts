@@ -5,6 +5,7 @@ import { apartKeys } from './forecast.js';
 import { isFresh, startWithinMs } from './learn.js';
 import { send } from './messages.js';
 import { type Chance, createChances, usualMs } from './openings.js';
+import type { CalledTurn } from './roll-call.js';
 import {
   act,
   calendarsDigest,
@@ -25,13 +26,14 @@ const plansAtOnce = 10;
  * @param mayStart false: it only says what the wave would wait for
  */
 export function workOn(
-  turn: Turn,
+  turn: CalledTurn,
   wave: WaveSpec,
-  members: readonly TrainCluster[],
+  pending: readonly TrainCluster[],
   mayStart: boolean,
 ): void {
-  const pending = members.filter(({ name }) => statusNow(turn, name) === 'pending');
-  const busy = pending.filter(({ name }) => progressOf(turn, name).busy).map((c) => c.name);
+  const busy = turn.notable
+    .filter((c) => c.wave === wave.name && statusNow(turn, c.name) === 'pending')
+    .map((c) => c.name);
   if (busy.length > 0) {
     const text = `somebody else's run is in progress on ${some(busy)}`;
     turn.progress.waits.push({ kind: 'busy', text, commands: [`rollgate status ${busy[0] ?? ''}`] });
@@ -40,7 +42,7 @@ export function workOn(
   startSome(
     turn,
     wave,
-    allowed.filter(({ name }) => !progressOf(turn, name).busy),
+    allowed.filter(({ name }) => !busy.includes(name)),
     mayStart,
   );
 }
@@ -70,9 +72,12 @@ function approved(
   const documents = documentsOf(turn);
   for (const cluster of pending) {
     const { terms, busy } = progressOf(turn, cluster.name);
-    if (terms?.of === documents(cluster))
-      (own(train.wanted.approved, cluster.name) === terms.hash ? allowed : unasked).push(cluster);
-    else if (!busy) unplanned.push(cluster);
+    if (terms?.of !== documents(cluster)) {
+      if (!busy) unplanned.push(cluster);
+    } else if (own(train.wanted.approved, cluster.name) === terms.hash) {
+      allowed.push(cluster);
+      if (terms.risks) change(turn, cluster.name, { terms: { ...terms, risks: undefined } });
+    } else unasked.push(cluster);
   }
   if (unplanned.length > 0) {
     const room = mayStart ? plansAtOnce - train.underway.filter((a) => a.kind === 'plan').length : 0;
@@ -106,12 +111,17 @@ function ask(turn: Turn, { name: wave }: WaveSpec, clusters: readonly string[]):
   send(turn, 'approval-wanted', hash, `waits: ${text}`, commands);
 }
 
-function startSome(turn: Turn, wave: WaveSpec, allowed: readonly TrainCluster[], mayStart: boolean): void {
+function startSome(
+  turn: CalledTurn,
+  wave: WaveSpec,
+  allowed: readonly TrainCluster[],
+  mayStart: boolean,
+): void {
   const { train, progress, now } = turn;
   const taken = new Set<string>();
   let room = wave.atOnce;
   // Of any wave: a former train may have left runs in later ones. Somebody else's run takes no place, and disturbs its product too.
-  for (const cluster of train.fleet.clusters) {
+  for (const cluster of turn.notable) {
     const { status, busy } = progressOf(turn, cluster.name);
     if (isInProgress(status)) room -= 1;
     else if (!busy) continue;
@@ -172,6 +182,7 @@ function waitForWindow(turn: Turn, closed: readonly { name: string; chance: Chan
       ? { kind: 'window', text: `it is ${why}; ${names} can begin ${told(turn, from)}`, until: iso(from) }
       : {
           kind: 'person',
+          isStandstill: true,
           text: `no window opens for ${names} within a year`,
           commands: ['rollgate train update -f …'],
         },
