@@ -65,6 +65,7 @@ export default defineConfig({
       project('releases', [], minutes(10), sharing),
       project('saga', ['temporal'], minutes(10), { ...sharing, ...inProcess, maxConcurrency: 16 }),
       project('random', [], minutes(60), { ...inProcess, include: ['test/random/model.test.ts'] }),
+      project('trains', [], minutes(240), { include: ['test/random/train.test.ts'] }),
       project('adapters', ['programs'], minutes(20), again),
       project('runs', ['programs', 'temporal'], minutes(20), again),
       project('long', ['programs', 'temporal'], minutes(20), { ...again, include: [long], exclude: [] }),

@@ -1,0 +1,88 @@
+import type { TrainMeans } from '../../../activities/train.js';
+import type { Plan } from '../../../core/index.js';
+import { calendarOf } from '../../../core/schedule/calendar.js';
+import type { ClusterSpec } from '../../../core/spec.js';
+import type { Train, TrainAction } from '../../../core/train/state.js';
+import { second } from './chance.js';
+import type { Judge } from './judge.js';
+import { planOf, reconsider, seenOf, startRun } from './runs.js';
+import { befalls, type Cluster, meet, type World } from './world.js';
+
+const { signal } = new AbortController();
+
+interface Actor {
+  readonly judge: Judge;
+  readonly train: () => Train;
+  readonly packs: readonly (readonly ClusterSpec[])[];
+}
+
+/** The world as the activities of a train reach it, for a look or for one attempt at an action. */
+export function meansIn(world: World, { judge, train, packs }: Actor, action?: TrainAction): TrainMeans {
+  const { clock, back } = world;
+  const clusterOf = (name: string) => world.clusters.get(name) as Cluster;
+  const doing = action as TrainAction;
+  const temporal = <T>(answer: () => T): Promise<T> =>
+    clock.now < back.temporal || befalls(world, 'call fails', 0.002)
+      ? Promise.reject(unavailable)
+      : Promise.resolve(answer());
+  return {
+    signal,
+    now: () => clock.now,
+    redact: (text) => text,
+    unpack: (pack) => packs[Number(pack)] ?? [],
+    metric: ({ name }) => Promise.resolve(world.metrics.get(name) ?? { verdict: 'fine', observed: '1' }),
+    notify(_to, message) {
+      judge.notifies(doing, train(), message);
+      meet(world, clock.now < back.receivers ? 'message not delivered' : `message ${message.kind}`);
+      return clock.now < back.receivers ? Promise.reject(unavailable) : Promise.resolve();
+    },
+    plan({ cluster: { name }, upgrade: { to } }) {
+      const cluster = clusterOf(name);
+      const kind = planOf(cluster, to);
+      if (kind === 'done') judge.foundDone(name);
+      const plan = {
+        ...{ kind, nodes: [{ from: `17.${cluster.minor}`, to }] },
+        refusals: kind === 'refused' ? [{ code: 'NO_QUORUM', message: 'a node is gone' }] : [],
+        windows: cluster.isRisky ? [{ name: 'asynchronous-replication' }] : [],
+      };
+      return Promise.resolve(plan as unknown as Plan);
+    },
+    runs: {
+      look: (ask, mark) => temporal(() => seenOf(world, clusterOf(ask.cluster), ask, mark)),
+      start({ cluster: document, upgrade }, mark) {
+        const cluster = clusterOf(document.name);
+        const calendars = [calendarOf(upgrade), calendarOf(document)];
+        const judgeRun = judge.starts(doing, train(), cluster.name, calendars);
+        const arrive = (): string | undefined => {
+          const run = startRun(world, cluster, upgrade.to, calendars, mark);
+          if (run) judgeRun(run);
+          return run?.id;
+        };
+        if (befalls(world, 'somebody starts between look and start', 0.004))
+          startRun(world, cluster, upgrade.to, []);
+        if (!befalls(world, 'start arrives after its error', 0.004)) return temporal(arrive);
+        // Temporal is lost while the request is on its way.
+        back.temporal = Math.max(back.temporal, clock.now + world.dice.oneOf([0, 40 * second]));
+        clock.after(world.dice.between(0, 900), arrive);
+        return Promise.reject(unavailable);
+      },
+      steer: (name, runId, control, input) =>
+        temporal(() => {
+          const run = clusterOf(name).runs.find((each) => each.id === runId && !each.end);
+          if (!run) return;
+          judge.steers(doing, train(), run, control, input);
+          meet(world, `train says ${control}`);
+          const { owner = 'a person', calendars } = input;
+          if (control === 'pause')
+            Object.assign(run, { heldBy: train().id, isOverruled: false }).pauses.add(owner);
+          if (control === 'resume') run.pauses.delete(owner);
+          if (control === 'resume' && run.pauses.size > 0)
+            meet(world, "a person's pause outlasts the train's");
+          if (calendars) run.calendars = [calendars.run, calendars.cluster];
+          reconsider(world, run);
+        }),
+    },
+  };
+}
+
+export const unavailable = new Error('it does not answer');

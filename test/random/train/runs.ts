@@ -1,0 +1,146 @@
+import type { Calendar } from '../../../core/schedule/calendar.js';
+import { opennessAt } from '../../../core/schedule/openings.js';
+import type { RunAsk } from '../../../core/train/decide/learn.js';
+import type { RunMark, SeenRun } from '../../../core/train/state.js';
+import { day, hour, minute, second } from './chance.js';
+import { befalls, Broken, type Cluster, meet, type Run, withWorker, type World } from './world.js';
+
+/* The runs of clusters, and Temporal, which keeps them. A run knows nothing of a train. */
+
+const iso = (time: number): string => new Date(time).toISOString();
+
+export function planOf({ minor, isBroken }: Cluster, to: string): 'possible' | 'done' | 'refused' {
+  const target = Number(to.slice(3));
+  return isBroken || minor > target ? 'refused' : minor === target ? 'done' : 'possible';
+}
+
+export const openRunOf = ({ runs }: Cluster): Run | undefined => runs.findLast((run) => !run.end);
+
+/** @returns `undefined`: its workflow id is taken */
+export function startRun(
+  world: World,
+  cluster: Cluster,
+  to: string,
+  calendars: readonly Calendar[],
+  mark?: RunMark,
+): Run | undefined {
+  if (openRunOf(cluster) && world.sabotage.ownIds !== true) return undefined;
+  if (openRunOf(cluster)) throw new Broken(1, `${cluster.name} has two runs in progress`);
+  const run: Run = {
+    ...{ id: `${cluster.name}/${cluster.runs.length}`, cluster, to, mark, startedAt: world.clock.now },
+    ...{ calendars, due: calendars, stepsLeft: 4, pauses: new Set<string>(), turn: 0 },
+  };
+  cluster.runs.push(run);
+  world.open.add(run);
+  later(world, run, world.dice.between(2, 20) * second, () => {
+    const plan = planOf(cluster, to);
+    if (plan === 'possible') goOn(world, run);
+    else endRun(world, run, { outcome: plan === 'done' ? 'completed' : 'failed', plan, why: plan });
+  });
+  world.started(run);
+  return run;
+}
+
+function later(world: World, run: Run, ms: number, work: () => void): void {
+  const turn = ++run.turn;
+  world.clock.after(ms, () => withWorker(world, () => run.turn === turn && work()));
+}
+
+function wait(world: World, run: Run, waits: Run['waits']): void {
+  if (run.waits === waits) return;
+  run.waits = waits;
+  if (waits) meet(world, `run ${waits}`);
+  world.changed(run);
+}
+
+/** At a safe point. */
+function goOn(world: World, run: Run): void {
+  const { clock, dice } = world;
+  run.turn += 1;
+  if (run.pauses.size > 0) return wait(world, run, 'paused');
+  const openness = opennessAt(run.calendars, clock.now);
+  if (openness.kind === 'closed' && !run.mayProceed) {
+    wait(world, run, 'waiting-for-window');
+    run.mayProceed = befalls(world, 'person says proceed', 0.1);
+    const ms = (openness.next?.from ?? Infinity) - clock.now;
+    return later(world, run, run.mayProceed ? Math.min(ms, 10 * minute) : ms, () => goOn(world, run));
+  }
+  wait(world, run, undefined);
+  world.steps(run);
+  run.mayProceed = false;
+  const isSlow = befalls(world, 'slow step', 0.01);
+  later(world, run, dice.between(minute, isSlow ? 3 * hour : 6 * minute), () => afterStep(world, run));
+}
+
+function afterStep(world: World, run: Run): void {
+  const { dice } = world;
+  if (befalls(world, 'run fails', 0.001))
+    return endRun(world, run, { outcome: 'failed', why: 'a node is gone' });
+  const isBlocked = befalls(world, 'step fails', 0.002);
+  if (isBlocked || befalls(world, 'step needs an approval', 0.001)) {
+    wait(world, run, isBlocked ? 'blocked' : 'waiting-for-approval');
+    return later(world, run, dice.between(5 * minute, dice.oneOf([hour, 3 * day])), () => {
+      if (dice.chance(0.6)) goOn(world, run);
+      else endRun(world, run, { outcome: dice.oneOf(['rolled-back', 'aborted'] as const) });
+    });
+  }
+  if (--run.stepsLeft > 0) return goOn(world, run);
+  run.cluster.minor = Number(run.to.slice(3));
+  const lost = befalls(world, 'write lost', 0.002) ? dice.between(1, 9) : 0;
+  endRun(world, run, {
+    ...{ outcome: lost > 0 ? 'failed' : 'completed', acknowledged: 100_000, lost },
+    gapMs: befalls(world, 'long write gap', 0.003) ? 9000 : dice.between(50, 900),
+  });
+}
+
+export function endRun(
+  world: World,
+  run: Run,
+  how: Pick<NonNullable<Run['end']>, 'outcome'> & Partial<Run['end']>,
+): void {
+  run.turn += 1;
+  run.endedAt = world.clock.now;
+  run.end = {
+    kind: 'ended',
+    runId: run.id,
+    startedAt: iso(run.startedAt),
+    endedAt: iso(run.endedAt),
+    plan: 'possible',
+    ...how,
+  };
+  world.open.delete(run);
+  meet(world, `run ended ${how.outcome}`);
+  world.changed(run);
+}
+
+/** Its pauses or its calendars are others now. */
+export function reconsider(world: World, run: Run): void {
+  if (!run.end && (run.waits === 'paused' || run.waits === 'waiting-for-window')) goOn(world, run);
+}
+
+export function resumeByHand(world: World, run: Run): void {
+  run.pauses.clear();
+  run.isOverruled = true;
+  reconsider(world, run);
+}
+
+export const isDeleted = ({ clock, retentionMs }: World, { endedAt = Infinity }: Run): boolean =>
+  endedAt + retentionMs < clock.now;
+
+/** What `TrainRuns.look` promises. */
+export function seenOf(world: World, cluster: Cluster, { runId, since }: RunAsk, mark: RunMark): SeenRun {
+  const kept = cluster.runs.filter((run) => !isDeleted(world, run));
+  const isMarked = (run: Run): boolean =>
+    run.mark?.trainId === mark.trainId && run.mark.attempt === mark.attempt;
+  const isLeft = (run: Run): boolean => !run.end && run.mark?.train === mark.train && run.mark.to === mark.to;
+  const run =
+    runId === undefined
+      ? kept.findLast(
+          (each) => isLeft(each) || (isMarked(each) && (since !== undefined || each === kept.at(-1))),
+        )
+      : kept.find((each) => each.id === runId);
+  if (!run && runId !== undefined) meet(world, 'run deleted before it was seen');
+  if (!run) return { kind: openRunOf(cluster) ? 'busy' : 'none' };
+  const waits = run.waits && { phase: run.waits, why: `its run is ${run.waits}` };
+  return run.end ?? { kind: 'open', runId: run.id, startedAt: iso(run.startedAt), ...(waits && { waits }) };
+}

@@ -1,0 +1,156 @@
+import { act, type TrainMeans } from '../../../activities/train.js';
+import { decide } from '../../../core/train/decide/next.js';
+import type { WaveSpec } from '../../../core/train/spec.js';
+import { takeDecision, type Train } from '../../../core/train/state.js';
+import type { Broken } from './world.js';
+
+/** What stands in for a part of the train, or of Temporal. */
+export interface Sabotage {
+  readonly decide?: typeof decide;
+  readonly act?: typeof act;
+  readonly takeDecision?: typeof takeDecision;
+  /** The runs of each starter have workflow ids of their own. */
+  readonly ownIds?: true;
+}
+
+const believing = (wrong: (train: Train) => Partial<Train>): Sabotage => ({
+  decide: (train, ...rest) => decide({ ...train, ...wrong(train) }, ...rest),
+});
+
+const withWaves = (wrong: Partial<WaveSpec>): Sabotage =>
+  believing(({ spec }) => ({ spec: { ...spec, waves: spec.waves.map((wave) => ({ ...wave, ...wrong })) } }));
+
+const withRuns = (wrong: (runs: TrainMeans['runs']) => Partial<TrainMeans['runs']>): Sabotage => ({
+  act: (means, input) => act({ ...means, runs: { ...means.runs, ...wrong(means.runs) } }, input),
+});
+
+const without = (kind: string): Sabotage => ({
+  act: (means, input) => (input.action.kind === kind ? Promise.resolve({ kind: 'done' }) : act(means, input)),
+});
+
+/** Each is a mistake that somebody could make, and the check that must find it. */
+export const controls: readonly (readonly [Broken['rule'], string, Sabotage])[] = [
+  [1, 'a train has workflow ids of its own', { ownIds: true }],
+  [
+    1,
+    'a cluster that is done gets another attempt',
+    {
+      takeDecision(train, decision) {
+        takeDecision(train, decision);
+        for (const [name, { status, attempt }] of Object.entries(decision.progress.clusters))
+          if (status === 'done' && attempt === undefined)
+            train.progress.clusters[name] = { status: 'pending', attempt: 2 };
+      },
+    },
+  ],
+  [
+    2,
+    'a start does not look for its run first',
+    withRuns(() => ({ look: () => Promise.resolve({ kind: 'none' }) })),
+  ],
+  [2, 'atOnce is not heeded', withWaves({ atOnce: 25 })],
+  [2, 'apart is not heeded', withWaves({ apart: [] })],
+  [3, 'the decision knows no windows', believing(({ spec }) => ({ spec: { ...spec, windows: undefined } }))],
+  [3, 'new windows do not reach the runs', without('reschedule')],
+  [4, 'no wave soaks', withWaves({ soak: 0 })],
+  [4, 'nobody is asked', withWaves({ approval: false })],
+  [
+    5,
+    'a metric that is not known passes for fine',
+    {
+      decide(train, look, ...rest) {
+        const metrics = Object.entries(look.metrics).map(
+          ([name, m]) => [name, m.verdict === 'unknown' ? { ...m, verdict: 'fine' as const } : m] as const,
+        );
+        return decide(train, { ...look, metrics: Object.fromEntries(metrics) }, ...rest);
+      },
+    },
+  ],
+  [
+    6,
+    'a halt ends by itself',
+    believing(({ wanted, progress }) => ({ wanted: { ...wanted, endedHalt: progress.halt?.number ?? 0 } })),
+  ],
+  [6, 'runs in progress are not paused', without('hold')],
+  [
+    6,
+    'a start that has lain in the queue is sent',
+    {
+      act: (means, input) =>
+        act(
+          {
+            ...means,
+            now: () => (input.action.kind === 'start' ? Date.parse(input.action.notAfter) - 1 : means.now()),
+          },
+          input,
+        ),
+    },
+  ],
+  [
+    7,
+    'a halt rolls runs back',
+    withRuns((runs) => ({
+      steer: (cluster, id, control, input) =>
+        runs.steer(cluster, id, (control === 'pause' ? 'rollback' : control) as 'pause', input),
+    })),
+  ],
+  [
+    8,
+    'a run that has ended passes for done',
+    {
+      decide(train, look, ...rest) {
+        const runs = Object.entries(look.runs).map(
+          ([name, seen]) =>
+            [
+              name,
+              seen.kind === 'ended' && !seen.lost ? { ...seen, outcome: 'completed' as const } : seen,
+            ] as const,
+        );
+        return decide(train, { ...look, runs: Object.fromEntries(runs) }, ...rest);
+      },
+    },
+  ],
+  [
+    9,
+    'runs leave their windows to the train',
+    withRuns((runs) => ({
+      start: (input, mark) =>
+        runs.start({ ...input, upgrade: { ...input.upgrade, windows: undefined } }, mark),
+    })),
+  ],
+  [
+    9,
+    'the train resumes as a person does',
+    withRuns((runs) => ({
+      steer: (cluster, id, control, input) =>
+        runs.steer(cluster, id, control, control === 'resume' ? { ...input, owner: undefined } : input),
+    })),
+  ],
+  [
+    10,
+    'actions are not noted',
+    { takeDecision: (train, decision) => takeDecision(train, { ...decision, actions: [] }) },
+  ],
+  [
+    'ends',
+    'a retry is forgotten',
+    believing(({ wanted }) => ({ wanted: { ...wanted, retried: {}, skipped: {} } })),
+  ],
+  [
+    'bounded',
+    'each decision leaves something in the state',
+    {
+      takeDecision(train, decision) {
+        takeDecision(train, decision);
+        train.requests.push({
+          at: train.startedAt,
+          by: 'the train',
+          reason: '',
+          action: 'decide',
+          what: 'x'.repeat(240),
+          accepted: true,
+        });
+      },
+    },
+  ],
+];

@@ -1,0 +1,144 @@
+import { createClock, createDice, day, hour, minute, second } from './chance.js';
+import { type Documents, randomClusters, randomTrain } from './documents.js';
+import { beginTrain, type Execution } from './execution.js';
+import { judgeStep } from './judge.js';
+import { attend, callsForPeople, mishap } from './people.js';
+import type { Sabotage } from './sabotage.js';
+import { hasClockChange } from './wall-clock.js';
+import { Broken, meet, withWorker, type World } from './world.js';
+
+const faultsMs = 42 * day;
+/** One at a time, in windows of a few hours a week, 300 clusters take months. */
+const calmMs = 300 * day;
+
+/** The train of one name. */
+interface Line {
+  readonly train: Execution;
+  /** It is being terminated, and will be started again. */
+  isAway: boolean;
+  /** Somebody is on the way to it. */
+  isAttended: boolean;
+}
+
+export interface Simulated {
+  /** How often each thing has happened. */
+  readonly met: Readonly<Record<string, number>>;
+  readonly days: number;
+  readonly broken?: { readonly rule: Broken['rule']; readonly text: string };
+}
+
+/** A fleet of 300 clusters and its train, from one number: six weeks in which things go wrong, and then until the train has ended. */
+export async function simulate(seed: number, sabotage: Sabotage = {}): Promise<Simulated> {
+  const dice = createDice(seed);
+  // Before the clocks are changed, in spring or in autumn.
+  const start = Date.parse(dice.oneOf(['2027-03-04', '2027-09-28'])) + dice.between(0, 10 * day);
+  const clock = createClock(start);
+  const clusters = randomClusters(dice, 300, start);
+  const lines: Line[] = [];
+  const world: World = {
+    ...{
+      dice,
+      clock,
+      sabotage,
+      calmAt: start + faultsMs,
+      retentionMs: dice.oneOf([day, day, 3 * day, 30 * day]),
+    },
+    ...{ open: new Set(), metrics: new Map(), met: {}, back: { workers: 0, temporal: 0, receivers: 0 } },
+    clusters: new Map(
+      clusters.map(({ name }) => [
+        name,
+        {
+          name,
+          minor: dice.chance(0.04) ? 10 : 5,
+          isBroken: dice.chance(0.004),
+          isRisky: dice.chance(0.1),
+          runs: [],
+        },
+      ]),
+    ),
+    changed(run) {
+      for (const { train } of lines) {
+        if (run?.end) train.judge.ended(run);
+        train.lookIn(dice.between(0, 10 * second));
+      }
+    },
+    steps: (run) => judgeStep(world, run),
+    // Most of six weeks is waiting, and what goes wrong then meets no run.
+    started: () => dice.chance(0.1) && clock.after(dice.between(0, 10 * minute), somethingHappens),
+  };
+
+  let executions = 0;
+  function begin(documents: Documents, index = lines.length): void {
+    const train = beginTrain(world, `train-${++executions}`, documents, () => {
+      if (line.isAttended || !callsForPeople(train)) return;
+      line.isAttended = true;
+      clock.after(dice.between(minute, dice.oneOf([hour, hour, day])), () => withWorker(world, come));
+    });
+    const line: Line = { train, isAway: false, isAttended: false };
+    lines[index] = line;
+    const come = (): void => {
+      if (train.isOver()) return;
+      line.isAttended = callsForPeople(train);
+      if (!line.isAttended) return;
+      attend(world, train);
+      clock.after(dice.between(minute, 3 * hour), () => withWorker(world, come));
+    };
+  }
+  function somethingHappens(): void {
+    mishap(world, () => {
+      const line = dice.oneOf(lines);
+      const { train } = line;
+      const restart = (): void => {
+        if (train.isOver()) return;
+        if (dice.chance(0.4)) train.ask('pause');
+        line.isAway = true;
+        clock.after(minute, () => {
+          train.terminate();
+          meet(world, world.open.size > 0 ? 'train terminated beside runs' : 'train terminated');
+          clock.after(dice.between(minute, dice.oneOf([5 * minute, day])), () =>
+            begin(train.documents(), lines.indexOf(line)),
+          );
+        });
+      };
+      return { train, restart: line.isAway ? () => undefined : restart };
+    });
+  }
+
+  const first = randomTrain(dice, 'minor', '17.10', clusters, start);
+  begin(first);
+  if (dice.chance(0.2)) {
+    const some = clusters.slice(dice.between(0, 260)).slice(0, 40);
+    clock.after(dice.between(0, 10 * day), () => {
+      meet(world, 'second train');
+      begin(randomTrain(dice, 'other', dice.oneOf(['17.7', '17.11']), some, start));
+    });
+  }
+  for (let i = 0; i < 25; i++) clock.at(start + dice.between(0, faultsMs), somethingHappens);
+
+  const goesOn = (): boolean => lines.some(({ train, isAway }) => isAway || !train.isOver());
+  const result = (): Simulated => ({ met: world.met, days: (clock.now - start) / day });
+  try {
+    await clock.runWhile(
+      () => goesOn() && clock.now < world.calmAt + calmMs && (world.met['decision'] ?? 0) < 30_000,
+    );
+    if (goesOn())
+      throw new Broken(
+        'ends',
+        `it has not ended: ${JSON.stringify(lines.map((l) => l.train.shown().progress.waits))}`,
+      );
+  } catch (error) {
+    if (!(error instanceof Broken)) throw error;
+    const events = lines.flatMap(({ train }) =>
+      train
+        .shown()
+        .progress.events.slice(-12)
+        .map((e) => `  ${e.at} ${e.text}`),
+    );
+    const text = [`seed ${seed}, ${new Date(clock.now).toISOString()}: ${error.message}`, ...events].join(
+      '\n',
+    );
+    return { ...result(), broken: { rule: error.rule, text } };
+  }
+  if (hasClockChange(first.spec, start, clock.now)) meet(world, 'clock change');
+  return result();
+}

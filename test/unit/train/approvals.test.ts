@@ -1,0 +1,194 @@
+import { describe, expect, it } from 'vitest';
+import { cluster, day, documentsOf, hour, numbered, trainOf } from './desk.js';
+
+const written = { waves: [{ name: 'rest', clusters: 'others', approval: true }] };
+const asking = (clusters = ['a', 'b']) => {
+  const train = trainOf(written, clusters);
+  train.settle();
+  return train;
+};
+
+describe('the approval of a wave', () => {
+  it('R-TRAIN-3, R-TRAIN-4: is asked for once all clusters are planned, with versions and risks; time never gives it', () => {
+    const train = trainOf(written, numbered(25));
+    train.plans = (name) => (name === 'db-0' ? { plan: 'done' } : { risks: ['asynchronous-replication'] });
+    expect(train.decide()).toHaveLength(10);
+    expect(train.ask('approve')).toMatch(/no wave waits/);
+    train.settle();
+    expect(train.settle(365 * day)).toEqual([]);
+    expect(train.told).toMatchObject([
+      {
+        text: /db-1, db-2, db-3 and 21 more from 17.5 to 17.10, with asynchronous-replication$/,
+        commands: [
+          `rollgate train approve minor --wave rest --plan-hash ${train.state.progress.approval?.hash ?? ''}`,
+        ],
+      },
+    ]);
+  });
+
+  it('R-TRAIN-3: needs the hash and the wave that wait', () => {
+    const train = asking();
+    expect(train.ask('approve')).toMatch(/for no hash/);
+    expect(train.ask('approve', { planHash: 'another' })).toMatch(/read its plan again/);
+    expect(train.ask('approve', { planHash: train.state.progress.approval?.hash, wave: 'canary' })).toMatch(
+      /not canary/,
+    );
+    expect(train.settle()).toEqual([]);
+    expect(train.approve()).toBeUndefined();
+    expect(train.decide()).toMatchObject([{ title: 'start a', isApproved: true }]);
+  });
+
+  it('R-TRAIN-3: holds for weeks where a new plan has the same versions and risks, whoever is the primary by then', () => {
+    const train = asking();
+    train.approve();
+    expect(train.settle(20 * day)).toEqual(['plan a', 'start a']);
+    expect(train.toldOf('approval-wanted')).toHaveLength(1);
+  });
+
+  it.each([
+    ['version', { from: ['17.7'] }],
+    ['risks', { risks: ['a point of no return'] }],
+  ])('R-TRAIN-3: lapses for a cluster whose %s have changed, and the others go on', (_what, changed) => {
+    const train = asking();
+    const { hash } = train.state.progress.approval ?? {};
+    train.approve();
+    train.plans = (name) => (name === 'a' ? changed : {});
+    expect(train.settle(day)).toEqual(['plan a', 'plan b', 'start b']);
+    expect(train.finish('b')).toEqual([]);
+    expect(train.state.progress.approval?.clusters).toEqual(['a']);
+    expect(train.ask('approve', { planHash: hash })).toMatch(/read its plan again/);
+    train.approve();
+    expect(train.settle()).toEqual(['start a']);
+  });
+
+  it('R-TRAIN-4, failure 14: where it lapses for many, people are asked once', () => {
+    const train = asking(numbered(60));
+    train.approve();
+    train.plans = (name) => (Number(name.slice(3)) % 2 === 0 ? { from: ['17.7'] } : {});
+    train.settle(day);
+    expect(train.state.progress.approval?.clusters).toHaveLength(30);
+    expect(train.toldOf('approval-wanted')).toHaveLength(2);
+  });
+
+  it('R-TRAIN-3, failure 10: a plan that no worker took for days is not fresh', () => {
+    const train = asking();
+    train.approve();
+    train.now += day;
+    expect(train.decide()).toMatchObject([{ title: 'plan a' }]);
+    expect(train.settle(3 * day)).toEqual(['plan a', 'start a']);
+  });
+
+  it('R-TRAIN-3, failure 15: lapses when the document of a cluster, or what is accepted, changes; not with labels and windows', () => {
+    const after = (changes: object, a: object): unknown => {
+      const train = asking();
+      train.approve();
+      train.update(changes, [cluster('a', a), 'b']);
+      train.settle();
+      return train.state.progress.approval?.clusters;
+    };
+    expect(after({}, { settings: { database: 'other' } })).toEqual(['a']);
+    expect(after({ upgrade: { accept: ['asynchronous-replication'] } }, {})).toEqual(['a', 'b']);
+    expect(
+      after({}, { labels: { team: 'x' }, freezes: [{ from: '2028-01-01', to: '2028-01-02' }] }),
+    ).toBeUndefined();
+  });
+
+  it('R-TRAIN-3: does not reach a cluster that joins later', () => {
+    const train = asking(['a']);
+    train.approve();
+    train.update({}, ['new', 'a']);
+    expect(train.settle()).toEqual(['plan new', 'start a']);
+    expect(train.finish('a')).toEqual([]);
+  });
+
+  it('R-TRAIN-1, failure 15: a plan of a document that was replaced meanwhile counts for nothing', () => {
+    const train = trainOf(written, ['a']);
+    train.decide();
+    train.update({}, [cluster('a', { settings: { database: 'other' } })]);
+    const answers = [{ plan: 'done' } as const];
+    train.plans = () => answers.pop() ?? {};
+    expect(train.settle()).toEqual(['plan a']);
+    expect(train.statusOf('a')).toBe('pending');
+  });
+
+  it("R-TRAIN-1, failure 2: a cluster is planned anew after somebody else's run, and found on the target", () => {
+    const train = asking(['a']);
+    train.approve();
+    train.runs.set('a', { kind: 'busy' });
+    expect(train.settle()).toEqual(['start a']);
+    train.runs.delete('a');
+    train.plans = () => ({ plan: 'done' });
+    expect(train.settle()).toEqual(['plan a']);
+    expect([train.statusOf('a'), train.status()]).toEqual(['already', 'completed']);
+  });
+
+  it('R-TRAIN-3: a cluster that is refused halts the train before anything has changed', () => {
+    const train = trainOf(written, ['a', 'b']);
+    train.plans = (name) => (name === 'b' ? { plan: 'refused', why: 'NO_QUORUM' } : {});
+    train.settle();
+    train.approve();
+    expect(train.settle(hour)).toEqual([]);
+    expect(train.waitsFor()).toEqual(['halt: b is refused: NO_QUORUM']);
+  });
+});
+
+describe('an update', () => {
+  const [one, two, three] = [
+    { name: 'one', clusters: ['a'] },
+    { name: 'two', clusters: ['b', 'c'] },
+    { name: 'three', clusters: 'others' },
+  ];
+  const all = ['a', 'b', 'c', 'd'];
+  const inSecondWave = () => {
+    const train = trainOf({ waves: [one, two, three] }, all);
+    train.settle();
+    train.finish('a');
+    return train;
+  };
+
+  it.each([
+    [{ name: 'major' }, all, /of the train major/],
+    [{ to: '17.11' }, all, /abort it, and start another/],
+    [{}, all.map((name) => cluster(name, { system: 'etcd' })), /for etcd 17.10 abort it/],
+    [{ waves: [one, { ...two, clusters: ['c'] }, three] }, all, /^b would leave a wave/],
+    [{}, ['b', 'c', 'd'], /^a would leave a wave/],
+    [{ waves: [two, one, three] }, all, /must stay the first ones, with their names: one, two/],
+    [{ waves: [{ ...one, clusters: ['a', 'd'] }, two] }, all, /^d would join a wave that is done/],
+  ])('R-TRAIN-1: leaves what has happened as it was: %j', (changes, clusters, refusal) => {
+    expect(inSecondWave().update(changes, clusters)).toMatch(refusal);
+  });
+
+  it('R-TRAIN-1: is refused without its documents, or a part of them', () => {
+    const { spec, fleet } = documentsOf({}, all);
+    expect(inSecondWave().ask('update')).toBe('no documents are given');
+    expect(inSecondWave().ask('update', { documents: { spec, fleet } as never })).toBe(
+      'no documents are given',
+    );
+  });
+
+  it('R-TRAIN-1: changes what has not begun', () => {
+    const train = inSecondWave();
+    expect(
+      train.update({ waves: [one, { ...two, clusters: ['b', 'new'], atOnce: 2 }, three] }, [
+        'a',
+        'b',
+        'c',
+        'new',
+      ]),
+    ).toBeUndefined();
+    expect(train.settle()).toEqual(['start new']);
+  });
+
+  it('R-TRAIN-1: is refused, as all else but pause and resume, once the train is aborted', () => {
+    const train = inSecondWave();
+    train.ask('abort');
+    expect([
+      train.update({}),
+      train.ask('skip', { cluster: 'd' }),
+      train.ask('pause'),
+      train.ask('resume'),
+    ]).toEqual([...['the train is being aborted', 'the train is being aborted', undefined, undefined]]);
+    train.finish('b');
+    expect(train.ask('pause')).toBe('the train is over (aborted)');
+  });
+});

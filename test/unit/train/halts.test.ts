@@ -1,0 +1,243 @@
+import { describe, expect, it } from 'vitest';
+import { day, hour, minute, numbered, trainOf } from './desk.js';
+
+const three = { waves: [{ clusters: 'others', atOnce: 3 }] };
+const failed = { outcome: 'failed', why: 'a node is gone' } as const;
+
+describe('what runs do', () => {
+  it('R-TRAIN-3, failure 7: a lost write pauses the three in progress, starts nothing, and is one message', () => {
+    const train = trainOf(
+      { waves: [{ clusters: 'others', atOnce: 4 }], halt: { failed: 50 }, onHalt: 'finish' },
+      numbered(6),
+    );
+    train.settle();
+    expect(train.finish('db-0', { ...failed, lost: 2 })).toEqual(['pause db-1', 'pause db-2', 'pause db-3']);
+    for (const name of ['db-1', 'db-2', 'db-3']) train.waits(name, 'paused');
+    expect(train.settle(30 * day)).toEqual([]);
+    expect(train.told).toMatchObject([{ kind: 'halted', text: /db-0 has lost 2 acknowledged writes/ }]);
+    train.ask('resume');
+    train.decide();
+    for (const name of ['db-1', 'db-2', 'db-3']) train.waits(name);
+    train.settle();
+    expect(train.statusOf('db-4')).toBe('running');
+    expect(train.told).toHaveLength(1);
+  });
+
+  it('R-TRAIN-3: a run that has completed and lost a write is not done, and a retry does not wipe the account', () => {
+    const train = trainOf({}, ['a']);
+    train.settle();
+    train.finish('a', { lost: 2 });
+    expect([train.statusOf('a'), train.status()]).toEqual(['failed', 'halted']);
+    train.ask('retry', { cluster: 'a' });
+    expect(train.settle()).toEqual([]);
+    train.ask('resume');
+    train.settle();
+    train.finish('a', { plan: 'done' });
+    expect(train.told.at(-1)?.text).toMatch(/is completed: .*; 2 acknowledged writes lost$/);
+  });
+
+  it.each([
+    [1, 1],
+    [3, 3],
+    ['10%', 2],
+    ['11%', 3],
+    ['1%', 1],
+  ])('R-TRAIN-3: with failed: %s, of twenty clusters the failure number %i halts', (limit, count) => {
+    const train = trainOf({ halt: { failed: limit } }, numbered(20));
+    train.settle();
+    const statuses = numbered(count).map((name) => (train.finish(name, failed), train.status()));
+    expect(statuses).toEqual([...Array<string>(count - 1).fill('running'), 'halted']);
+  });
+
+  it('R-TRAIN-3: what a person has seen does not halt again, the next failure does, and one that is skipped does not count', () => {
+    const train = trainOf({ halt: { failed: 2 } }, numbered(6));
+    train.settle();
+    train.finish('db-0', failed);
+    train.ask('skip', { cluster: 'db-0' });
+    expect(train.finish('db-1', failed)).toEqual(['start db-2']);
+    expect(train.finish('db-2', { outcome: 'rolled-back' })).toEqual([]);
+    train.ask('resume');
+    expect(train.settle()).toEqual(['start db-3']);
+    expect(train.finish('db-3', failed)).toEqual([]);
+    expect(train.toldOf('halted')).toHaveLength(2);
+  });
+
+  it('R-TRAIN-3: failures below the limit hold the next wave up', () => {
+    const train = trainOf({ waves: [{ clusters: ['a'] }, { clusters: ['b'] }], halt: { failed: 5 } }, [
+      'a',
+      'b',
+    ]);
+    train.settle();
+    train.finish('a', failed);
+    expect(train.settle(40 * day)).toEqual([]);
+    expect(train.toldOf('needs-person')).toMatchObject([
+      { commands: ['rollgate status a', 'rollgate train retry minor a', /skip minor a/] },
+    ]);
+  });
+
+  it('R-TRAIN-3: a write gap above the limit halts; with onHalt: finish the runs in progress go on', () => {
+    const train = trainOf({ ...three, halt: { writeGap: '5s' }, onHalt: 'finish' }, numbered(5));
+    train.settle();
+    expect(train.finish('db-0', { gapMs: 5000 })).toEqual(['start db-3']);
+    expect(train.finish('db-1', { gapMs: 5001 })).toEqual([]);
+    expect(train.waitsFor()).toEqual(['halt: db-1 had a write gap of 5001 ms, and 5s are allowed']);
+  });
+
+  it('R-TRAIN-3, failure 8: a run that was terminated, or deleted before anybody looked, has failed', () => {
+    const train = trainOf(three, numbered(4));
+    train.settle();
+    train.end('db-0', { outcome: 'cut-off', plan: undefined });
+    train.runs.delete('db-1');
+    train.runs.set('db-2', { kind: 'busy' });
+    expect(train.settle()).toEqual([]);
+    expect(numbered(4).map(train.statusOf)).toEqual(['failed', 'failed', 'failed', 'pending']);
+    expect(train.waitsFor()).toEqual([
+      expect.stringMatching(/^halt: db-0: its run was cut off; db-1: .*not in Temporal any more/),
+    ]);
+  });
+
+  it('R-TRAIN-3, failure 8: a run that is blocked for two days halts once, and again when it is blocked anew', () => {
+    const train = trainOf({}, ['a', 'b']);
+    train.settle();
+    train.waits('a', 'blocked');
+    expect(train.settle()).toEqual(['pause a']);
+    expect(train.ask('skip', { cluster: 'a' })).toMatch(/in progress, and is steered itself/);
+    train.ask('resume');
+    expect(train.settle(2 * day)).toEqual(['let a go on']);
+    expect(train.waitsFor()).toEqual(['person: a needs a person']);
+    train.waits('a');
+    train.settle();
+    train.waits('a', 'blocked');
+    train.settle();
+    expect(train.told.map((m) => m.kind)).toEqual(['halted', 'halted']);
+  });
+
+  it('R-TRAIN-3: a pause that is not known to have arrived is sent again, and one that a person has lifted is not', () => {
+    const train = trainOf({}, ['a']);
+    train.settle();
+    train.ask('pause');
+    let failures = 1;
+    train.answer = () => (failures-- > 0 ? { kind: 'unknown', why: 'no answer' } : undefined);
+    expect(train.settle()).toEqual(['pause a', 'pause a']);
+    train.waits('a', 'paused');
+    train.settle();
+    train.waits('a');
+    expect(train.settle(hour)).toEqual([]);
+  });
+
+  it('R-TRAIN-3, R-TRAIN-4: while Temporal does not say how a run stands nothing starts, and nobody is called to a run that was let go on', () => {
+    const train = trainOf(three, numbered(4));
+    train.settle();
+    train.ask('pause');
+    train.waits('db-0', 'paused');
+    train.settle();
+    train.ask('resume');
+    train.runs.set('db-0', { kind: 'unknown', why: 'deadline exceeded' });
+    train.end('db-1');
+    expect(train.settle()).toEqual(['let db-0 go on', 'let db-2 go on']);
+    expect(train.waitsFor()).toEqual([expect.stringMatching(/^unknown: .*db-0 stands: deadline exceeded/)]);
+  });
+});
+
+describe('metrics', () => {
+  const watched = () => {
+    const metrics = [
+      { name: 'burn', prometheus: 'http://prometheus.example', query: 'up', above: 2, for: '5m' },
+    ];
+    const train = trainOf({ halt: { metrics } }, ['a', 'b']);
+    const says = (verdict: 'fine' | 'bad' | 'unknown', afterMs = 0): string[] => {
+      train.metrics = {
+        burn: { verdict, observed: verdict === 'unknown' ? 'no series' : `${train.now}, above 2` },
+      };
+      return train.settle(afterMs);
+    };
+    return { train, says };
+  };
+
+  it('R-TRAIN-3, R-TRAIN-4, failure 9: one that is not known starts nothing and halts nothing; after an hour people are told, once', () => {
+    const { train, says } = watched();
+    expect([says('unknown'), says('unknown', hour - 1)].flat()).toEqual([]);
+    expect(train.told).toEqual([]);
+    expect([says('unknown', 1), says('unknown', 9 * day)].flat()).toEqual([]);
+    expect(train.told).toMatchObject([
+      { kind: 'needs-person', text: /the metric burn is not known: no series/ },
+    ]);
+    expect(says('fine')).toEqual(['start a']);
+  });
+
+  it('R-TRAIN-3, failure 9: one that is bad for a while only delays', () => {
+    const { says } = watched();
+    expect([says('bad'), says('bad', 5 * minute - 1)].flat()).toEqual([]);
+    expect(says('fine', 1)).toEqual(['start a']);
+    expect(says('bad', minute)).toEqual([]);
+  });
+
+  it('R-TRAIN-3, failure 9: one that stays bad halts, also with silence in between, and getting well ends no halt', () => {
+    const { train, says } = watched();
+    says('fine');
+    expect([says('bad'), says('unknown', 4 * minute), says('bad', minute)].flat()).toEqual(['pause a']);
+    expect(says('fine', day)).toEqual([]);
+    expect(train.status()).toBe('halted');
+  });
+
+  it('R-TRAIN-3, failure 9: a resume starts nothing while it is still bad', () => {
+    const { train, says } = watched();
+    says('bad');
+    says('bad', 5 * minute);
+    train.ask('resume');
+    expect(says('bad', minute)).toEqual([]);
+    expect(train.status()).toBe('waiting');
+  });
+});
+
+describe('messages', () => {
+  it('R-TRAIN-4, failure 14: a receiver that is down for a day holds up neither the train nor another, and gets all in order, with the same ids', () => {
+    const notify = [{ webhook: 'https://ops.example/hook' }, { slack: 'env:SLACK' }];
+    const train = trainOf(
+      { notify, waves: [{ clusters: ['a'] }, { clusters: ['b'] }, { clusters: ['c'] }] },
+      ['a', 'b', 'c'],
+    );
+    const tried: string[] = [];
+    train.answer = (action) =>
+      action.kind === 'notify' && action.to.webhook
+        ? (tried.push(action.message.id), { kind: 'unknown', why: '503' })
+        : undefined;
+    train.settle();
+    expect([train.finish('a'), train.finish('b')].flat()).toEqual(['start b', 'start c']);
+    for (let i = 0; i < 24 * 12; i++) train.settle(5 * minute);
+    const ids = train.told.splice(0).map((m) => m.id);
+    expect(ids).toHaveLength(2);
+    expect([...new Set(tried)]).toEqual(ids.slice(0, 1));
+    expect(tried.length).toBeLessThan(110);
+    train.answer = () => undefined;
+    train.settle(15 * minute);
+    expect(train.told.map((m) => m.id)).toEqual(ids);
+  });
+
+  it('R-TRAIN-4, failure 14: a train whose last message nobody takes closes all the same', () => {
+    const train = trainOf({}, ['a']);
+    train.answer = (action) => (action.kind === 'notify' ? { kind: 'unknown', why: '503' } : undefined);
+    train.settle();
+    train.finish('a');
+    expect(train.state.progress.isOver).toBeUndefined();
+    train.settle(16 * minute);
+    expect(train.state.progress.isOver).toBe(true);
+  });
+
+  it('R-TRAIN-4, failure 14: 300 clusters that go well are two messages; that fail, one an hour', () => {
+    const count = (how: object): number => {
+      const train = trainOf(
+        { waves: [{ clusters: 'others', atOnce: 10 }], halt: { failed: 1000 } },
+        numbered(300),
+      );
+      train.settle();
+      for (let ten = 0; ten < 300; ten += 10) {
+        train.now += 10 * minute;
+        for (const name of numbered(300).slice(ten, ten + 10)) train.end(name, how);
+        train.settle();
+      }
+      return train.told.length;
+    };
+    expect([count({}), count(failed)]).toEqual([2, 5]);
+  });
+});

@@ -1,0 +1,279 @@
+import { describe, expect, it } from 'vitest';
+import { cluster, day, hour, minute, numbered, officeHours, trainOf } from './desk.js';
+
+const twoWaves = { waves: [{ clusters: ['canary'], soak: '24h' }, { clusters: 'others' }] };
+const ofProduct = (name: string, product: string) => cluster(name, { labels: { product } });
+
+describe('waves', () => {
+  it('R-TRAIN-1: the next begins when the soak after the last run is over, and the train ends after the last', () => {
+    const train = trainOf(twoWaves, ['a', 'canary', 'b']);
+    expect(train.settle()).toEqual(['start canary']);
+    expect(train.settle(2 * day)).toEqual([]);
+    expect(train.finish('canary')).toEqual([]);
+    expect(train.waitsFor()).toEqual(['soak: the wave wave-1 soaks until Fri 2027-01-15 10:00 UTC']);
+    expect(train.settle(day - 1)).toEqual([]);
+    expect(train.settle(1)).toEqual(['start a']);
+    expect(train.finish('a')).toEqual(['start b']);
+    train.finish('b');
+    expect(train.state.progress).toMatchObject({ status: 'completed', isOver: true });
+    expect(train.told.map((m) => m.kind)).toEqual(['wave-done', 'wave-done', 'ended']);
+  });
+
+  it('R-TRAIN-1: a look without news is no decision, and a decision changes nothing that it is made from', () => {
+    const train = trainOf({ ...twoWaves, windows: officeHours }, ['canary', 'a']);
+    train.settle();
+    train.now += minute;
+    expect(train.decide()).toBeUndefined();
+    train.end('canary', { lost: 1 });
+    const { progress, wanted } = train.state;
+    const before = structuredClone({ ...progress, clusters: {}, wanted });
+    train.decide();
+    expect({ ...progress, clusters: {}, wanted }).toEqual(before);
+  });
+
+  it('R-TRAIN-1: no more than atOnce, and a run that is blocked keeps its place', () => {
+    const train = trainOf({ waves: [{ clusters: 'others', atOnce: 2 }], halt: { failed: 3 } }, numbered(4));
+    expect(train.settle()).toEqual(['start db-0', 'start db-1']);
+    train.waits('db-0', 'blocked');
+    expect(train.settle(2 * day)).toEqual([]);
+    expect(train.finish('db-1')).toEqual(['start db-2']);
+  });
+
+  it('R-TRAIN-1: apart keeps two of one product from running at once, and lets others pass', () => {
+    const clusters = [ofProduct('a', 'shop'), ofProduct('b', 'shop'), ofProduct('c', 'mail')];
+    const train = trainOf({ waves: [{ clusters: 'others', atOnce: 3, apart: ['product'] }] }, clusters);
+    expect(train.settle()).toEqual(['start a', 'start c']);
+    expect(train.waitsFor()).toEqual(['apart: b: a cluster with the same product has a run in progress']);
+    expect(train.finish('c')).toEqual([]);
+    expect(train.finish('a')).toEqual(['start b']);
+  });
+
+  it("R-TRAIN-1: apart holds beside somebody else's run, which takes no place", () => {
+    const clusters = [ofProduct('a', 'shop'), ofProduct('b', 'shop'), ofProduct('c', 'mail')];
+    const train = trainOf({ waves: [{ clusters: 'others', apart: ['product'] }] }, clusters);
+    train.runs.set('a', { kind: 'busy' });
+    expect(train.settle()).toEqual(['start c']);
+  });
+
+  it('R-TRAIN-1: a cluster that is tried again heeds what a later wave keeps apart, and its wave soaks anew', () => {
+    const waves = [
+      { clusters: ['a'], atOnce: 5, soak: '1h' },
+      { clusters: 'others', apart: ['product'] },
+    ];
+    const train = trainOf({ waves }, [
+      ofProduct('a', 'shop'),
+      ofProduct('b', 'shop'),
+      ofProduct('c', 'mail'),
+    ]);
+    train.ask('skip', { cluster: 'a' });
+    train.settle();
+    expect(train.settle(hour)).toEqual(['start b']);
+    train.ask('retry', { cluster: 'a' });
+    expect(train.settle()).toEqual([]);
+    expect(train.finish('b')).toEqual(['start a']);
+    expect(train.finish('a')).toEqual([]);
+    expect(train.settle(hour)).toEqual(['start c']);
+  });
+
+  it('R-TRAIN-1: a cluster, a wave and a metric may be called constructor', () => {
+    const metrics = [{ name: 'constructor', prometheus: 'http://prometheus.example', query: 'up', above: 1 }];
+    const train = trainOf(
+      { waves: [{ name: 'constructor', clusters: 'others', approval: true }], halt: { metrics } },
+      ['constructor'],
+    );
+    expect(train.settle()).toEqual([]);
+    train.metrics = { constructor: { verdict: 'fine' as const, observed: '0' } };
+    expect(train.settle()).toEqual(['plan constructor']);
+    train.approve();
+    expect(train.settle()).toEqual(['start constructor']);
+    train.finish('constructor', { outcome: 'failed' });
+    expect([train.ask('retry', { cluster: 'constructor' }), train.ask('resume')]).toEqual([
+      undefined,
+      undefined,
+    ]);
+    expect(train.settle()).toEqual(['plan constructor', 'start constructor']);
+    train.finish('constructor');
+    expect(train.status()).toBe('completed');
+  });
+
+  it('R-TRAIN-1: after abort nothing starts, and the train ends with the runs in progress', () => {
+    const train = trainOf({}, ['a', 'b']);
+    train.settle();
+    train.ask('abort');
+    train.waits('a', 'waiting-for-window');
+    expect(train.settle(day)).toEqual([]);
+    expect(train.state.progress.endedAt).toBeUndefined();
+    expect(train.finish('a')).toEqual([]);
+    expect(train.told.at(-1)?.text).toBe('The train minor is aborted: of 2 clusters 1 upgraded, 1 not begun');
+  });
+});
+
+describe('the runs of others', () => {
+  it('R-TRAIN-1, failure 2: one that came between look and start is waited for; its end is not ours', () => {
+    const train = trainOf({}, ['a', 'b']);
+    train.decide();
+    train.runs.set('a', { kind: 'busy' });
+    expect(train.settle()).toEqual(['start b']);
+    expect(train.finish('b')).toEqual([]);
+    expect(train.waitsFor()).toEqual(["busy: somebody else's run is in progress on a"]);
+    train.runs.delete('a');
+    expect(train.settle(day)).toEqual(['start a']);
+    train.finish('a', { plan: 'done' });
+    expect([train.statusOf('a'), train.status()]).toEqual(['already', 'completed']);
+  });
+
+  it('R-TRAIN-1, failure 15: a cluster that another train has taken further is refused, and can be skipped', () => {
+    const train = trainOf({}, ['a', 'b']);
+    train.runs.set('a', { kind: 'busy' });
+    train.settle();
+    train.runs.delete('a');
+    expect(train.finish('b')).toEqual(['start a']);
+    train.finish('a', { outcome: 'failed', plan: 'refused', why: 'VERSION_DOWNGRADE: 17.11 is newer' });
+    expect(train.waitsFor()).toEqual(['halt: a is refused: VERSION_DOWNGRADE: 17.11 is newer']);
+    expect(train.ask('skip', { cluster: 'a', reason: ' ' })).toMatch(/say why/);
+    train.ask('skip', { cluster: 'a' });
+    train.ask('resume');
+    train.settle();
+    expect(train.status()).toBe('incomplete');
+  });
+});
+
+describe('a start of which nothing is known', () => {
+  const failing = () => {
+    const train = trainOf({}, ['a', 'b']);
+    train.answer = (action) =>
+      action.kind === 'start' ? { kind: 'unknown', why: 'no such namespace' } : undefined;
+    train.settle();
+    return train;
+  };
+
+  it('R-TRAIN-3: keeps its place until a look that began after it could have come', () => {
+    const train = failing();
+    const began = (train.now += minute);
+    train.now += 2 * minute;
+    expect(train.decide(began) ?? []).toEqual([]);
+    train.runs.set('a', { kind: 'open', runId: 'late', startedAt: new Date(began).toISOString() });
+    expect(train.settle()).toEqual(['give a its windows']);
+    expect(train.statusOf('a')).toBe('running');
+  });
+
+  it('R-TRAIN-3, R-TRAIN-4: is tried three times, and then people are told why', () => {
+    const train = failing();
+    expect([1, 2, 3].flatMap(() => train.settle(2 * minute))).toEqual(['start a', 'start a']);
+    expect(train.toldOf('halted')[0]?.text).toMatch(
+      /a is refused: its run could not be started: no such namespace/,
+    );
+  });
+});
+
+describe('windows', () => {
+  it('R-TRAIN-2, failure 4: a start waits for them and for those of its cluster, over a change of the clock', () => {
+    const own = cluster('a', {
+      windows: [{ days: ['wed'], from: '22:00', to: '05:00', timezone: 'America/New_York' }],
+    });
+    const freezes = [{ from: '2027-01-12', to: '2027-03-29', reason: 'audit' }];
+    const train = trainOf({ windows: officeHours, freezes }, [own, 'b']);
+    expect(train.settle()).toEqual([]);
+    expect(train.state.progress.waits).toMatchObject([
+      {
+        text: /in the freeze "audit"; b can begin Tue 2027-03-30 10:00 Europe/,
+        until: '2027-03-30T08:00:00.000Z',
+      },
+    ]);
+    train.now = Date.parse('2027-03-30T08:00:00Z') - 1;
+    expect(train.settle()).toEqual([]);
+    expect(train.settle(1)).toEqual(['start b']);
+    train.finish('b');
+    expect(train.state.progress.waits).toMatchObject([{ until: '2027-04-01T08:00:00.000Z' }]);
+  });
+
+  it('R-TRAIN-2, failure 4: a start is void when a freeze begins in the window', () => {
+    const train = trainOf(
+      { windows: officeHours, freezes: [{ from: '2027-01-12 11:00:20', to: '2027-01-12' }] },
+      ['a'],
+    );
+    expect(train.decide()).toMatchObject([{ kind: 'start', notAfter: '2027-01-12T10:00:20.000Z' }]);
+  });
+
+  it('R-TRAIN-2, failure 4: where the windows of train and cluster never meet, it says that a person is needed', () => {
+    const never = cluster('a', { windows: [{ days: ['sun'], from: '10:00', to: '12:00', timezone: 'UTC' }] });
+    const train = trainOf({ windows: officeHours }, [never]);
+    expect(train.settle()).toEqual([]);
+    expect(train.waitsFor()).toEqual(['person: no window opens for a within a year']);
+    expect(train.toldOf('needs-person')).toMatchObject([]);
+    train.settle(hour);
+    expect(train.toldOf('needs-person')).toMatchObject([{ text: /no window opens for a/ }]);
+    train.update({}, ['a']);
+    expect(train.settle()).toEqual(['start a']);
+  });
+
+  it('R-TRAIN-2: no run begins that is likely to outlast the window, but a long one does in its first half', () => {
+    const after = (tookMs: number) => {
+      const train = trainOf({ windows: officeHours }, ['a', 'b']);
+      train.settle();
+      train.now += tookMs;
+      return { train, begun: train.finish('a') };
+    };
+    expect(after(2 * hour).begun).toEqual(['start b']);
+    expect(after(3 * hour).train.waitsFor()).toEqual([
+      expect.stringMatching(/too near the end.*Wed 2027-01-13 10:00/),
+    ]);
+    expect(after(23 * hour).begun).toEqual(['start b']);
+  });
+
+  it('R-TRAIN-2: new ones reach a run in progress before it is let go on, and are sent again until they have', () => {
+    const train = trainOf({}, ['a']);
+    train.settle();
+    train.ask('pause');
+    expect(train.settle()).toEqual(['pause a']);
+    train.update({ windows: officeHours });
+    train.ask('resume');
+    let failures = 1;
+    train.answer = () => (failures-- > 0 ? { kind: 'unknown', why: 'no answer' } : undefined);
+    expect(train.settle()).toEqual(['give a its windows', 'give a its windows', 'let a go on']);
+  });
+
+  it('R-TRAIN-1, failure 10: after three days without a worker, over a soak and a window, one starts at a time', () => {
+    const train = trainOf({ ...twoWaves, windows: officeHours }, ['canary', ...numbered(5)]);
+    train.settle();
+    train.finish('canary');
+    expect(train.settle(3 * day)).toEqual([]);
+    expect(train.settle(4 * day)).toEqual(['start db-0']);
+    expect(train.finish('db-0')).toEqual(['start db-1']);
+  });
+
+  it('R-TRAIN-1, failure 10: a start that has lain in the queue that long is decided anew', () => {
+    const train = trainOf({ windows: officeHours }, ['a', 'b']);
+    train.decide();
+    train.answer = () => ({ kind: 'late' });
+    expect(train.settle(3 * day)).toEqual([]);
+    train.answer = () => undefined;
+    expect(train.settle(4 * day)).toEqual(['start a']);
+  });
+});
+
+describe('the deadline', () => {
+  const written = { windows: officeHours, upgrade: { soak: '39m' } };
+
+  it('R-TRAIN-4: the forecast counts windows, and goes by what runs have taken once there is one', () => {
+    // Two hours each: two today, three on each day after it.
+    const train = trainOf({ ...written, windows: [{ ...officeHours[0], to: '16:30' }] }, numbered(9));
+    train.settle();
+    expect(train.state.progress.forecast?.text).toBe(
+      'if nothing holds it up, it ends about Tue 2027-01-19 12:00 Europe/Berlin',
+    );
+    train.now += 10 * minute;
+    train.finish('db-0');
+    expect(train.state.progress.forecast?.endsAt).toBe('2027-01-12T11:30:00.000Z');
+  });
+
+  it('R-TRAIN-4: people are told once who will miss it, and it forces nothing', () => {
+    const train = trainOf({ ...written, deadline: '2027-01-12' }, ['a', 'b', 'c']);
+    train.settle();
+    expect(train.toldOf('late')).toMatchObject([{ text: /1 cluster will miss the deadline 2027-01-12: c$/ }]);
+    train.now += 3 * day;
+    expect(train.finish('a')).toEqual([]);
+    expect(train.state.progress.forecast?.late).toBe(2);
+    expect(train.toldOf('late')).toHaveLength(1);
+  });
+});
