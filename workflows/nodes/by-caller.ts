@@ -81,7 +81,9 @@ export async function replaceByCaller(run: Run, step: Replace, view: ClusterView
   const { node, to } = step;
   if (progressOf(run, node).withCaller === undefined) {
     await takeOut(run, step, view);
-    await begin(run, node, () => Promise.resolve(handOver(run, node)));
+    // Where no router has taken its clients, its caller is the first to disturb them.
+    await begin(run, node, () => Promise.resolve());
+    handOver(run, node);
     setStatus(run, node, 'upgrading');
   }
   await takeBack(run, step, async () => {

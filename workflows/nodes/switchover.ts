@@ -53,17 +53,17 @@ export async function switchOver(
   };
   state.switchovers.push(record);
   addEvent(run, 'switchover', `switchover from ${from} begins; candidates ${candidates.join(', ')}`);
-  let asked = false;
+  let result: SwitchoverRecord['result'] = 'restored';
   try {
     await makeReady(run, step, seen);
     // No operator's request interrupts from here on: the switchover ends within its own time, done or taken back.
     await begin(run, from, (limit) =>
       shielded(run, async () => {
-        asked = true;
+        result = 'failed';
         const settled = await settlePrimary(run, id, { from, candidates, epoch }, [], limit);
         take(record, settled);
         if (settled.refused) {
-          asked = false;
+          result = 'restored';
           const { code, message, remedy } = settled.refused;
           failStep(code, message, remedy, from);
         }
@@ -78,7 +78,7 @@ export async function switchOver(
     if (error instanceof Deferred) state.switchovers.pop();
     record.endedAt = now();
     // The next turn looks first what has become of a switchover that was asked for and failed.
-    record.result = asked ? 'failed' : 'restored';
+    record.result = result;
     throw error;
   }
 }
