@@ -21,6 +21,7 @@ import {
   workflowIdOf,
   workflowTypes,
 } from '../core/index.js';
+import type { RunMark } from '../core/train/state.js';
 import { type Check, diagnose } from './diagnose.js';
 import { drainNode, rejoinNode, type RejoinOptions } from './drain.js';
 import { followRun } from './follow-run.js';
@@ -251,11 +252,13 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
       const found = await session.client.workflow.getHandle(workflowId, runId).describe();
       if (!isRun(found.type)) throw notARun(about, found.type);
       const cluster = found.typedSearchAttributes.get(attributeKeys.cluster);
-      return followRun(sessions, {
+      const { train } = (found.memo?.['train'] ?? {}) as Partial<RunMark>;
+      const handle = followRun(sessions, {
         cluster: cluster ?? workflowId.slice(workflowIdOf('').length),
         workflowId,
         runId: firstRunIdOf(found),
       });
+      return train === undefined ? handle : { ...handle, train };
     } catch (error) {
       throw asRollgateError(error, about);
     }

@@ -36,6 +36,8 @@ export interface RunHandle {
   readonly workflowId: string;
   /** The id under which the run's artifacts are kept: that of the first execution of its workflow. */
   readonly runId: string;
+  /** The release train that has started it. */
+  readonly train?: string;
   /**
    * The state of the run now: of one in progress asked from its workflow, of one that is over its result.
    *

@@ -2,7 +2,6 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { openSync } from 'node:fs';
 import { join } from 'node:path';
-import type { RunHandle } from '../client/index.js';
 import { RollgateError, type RunState } from '../core/index.js';
 import { inCheckout } from './checkout.js';
 
@@ -74,8 +73,10 @@ export function superviseWorker(options: {
   };
 }
 
-/** The state of a run, unless no worker is alive to answer. */
-export async function statusOrNothing(handle: RunHandle): Promise<RunState | undefined> {
+/** The state of a run or a train, unless no worker is alive to answer. */
+export async function statusOrNothing<S = RunState>(handle: {
+  status(): Promise<S>;
+}): Promise<S | undefined> {
   try {
     return await handle.status();
   } catch (error) {

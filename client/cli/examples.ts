@@ -24,6 +24,7 @@ export const examples: Readonly<Record<string, string>> = {
   abort: 'rollgate abort orders',
   proceed: 'rollgate proceed orders --reason "the fix cannot wait until Tuesday"',
   reschedule: 'rollgate reschedule orders -f cluster.yaml -f upgrade.yaml',
+  train: 'rollgate train status postgres-17.10',
   grow: 'rollgate grow cluster.yaml --add pg-2 pg-3',
   'change-storage': 'rollgate change-storage cluster.yaml --directory /srv/fast/orders --checksums',
   drain: 'rollgate drain -f cluster.yaml pg-2',

@@ -21,8 +21,8 @@ export const pluginOption = (): Option =>
 export const durationOption = (flags: string, what: string): Option =>
   new Option(flags, what).argParser(parseDuration);
 
-export const byOption = (): Option =>
-  new Option('--by <name>', 'who; recorded in the run').default(whoAmI(), 'whoever is logged in');
+export const byOption = (of: 'run' | 'train' = 'run'): Option =>
+  new Option('--by <name>', `who; recorded in the ${of}`).default(whoAmI(), 'whoever is logged in');
 
 export const timeoutOption = (): Option =>
   durationOption('--timeout <duration>', 'stop waiting after this time (exit code 124), e.g. 30m');

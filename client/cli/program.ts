@@ -14,6 +14,7 @@ import { hostAccessCommand } from './commands/host-access.js';
 import { rescheduleCommand } from './commands/reschedule.js';
 import { listCommand, reportCommand, statusCommand, watchCommand } from './commands/runs.js';
 import { migrateCommand, planCommand, startCommand } from './commands/start.js';
+import { trainCommand } from './commands/train.js';
 import { upgradeCommand } from './commands/upgrade.js';
 import { doctorCommand, workerCommand } from './commands/worker.js';
 import { examples } from './examples.js';
@@ -87,6 +88,7 @@ export function buildProgram(context: CliContext): { program: Command; cli: Cli 
       explainCommand(cli),
     ],
     'Steer a run:': [...plainControls.map((action) => controlCommand(cli, action)), rescheduleCommand(cli)],
+    'Many clusters:': [trainCommand(cli)],
     'Nodes and members:': [
       growCommand(cli),
       changeStorageCommand(cli),

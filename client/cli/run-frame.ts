@@ -32,18 +32,25 @@ export function runFrame(
   at: string = new Date().toISOString(),
   screen?: Screen,
 ): string {
-  const inTone = ({ text, tone }: ViewLine): string => {
-    const colour = colours[tone];
-    return colour === undefined ? text : paint(colour, text);
-  };
   const blocks = viewOf(state, at).map(linesOf);
-  const text = (shown: readonly Lines[], between: string): string =>
-    shown.map((lines) => lines.map(inTone).join('\n')).join(between);
+  const text = (shown: readonly Lines[], between: string): string => painted(shown, paint, between);
   if (!screen || heightOf(blocks, screen) + blocks.length - 1 <= screen.rows) return text(blocks, '\n\n');
   return text(fitting(blocks, screen, `rollgate status ${clusterOfRun(state)} shows all`), '\n');
 }
 
 type Lines = readonly ViewLine[];
+
+/** Any view, whole. */
+export const frameOf = (blocks: readonly ViewBlock[], paint: Paint): string =>
+  painted(blocks.map(linesOf), paint, '\n\n');
+
+function painted(blocks: readonly Lines[], paint: Paint, between: string): string {
+  const inTone = ({ text, tone }: ViewLine): string => {
+    const colour = colours[tone];
+    return colour === undefined ? text : paint(colour, text);
+  };
+  return blocks.map((lines) => lines.map(inTone).join('\n')).join(between);
+}
 
 function linesOf(block: ViewBlock): Lines {
   if (block.kind === 'lines') return block.lines;

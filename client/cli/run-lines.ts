@@ -29,7 +29,9 @@ export function outcomeLine(state: RunState): string {
  * Tells each event of a timeline once. Long timelines are thinned in their middle, so events are reported by what they
  * say, not by their number.
  */
-export function createEventTeller(): (timeline: readonly TimelineEvent[]) => TimelineEvent[] {
+export function createEventTeller<
+  E extends Omit<TimelineEvent, 'kind'> & { readonly kind: string } = TimelineEvent,
+>(): (timeline: readonly E[]) => E[] {
   const told = new Map<string, number>();
   return (timeline) => {
     const seen = new Map<string, number>();

@@ -1,4 +1,3 @@
-import { setTimeout as delay } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import { createLogUpdate } from 'log-update';
 import { type ClusterSpec, isOver, RollgateError, type RunState } from '../../core/index.js';
@@ -9,7 +8,8 @@ import { approveCommand, decisionText, pauseTexts, windowTexts } from '../../cor
 import { otherRelease } from '../../worker/version.js';
 import type { RollgateClient } from '../rollgate-client.js';
 import type { RunHandle } from '../run-handle.js';
-import { type Invocation, untilInterrupted } from './cli.js';
+import type { Invocation } from './cli.js';
+import { follow } from './follow.js';
 import { fileArguments, type NamedFiles, stateWithFiles, timeoutOption } from './options.js';
 import { exitCodeOf, exitCodes } from './print-error.js';
 import { runFrame, type Screen } from './run-frame.js';
@@ -49,7 +49,8 @@ export async function watchRun(
       handle,
       signal: run.context.signal,
       timeoutMs: options.timeoutMs,
-      exitOnApproval: options.exitOnApproval,
+      goesOn: `The run goes on by itself: rollgate watch ${handle.cluster}`,
+      isEnd: (state) => isOver(state) || (options.exitOnApproval === true && waitsFor(state) !== undefined),
       pollMs: live ? 300 : 500,
       onState: (state) => teller.state(shown(state)),
       onSilence: (error) => teller.silence(error),
@@ -179,72 +180,6 @@ function progress(run: Invocation): (state: RunState) => void {
   };
 }
 
-interface Following {
-  readonly handle: RunHandle;
-  readonly signal: AbortSignal;
-  /** Milliseconds; default: as long as the run lasts. */
-  readonly timeoutMs?: number;
-  readonly exitOnApproval?: boolean;
-  readonly pollMs: number;
-  onState(state: RunState): void;
-  /** Nobody answered; told once until somebody answers again. */
-  onSilence(error: RollgateError): void;
-}
-
-/**
- * Look at a run again and again until it is over (or waits for approval, with `exitOnApproval`). A worker or a
- * Temporal server that is away for a while is waited for.
- *
- * @throws Interrupted; RollgateError `WAIT_TIMED_OUT`
- */
-async function follow(options: Following): Promise<RunState> {
-  const { handle, signal, timeoutMs } = options;
-  const goesOn = `The run goes on by itself: rollgate watch ${handle.cluster}`;
-  const deadline = timeoutMs === undefined ? Infinity : performance.now() + timeoutMs;
-  let silent = false;
-  for (;;) {
-    const left = deadline - performance.now();
-    if (left <= 0) throw timedOut(handle, timeoutMs ?? 0, goesOn);
-    const looked = await untilInterrupted(look(handle, left), signal, goesOn);
-    if (looked instanceof RollgateError) {
-      if (!silent) options.onSilence(looked);
-      silent = true;
-    } else if (looked) {
-      silent = false;
-      options.onState(looked);
-      const ends = options.exitOnApproval === true && waitsFor(looked) !== undefined;
-      if (ends || isOver(looked)) return looked;
-    }
-    await untilInterrupted(
-      delay(Math.min(options.pollMs, Math.max(0, deadline - performance.now()))),
-      signal,
-      goesOn,
-    );
-  }
-}
-
-/** The state; an error that time may heal; or nothing when the time to wait is over. */
-async function look(handle: RunHandle, leftMs: number): Promise<RunState | RollgateError | undefined> {
-  const over = new AbortController();
-  try {
-    const asked = handle.status();
-    if (leftMs === Infinity) return await asked;
-    return await Promise.race([asked, delay(leftMs, undefined, { signal: over.signal })]);
-  } catch (error) {
-    if (error instanceof RollgateError && error.retryable) return error;
-    throw error;
-  } finally {
-    over.abort();
-  }
-}
-
-const timedOut = (handle: RunHandle, timeoutMs: number, goesOn: string): RollgateError =>
-  new RollgateError(
-    'WAIT_TIMED_OUT',
-    `${handle.workflowId} has not ended within ${timeoutMs / 1000} s`,
-    goesOn,
-  );
-
 /**
  * The run of the cluster that is in progress, if there is one.
  * @throws RollgateError when it cannot be learned, e.g. `NO_WORKER`
@@ -321,7 +256,7 @@ export const followStarted = (
   });
 
 /** The run is durable and may wait for its worker, but hardly anybody means it to; nor one of another release. */
-async function warnOfWorkers(run: Invocation): Promise<void> {
+export async function warnOfWorkers(run: Invocation, what = 'run'): Promise<void> {
   const workers = await run.client.workers();
   for (const { identity } of workers) {
     const other = otherRelease(identity);
@@ -329,6 +264,6 @@ async function warnOfWorkers(run: Invocation): Promise<void> {
   }
   if (workers.length > 0) return;
   run.log(
-    `no worker serves task queue ${run.taskQueue}: the run begins once there is one (rollgate worker --task-queue ${run.taskQueue})`,
+    `no worker serves task queue ${run.taskQueue}: the ${what} begins once there is one (rollgate worker --task-queue ${run.taskQueue})`,
   );
 }

@@ -169,6 +169,16 @@ export interface MetricProgress {
   readonly hasHalted?: true;
 }
 
+/** A time in which the train or one of its runs has waited, or a run that has failed: for the timeline of the report. */
+export interface TrainSpan {
+  readonly kind: 'halt' | 'pause' | 'approval' | 'window' | 'metric' | 'blocked' | 'failed';
+  /** Absent: it is of the train. */
+  readonly cluster?: string;
+  readonly from: string;
+  /** Absent: it goes on. */
+  readonly to?: string;
+}
+
 /** Written by decisions alone. */
 export interface TrainProgress {
   status: TrainStatus;
@@ -215,6 +225,8 @@ export interface TrainProgress {
   outbox: Undelivered[];
   /** The last ones, the oldest first. */
   events: { readonly at: string; readonly text: string }[];
+  /** The last ones, the oldest first. Nothing is decided by them. */
+  spans?: readonly TrainSpan[];
   /** Every cluster was looked at once, for runs of a former train of this name. */
   isSurveyed?: true;
   endedAt?: string;

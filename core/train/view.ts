@@ -1,9 +1,16 @@
 import { line, type Tone, type ViewBlock, type ViewLine } from '../run/view-block.js';
 import { duration } from '../text.js';
 import type { WaveSpec } from './spec.js';
-import type { ClusterProgress, ClusterStatus, Train, TrainStatus, TrainWait } from './state.js';
+import type {
+  ClusterProgress,
+  ClusterStatus,
+  Train,
+  TrainProgress,
+  TrainStatus,
+  TrainWait,
+} from './state.js';
 import { isFinished, isInProgress, own, progressIn, statusOf } from './state.js';
-import { counted } from './words.js';
+import { clipped, counted, some } from './words.js';
 
 /** A cluster of a train, as people are shown it. */
 export interface ShownCluster extends Omit<ClusterProgress, 'status'> {
@@ -25,56 +32,132 @@ const tones: Readonly<Record<TrainStatus, Tone>> = {
 
 const shownClusters = 12;
 
-/** Where a train stands and what it waits for, for the terminal and the Temporal UI alike; the first lines matter most. */
-export function viewOfTrain(train: Train): ViewBlock[] {
+/**
+ * Where a train stands and what it waits for, for the terminal and the Temporal UI alike; the first lines matter most.
+ * @param options.all every cluster, and not those alone that are in progress or need a look
+ */
+export function viewOfTrain(train: Train, { all = false }: { readonly all?: boolean } = {}): ViewBlock[] {
   const { spec, fleet, progress } = train;
   const clusters = clustersOf(train);
-  const there = clusters.filter((c) => c.status === 'done' || c.status === 'already').length;
   const head = [
-    line(`Train ${spec.name}: ${fleet.system} to ${spec.to}`, 'title'),
     line(
-      `${headline(train)} · ${there} of ${counted(clusters.length, 'cluster')} on ${spec.to}`,
+      `Release train ${spec.name}: upgrades ${counted(clusters.length, `${fleet.system} cluster`)} to ${spec.to}, wave by wave`,
+      'title',
+    ),
+    line(
+      `${headline(train)} · ${clusters.filter(isOnTarget).length} of ${counted(clusters.length, 'cluster')} on ${spec.to}`,
       tones[progress.status],
     ),
   ];
-  const notable = clusters.filter(
-    (c) => isInProgress(c.status) || ['failed', 'refused', 'skipped'].includes(c.status),
-  );
-  const ranked = notable.toSorted((a, b) => Number(a.status === 'skipped') - Number(b.status === 'skipped'));
+  const notable = clusters.filter((c) => urgencyOf(c) > 0).sort((a, b) => urgencyOf(b) - urgencyOf(a));
+  const listed = all ? clusters : notable.slice(0, shownClusters);
+  const hidden = notable.length - listed.length;
   const blocks: ViewBlock[] = [
     { kind: 'lines', lines: head },
-    { kind: 'lines', lines: progress.waits.flatMap(waitLines) },
+    { kind: 'lines', lines: waitsOf(train).flatMap(waitLines) },
     {
       kind: 'table',
-      head: ['wave', 'clusters', 'state'],
-      rows: spec.waves.map((wave) =>
-        waveRow(
-          train,
-          wave,
-          clusters.filter((c) => c.wave === wave.name),
-        ),
-      ),
+      head: ['wave', 'clusters', 'so far', 'state'],
+      rows: spec.waves.map((wave, i) => {
+        const members = clusters.filter((c) => c.wave === wave.name);
+        const { text, tone } = waveState(train, wave, members);
+        return {
+          cells: [
+            `${i + 1} ${wave.name}`,
+            some(
+              members.map((c) => c.name),
+              2,
+            ),
+            waveTally(members),
+            text,
+          ],
+          tone,
+        };
+      }),
     },
     {
       kind: 'table',
       head: ['cluster', 'wave', 'state'],
-      rows: ranked.slice(0, shownClusters).map((c) => {
+      rows: listed.map((c) => {
         const { text, tone } = standingOf(train, c);
         return { cells: [c.name, c.wave, text], tone };
       }),
     },
-    { kind: 'lines', lines: footer(train, clusters, notable.length - shownClusters) },
+    {
+      kind: 'lines',
+      lines:
+        hidden > 0
+          ? [line(`and ${hidden} more:`, 'quiet'), line(`  rollgate train status ${spec.name} --all`)]
+          : [],
+    },
+    { kind: 'lines', lines: [...proof(train), ...outlook(train)] },
   ];
   return blocks.filter((block) => (block.kind === 'table' ? block.rows : block.lines).length > 0);
 }
 
-function headline({ spec, progress, wanted }: Train): string {
+export const isOnTarget = ({ status }: ShownCluster): boolean => status === 'done' || status === 'already';
+
+/** What needs a person is not left out for what goes well. */
+function urgencyOf({ status, waits }: ShownCluster): number {
+  if (status === 'failed' || status === 'refused' || waits?.phase === 'blocked') return 4;
+  return isInProgress(status) ? (waits ? 3 : 2) : Number(status === 'skipped');
+}
+
+/** Those of the train, and that its runs wait for their window: else it could be waiting, and not say for what. */
+export function waitsOf(train: Train): TrainWait[] {
+  const { waits, endedAt } = train.progress;
+  const closed = clustersOf(train).filter(
+    (c) => c.status === 'running' && c.waits?.phase === 'waiting-for-window',
+  );
+  const [first] = closed;
+  if (!first || endedAt !== undefined || waits.some((wait) => wait.kind === 'window')) return waits;
+  return [
+    ...waits,
+    { kind: 'window', text: `${some(closed.map((c) => c.name))}: ${first.waits?.why ?? ''}` },
+  ];
+}
+
+/** What a person is asked to approve. */
+export function viewOfApproval(
+  train: Train,
+  { wave, hash, clusters }: NonNullable<TrainProgress['approval']>,
+): ViewBlock[] {
+  const { name, to, waves } = train.spec;
+  const how = waves.filter((w) => w.name === wave).map((w) => waveTerms({ ...w, approval: false }));
+  const title = `The wave ${wave} of the train ${name}: ${[counted(clusters.length, 'cluster'), ...how].join(', ')}`;
+  const rows = clusters.map((cluster) => {
+    const { from = '?', risks = ['none'] } = progressIn(train, cluster).terms ?? {};
+    return { cells: [cluster, `${from} → ${to}`, risks.join(', ')], tone: 'plain' as const };
+  });
+  return [
+    { kind: 'lines', lines: [line(title, 'title'), line(`plan ${hash}`, 'quiet')] },
+    { kind: 'table', head: ['cluster', 'versions', 'risks'], rows },
+  ];
+}
+
+export interface TrainEvent {
+  readonly at: string;
+  readonly kind: 'train' | 'request';
+  readonly text: string;
+}
+
+/** What has happened and what people have asked for, the oldest first. */
+export function eventsOf({ progress, requests }: Train): TrainEvent[] {
+  const asked = requests.map(({ at, action, by, reason, accepted, what }): TrainEvent => ({
+    ...{ at, kind: 'request' },
+    text: `${action} by ${by}${reason === '' ? '' : ` (${reason})`}${accepted ? '' : ' is refused'}: ${what}`,
+  }));
+  const happened = progress.events.map((event): TrainEvent => ({ ...event, kind: 'train' }));
+  return [...asked, ...happened].sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
+}
+
+export function headline({ spec, progress, wanted }: Train): string {
   const { status, wave, endedAt } = progress;
   if (endedAt !== undefined)
     return status === 'incomplete'
       ? 'Ended without some clusters'
       : status === 'aborted'
-        ? 'Aborted'
+        ? `Aborted${wanted.aborted ? ` by ${wanted.aborted.by}${wanted.aborted.reason === '' ? '' : `: ${wanted.aborted.reason}`}` : ''}`
         : 'Completed';
   if (wanted.aborted) return `Aborted by ${wanted.aborted.by}, ends after the runs in progress`;
   const number = spec.waves.findIndex((w) => w.name === wave) + 1;
@@ -83,40 +166,25 @@ function headline({ spec, progress, wanted }: Train): string {
 }
 
 const waitWords: Readonly<Record<TrainWait['kind'], string>> = {
-  ...{
-    halt: 'Halted until a person resumes it',
-    pause: 'Paused',
-    approval: 'Waits for a person',
-    person: 'Waits for a person',
-  },
-  ...{
-    soak: 'Waits',
-    window: 'Waits for the window',
-    metric: 'Waits',
-    busy: 'Waits',
-    apart: 'Waits',
-    unknown: 'Waits',
-    plans: 'Plans',
-  },
+  ...{ halt: 'Halted until a person resumes it', pause: 'Paused' },
+  ...{ approval: 'Waits for a person', person: 'Waits for a person' },
+  ...{ soak: 'Waits to see that all stays well', window: 'Waits for the maintenance window' },
+  ...{ metric: 'Waits', busy: 'Waits', apart: 'Waits', unknown: 'Waits', plans: 'Plans' },
 };
 
-function waitLines({ kind, text, commands = [] }: TrainWait): ViewLine[] {
+export function waitLines({ kind, text, commands = [] }: TrainWait): ViewLine[] {
   const tone = kind === 'halt' ? 'bad' : ['apart', 'plans'].includes(kind) ? 'plain' : 'attention';
   // A later release may wait for what this one has no word for.
   return [
-    line(`${own(waitWords, kind) ?? 'Waits'}: ${text}`, tone),
+    line(`${own(waitWords, kind) ?? 'Waits'}: ${clipped(text, 1300)}`, tone),
     ...commands.map((command) => line(`  ${command}`)),
   ];
 }
 
-function waveRow(
-  train: Train,
-  wave: WaveSpec,
-  members: readonly ShownCluster[],
-): { cells: string[]; tone: Tone } {
+export function waveTally(members: readonly ShownCluster[]): string {
   const count = (...statuses: ClusterStatus[]): number =>
     members.filter((c) => statuses.includes(c.status)).length;
-  const parts = [
+  return [
     `${count('done', 'already')} of ${members.length} done`,
     ...Object.entries({
       'in progress': count('starting', 'running'),
@@ -124,14 +192,26 @@ function waveRow(
       refused: count('refused'),
       skipped: count('skipped'),
     }).flatMap(([word, n]) => (n > 0 ? [`${n} ${word}`] : [])),
-  ];
-  const { text, tone } = waveState(train, wave, members);
-  return { cells: [wave.name, parts.join(', '), text], tone };
+  ].join(', ');
 }
+
+/** How a wave is taken. */
+export const waveTerms = ({
+  atOnce,
+  apart,
+  approval,
+  soak,
+}: Pick<WaveSpec, 'atOnce' | 'approval' | 'soak'> & { readonly apart: readonly string[] }): string =>
+  [
+    ...(approval ? ['after an approval'] : []),
+    `${atOnce} at a time`,
+    ...(apart.length > 0 && atOnce > 1 ? [`never two of one ${clipped(apart.join(' or '))}`] : []),
+    ...(soak > 0 ? [`then ${duration(soak)} of soak`] : []),
+  ].join(', ');
 
 export function waveState({ progress }: Train, wave: WaveSpec, members: readonly ShownCluster[]): ViewLine {
   const { begunAt, doneAt, soakedAt } = own(progress.waves, wave.name) ?? {};
-  if (soakedAt !== undefined) return line('over', 'good');
+  if (soakedAt !== undefined) return line('finished', 'good');
   if (doneAt !== undefined)
     return line(
       wave.soak > 0 && progress.endedAt === undefined ? `soaks for ${duration(wave.soak)}` : 'done',
@@ -140,17 +220,12 @@ export function waveState({ progress }: Train, wave: WaveSpec, members: readonly
   if (progress.endedAt !== undefined)
     return line(begunAt === undefined ? 'not begun' : 'not finished', 'quiet');
   if (progress.wave !== wave.name) {
-    const terms = [
-      `${wave.atOnce} at a time`,
-      ...(wave.approval ? ['after an approval'] : []),
-      ...(wave.soak > 0 ? [`then ${duration(wave.soak)} of soak`] : []),
-    ];
     return line(
-      `${members.every((c) => isFinished(c.status)) ? 'nothing to do' : 'later'}: ${terms.join(', ')}`,
+      `${members.every((c) => isFinished(c.status)) ? 'nothing to do' : 'later'}: ${waveTerms(wave)}`,
       'quiet',
     );
   }
-  if (progress.status !== 'running' && progress.approval) return line('waits for an approval', 'attention');
+  if (progress.status === 'waiting' && progress.approval) return line('waits for an approval', 'attention');
   return line(
     progress.status === 'running' ? `in progress, ${wave.atOnce} at a time` : progress.status,
     tones[progress.status],
@@ -186,27 +261,29 @@ export function standingOf({ wanted }: Train, cluster: ShownCluster): ViewLine {
   }
 }
 
-function footer({ progress }: Train, clusters: readonly ShownCluster[], hidden: number): ViewLine[] {
-  const measured = clusters.filter((c) => c.acknowledged !== undefined);
-  const sum = (of: (c: ShownCluster) => number | undefined): number =>
-    measured.reduce((all, c) => all + (of(c) ?? 0), 0);
-  const worst = measured.reduce<ShownCluster | undefined>(
-    (a, c) => ((c.gapMs ?? 0) > (a?.gapMs ?? -1) ? c : a),
-    undefined,
-  );
-  const lost = progress.lost ?? 0;
-  const { forecast, outbox } = progress;
+/** What the probes of the runs that have ended say together; `undefined`: none has measured. */
+export function writesOf(train: Train) {
+  const measured = clustersOf(train).filter((c) => c.acknowledged !== undefined);
+  const [worst] = measured.toSorted((a, b) => (b.gapMs ?? 0) - (a.gapMs ?? 0));
+  // A retry wipes out the figures of its cluster, and must not hide a loss.
+  const { lost = 0 } = train.progress;
+  if (!worst && lost === 0) return undefined;
+  const acknowledged = measured.reduce((all, c) => all + (c.acknowledged ?? 0), 0);
+  return { runs: measured.length, acknowledged, lost, gapMs: worst?.gapMs ?? 0, gapOf: worst?.name ?? '' };
+}
+
+function proof(train: Train): ViewLine[] {
+  const writes = writesOf(train);
+  if (!writes) return [];
+  const { runs, acknowledged, lost, gapMs, gapOf } = writes;
+  const text = `Test writes during ${counted(runs, 'upgrade')}: ${acknowledged} acknowledged, ${lost} lost; longest gap ${gapMs} ms (${gapOf})`;
+  return [line(text, lost > 0 ? 'bad' : 'plain')];
+}
+
+/** When it will end, and whether people hear of it. */
+export function outlook({ progress: { forecast, outbox } }: Train): ViewLine[] {
   const stuck = outbox.find((m) => m.error !== undefined);
   return [
-    ...(hidden > 0 ? [line(`and ${hidden} more`, 'quiet')] : []),
-    ...(worst
-      ? [
-          line(
-            `Test writes of ${counted(measured.length, 'run')}: ${sum((c) => c.acknowledged)} acknowledged, ${lost} lost; longest gap ${worst.gapMs ?? 0} ms (${worst.name})`,
-            lost > 0 ? 'bad' : 'plain',
-          ),
-        ]
-      : []),
     ...(forecast
       ? [
           line(

@@ -11,6 +11,7 @@ import { playPatroni } from './patroni.js';
 import { playPostgres } from './postgres.js';
 import { say } from './print.js';
 import { onStage, type DemoStage } from './stage.js';
+import { playTrain } from './train.js';
 import { playValkey } from './valkey.js';
 
 /**
@@ -18,7 +19,7 @@ import { playValkey } from './valkey.js';
  * standalone becomes a cluster, `-- migration` how PostgreSQL 17 becomes 18 on other storage,
  * `-- own-service` a service that a team has written itself, `-- machines` an upgrade over ssh, by apt, under systemd,
  * `-- patroni` one that an application behind PgBouncer does not notice, `-- grow` how a single PostgreSQL gets its replicas,
- * `-- valkey` a cluster of three shards.
+ * `-- valkey` a cluster of three shards, `-- train` a release train of six clusters.
  * `--keep` leaves everything running; `--fail` shows PostgreSQL's target not starting.
  */
 const { values: flags, positionals } = parseArgs({
@@ -36,6 +37,7 @@ const plays: Readonly<Record<string, { cluster: string; play: (stage: DemoStage)
   patroni: { cluster: 'orders', play: playPatroni },
   'own-service': { cluster: 'shelf', play: playOwnService },
   valkey: { cluster: 'sessions', play: playValkey },
+  train: { cluster: 'orders', play: playTrain },
 };
 
 const name = positionals[0] ?? 'postgres';
@@ -65,7 +67,8 @@ function keepHint({ temporal, work }: DemoStage, cluster: string): void {
   console.log(`  export TEMPORAL_ADDRESS=${temporal.address}`);
   console.log(`  node dist/client/cli/main.js status ${cluster}`);
   console.log('  node dist/client/cli/main.js list');
-  console.log(`  node dist/client/cli/main.js doctor -f ${join(work, 'cluster', 'cluster.yaml')}`);
+  if (name === 'train') console.log('  node dist/client/cli/main.js train status postgres-17.10 --all');
+  else console.log(`  node dist/client/cli/main.js doctor -f ${join(work, 'cluster', 'cluster.yaml')}`);
   console.log(`  node dist/client/cli/main.js report ${cluster} --out artifacts`);
   if (temporal.uiUrl !== undefined) console.log(`  ${temporal.uiUrl}`);
   console.log('  Press Ctrl-C here to end everything.');

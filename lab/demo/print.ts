@@ -47,6 +47,11 @@ export function printEnd(state: RunState, wanted: { expected: Outcome; kills: nu
         ] satisfies [boolean, string][])),
     [state.borrowed.length === 0 && state.leftUndone.length === 0, 'nothing is left borrowed'],
   ];
+  return printPromises(promises);
+}
+
+/** @returns whether all of them hold */
+export function printPromises(promises: readonly (readonly [boolean, string])[]): boolean {
   for (const [holds, text] of promises)
     console.log(`${holds ? styleText('green', '✓') : styleText('red', '✗')} ${text}`);
   return promises.every(([holds]) => holds);

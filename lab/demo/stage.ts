@@ -29,6 +29,9 @@ export interface DemoStage {
   readonly work: string;
   /** Where summaries and reports go. */
   readonly artifacts: string;
+  readonly interrupt: AbortSignal;
+  /** The kills so far. */
+  faults(): RunState['faults'];
   /** Take back at the end, last first. */
   later(step: () => Promise<void>): void;
   /** Kill the worker at these points of the runs to come. */
@@ -75,15 +78,23 @@ export async function onStage(
     cleanUp.push(() => connection.close());
     const client = createRollgateClient({ connection, namespace });
     let told = 0;
+    const kills = () =>
+      firedFaults(faults).map((f) => ({
+        kind: 'worker killed with SIGKILL',
+        during: describeFault(f),
+        at: f.firedAt,
+      }));
 
     const good = await play({
       temporal,
       client,
       work,
       artifacts,
+      interrupt,
+      faults: kills,
       later: (step) => void cleanUp.push(step),
-      plan: (kills, env = {}) => {
-        writeFileSync(join(faults, faultFiles.planFile), JSON.stringify(kills));
+      plan: (planned, env = {}) => {
+        writeFileSync(join(faults, faultFiles.planFile), JSON.stringify(planned));
         const worker = superviseWorker({
           log: join(work, 'worker.log'),
           env: {
@@ -108,15 +119,8 @@ export async function onStage(
           console.log(`  watch it: ${temporal.uiUrl}/${path}`);
         }
         const ended = await followToEnd(handle, interrupt, wanted.instead);
-        const fired = firedFaults(faults);
-        const state = {
-          ...ended,
-          faults: fired.slice(told).map((f) => ({
-            kind: 'worker killed with SIGKILL',
-            during: describeFault(f),
-            at: f.firedAt,
-          })),
-        };
+        const fired = kills();
+        const state = { ...ended, faults: fired.slice(told) };
         told = fired.length;
         const { directory } = await writeArtifacts(state, artifacts);
         const ok = printEnd(state, wanted);
@@ -138,7 +142,7 @@ export async function onStage(
 }
 
 /** The worker has just been started: no worker yet is no failure here. */
-async function planWhenServed<T>(plan: () => Promise<T>): Promise<T> {
+export async function planWhenServed<T>(plan: () => Promise<T>): Promise<T> {
   for (let tries = 0; ; tries++) {
     try {
       return await plan();

@@ -2,8 +2,10 @@ import { randomUUID } from 'node:crypto';
 import { mkdir, open, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RollgateError, type RunState } from '../../core/index.js';
+import type { Train } from '../../core/train/state.js';
 import { renderPipelineHtml } from './html/pipeline.js';
 import { renderHtml } from './html/run.js';
+import { renderTrainHtml } from './html/train/page.js';
 import { renderPipelineText } from './pipeline-text.js';
 import { isStage, summarizePipeline } from './summarize-pipeline.js';
 import { summarize } from './summarize.js';
@@ -20,7 +22,24 @@ export async function writeArtifacts(
   state: RunState,
   directory: string,
 ): Promise<{ directory: string; files: readonly string[] }> {
-  const id = state.pipeline?.runId ?? state.run.id;
+  return writeFiles(directory, state.pipeline?.runId ?? state.run.id, contentsOf(state));
+}
+
+/** Write `report.html` of a release train into `<directory>/<its id>/`, in the same way. */
+export const writeTrainReport = (
+  train: Train,
+  directory: string,
+  faults?: RunState['faults'],
+): ReturnType<typeof writeFiles> =>
+  writeFiles(directory, train.id, {
+    'report.html': renderTrainHtml(train, new Date().toISOString(), faults),
+  });
+
+async function writeFiles(
+  directory: string,
+  id: string,
+  contents: Readonly<Record<string, string>>,
+): Promise<{ directory: string; files: readonly string[] }> {
   if (!/^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$/.test(id)) {
     throw new RollgateError(
       'INTERNAL',
@@ -31,7 +50,7 @@ export async function writeArtifacts(
   const target = join(directory, id);
   await mkdir(target, { recursive: true });
   const files: string[] = [];
-  for (const [name, content] of Object.entries(contentsOf(state))) {
+  for (const [name, content] of Object.entries(contents)) {
     const path = join(target, name);
     await replaceFile(path, content);
     files.push(path);

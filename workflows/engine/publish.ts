@@ -19,7 +19,7 @@ export const describe = (state: RunState, at: string = new Date().toISOString())
 export function markdownOf(block: ViewBlock): string {
   if (block.kind === 'table') {
     // The UI leaves no room between columns; an em space is not trimmed as others are.
-    const spaced = (cells: readonly string[]): string[] => cells.map((cell) => `${cell}\u2003`);
+    const spaced = (cells: readonly string[]): string[] => cells.map((cell) => `${asText(cell)}\u2003`);
     const rows = [
       spaced(block.head),
       block.head.map(() => '---'),
@@ -28,7 +28,7 @@ export function markdownOf(block: ViewBlock): string {
     return rows.map((cells) => `| ${cells.map((c) => c.replaceAll('|', '\\|')).join(' | ')} |`).join('\n');
   }
   const [first, ...others] = block.lines;
-  if (first?.tone === 'title') return [`### ${first.text}`, '', ...hardLines(others)].join('\n');
+  if (first?.tone === 'title') return [`### ${asText(first.text)}`, '', ...hardLines(others)].join('\n');
   return hardLines(block.lines).join('\n');
 }
 
@@ -36,8 +36,15 @@ export function markdownOf(block: ViewBlock): string {
 const hardLines = (lines: readonly ViewLine[]): string[] =>
   lines.map(({ text, tone }, i) => {
     const bare = text.trim();
-    const shown = bare.startsWith('rollgate ') ? `\`${bare}\`` : loud.includes(tone) ? `**${bare}**` : bare;
+    const isCommand = bare.startsWith('rollgate ') && !/[`\n]/.test(bare);
+    const shown = isCommand ? `\`${bare}\`` : loud.includes(tone) ? `**${asText(bare)}**` : asText(bare);
     return i === lines.length - 1 ? shown : `${shown}  `;
   });
 
 const loud: readonly Tone[] = ['attention', 'bad', 'busy', 'good'];
+
+/** Reasons, names and the words of servers are no Markdown. An underscore inside a word means nothing there. */
+const asText = (text: string): string =>
+  text
+    .replace(/\s*[\r\n]\s*/g, ' ')
+    .replace(/[\\`*[\]<~]|&(?=#?\w+;)|(?<![\p{L}\p{N}])_|_(?![\p{L}\p{N}])/gu, '\\$&');

@@ -90,7 +90,10 @@ export function statusCommand(cli: Cli): Command {
       cli.action(async (run, cluster: string, options: { readonly runId?: string }) => {
         const handle = await run.client.get(cluster, options.runId);
         const state = await handle.status();
-        run.data(state, runFrame(state, run.paint));
+        const { train } = handle;
+        const of =
+          train === undefined ? '' : `\n\nstarted by the train ${train}: rollgate train status ${train}`;
+        run.data({ ...state, train }, `${runFrame(state, run.paint)}${of}`);
         return exitCodeOf(state);
       }),
     );

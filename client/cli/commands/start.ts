@@ -11,11 +11,15 @@ import {
   checkStorageChange,
   checkSwitch,
   checkTarget,
+  checkTrain,
   loadSpecs,
 } from '../../spec/index.js';
 import type { Cli, Invocation } from '../cli.js';
 import { fileOption } from '../options.js';
 import { exitCodeOfPlan, exitCodes } from '../print-error.js';
+import { frameOf } from '../run-frame.js';
+import { viewOfTrainPlan } from '../train/plan-view.js';
+import { tellTrainStarted } from '../train/watch.js';
 import { addFollowOptions, type FollowOptions, planHashOption, tellStarted } from '../watch-run.js';
 
 interface StartOptions extends FollowOptions, NamedRun {
@@ -25,17 +29,28 @@ interface StartOptions extends FollowOptions, NamedRun {
 
 export function startCommand(cli: Cli): Command {
   const command = new Command('start').description(
-    'start a run; with --wait follow it and exit with its outcome',
+    'start a run or a release train; with --wait follow it and exit with its outcome',
   );
   return addFollowOptions(addDocumentOptions(command).addOption(planHashOption())).action(
     cli.action(
       async (run, options: StartOptions) => {
         const specs = await loadSpecs(options.file, run.plugins);
         const expectPlan = options.planHash;
-        return tellStarted(run, await begin(), options);
+        const kind = kindOfRun(specs, options);
+        if (kind !== 'train') return tellStarted(run, await begin(kind), options);
+        if (expectPlan !== undefined) {
+          const remedy =
+            'Leave it out; a wave with approval: true is planned, and waits for a person with its hash.';
+          throw new RollgateError(
+            'USAGE',
+            'a train has no --plan-hash: its clusters are planned when their turn comes',
+            remedy,
+          );
+        }
+        return tellTrainStarted(run, await run.client.startTrain(checkTrain(specs, options.train)), options);
 
-        function begin(): Promise<RunHandle> {
-          switch (kindOfRun(specs, options)) {
+        function begin(of: Exclude<typeof kind, 'train'>): Promise<RunHandle> {
+          switch (of) {
             case 'pipeline':
               return run.client.startPipeline({ ...checkPipeline(specs, options.pipeline), expectPlan });
             case 'migration':
@@ -65,12 +80,17 @@ interface PlanOptions extends NamedRun {
 
 export function planCommand(cli: Cli): Command {
   const command = new Command('plan').description(
-    'say what a run would do; reads only (exit code 0 possible, 10 already done, 1 refused)',
+    'say what a run or a release train would do; reads only (exit code 0 possible, 10 already done, 1 refused)',
   );
   return addDocumentOptions(command).action(
     cli.action(async (run, options: PlanOptions) => {
       const specs = await loadSpecs(options.file, run.plugins);
       const kind = kindOfRun(specs, options);
+      if (kind === 'train') {
+        const plan = await run.client.planTrain(checkTrain(specs, options.train));
+        run.data(plan, frameOf(viewOfTrainPlan(plan), run.paint));
+        return exitCodeOfPlan(plan);
+      }
       if (kind === 'pipeline') {
         const plan = await run.client.planPipeline(checkPipeline(specs, options.pipeline));
         run.data(plan, describePipelinePlan(plan));
@@ -80,7 +100,7 @@ export function planCommand(cli: Cli): Command {
       run.data(plan, describePlan(plan));
       return exitCodeOfPlan(plan);
 
-      function planOf(of: Exclude<typeof kind, 'pipeline'>): Promise<Plan> {
+      function planOf(of: Exclude<typeof kind, 'pipeline' | 'train'>): Promise<Plan> {
         switch (of) {
           case 'migration':
             return run.client.planMigration(checkMigration(specs, options.migration));
@@ -134,13 +154,14 @@ interface NamedRun {
   readonly switch?: string;
   readonly growth?: string;
   readonly storageChange?: string;
+  readonly train?: string;
 }
 
 const addDocumentOptions = (command: Command): Command =>
   command
     .addOption(
       fileOption(
-        'file with the Cluster and the RollingUpgrade, VersionSwitch, ClusterGrowth, StorageChange, StorageMigration or Pipeline',
+        'file with the Cluster and the RollingUpgrade, VersionSwitch, ClusterGrowth, StorageChange, StorageMigration, Pipeline or ReleaseTrain',
       ).makeOptionMandatory(),
     )
     .option('--upgrade <name>', 'which RollingUpgrade, where the files hold several')
@@ -148,7 +169,8 @@ const addDocumentOptions = (command: Command): Command =>
     .option('--growth <name>', 'which ClusterGrowth, where the files hold several')
     .option('--storage-change <name>', 'which StorageChange, where the files hold several')
     .option('--migration <name>', 'which StorageMigration, where the files hold several')
-    .option('--pipeline <name>', 'which Pipeline, where the files hold several');
+    .option('--pipeline <name>', 'which Pipeline, where the files hold several')
+    .option('--train <name>', 'which ReleaseTrain, where the files hold several');
 
 /**
  * What the files are about: what is named; otherwise a pipeline, whose stages the others are; otherwise a migration, a
@@ -162,7 +184,8 @@ function kindOfRun(specs: Specs, named: NamedRun): keyof NamedRun {
   if (named.upgrade !== undefined) return 'upgrade';
   if (named.growth !== undefined) return 'growth';
   if (named.storageChange !== undefined) return 'storageChange';
-  if (specs.growths.size + specs.storageChanges.size > 0) return onlyKind(specs);
+  if (named.train !== undefined) return 'train';
+  if (specs.growths.size + specs.storageChanges.size + specs.trains.size > 0) return onlyKind(specs);
   if (specs.pipelines.size > 0) return 'pipeline';
   if (specs.migrations.size > 0) return 'migration';
   if (specs.switches.size === 0) return 'upgrade';
@@ -174,12 +197,13 @@ function kindOfRun(specs: Specs, named: NamedRun): keyof NamedRun {
   );
 }
 
-/** A growth and a change of storage are no stages of anything, so no other document can be meant to hold them. @throws USAGE */
-function onlyKind(specs: Specs): 'growth' | 'storageChange' {
+/** A growth, a change of storage and a train are no stages of anything, so no other document can be meant to hold them. @throws USAGE */
+function onlyKind(specs: Specs): 'growth' | 'storageChange' | 'train' {
   const held = Object.entries(documentKinds).filter(
     ([, { kept }]) => kept !== 'clusters' && kept !== 'formations' && specs[kept].size > 0,
   );
-  if (held.length === 1) return specs.growths.size > 0 ? 'growth' : 'storageChange';
+  if (held.length === 1)
+    return specs.trains.size > 0 ? 'train' : specs.growths.size > 0 ? 'growth' : 'storageChange';
   throw new RollgateError(
     'USAGE',
     `the files hold ${held.map(([kind]) => `a ${kind}`).join(' and ')}`,

@@ -6,6 +6,7 @@ import { halt, haltCommands, helpFor, isTroubled, type MetricVerdict, steerRuns 
 import { learn } from './learn.js';
 import { deliver, send } from './messages.js';
 import { type CalledTurn, callRoll, emptyWave } from './roll-call.js';
+import { noteSpans } from './spans.js';
 import { beginTurn, change, iso, note, progressOf, statusNow, told, type Turn } from './turn.js';
 import { workOn } from './wave.js';
 
@@ -39,7 +40,9 @@ export function decide(
   const { progress, actions } = turn;
   if (progress.endedAt === undefined) {
     learn(turn, look.runs, look.began ?? now);
-    goOn(callRoll(turn), look);
+    const called = callRoll(turn);
+    goOn(called, look);
+    noteSpans(called);
   }
   deliver(turn);
   if (progress.endedAt !== undefined && actions.length + train.underway.length === 0) {

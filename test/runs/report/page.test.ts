@@ -16,6 +16,8 @@ const badges: readonly (readonly [keyof typeof pages, string])[] = [
   ['a run on three shards', green],
   ['a migration', green],
   ['a pipeline', green],
+  ['a train', green],
+  ['a train that is halted', red],
 ];
 
 /** Asked in the page, of which the compiler knows nothing. */

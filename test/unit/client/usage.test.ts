@@ -18,6 +18,7 @@ const commands = [
   'status',
   'list',
   'form',
+  'train',
   'pause',
   'resume',
   'approve',

@@ -47,6 +47,8 @@ const wide = [
   'observed',
   'required',
   'event',
+  'how',
+  'what came of it',
   'why',
   'where',
   'title',

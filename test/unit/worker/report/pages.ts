@@ -1,8 +1,10 @@
 import type { RunState } from '../../../../core/index.js';
 import { renderPipelineHtml } from '../../../../worker/report/html/pipeline.js';
 import { renderHtml } from '../../../../worker/report/html/run.js';
+import { renderTrainHtml } from '../../../../worker/report/html/train/page.js';
 import { summarizePipeline } from '../../../../worker/report/summarize-pipeline.js';
 import { summarize } from '../../../../worker/report/summarize.js';
+import { trains } from '../../../support/client/train-states.js';
 import { formedRun, switchedRun } from './etcd-fixture.js';
 import { failedRun, finishedRun, runInProgress } from './fixture.js';
 import { copyingRun, differingRun, migratedRun } from './migration-fixture.js';
@@ -28,4 +30,6 @@ export const pages = {
   'a pipeline between its stages': pipeline(betweenStages()),
   'a pipeline that goes back': pipeline(pipelineGoingBack()),
   'a pipeline that was rolled back': pipeline(pipelineBack()),
+  'a train': renderTrainHtml(trains.completed, '2027-01-14T00:00:00.000Z'),
+  'a train that is halted': renderTrainHtml(trains.halted, '2027-01-12T13:00:00.000Z'),
 } as const;

@@ -1,0 +1,223 @@
+import { mkdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { Writable } from 'node:stream';
+import { setTimeout as delay } from 'node:timers/promises';
+import { parse, stringify } from 'yaml';
+import { createEventTeller } from '../../client/cli/run-lines.js';
+import { runCli } from '../../client/cli/program.js';
+import type { TrainHandle } from '../../client/index.js';
+import { apiVersion, type ClusterSpec, RollgateError } from '../../core/index.js';
+import type { Train, TrainSpan } from '../../core/train/state.js';
+import {
+  clustersOf,
+  eventsOf,
+  type TrainEvent,
+  waitLines,
+  waitsOf,
+  writesOf,
+} from '../../core/train/view.js';
+import { writeTrainReport } from '../../worker/report/write-artifacts.js';
+import { withBrokenTarget } from '../postgres/binaries.js';
+import { createSampleCluster } from '../postgres/cluster.js';
+import type { SampleCluster } from '../postgres/sample-cluster.js';
+import { statusOrNothing } from '../worker-process.js';
+import { printPromises, say } from './print.js';
+import { type DemoStage, planWhenServed } from './stage.js';
+
+const name = 'postgres-17.10';
+
+const fleet: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  staging: { env: 'staging' },
+  search: { env: 'production', tier: '3' },
+  users: { env: 'production', tier: '3' },
+  orders: { env: 'production', tier: '1', product: 'shop' },
+  carts: { env: 'production', tier: '1', product: 'shop' },
+  billing: { env: 'production', tier: '1', product: 'billing' },
+};
+
+/** Its file names a 17.10 that lacks a library. */
+const broken = 'users';
+
+/** How long the demo's operator reads before he answers, ms. */
+const readingMs = 8000;
+
+/** A day of the demo: so long open, then so long closed, ms. */
+const [openMs, closedMs] = [70_000, 25_000];
+
+function trainDocument(now: number): object {
+  const clock = (time: number): string => new Date(time).toISOString().slice(11, 19);
+  const windows = Array.from({ length: 30 }, (_, day) => {
+    const from = now + day * (openMs + closedMs);
+    return { from: clock(from), to: clock(from + openMs), timezone: 'UTC' };
+  });
+  const waves = [
+    { name: 'canary', clusters: { env: 'staging' }, soak: '10s' },
+    { name: 'small', clusters: { tier: '3' }, atOnce: 2 },
+    { name: 'rest', clusters: 'others', atOnce: 2, apart: ['product'], approval: true },
+  ];
+  const upgrade = { soak: '1s', onFailure: 'rollback', accept: ['asynchronous-replication'], timeouts: { start: '20s' } };
+  return {
+    apiVersion,
+    kind: 'ReleaseTrain',
+    metadata: { name },
+    spec: { to: '17.10', waves, windows, upgrade, lookEvery: '1s' },
+  };
+}
+
+/**
+ * Six real PostgreSQL clusters go from 17.5 to 17.10 in three waves, by the commands that an operator would type. One fails and
+ * halts the train, a wave waits for an approval, the window closes in between, and the worker is killed.
+ */
+export async function playTrain(stage: DemoStage): Promise<boolean> {
+  const { client, work, temporal } = stage;
+  const folder = join(work, 'fleet');
+  await mkdir(folder);
+  const writeCluster = (
+    sample: SampleCluster,
+    { artifacts }: ClusterSpec = sample.cluster,
+  ): Promise<void> => {
+    const { spec, ...document } = parse(sample.yaml) as { spec: object };
+    const metadata = { name: sample.cluster.name, labels: fleet[sample.cluster.name] };
+    return writeFile(
+      join(folder, `${metadata.name}.yaml`),
+      stringify({ ...document, metadata, spec: { ...spec, artifacts } }),
+    );
+  };
+
+  say('PostgreSQL 17.5: six clusters, each a primary and a replica');
+  let mend = (): Promise<void> => Promise.resolve();
+  for (const [cluster, labels] of Object.entries(fleet)) {
+    const sample = await createSampleCluster({
+      directory: join(work, cluster),
+      name: cluster,
+      nodes: 2,
+      synchronous: null,
+    });
+    stage.later(() => sample.destroy());
+    await writeCluster(
+      sample,
+      cluster === broken ? await withBrokenTarget(sample.cluster, work, 'dies') : undefined,
+    );
+    if (cluster === broken) mend = () => writeCluster(sample);
+    console.log(
+      `  ${cluster.padEnd(8)} ${Object.entries(labels)
+        .map(([key, value]) => `${key}=${value}`)
+        .join(' ')}`,
+    );
+    stopIfInterrupted(stage);
+  }
+  stage.plan([{ activity: 'settlePrimary', at: 'during', step: 'promote', nth: 1, node: 'pg-1' }]);
+  await planWhenServed(async () => {
+    if ((await client.workers()).length === 0)
+      throw new RollgateError('NO_WORKER', 'the worker has not come up', 'Start the demo again.');
+  });
+  await writeFile(join(folder, 'train.yaml'), stringify(trainDocument(Date.now())));
+
+  say(`Plan; the window is open for ${openMs / 1000} s, then closed for ${closedMs / 1000} s`);
+  await type(stage, 'plan', '-f', folder);
+  say('Train');
+  await type(stage, 'start', '-f', folder);
+  if (temporal.uiUrl !== undefined)
+    console.log(
+      `  watch it: ${temporal.uiUrl}/namespaces/${temporal.namespace}/workflows/${encodeURIComponent(`rollgate-train/${name}`)}`,
+    );
+
+  const by = ['--by', 'the demo'];
+  let isMended = false;
+  const train = await followToEnd(stage, await client.getTrain(name), async ({ progress }) => {
+    const { status, approval, clusters } = progress;
+    if (status !== 'halted' && !approval) return;
+    await delay(readingMs);
+    if (status === 'halted' && clusters[broken]?.status === 'failed' && !isMended) {
+      console.log(`  → the demo puts the right path of 17.10 into the file of ${broken}`);
+      await mend();
+      isMended = true;
+      await type(stage, 'train', 'update', '-f', folder, ...by, '--reason', `${broken} had a broken 17.10`);
+      await type(stage, 'train', 'retry', name, broken, ...by, '--reason', 'its file is mended');
+      await type(stage, 'train', 'resume', name, ...by);
+    } else if (status === 'halted')
+      await type(stage, 'train', 'abort', name, ...by, '--reason', 'this halt was not planned');
+    else if (approval) {
+      const what = ['--wave', approval.wave, '--plan-hash', approval.hash];
+      await type(stage, 'train', 'approve', name, ...what, ...by, '--reason', 'the first waves went well');
+    }
+  });
+  say('End');
+  await type(stage, 'train', 'status', name);
+  console.log();
+  const isGood = printPromises(promisesOf(train, stage.faults().length));
+  console.log(`\n${(await writeTrainReport(train, stage.artifacts, stage.faults())).files.join('\n')}`);
+  return isGood;
+}
+
+/** Run a command of rollgate, and show it with what it prints. */
+async function type({ client, interrupt, work }: DemoStage, ...argv: string[]): Promise<void> {
+  const words = argv.map((word) => (word.includes(' ') ? `"${word}"` : word.replace(`${work}/`, '')));
+  console.log(`  $ rollgate ${words.join(' ')}`);
+  const indented = new Writable({
+    write(chunk: Buffer, _, done) {
+      process.stdout.write(chunk.toString().replace(/^(?=.)/gm, '    '), done);
+    },
+  });
+  const code = await runCli(argv, {
+    stdout: indented,
+    stderr: indented,
+    env: process.env,
+    signal: interrupt,
+    createClient: () => client,
+  });
+  await new Promise((done) => indented.end(done));
+  if (code !== 0)
+    throw new RollgateError('INTERNAL', `the command has ended with exit code ${code}`, 'See above.');
+}
+
+function stopIfInterrupted({ interrupt }: DemoStage): void {
+  if (interrupt.aborted) throw new RollgateError('WAIT_TIMED_OUT', 'interrupted', 'Start the demo again.');
+}
+
+async function followToEnd(
+  stage: DemoStage,
+  handle: TrainHandle,
+  operate: (train: Train) => Promise<void>,
+): Promise<Train> {
+  const news = createEventTeller<TrainEvent>();
+  let closed = false;
+  for (;;) {
+    stopIfInterrupted(stage);
+    const train = await statusOrNothing(handle);
+    if (train) {
+      for (const { at, kind, text } of news(eventsOf(train)))
+        if (kind === 'train') console.log(`  ${at.slice(11, 19)}  ${text}`);
+      const window = waitsOf(train).find((wait) => wait.kind === 'window');
+      if (window && !closed)
+        console.log(`  ${new Date().toISOString().slice(11, 19)}  ${waitLines(window)[0]?.text ?? ''}`);
+      closed = window !== undefined;
+      if (train.progress.endedAt !== undefined) return train;
+      if (!train.wanted.aborted && train.progress.revision === train.wanted.revision) await operate(train);
+    }
+    await delay(1000);
+  }
+}
+
+function promisesOf(train: Train, kills: number): [boolean, string][] {
+  const { status, spans = [] } = train.progress;
+  const clusters = clustersOf(train);
+  const done = clusters.filter((c) => c.status === 'done').length;
+  const writes = writesOf(train);
+  const was = (kind: TrainSpan['kind']): boolean =>
+    spans.some((span) => span.kind === kind && span.to !== undefined);
+  return [
+    [
+      status === 'completed' && done === clusters.length,
+      `${status}: ${done} of ${clusters.length} clusters upgraded`,
+    ],
+    [
+      writes?.runs === clusters.length && writes.lost === 0 && writes.acknowledged > 0,
+      `acknowledged ${writes?.acknowledged ?? 'unknown'}, lost ${writes?.lost ?? 'unknown'}, longest write gap ${writes?.gapMs ?? 'unknown'} ms (${writes?.gapOf ?? ''})`,
+    ],
+    [was('failed') && was('halt'), `${broken} failed and halted the train, until it was mended`],
+    [was('approval'), 'the last wave waited for an approval'],
+    [was('window'), 'the window closed in between, and was waited for'],
+    [kills === 1, `worker killed ${kills} times (planned 1)`],
+  ];
+}

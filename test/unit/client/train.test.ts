@@ -1,0 +1,251 @@
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it, vi } from 'vitest';
+import type { RollgateClient, Train, TrainHandle } from '../../../client/index.js';
+import { planTrain } from '../../../client/train/plan.js';
+import { type Plan, RollgateError } from '../../../core/index.js';
+import { rollgate } from '../../support/client/rollgate.js';
+import { specFile } from '../../support/client/spec-file.js';
+import { clusterText, fiveClusters, trainExample } from '../../support/client/train-files.js';
+import { trains } from '../../support/client/train-states.js';
+
+const name = 'postgres-17.10';
+const root = mkdtempSync(join(tmpdir(), 'rollgate-train-'));
+afterAll(() => rmSync(root, { recursive: true }));
+mkdirSync(join(root, 'clusters'));
+for (const cluster of fiveClusters)
+  writeFileSync(join(root, 'clusters', `${cluster}.yaml`), clusterText(cluster));
+
+let written = 0;
+/** The example of eight lines. @param more further keys of its spec */
+function files(...more: string[]): string[] {
+  const file = join(root, `train-${written++}.yaml`);
+  writeFileSync(file, [trainExample('train.yaml'), ...more.map((line) => `  ${line}\n`)].join(''));
+  return ['-f', file, '-f', join(root, 'clusters')];
+}
+
+/** Each look shows the next state, the last one again and again. */
+function fakeTrain(...looks: (Train | RollgateError)[]) {
+  const told: [string, unknown][] = [];
+  const status = (): Promise<Train> => {
+    const shown = looks.length > 1 ? looks.shift() : looks[0];
+    return !shown || shown instanceof Error
+      ? Promise.reject(shown ?? new Error('no look'))
+      : Promise.resolve(shown);
+  };
+  const control = (action: string) => (input: unknown) => {
+    told.push([action, input]);
+    return Promise.resolve({ accepted: true, effect: 'so be it' } as const);
+  };
+  const handle: TrainHandle = {
+    ...{ name, workflowId: `rollgate-train/${name}`, runId: 'r', status, wait: status },
+    ...{
+      pause: control('pause'),
+      resume: control('resume'),
+      approve: control('approve'),
+      abort: control('abort'),
+    },
+    ...{ skip: control('skip'), retry: control('retry'), update: control('update') },
+  };
+  const client = {
+    getTrain: () => Promise.resolve(handle),
+    startTrain: vi.fn(() => Promise.resolve(handle)),
+  };
+  return { told, client };
+}
+
+describe('R-PLAN-1: the plan of a train', () => {
+  const monday = (): number => Date.parse('2027-01-11T08:00:00Z');
+  const planOf = (kind: Plan['kind']): Plan =>
+    ({
+      ...{ kind, nodes: [{ from: kind === 'done' ? '17.10' : '17.5', to: '17.10' }], windows: [], steps: [] },
+      refusals: kind === 'refused' ? [{ code: 'NO_QUORUM', message: 'one of two', remedy: 'Start it.' }] : [],
+    }) as unknown as Plan;
+  const planning = (
+    verdicts: Record<string, Plan['kind'] | 'busy' | RollgateError>,
+  ): Partial<RollgateClient> => ({
+    planTrain: (specs) =>
+      planTrain(
+        specs,
+        {
+          isBusy: (cluster) => Promise.resolve(verdicts[cluster] === 'busy'),
+          plan: (cluster, upgrade) => {
+            const verdict = verdicts[cluster.name] ?? 'possible';
+            if (verdict === 'busy' || upgrade.cluster !== cluster.name) throw new Error('not to be planned');
+            return verdict instanceof Error ? Promise.reject(verdict) : Promise.resolve(planOf(verdict));
+          },
+        },
+        monday,
+      ),
+  });
+  const tuesdays = "windows: [{ days: [tue], from: '10:00', to: '16:00', timezone: Europe/Berlin }]";
+
+  it('says of each cluster its verdict and its day, and who would be late', async () => {
+    const client = planning({ billing: 'done', users: 'busy' });
+    const { code, stdout } = await rollgate(['plan', ...files(tuesdays, 'deadline: 2027-01-18')], { client });
+    expect(code).toBe(0);
+    expect(stdout).toContain('Possible: 3 possible, 1 on the target, 1 busy');
+    expect(stdout).toContain('Would miss the deadline 2027-01-18: orders, users, search');
+    // The soak of a day ends on Wednesday; a node is guessed to take a minute and its soak of 10 s.
+    expect(stdout.replace(/ {2,}/g, ' | ')).toContain(
+      [
+        'cluster | wave | versions | earliest | likely (Europe/Berlin) | verdict',
+        'staging | wave-1 | 17.5 → 17.10 | Tue 2027-01-12 10:00 | Tue 2027-01-12 10:00 | possible',
+        'orders | wave-2 | 17.5 → 17.10 | Tue 2027-01-19 10:00 | Tue 2027-01-19 10:00 | possible; after the deadline',
+        'billing | wave-2 | 17.10 | on the target',
+        'users | wave-2 | ? → 17.10 | Tue 2027-01-19 10:00 | Tue 2027-01-19 10:02 | busy; after the deadline',
+      ].join('\n'),
+    );
+  });
+
+  it('is refused when one cluster is, or cannot be planned; a reason is told once', async () => {
+    const secret = new RollgateError('SECRET_UNRESOLVED', 'no PGPASSWORD', 'Set it.');
+    const client = planning({ orders: 'refused', users: 'refused', search: secret });
+    const { code, stdout } = await rollgate(['plan', ...files()], { client });
+    expect(code).toBe(1);
+    expect(stdout).toContain(
+      'orders, users: NO_QUORUM: one of two\n  remedy: Start it.\nsearch: SECRET_UNRESOLVED',
+    );
+  });
+
+  it('has nothing to do when all are on the target', async () => {
+    const client = planning(Object.fromEntries(fiveClusters.map((cluster) => [cluster, 'done'])));
+    const { code, stdout } = await rollgate(['plan', ...files(), '-o', 'json'], { client });
+    expect(code).toBe(10);
+    expect(JSON.parse(stdout)).toMatchObject({
+      kind: 'done',
+      clusters: fiveClusters.map((c) => ({ name: c, verdict: 'done' })),
+    });
+  });
+
+  it('blames no cluster for a worker that is not there', async () => {
+    const client = planning({ orders: new RollgateError('NO_WORKER', 'nobody polls', 'Start one.') });
+    const { code, stdout, stderr } = await rollgate(['plan', ...files()], { client });
+    expect([code, stdout, stderr.slice(0, 15)]).toEqual([1, '', 'error NO_WORKER']);
+  });
+});
+
+describe('R-SAGA-6: the commands of a train', () => {
+  it('start returns at once; beside another document that can be run it must be named', async () => {
+    const { client } = fakeTrain();
+    expect((await rollgate(['start', ...files()], { client })).stdout).toContain(
+      `rollgate train status ${name}`,
+    );
+    const upgrade = join(root, 'upgrade.yaml');
+    const other = specFile();
+    writeFileSync(upgrade, readFileSync(other.file, 'utf8').split('---\n')[1] ?? '');
+    other.remove();
+    expect((await rollgate(['start', ...files(), '-f', upgrade], { client })).stderr).toContain(
+      '--upgrade or --train',
+    );
+    expect((await rollgate(['start', ...files(), '--plan-hash', 'x'], { client })).code).toBe(2);
+    expect(client.startTrain).toHaveBeenCalledTimes(1);
+    expect((await rollgate(['start', ...files(), '-f', upgrade, '--train', name], { client })).code).toBe(0);
+  });
+
+  it.each([
+    [
+      'closed',
+      0,
+      /Waiting in wave 1 of 3 \(canary\) · 0 of 6 .*maintenance window.*Tue 2027-01-12 10:00 Europe\/Berlin/s,
+    ],
+    ['halted', 0, /Halted in wave 2 of 3.*rollgate train retry postgres-17.10 db-2\n/s],
+    [
+      'asking',
+      5,
+      /3 of 6 clusters on 17.10.*rollgate train approve postgres-17.10 --wave rest --plan-hash \w{16}\n/s,
+    ],
+    ['completed', 0, /Completed · 6 of 6.*6000 acknowledged, 0 lost; longest gap 412 ms \(db-1\)/s],
+  ] as const)('status of one that is %s', async (how, exitCode, text) => {
+    const { code, stdout } = await rollgate(['train', 'status', name], fakeTrain(trains[how]));
+    expect(stdout).toMatch(text);
+    expect(stdout).not.toContain('\u001b');
+    expect(code).toBe(exitCode);
+  });
+
+  it('status lists the clusters that need a look, and with --all every one', async () => {
+    const rows = async (...more: string[]) =>
+      (await rollgate(['train', 'status', name, ...more], fakeTrain(trains.halted))).stdout.match(/^db-\d/gm);
+    expect(await rows()).toEqual(['db-2']);
+    expect(await rows('--all')).toHaveLength(6);
+  });
+
+  it('watch tells each event once and what answers a wait, outlasts its worker, and ends with the train', async () => {
+    const away = new RollgateError('NO_WORKER', 'nobody polls', 'Start one.');
+    const { code, stdout, stderr } = await rollgate(
+      ['train', 'watch', name],
+      fakeTrain(trains.asking, away, trains.completed),
+    );
+    expect(code).toBe(0);
+    expect(
+      stdout.match(/the wave canary begins|Z {2}retry by ada|Z {2}approve by ada|Completed/g),
+    ).toHaveLength(4);
+    expect(stderr).toMatch(/rollgate train approve .*\nnobody polls; the train waits\n$/);
+  });
+
+  it('watch and start --wait end with an exit code as for runs', async () => {
+    const aborted: Train = {
+      ...trains.completed,
+      progress: { ...trains.completed.progress, status: 'aborted' },
+    };
+    const ended = await rollgate(['start', ...files(), '--wait', '-o', 'json'], fakeTrain(aborted));
+    expect([ended.code, (JSON.parse(ended.stdout) as Train).progress.status]).toEqual([1, 'aborted']);
+    const asked = await rollgate(
+      ['train', 'watch', name, '--exit-on-approval', '-o', 'json'],
+      fakeTrain(trains.asking),
+    );
+    expect(JSON.parse(asked.stdout.trim().split('\n').at(-1) ?? '')).toMatchObject({
+      type: 'end',
+      exitCode: 5,
+    });
+    expect(
+      (await rollgate(['train', 'watch', name, '--timeout', '10ms'], fakeTrain(trains.closed))).code,
+    ).toBe(124);
+  });
+
+  it('approve without a hash shows what is approved, and approves just that, if somebody says yes', async () => {
+    const planHash = trains.asking.progress.approval?.hash ?? '';
+    const { client, told } = fakeTrain(trains.asking);
+    const approve = ['train', 'approve', name, '--by', 'ada'];
+    const nobody = await rollgate(approve, { client });
+    expect(nobody.code).toBe(2);
+    expect(nobody.stderr).toMatch(
+      new RegExp(`db-5 +17.5 → 17.10 +asynchronous-replication.*--plan-hash ${planHash}`, 's'),
+    );
+    expect((await rollgate(approve, { client, answer: '' })).code).toBe(1);
+    expect((await rollgate([...approve, '--wave', 'small'], { client, answer: 'y' })).stderr).toContain(
+      'not small',
+    );
+    expect(told).toEqual([]);
+    expect((await rollgate(approve, { client, answer: 'y' })).code).toBe(0);
+    expect(told).toEqual([['approve', { by: 'ada', planHash }]]);
+  });
+
+  it('requests say who and why; skip needs a reason', async () => {
+    const { client, told } = fakeTrain();
+    expect((await rollgate(['train', 'skip', name, 'db-2'], { client })).code).toBe(2);
+    const requests = [
+      ['pause', name],
+      ['resume', name],
+      ['abort', name],
+      ['skip', name, 'db-2'],
+      ['retry', name, 'db-2'],
+      ['update', ...files()],
+    ];
+    for (const request of requests)
+      await rollgate(['train', ...request, '--by', 'ada', '--reason', 'so'], { client });
+    expect(told).toMatchObject(requests.map(([action]) => [action, { by: 'ada', reason: 'so' }]));
+    expect(told.slice(3)).toMatchObject([
+      ['skip', { cluster: 'db-2' }],
+      ['retry', { cluster: 'db-2' }],
+      ['update', { train: { name } }],
+    ]);
+  });
+
+  it('report writes one page', async () => {
+    const { stdout } = await rollgate(['train', 'report', name, '--out', root], fakeTrain(trains.halted));
+    expect(stdout).toBe(`${join(root, trains.halted.id, 'report.html')}\n`);
+    expect(readFileSync(stdout.trim(), 'utf8')).toContain('Halted in wave 2 of 3');
+  });
+});
