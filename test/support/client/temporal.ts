@@ -1,9 +1,12 @@
 import { randomUUID } from 'node:crypto';
-import { Connection } from '@temporalio/client';
+import { Client, Connection } from '@temporalio/client';
 import { Worker } from '@temporalio/worker';
 import { createActivities } from '../../../activities/index.js';
+import { createTrainActivities } from '../../../activities/train.js';
 import { type ClusterSpec, RollingUpgradeSpec } from '../../../core/index.js';
+import { trainAttribute } from '../../../core/train/state.js';
 import { registerSearchAttributes } from '../../../worker/connection.js';
+import { createTrainPorts } from '../../../worker/train/ports.js';
 import { Model, modelDependencies } from '../../fakes/model.js';
 import { connectWorker, workerOptions } from '../temporal-worker.js';
 
@@ -53,11 +56,19 @@ export async function createStage(): Promise<Stage> {
       }),
     startWorker: async () => {
       const native = await connectWorker(address);
+      const deps = modelDependencies(model);
+      const temporal = {
+        client: new Client({ connection }),
+        connection,
+        taskQueue,
+        missing: [trainAttribute],
+      };
+      const ports = createTrainPorts({ ...temporal, secrets: deps.secrets });
       const worker = await Worker.create({
         connection: native,
         taskQueue,
         ...workerOptions,
-        activities: createActivities(modelDependencies(model)),
+        activities: { ...createActivities(deps), ...createTrainActivities(deps, ports) },
       });
       const running = worker.run();
       stop = async () => {

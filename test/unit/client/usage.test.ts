@@ -183,7 +183,7 @@ describe('commands that need no Temporal', () => {
       description: 'All entries whose key begins with a prefix.',
       properties: {
         request: { properties: { verb: { const: 'read' }, prefix: { type: 'string' }, stale: {} } },
-        answer: { anyOf: [{ required: ['entries'] }, { required: ['refused'] }] },
+        answer: { anyOf: [{ required: ['entries'] }, { required: ['refused'] }, { required: ['unknown'] }] },
       },
     });
   });

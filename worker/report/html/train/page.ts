@@ -114,9 +114,13 @@ function figures(train: Train, clusters: readonly ShownCluster[], asOf: string):
   return html`<section class="figures" aria-label="Key figures">
     ${tile(`clusters on ${spec.to}`, `${there} of ${clusters.length}`, behind, there === clusters.length ? 'good' : '')}
     ${measured}
-    ${tile('duration', formatMs(msBetween(startedAt, progress.endedAt ?? asOf)), progress.endedAt === undefined ? 'so far' : '')}
+    ${tile('duration', formatDays(msBetween(startedAt, progress.endedAt ?? asOf)), progress.endedAt === undefined ? 'so far' : '')}
   </section>`;
 }
+
+const dayMs = 86_400_000;
+const formatDays = (ms: number): string =>
+  ms < dayMs ? formatMs(ms) : `${Math.floor(ms / dayMs)} d ${Math.floor((ms % dayMs) / 3_600_000)} h`;
 
 const cells = (...texts: (string | Markup | undefined)[]): Markup[] => texts.map((text) => html`${text}`);
 const timeOf = (iso: string | undefined): Markup | undefined => (iso === undefined ? undefined : time(iso));
@@ -143,7 +147,10 @@ const chips: Readonly<Record<Tone, string>> = {
 function clusterRow(train: Train, cluster: ShownCluster): Markup[] {
   const { name, wave, status, attempt = 1, startedAt, tookMs, acknowledged, lost, gapMs, runId } = cluster;
   const { text, tone } = standingOf(train, cluster);
-  const told = status === 'done' || text === status ? '' : text.replace(`${status}: `, '');
+  const told =
+    status === 'done' || (tone === 'busy' && cluster.why === undefined)
+      ? ''
+      : text.replace(`${status}: `, '');
   const why = [told, attempt > 1 ? `attempt ${attempt}` : ''].filter((part) => part !== '').join('; ');
   const figure = (n: number | undefined, as: (n: number) => string) => (n === undefined ? '' : as(n));
   return cells(

@@ -31,7 +31,7 @@ const words: Readonly<Record<Bar['kind'], string>> = {
 const left = 150;
 const top = 44;
 const laneHeight = 24;
-/** With more clusters a lane is a thin line, whose name is its tooltip. */
+/** With more clusters one that has not begun has no lane, and one without a failure a thin line, whose name is its tooltip. */
 const mostNamed = 60;
 
 /** Every run, below the times in which the whole train has waited and what people have asked for. */
@@ -99,7 +99,7 @@ export function trainTimeline(
 function lanesOf({ spec, progress }: Train, clusters: readonly ShownCluster[]): Lane[] {
   const spans = (progress.spans ?? []).filter((span) => Object.hasOwn(words, span.kind));
   const whole = spans.filter((span) => span.cluster === undefined);
-  const height = clusters.length > mostNamed ? 3 : laneHeight;
+  const isMany = clusters.length > mostNamed;
   const waits = [...new Set(whole.map((span) => span.kind))].map((kind) => ({
     ...{ name: words[kind], height: laneHeight },
     bars: whole.filter((span) => span.kind === kind),
@@ -115,14 +115,14 @@ function lanesOf({ spec, progress }: Train, clusters: readonly ShownCluster[]): 
       { name: `wave ${i + 1}: ${name}`, isHeading: true, height: laneHeight, bars: soaks },
       ...clusters
         .filter((c) => c.wave === name)
-        .map((c) => {
+        .flatMap((c) => {
           const ofIt = spans.filter((span) => span.cluster === c.name);
           const failed = ofIt.filter((span) => span.kind === 'failed' && span.from !== c.startedAt);
-          return {
-            name: c.name,
-            height,
-            bars: [...failed, ...runOf(c), ...ofIt.filter((span) => span.kind !== 'failed')],
-          };
+          const bars = [...failed, ...runOf(c), ...ofIt.filter((span) => span.kind !== 'failed')];
+          const isNamed = !isMany || bars.some(({ kind }) => kind === 'failed' || kind === 'blocked');
+          return isMany && bars.length === 0
+            ? []
+            : [{ name: c.name, height: isNamed ? laneHeight : 2, bars }];
         }),
     ];
   });

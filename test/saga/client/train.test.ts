@@ -1,0 +1,112 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { Client } from '@temporalio/client';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import {
+  createRollgateClient,
+  ReleaseTrainSpec,
+  type RollgateClient,
+  type TrainSpecs,
+} from '../../../client/index.js';
+import { rollgate } from '../../support/client/rollgate.js';
+import { createStage, type Stage } from '../../support/client/temporal.js';
+
+let stage: Stage;
+let client: RollgateClient;
+beforeEach(async () => {
+  stage = await createStage();
+  await stage.startWorker();
+  client = createRollgateClient({ connection: stage.connection, taskQueue: stage.taskQueue });
+});
+afterEach(() => stage.close());
+
+async function until<T>(ask: () => Promise<T>, holds: (seen: T) => boolean): Promise<T> {
+  for (let tries = 0; ; tries += 1) {
+    const seen = await ask();
+    if (holds(seen)) return seen;
+    if (tries > 2000) throw new Error(`never ${holds.toString()}: ${JSON.stringify(seen)}`);
+    await delay(100);
+  }
+}
+
+/** Of the one cluster of the stage, after an approval. */
+function specs(fields: Record<string, unknown> = {}): TrainSpecs {
+  const timeouts = { gate: '1m', drain: '1m', rejoin: '1m', start: '1m', switchover: '1m' };
+  const train = ReleaseTrainSpec.parse({
+    ...{ name: `t-${stage.cluster.name}`, to: '1.1', waves: [{ clusters: 'others', approval: true }] },
+    ...{
+      lookEvery: '200ms',
+      upgrade: { soak: '0ms', poll: '10ms', maxObservationAge: '1m', timeouts },
+      ...fields,
+    },
+  });
+  return { train, clusters: [stage.cluster] };
+}
+
+describe('R-SAGA-6: a release train by the client', () => {
+  it('is planned, started once, approved, and found with its run when it is over', async () => {
+    const { name } = specs().train;
+    const cluster = stage.cluster.name;
+    expect(await client.planTrain(specs())).toMatchObject({
+      kind: 'possible',
+      clusters: [{ name: cluster, from: ['1.0'] }],
+    });
+    await expect(client.getTrain(name)).rejects.toMatchObject({ code: 'RUN_NOT_FOUND' });
+    const train = await client.startTrain(specs());
+    await expect(client.startTrain(specs())).rejects.toMatchObject({ code: 'RUN_ALREADY_RUNNING' });
+    await until(train.status, (t) => t.progress.approval !== undefined);
+    await expect(train.wait({ timeoutMs: 50 })).rejects.toMatchObject({ code: 'WAIT_TIMED_OUT' });
+    await expect(train.approve({ planHash: 'other' })).rejects.toMatchObject({ code: 'CONTROL_REFUSED' });
+    await train.update({ ...specs({ deadline: '2099-01-01' }), by: 'ada' });
+    expect((await rollgate(['train', 'approve', name], { client, answer: 'y' })).code).toBe(0);
+
+    const ended = await train.wait();
+    expect(ended).toMatchObject({ spec: { deadline: '2099-01-01' }, progress: { status: 'completed' } });
+    expect(await (await client.getTrain(train.workflowId)).status()).toEqual(ended);
+    await expect(train.pause()).rejects.toMatchObject({ code: 'CONTROL_REFUSED' });
+    expect((await client.planTrain(specs())).kind).toBe('done');
+    expect((await rollgate(['status', cluster], { client })).stdout).toContain(
+      `rollgate train status ${name}`,
+    );
+    const row = new RegExp(`^${name} +\\S+ +1.1 +1 +completed .* ${train.runId}$`, 'm');
+    await until(
+      () => rollgate(['train', 'list', '--limit', '1000'], { client }),
+      ({ stdout }) => row.test(stdout),
+    );
+    const runs = await until(
+      () => client.list({ limit: 1000 }),
+      (all) => all.some((run) => run.cluster === cluster),
+    );
+    expect(runs.map((run) => run.workflowId)).not.toContain(train.workflowId);
+  });
+
+  it('tells how it has ended, also after a failure, a termination, and another train of its name', async () => {
+    const skipped = await client.startTrain(specs());
+    await skipped.skip({ cluster: stage.cluster.name, reason: 'next month' });
+    expect((await skipped.wait()).progress.status).toBe('incomplete');
+
+    const terminated = await client.startTrain(specs());
+    await until(terminated.status, (t) => t.progress.approval !== undefined);
+    expect((await skipped.status()).progress.status).toBe('incomplete');
+    await expect(skipped.abort()).rejects.toMatchObject({ code: 'CONTROL_REFUSED' });
+    await new Client({ connection: stage.connection }).workflow.getHandle(terminated.workflowId).terminate();
+    expect((await terminated.wait()).progress).toMatchObject({ status: 'aborted', waits: [] });
+    const { code, stdout } = await rollgate(['train', 'status', terminated.name], { client });
+    expect([code, stdout]).toEqual([
+      1,
+      expect.stringContaining('Aborted by Temporal: its workflow is terminated'),
+    ]);
+  });
+
+  it('does not plan a cluster that has a run in progress', async () => {
+    const run = await client.start({
+      cluster: stage.cluster,
+      upgrade: stage.upgrade({ approvals: { before: ['start'] } }),
+    });
+    expect(await client.planTrain(specs())).toMatchObject({
+      kind: 'possible',
+      clusters: [{ verdict: 'busy' }],
+    });
+    await run.abort();
+    await run.wait();
+  });
+});
