@@ -4,6 +4,7 @@ import { isAbsolute, join, resolve } from 'node:path';
 import type { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type EffectContext, messageOf, RollgateError, type ToolRun } from '../../core/index.js';
+import { closeAfterExit } from '../../machines/last-output.js';
 import { environment } from '../../machines/environment.js';
 import { ensureDirectory, fileErrorCode, unlessAbsent, writeDurably } from './durable-file.js';
 import { type Layout, pathRefused, unknownState } from './layout.js';
@@ -12,8 +13,6 @@ import { processFacts } from './running-process.js';
 
 /** Of each of the two outputs; more is read and dropped. */
 const keptBytes = 1024 * 1024;
-/** For what a program that has ended may have left in its pipes, where a child of its own holds them open. */
-const drainMs = 1000;
 
 type End =
   | { readonly kind: 'ended'; readonly code: number | null; readonly signal: NodeJS.Signals | null }
@@ -98,12 +97,7 @@ function ending(child: ChildProcess): Promise<End> {
   return new Promise((done) => {
     child.once('error', (error) => done({ kind: 'failed', error }));
     child.once('close', (code, signal) => done({ kind: 'ended', code, signal }));
-    child.once('exit', () => {
-      setTimeout(() => {
-        child.stdout?.destroy();
-        child.stderr?.destroy();
-      }, drainMs).unref();
-    });
+    closeAfterExit(child);
   });
 }
 

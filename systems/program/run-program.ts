@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process';
 import { messageOf } from '../../core/index.js';
+import { closeAfterExit } from '../../machines/last-output.js';
 
 export interface ProgramCall {
   readonly program: string;
@@ -16,8 +17,6 @@ export type Said =
   | { readonly kind: 'answered'; readonly output: string }
   | { readonly kind: 'failed'; readonly reason: string };
 
-/** How long a child of the program may hold its output open after its end, ms. */
-const drainMs = 200;
 /** Of what it says on standard error, characters: shortened once secrets have been taken out. */
 export const keptWords = 16_384;
 
@@ -78,12 +77,8 @@ export function runProgram(call: ProgramCall, signal: AbortSignal): Promise<Said
     child.once('exit', () => {
       // The guard is in its group still, so that the number is nobody else's.
       if (call.endsAlone === true) endGroup(child.pid);
-      // What it has left behind may hold the pipes open for ever.
-      setTimeout(() => {
-        child.stdout.destroy();
-        child.stderr.destroy();
-      }, drainMs).unref();
     });
+    closeAfterExit(child);
     child.once('close', (code, ended) => {
       const last = words.trim();
       const how =

@@ -1,4 +1,5 @@
 import { type ClusterSpec, messageOf } from '../../core/index.js';
+import { closeAfterExit } from '../../machines/last-output.js';
 import { type AdapterDependencies, resolved, settingsOf } from './adapter.js';
 import { sessionVerb } from './protocol.js';
 import { endGroup, keptWords, type ProgramCall, type Said, startProgram } from './run-program.js';
@@ -33,9 +34,6 @@ interface Talk {
   end(why: string): void;
 }
 
-/** How long the last words of a process that has ended are waited for, ms: a child of it may hold its output open. */
-const drainMs = 200;
-
 function startTalk(program: string, args: readonly string[], env: ProgramCall['env']): Talk {
   const child = startProgram(program, args, env);
   let isOpen = true;
@@ -69,10 +67,8 @@ function startTalk(program: string, args: readonly string[], env: ProgramCall['e
   // Its end says more than the broken pipe.
   child.stdin.on('error', () => undefined);
   child.once('error', (error) => end(`it cannot be run: ${messageOf(error)}`));
-  const ended = (code: number | null, by: string | null): void =>
-    end(`its session ended with ${by ?? `exit code ${String(code)}`}`);
-  child.once('exit', (code, by) => setTimeout(ended, drainMs, code, by).unref());
-  child.once('close', ended);
+  child.once('close', (code, by) => end(`its session ended with ${by ?? `exit code ${String(code)}`}`));
+  closeAfterExit(child);
   return {
     isOpen: () => isOpen && child.exitCode === null && child.signalCode === null,
     end,

@@ -1,3 +1,5 @@
+import { spawn } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -32,4 +34,21 @@ it('R-TRUTH-3, R-OWN-1: an adapter that changes something ends in time, also whe
 
 it('what it leaves behind ends with it', async () => {
   expect(await start('echo done', 60_000)).toEqual({ kind: 'answered', output: 'done\n' });
+});
+
+it('R-TRUTH-1: the answer of a program is not lost where the worker stands still around its end', async () => {
+  const standStill = (ms: number): void =>
+    void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+  const go = join(directory, 'go');
+  const args = ['-c', 'until [ -e "$1" ]; do sleep 0.01; done; echo done', 'adapter', go];
+  const call = { program: 'sh', args, input: '', env: {}, timeoutMs: 60_000, mostBytes: 100 };
+  const said = runProgram(call, new AbortController().signal);
+  // The end of another child is learned with that of the program, whose output came too late for this turn of the loop.
+  spawn('echo').stdout.once('data', () => {
+    writeFileSync(go, '');
+    standStill(500);
+    setImmediate(standStill, 300);
+  });
+  standStill(300);
+  expect(await said).toEqual({ kind: 'answered', output: 'done\n' });
 });
