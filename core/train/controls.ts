@@ -59,10 +59,13 @@ export function objectionToTrain(
       return clusterObjection(train, action, input);
     case 'abort':
       return undefined;
-    case 'update':
-      return input.documents?.spec && input.documents.fleet && input.documents.packs
-        ? updateObjection(train, input.documents)
+    case 'update': {
+      // Anybody can send one.
+      const { spec, fleet, packs }: Partial<TrainDocuments> = input.documents ?? {};
+      return spec && fleet && packs
+        ? updateObjection(train, { spec, fleet, packs })
         : 'no documents are given';
+    }
   }
 }
 

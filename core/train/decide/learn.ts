@@ -61,7 +61,10 @@ function learnOutcome(
   outcome: ActionOutcome,
 ): void {
   const { cluster } = action;
-  if (action.kind === 'plan') return learnPlan(turn, action, outcome);
+  if (action.kind === 'plan') {
+    learnPlan(turn, action, outcome);
+    return;
+  }
   if (action.kind === 'start') {
     if (outcome.kind === 'started') {
       const { runId, startedAt } = outcome;
@@ -159,7 +162,10 @@ function backInLine(turn: Turn, cluster: string, isBusy: boolean): void {
 function learnRun(turn: Turn, cluster: string, seen: SeenRun, seenAt = turn.now): void {
   const was = progressOf(turn, cluster);
   if (seen.kind === 'unknown' || !(was.status === 'pending' || isInProgress(was.status))) return;
-  if (seen.kind === 'ended') return learnEnd(turn, cluster, seen);
+  if (seen.kind === 'ended') {
+    learnEnd(turn, cluster, seen);
+    return;
+  }
   if (seen.kind === 'open') {
     const { runId, startedAt } = seen;
     const waits = seen.waits && { ...seen.waits, why: clipped(seen.waits.why) };
@@ -182,7 +188,10 @@ function learnRun(turn: Turn, cluster: string, seen: SeenRun, seenAt = turn.now)
     backInLine(turn, cluster, seen.kind === 'busy');
   } else if (seenAt > Date.parse(was.startedAt ?? '') + startWithinMs + skewMs) {
     const misses = (was.misses ?? 0) + 1;
-    if (misses >= mostMisses) return refuse(turn, cluster, `its run could not be started: ${was.why ?? ''}`);
+    if (misses >= mostMisses) {
+      refuse(turn, cluster, `its run could not be started: ${was.why ?? ''}`);
+      return;
+    }
     change(turn, cluster, { misses });
     backInLine(turn, cluster, seen.kind === 'busy');
   }

@@ -78,14 +78,18 @@ function goOn(turn: CalledTurn, { runs, metrics }: TrainLook): void {
   tellOfStandstill(turn);
   const inProgress = turn.notable.map((c) => progressOf(turn, c.name)).filter((p) => isInProgress(p.status));
   const works = inProgress.some((p) => p.waits === undefined) || turn.occupied.size > 0;
-  if (isThrough)
-    return end(
+  if (isThrough) {
+    end(
       turn,
       train.fleet.clusters.some((c) => statusNow(turn, c.name) === 'skipped') ? 'incomplete' : 'completed',
     );
+    return;
+  }
   // A run that waits for its window goes on by itself.
-  if (aborted && !works && inProgress.every((p) => p.waits?.phase !== 'waiting-for-window'))
-    return end(turn, 'aborted');
+  if (aborted && !works && inProgress.every((p) => p.waits?.phase !== 'waiting-for-window')) {
+    end(turn, 'aborted');
+    return;
+  }
   progress.status = halted ? 'halted' : paused ? 'paused' : works ? 'running' : 'waiting';
   if (aborted) progress.forecast = undefined;
   else foresee(turn);

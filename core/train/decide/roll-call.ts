@@ -1,7 +1,7 @@
 import { isFinished, statusOf, type TrainCluster } from '../state.js';
 import { progressOf, type Turn } from './turn.js';
 
-export interface WaveRoll {
+interface WaveRoll {
   readonly members: TrainCluster[];
   /** Not begun, and not skipped. */
   readonly pending: TrainCluster[];

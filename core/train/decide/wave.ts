@@ -159,7 +159,10 @@ function start(turn: Turn, wave: WaveSpec, each: TrainCluster, { to }: Chance): 
   const { progress, now, at } = turn;
   const { name: cluster } = each;
   const { attempt = 1, terms } = progressOf(turn, cluster);
-  if (wave.approval && !(terms && isFresh(turn, terms))) return plan(turn, each);
+  if (wave.approval && !(terms && isFresh(turn, terms))) {
+    plan(turn, each);
+    return;
+  }
   const record = own(progress.waves, wave.name);
   if (record?.begunAt === undefined) {
     progress.waves[wave.name] = { ...record, begunAt: at };

@@ -73,7 +73,8 @@ export function beginTrain(world: World, id: string, first: Documents, onNews: (
       if (life.isOver) return;
       if (state.wanted.revision !== revision || state.outcomes.length !== outcomes) {
         meet(world, 'decision overtaken');
-        return lookIn(0);
+        lookIn(0);
+        return;
       }
       judge.decided(look, decision, at);
       if (decision) {
@@ -83,13 +84,19 @@ export function beginTrain(world: World, id: string, first: Documents, onNews: (
         for (const action of decision.actions) dispatch(action);
         onNews();
       }
-      if (!state.progress.isOver) return lookAgain(clock.now > at);
+      if (!state.progress.isOver) {
+        lookAgain(clock.now > at);
+        return;
+      }
       life.isOver = true;
       judge.closed(state);
       continueAsNew();
       meet(world, `train ${state.progress.status}`);
     };
-    if (!decision || !befalls(world, 'workers die with a decision', 0.001)) return take();
+    if (!decision || !befalls(world, 'workers die with a decision', 0.001)) {
+      take();
+      return;
+    }
     life.isDeciding = true;
     world.back.workers = clock.now + dice.between(minute, dice.oneOf([hour, 2 * day]));
     withWorker(world, take);
@@ -162,8 +169,10 @@ export function beginTrain(world: World, id: string, first: Documents, onNews: (
     terminate: (): void => void (life.isOver = true),
     ask(action: TrainControl, given: TrainControlInput = {}, written?: Documents): void {
       const input = { by: 'ann', reason: 'as agreed', ...given, documents: written && packed(written) };
-      if (life.isOver || objectionToTrain(state, action, input) !== undefined)
-        return meet(world, `${action} refused`);
+      if (life.isOver || objectionToTrain(state, action, input) !== undefined) {
+        meet(world, `${action} refused`);
+        return;
+      }
       const at = new Date(clock.now).toISOString();
       judge.asked(
         action,

@@ -66,8 +66,12 @@ export function meansIn(world: World, { judge, train, packs }: Actor, action?: T
         clock.after(world.dice.between(0, 900), arrive);
         return Promise.reject(unavailable);
       },
-      steer: (name, runId, control, input) =>
-        temporal(() => {
+      async steer(name, runId, control, input) {
+        const isLost = befalls(world, 'Temporal is lost at a request', 0.03);
+        const lose = (): void => void (back.temporal = Math.max(back.temporal, clock.now + 40 * second));
+        // Before it has arrived, or after.
+        if (isLost && world.dice.chance(0.5)) lose();
+        await temporal(() => {
           const run = clusterOf(name).runs.find((each) => each.id === runId && !each.end);
           if (!run) return;
           judge.steers(doing, train(), run, control, input);
@@ -80,7 +84,11 @@ export function meansIn(world: World, { judge, train, packs }: Actor, action?: T
             meet(world, "a person's pause outlasts the train's");
           if (calendars) run.calendars = [calendars.run, calendars.cluster];
           reconsider(world, run);
-        }),
+        });
+        if (!isLost) return;
+        lose();
+        throw unavailable;
+      },
     },
   };
 }

@@ -57,13 +57,17 @@ function wait(world: World, run: Run, waits: Run['waits']): void {
 function goOn(world: World, run: Run): void {
   const { clock, dice } = world;
   run.turn += 1;
-  if (run.pauses.size > 0) return wait(world, run, 'paused');
+  if (run.pauses.size > 0) {
+    wait(world, run, 'paused');
+    return;
+  }
   const openness = opennessAt(run.calendars, clock.now);
   if (openness.kind === 'closed' && !run.mayProceed) {
     wait(world, run, 'waiting-for-window');
     run.mayProceed = befalls(world, 'person says proceed', 0.1);
     const ms = (openness.next?.from ?? Infinity) - clock.now;
-    return later(world, run, run.mayProceed ? Math.min(ms, 10 * minute) : ms, () => goOn(world, run));
+    later(world, run, run.mayProceed ? Math.min(ms, 10 * minute) : ms, () => goOn(world, run));
+    return;
   }
   wait(world, run, undefined);
   world.steps(run);
@@ -74,17 +78,23 @@ function goOn(world: World, run: Run): void {
 
 function afterStep(world: World, run: Run): void {
   const { dice } = world;
-  if (befalls(world, 'run fails', 0.001))
-    return endRun(world, run, { outcome: 'failed', why: 'a node is gone' });
+  if (befalls(world, 'run fails', 0.001)) {
+    endRun(world, run, { outcome: 'failed', why: 'a node is gone' });
+    return;
+  }
   const isBlocked = befalls(world, 'step fails', 0.002);
   if (isBlocked || befalls(world, 'step needs an approval', 0.001)) {
     wait(world, run, isBlocked ? 'blocked' : 'waiting-for-approval');
-    return later(world, run, dice.between(5 * minute, dice.oneOf([hour, 3 * day])), () => {
+    later(world, run, dice.between(5 * minute, dice.oneOf([hour, 3 * day])), () => {
       if (dice.chance(0.6)) goOn(world, run);
       else endRun(world, run, { outcome: dice.oneOf(['rolled-back', 'aborted'] as const) });
     });
+    return;
   }
-  if (--run.stepsLeft > 0) return goOn(world, run);
+  if (--run.stepsLeft > 0) {
+    goOn(world, run);
+    return;
+  }
   run.cluster.minor = Number(run.to.slice(3));
   const lost = befalls(world, 'write lost', 0.002) ? dice.between(1, 9) : 0;
   endRun(world, run, {

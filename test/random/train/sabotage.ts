@@ -2,6 +2,7 @@ import { act, type TrainMeans } from '../../../activities/train.js';
 import { decide } from '../../../core/train/decide/next.js';
 import type { WaveSpec } from '../../../core/train/spec.js';
 import { takeDecision, type Train } from '../../../core/train/state.js';
+import { day } from './chance.js';
 import type { Broken } from './world.js';
 
 /** What stands in for a part of the train, or of Temporal. */
@@ -131,11 +132,7 @@ export const controls: readonly (readonly [Broken['rule'], string, Sabotage])[] 
     'actions are not noted',
     { takeDecision: (train, decision) => takeDecision(train, { ...decision, actions: [] }) },
   ],
-  [
-    'ends',
-    'a retry is forgotten',
-    believing(({ wanted }) => ({ wanted: { ...wanted, retried: {}, skipped: {} } })),
-  ],
+  ['ends', 'a soak is never over', withWaves({ soak: 400 * day })],
   [
     'bounded',
     'each decision leaves something in the state',

@@ -20,7 +20,7 @@ interface Line {
   isAttended: boolean;
 }
 
-export interface Simulated {
+interface Simulated {
   /** How often each thing has happened. */
   readonly met: Readonly<Record<string, number>>;
   readonly days: number;

@@ -82,7 +82,8 @@ export function befalls(world: World, what: string, share: number): boolean {
 export function withWorker(world: World, work: () => unknown): unknown {
   const { clock, back } = world;
   if (clock.now >= back.workers) return work();
-  return clock.at(back.workers + world.dice.between(0, 5000), () => withWorker(world, work));
+  clock.at(back.workers + world.dice.between(0, 5000), () => withWorker(world, work));
+  return undefined;
 }
 
 /** `rule`: the number of an invariant, or what else is promised. */

@@ -26,7 +26,7 @@ import { packTrain } from '../../../worker/train/packs.js';
 
 export const [minute, hour, day] = [60_000, 3_600_000, 86_400_000];
 /** A Tuesday, 11:00 in Berlin. */
-export const tuesday = Date.parse('2027-01-12T10:00:00Z');
+const tuesday = Date.parse('2027-01-12T10:00:00Z');
 export const officeHours = [
   { days: ['tue', 'wed', 'thu'], from: '10:00', to: '16:00', timezone: 'Europe/Berlin' },
 ];
@@ -93,9 +93,9 @@ export function trainOf(written: object, given: Given) {
     state: newTrain(documentsOf(written, given), crypto.randomUUID(), new Date(tuesday).toISOString()),
     runs: new Map<string, SeenRun>(),
     metrics: {} as Record<string, MetricVerdict>,
-    plans: (_cluster: string): Planned => ({}),
+    plans: (() => ({})) as (cluster: string) => Planned,
     /** Instead of what is usual. */
-    answer: (_action: TrainAction): ActionOutcome | undefined => undefined,
+    answer: (() => undefined) as (action: TrainAction) => ActionOutcome | undefined,
     /** What was delivered. */
     told: [] as TrainMessage[],
     /** After each decision. */

@@ -136,12 +136,6 @@ describe('a thousand clusters', () => {
     }
     train.settle(hour);
     expect(clusters.filter((c) => !['done', 'failed'].includes(train.statusOf(c.name)))).toEqual([]);
-    console.log(
-      most,
-      Object.entries({ ...train.state, ...train.state.progress })
-        .map(([k, v]) => k + ' ' + JSON.stringify(v)?.length)
-        .join(),
-    );
     expect(most).toBeLessThan(512 * 1024);
   });
 });
