@@ -20,6 +20,7 @@ const config: KnipConfig = ({ production = false }) => ({
     'lab/patroni/{load,move}.ts',
     'test/{adapters,random,setup,support}/**/*.mjs',
     'test/setup/*.ts',
+    'test/support/train/plugin.ts',
     // Stands in for @temporalio/workflow, of which each workflow takes what it needs.
     'test/fakes/temporal/workflow.ts',
   ],

@@ -18,11 +18,13 @@ export interface WorkerProcess {
  * A worker in a process of its own that is started again whenever it dies, as a service manager would.
  *
  * @param options.log file for its stderr
- * @param options.firstBuild where the first one was built; all after it are of this checkout
+ * @param options.build where they were built; default this checkout
+ * @param options.firstBuild where the first one was built instead
  */
 export function superviseWorker(options: {
   readonly env: Readonly<Record<string, string>>;
   readonly log: string;
+  readonly build?: string;
   readonly firstBuild?: string;
   readonly onDeath?: (signal: string) => void;
   readonly onStart?: (pid: number) => void;
@@ -33,7 +35,7 @@ export function superviseWorker(options: {
   let child: ChildProcess = start();
 
   function start(): ChildProcess {
-    const build = (pids.length === 0 ? options.firstBuild : undefined) ?? inCheckout();
+    const build = (pids.length === 0 ? options.firstBuild : undefined) ?? options.build ?? inCheckout();
     // Tests import the source, and run the built worker too.
     const entry = join(build, 'dist/lab/worker-main.js');
     const started = spawn(process.execPath, [entry], {

@@ -14,6 +14,8 @@ const settings = {
   'system.enableActivityEagerExecution': 'true',
   'matching.numTaskqueueReadPartitions': '1',
   'matching.numTaskqueueWritePartitions': '1',
+  // Else a run that a test deletes is there for another minute.
+  'history.transferProcessorEnsureCloseBeforeDelete': 'false',
 };
 
 /**

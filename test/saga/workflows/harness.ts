@@ -1,9 +1,6 @@
 import { randomUUID } from 'node:crypto';
-import { mkdir, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Client, Connection, type WorkflowHandle } from '@temporalio/client';
-import { historyToJSON } from '@temporalio/common/lib/proto-utils.js';
 import { Worker } from '@temporalio/worker';
 import { type ActivityDependencies, createActivities } from '../../../activities/index.js';
 import { stateAtEnd } from '../../../worker/run-end.js';
@@ -34,6 +31,7 @@ import { registerSearchAttributes } from '../../../worker/connection.js';
 import { migrationDependencies, MigrationModel } from '../../fakes/model-migration.js';
 import { type Model, modelDependencies } from '../../fakes/model.js';
 import type { Handle, LocalHandle } from '../../fakes/temporal/client.js';
+import { recordHistory } from '../../support/recorded-history.js';
 import { connectWorker, countActivities, settled, workerOptions } from '../../support/temporal-worker.js';
 
 export interface Harness {
@@ -444,7 +442,8 @@ function testRun(handle: Handle): TestRun {
     },
     result: async () => {
       const state = await stateAtEnd(handle.result() as Promise<RunState>);
-      if (isRemote(handle)) await recordHistory(handle);
+      if (isRemote(handle))
+        await recordHistory(handle.workflowId.replace('rollgate/', ''), () => handle.fetchHistory());
       return state;
     },
     update: (name, input) => handle.executeUpdate(name, { args: [input ?? {}] }),
@@ -457,18 +456,3 @@ function testRun(handle: Handle): TestRun {
 }
 
 const isRemote = (handle: Handle): handle is WorkflowHandle => 'fetchHistory' in handle;
-
-/**
- * With `ROLLGATE_RECORD_HISTORIES` set to a folder, every finished run leaves its history there, without the
- * names of processes and hosts: for test/histories, when workflow code has changed on purpose.
- */
-async function recordHistory(handle: WorkflowHandle): Promise<void> {
-  const directory = process.env.ROLLGATE_RECORD_HISTORIES;
-  if (directory === undefined) return;
-  const history = historyToJSON(await handle.fetchHistory());
-  const anonymous = JSON.stringify(JSON.parse(history), (key, value: unknown) =>
-    key === 'identity' ? 'worker' : key === 'stackTrace' ? '' : value,
-  ).replaceAll(/"\d+@[^"]+"/g, '"worker"');
-  await mkdir(directory, { recursive: true });
-  await writeFile(join(directory, `${handle.workflowId.replace('rollgate/', '')}.json`), anonymous);
-}

@@ -1,0 +1,294 @@
+import { afterAll, beforeAll, describe, it } from 'vitest';
+import { phaseOf, type RunState } from '../../../core/index.js';
+import { pausesOf } from '../../../core/run/pauses.js';
+import { progressIn, type Train } from '../../../core/train/state.js';
+import { stateAtEnd } from '../../../worker/run-end.js';
+import { barrier, createTrainStage, type FleetCluster, type TrainStage } from '../../support/train/stage.js';
+import {
+  actionsIn,
+  endedRuns,
+  eventually,
+  runOf,
+  statusesOf,
+  statusOf,
+  untilRun,
+} from '../../support/train/trains.js';
+
+let stage: TrainStage;
+beforeAll(async () => {
+  stage = await createTrainStage();
+});
+afterAll(() => stage.close());
+
+const run = (cluster: FleetCluster) => runOf(stage.client, cluster);
+const endOf = (cluster: FleetCluster) => stateAtEnd(run(cluster).result() as Promise<RunState>);
+const versions = ({ model }: FleetCluster): string[] => model.nodes.map((n) => n.version);
+const owners = (state: RunState) => pausesOf(state).map((pause) => pause.owner ?? pause.by);
+const waitsOf = (train: Train, { name }: FleetCluster) => progressIn(train, name).waits?.phase;
+const are =
+  (...statuses: string[]) =>
+  (train: Train): boolean =>
+    statusesOf(train).join() === statuses.join();
+
+/** The first attempt of the start has its effect, and fails when the test says so. */
+async function withLostAnswer(cluster: FleetCluster) {
+  const answer = barrier();
+  const train = await stage.start([cluster], undefined, {
+    async around({ action, attempt }, next) {
+      const outcome = await next();
+      if (action?.kind !== 'start' || attempt > 1) return outcome;
+      await answer.pass();
+      throw new Error('the answer is lost');
+    },
+  });
+  await answer.reached;
+  return { train, lose: () => answer.open() };
+}
+
+describe('R-TRAIN-1: a train finds its runs, and starts none twice', () => {
+  it('failure 1: the answer to a start is lost while the run is in progress', async ({ expect }) => {
+    const cluster = stage.cluster('1.1');
+    const looks = cluster.holdLooks();
+    const { train, lose } = await withLostAnswer(cluster);
+    lose();
+    const found = await train.until(are('running'));
+    expect(progressIn(found, cluster.name).runId).toBe((await run(cluster).describe()).runId);
+    looks.open();
+    expect(statusesOf(await train.result())).toEqual(['already']);
+    expect(await endedRuns(stage.client, cluster)).toHaveLength(1);
+  });
+
+  it('failure 1: the run has ended by then', async ({ expect }) => {
+    const cluster = stage.cluster();
+    const { train, lose } = await withLostAnswer(cluster);
+    await endOf(cluster);
+    lose();
+    const end = await train.result();
+    expect(progressIn(end, cluster.name)).toMatchObject({ status: 'done', acknowledged: 10, lost: 0 });
+    expect([end.progress.status, versions(cluster)]).toEqual(['completed', ['1.1', '1.1']]);
+    const runs = await endedRuns(stage.client, cluster);
+    expect(
+      runs.map((r) => r.typedSearchAttributes.getAll().find((a) => a.key.name === 'RollgateTrain')?.value),
+    ).toEqual([train.name]);
+  });
+
+  it.for(['is in progress', 'has ended too'])(
+    "failure 1: it was refused, and somebody else's run has followed it, which %s",
+    async (how, { expect }) => {
+      const cluster = stage.cluster();
+      cluster.model.brokenArtifacts.add('a/1.1');
+      const { train, lose } = await withLostAnswer(cluster);
+      const ours = await endOf(cluster);
+      const looks = cluster.holdLooks();
+      const theirs = await stage.startRun(cluster, '1.0');
+      if (how === 'has ended too') await (looks.open(), theirs.result());
+      lose();
+      const halted = await train.until((t) => t.progress.status === 'halted');
+      expect(progressIn(halted, cluster.name)).toMatchObject({ status: 'refused', runId: ours.run.id });
+      looks.open();
+      await train.control('abort');
+      await Promise.all([train.result(), theirs.result()]);
+      expect(await endedRuns(stage.client, cluster)).toHaveLength(2);
+    },
+  );
+
+  it('failure 2: somebody starts a run between look and start', async ({ expect }) => {
+    const cluster = stage.cluster();
+    const [step, start] = [cluster.holdStep(), barrier()];
+    const train = await stage.start([cluster], undefined, {
+      around: async ({ action }, next) => (action?.kind === 'start' && (await start.pass()), next()),
+    });
+    await start.reached;
+    await stage.startRun(cluster, '1.1');
+    start.open();
+    const waiting = await train.until((t) => t.progress.waits.some((wait) => wait.kind === 'busy'));
+    expect([waiting.progress.status, statusesOf(waiting)]).toEqual(['waiting', ['pending']]);
+    step.open();
+    expect(statusesOf(await train.result())).toEqual(['already']);
+    expect(cluster.model.effects.filter((e) => e.startsWith('install '))).toHaveLength(2);
+  });
+
+  it('failure 8: a run is terminated, and another one deleted before anybody has looked', async ({
+    expect,
+  }) => {
+    const [terminated, deleted, later] = [stage.cluster('1.1'), stage.cluster('1.1'), stage.cluster('1.1')];
+    const looks = [terminated.holdLooks(), deleted.holdLooks()];
+    let away: ReturnType<typeof barrier> | undefined;
+    const fields = { waves: [{ clusters: 'others', atOnce: 2 }], lookEvery: '10m' };
+    const train = await stage.start([terminated, deleted, later], fields, {
+      around: async (_, next) => (await away?.pass(), next()),
+    });
+    await train.until(are('running', 'running', 'pending'));
+    // The watch that may look once more is cancelled, and the next one does not begin.
+    away = barrier();
+    const updated = train.update({ lookEvery: '200ms' });
+    await away.reached;
+    await run(terminated).terminate();
+    const { workflowId, runId } = await run(deleted).describe();
+    await run(deleted).terminate();
+    await stage.client.workflowService.deleteWorkflowExecution({
+      namespace: 'default',
+      workflowExecution: { workflowId, runId },
+    });
+    await eventually(
+      () =>
+        run(deleted)
+          .describe()
+          .then(({ status }) => status.name, String),
+      (said) => said.includes('NotFound'),
+    );
+    away.open();
+    await updated;
+    const halted = await train.until(are('failed', 'failed', 'pending'));
+    expect(halted.progress.status).toBe('halted');
+    expect(progressIn(halted, terminated.name).why).toContain('it was ended in Temporal (terminated)');
+    expect(progressIn(halted, deleted.name).why).toContain('its run is not in Temporal any more');
+    for (const one of looks) one.open();
+    await train.control('retry', { cluster: terminated.name });
+    await train.control('skip', { cluster: deleted.name, reason: 'by hand, later' });
+    await train.control('resume');
+    const end = await train.result();
+    expect([end.progress.status, statusesOf(end)]).toEqual(['incomplete', ['already', 'failed', 'already']]);
+  });
+
+  it('failure 11: the train is terminated; its runs end well, and a new one of its name finds them', async ({
+    expect,
+  }) => {
+    const [alone, found] = [stage.cluster('1.1'), stage.cluster()];
+    const [looks, step] = [alone.holdLooks(), found.holdStep()];
+    const fields = { waves: [{ clusters: 'others', atOnce: 2 }] };
+    const first = await stage.start([alone, found], fields);
+    const { runId } = progressIn(await first.until(are('running', 'running')), found.name);
+    await first.handle.terminate();
+    looks.open();
+    expect((await endOf(alone)).status).toMatchObject({ outcome: 'completed' });
+    const second = await stage.start([alone, found], fields, { name: first.name });
+    await second.until(are('already', 'running'));
+    step.open();
+    expect(progressIn(await second.result(), found.name)).toMatchObject({ status: 'done', runId });
+    expect(await endedRuns(stage.client, found)).toHaveLength(1);
+  });
+
+  it('failure 15: two trains over one cluster; that to the older version comes late, and changes nothing', async ({
+    expect,
+  }) => {
+    const cluster = stage.cluster();
+    const step = cluster.holdStep();
+    const newer = await stage.start([cluster], { to: '1.2' });
+    await step.reached;
+    const older = await stage.start([cluster], { to: '1.1' });
+    await older.until((t) => progressIn(t, cluster.name).busy === true);
+    step.open();
+    expect(statusesOf(await newer.result())).toEqual(['done']);
+    const halted = await older.until((t) => t.progress.status === 'halted');
+    expect(progressIn(halted, cluster.name).why).toMatch(/1\.2.*1\.1|1\.1.*1\.2/);
+    expect([statusesOf(halted), versions(cluster)]).toEqual([['refused'], ['1.2', '1.2']]);
+    await older.control('abort');
+    await older.result();
+  });
+
+  it('failure 15: a Cluster document is changed while its cluster waits; the approval is asked for anew', async ({
+    expect,
+  }) => {
+    const cluster = stage.cluster();
+    const train = await stage.start([cluster], { waves: [{ clusters: 'others', approval: true }] });
+    const before = (await train.until((t) => t.progress.approval !== undefined)).progress.approval?.hash;
+    const nodes = cluster.document.nodes.map((n, i) => ({ ...n, address: `127.0.0.1:${i + 11}` }));
+    await train.update({}, [{ ...cluster.document, nodes }]);
+    const asked = await train.until((t) => (t.progress.approval?.hash ?? before) !== before);
+    await expect(train.control('approve', { planHash: before })).rejects.toMatchObject({
+      cause: { type: 'CONTROL_REFUSED' },
+    });
+    const looks = cluster.holdLooks();
+    await train.control('approve', { planHash: asked.progress.approval?.hash });
+    await train.until(are('running'));
+    const state = await statusOf<RunState>(run(cluster));
+    expect(state.spec.cluster.nodes.map((n) => n.address)).toEqual(['127.0.0.1:11', '127.0.0.1:12']);
+    await Promise.all([train.handle.terminate(), run(cluster).terminate()]);
+    looks.open();
+  });
+});
+
+describe('R-TRAIN-2, R-TRAIN-3: a train steers its runs', () => {
+  it('failure 5: a new freeze reaches a run in progress, and so does its end', async ({ expect }) => {
+    const cluster = stage.cluster();
+    const step = cluster.holdStep();
+    const train = await stage.start([cluster]);
+    await step.reached;
+    const day = (days: number): string => new Date(Date.now() + days * 86_400_000).toISOString().slice(0, 10);
+    await train.update({ freezes: [{ from: day(-1), to: day(1), reason: 'year end' }] });
+    await untilRun(run(cluster), (state) => state.calendars?.run.freezes?.length === 1);
+    step.open();
+    const waiting = await train.until((t) => waitsOf(t, cluster) === 'waiting-for-window');
+    expect(progressIn(waiting, cluster.name).waits?.why).toContain('year end');
+    expect(versions(cluster)).toEqual(['1.0', '1.1']);
+    await train.update({});
+    expect(statusesOf(await train.result())).toEqual(['done']);
+  });
+
+  it('failure 6: a person pauses a run, then the train halts and is resumed: the run stays paused', async ({
+    expect,
+  }) => {
+    const [cluster, bad] = [stage.cluster(), stage.cluster()];
+    bad.model.brokenArtifacts.add('a/1.1');
+    const [step, looks] = [cluster.holdStep(), bad.holdLooks()];
+    const train = await stage.start([cluster, bad], { waves: [{ clusters: 'others', atOnce: 2 }] });
+    await step.reached;
+    await run(cluster).executeUpdate('pause', { args: [{ by: 'grace' }] });
+    step.open();
+    looks.open();
+    const both = await untilRun(
+      run(cluster),
+      (state) => phaseOf(state) === 'paused' && owners(state).length === 2,
+    );
+    expect(owners(both)).toEqual(['grace', `train ${train.name}`]);
+    await train.control('skip', { cluster: bad.name, reason: 'its artifact' });
+    await train.control('resume');
+    const waiting = await train.until((t) => t.progress.waits.some((wait) => wait.kind === 'person'));
+    const state = await statusOf<RunState>(run(cluster));
+    expect([phaseOf(state), owners(state), waiting.progress.status]).toEqual([
+      'paused',
+      ['grace'],
+      'waiting',
+    ]);
+    await run(cluster).executeUpdate('resume', { args: [{ by: 'grace' }] });
+    expect(statusesOf(await train.result())).toEqual(['done', 'refused']);
+  });
+
+  it('failure 7: a lost write; three runs stop at their next safe point, nothing starts, one message', async ({
+    expect,
+  }) => {
+    const [loser, later] = [stage.cluster(), stage.cluster()];
+    const three = [stage.cluster(), stage.cluster(), stage.cluster()];
+    loser.model.lost = 2;
+    const [first, steps] = [loser.holdStep(), three.map((c) => c.holdStep())];
+    const hook = stage.receiver();
+    const train = await stage.start([loser, ...three, later], {
+      // Neither of these two counts for a lost write.
+      ...{ onHalt: 'finish', halt: { failed: 5 } },
+      ...{ waves: [{ clusters: 'others', atOnce: 4 }], notify: [{ webhook: hook.url }] },
+    });
+    await Promise.all(steps.map((step) => step.reached));
+    first.open();
+    for (const c of three) await untilRun(run(c), (state) => owners(state).length === 1);
+    for (const step of steps) step.open();
+    const halted = await train.until(
+      (t) => three.every((c) => waitsOf(t, c) === 'paused') && t.progress.outbox.length === 0,
+    );
+    expect(halted.progress).toMatchObject({ status: 'halted', halt: { hasLost: true } });
+    // The node that was out is back, and the next one was not begun.
+    for (const { model } of three)
+      expect(model.nodes.map((n) => [n.version, n.running, n.routed])).toEqual([
+        ['1.0', true, true],
+        ['1.1', true, true],
+      ]);
+    expect(hook.got.map(({ message }) => message.kind)).toEqual(['halted']);
+    expect(hook.got[0]?.message.text).toContain(`${loser.name} has lost 2 acknowledged writes`);
+    await train.control('abort');
+    await train.result();
+    expect(actionsIn(await train.histories())).not.toContain(`start ${later.name}`);
+    // Its end leaves them as they are.
+    for (const c of three) expect(phaseOf(await statusOf<RunState>(run(c)))).toBe('paused');
+    await Promise.all(three.map((c) => run(c).terminate()));
+  });
+});

@@ -1,0 +1,229 @@
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer, type IncomingHttpHeaders } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { text } from 'node:stream/consumers';
+import { Client, Connection, type WorkflowHandle } from '@temporalio/client';
+import { google } from '@temporalio/proto';
+import { type ActivityInterceptorsFactory, Worker } from '@temporalio/worker';
+import { type ActivityDependencies, createActivities } from '../../../activities/index.js';
+import { createTrainActivities } from '../../../activities/train.js';
+import { type ClusterSpec, RollingUpgradeSpec, searchAttributes } from '../../../core/index.js';
+import { withoutSearchAttributes, workflowIdOf } from '../../../core/index.js';
+import { type TrainAction, trainAttribute, trainIdOf, type TrainMessage } from '../../../core/train/state.js';
+import { inCheckout } from '../../../lab/checkout.js';
+import { loadCodec } from '../../../worker/codec.js';
+import { missingSearchAttributes, registerSearchAttributes } from '../../../worker/connection.js';
+import { createSecretResolver } from '../../../worker/secrets.js';
+import { createTrainPorts } from '../../../worker/train/ports.js';
+import { type Model, modelDependencies } from '../../fakes/model.js';
+import { temporalAddress } from '../client/temporal.js';
+import { connectWorker, workerOptions } from '../temporal-worker.js';
+import { clusterNameOf, documentOf, smallModel } from './models.js';
+import { eventually, patientRuns, startTrain, type TestTrain } from './trains.js';
+
+/** Where something waits until a test lets it go on. */
+export interface Barrier {
+  pass(): Promise<void>;
+  readonly reached: Promise<void>;
+  open(): void;
+}
+
+export function barrier(): Barrier {
+  const later = (): [Promise<void>, () => void] => {
+    let resolve = (): void => undefined;
+    return [new Promise<void>((given) => (resolve = given)), () => resolve()];
+  };
+  const [[reached, reach], [opened, open]] = [later(), later()];
+  return { reached, open, pass: () => (reach(), opened) };
+}
+
+export interface FleetCluster {
+  readonly name: string;
+  readonly document: ClusterSpec;
+  readonly model: Model;
+  /** Its runs and plans stand at their first look at it. */
+  holdLooks(): Barrier;
+  /** Its run stands in the middle of its first node. */
+  holdStep(): Barrier;
+}
+
+/** Around each attempt of an activity of one train; `action` is absent for a watch. */
+type Around = (
+  call: { action?: TrainAction; attempt: number },
+  next: () => Promise<unknown>,
+) => Promise<unknown>;
+
+export interface TrainStage {
+  readonly client: Client;
+  /** The variables in which the worker finds secrets. */
+  readonly env: Record<string, string>;
+  cluster(version?: string): FleetCluster;
+  start(
+    clusters: readonly FleetCluster[],
+    fields?: Record<string, unknown>,
+    options?: { readonly name?: string; readonly around?: Around },
+  ): Promise<TestTrain>;
+  /** A run that a person starts. */
+  startRun(cluster: FleetCluster, to: string): Promise<WorkflowHandle>;
+  /** A webhook of its own, which answers with `status`. */
+  receiver(status?: number): { url: string; got: { message: TrainMessage; headers: IncomingHttpHeaders }[] };
+  close(): Promise<void>;
+}
+
+interface StageOptions {
+  /** The search attributes of a namespace of its own. Default: all, in that of all tests. */
+  readonly attributes?: readonly string[];
+  readonly encoded?: boolean;
+}
+
+const short = (): string => randomUUID().slice(0, 8);
+const allAttributes = [...Object.values(searchAttributes), trainAttribute];
+
+/** Trains and their runs on the real server, over model clusters, with one worker in this process. */
+export async function createTrainStage({ attributes, encoded }: StageOptions = {}): Promise<TrainStage> {
+  const connection = await Connection.connect({ address: temporalAddress() });
+  const namespace = attributes ? await newNamespace(connection) : 'default';
+  await registerSearchAttributes(connection, namespace, attributes ?? allAttributes);
+  const lacking = allAttributes.length - (attributes ?? allAttributes).length;
+  const missing = await eventually(
+    () => missingSearchAttributes(connection, namespace, allAttributes),
+    (names) => names.length === lacking,
+  );
+  const dataConverter = encoded
+    ? {
+        payloadCodecs: await loadCodec(inCheckout('test/support/codec.mjs')),
+        failureConverterPath: inCheckout('dist/worker/encoded-failures.cjs'),
+      }
+    : undefined;
+  const client = new Client({ connection, namespace, dataConverter });
+  const taskQueue = `test-${randomUUID()}`;
+  const env: Record<string, string> = {};
+  const models = new Map<string, ActivityDependencies>();
+  const deps = { ...overAll(models), secrets: createSecretResolver(env) };
+  const ports = createTrainPorts({ client, connection, taskQueue, missing, secrets: deps.secrets });
+  const arounds = new Map<string, Around>();
+  const intercept: ActivityInterceptorsFactory = ({ info }) => ({
+    inbound: {
+      execute: (input, next) => {
+        const around = arounds.get(info.workflowExecution?.workflowId ?? '');
+        const { action } = input.args[0] as { action?: TrainAction };
+        return around ? around({ action, attempt: info.attempt }, () => next(input)) : next(input);
+      },
+    },
+  });
+  const native = await connectWorker(temporalAddress());
+  const worker = await Worker.create({
+    ...{ connection: native, namespace, taskQueue, dataConverter, ...workerOptions },
+    ...(encoded && { workflowBundle: { codePath: inCheckout('dist/workflow-bundle-encoded.cjs') } }),
+    activities: { ...createActivities(deps), ...createTrainActivities(deps, ports) },
+    interceptors: { activity: [intercept] },
+  });
+  const running = worker.run();
+  const barriers: Barrier[] = [];
+  const kept = (one: Barrier): Barrier => (barriers.push(one), one);
+  const hooks = await webhooks();
+  return {
+    ...{ client, env, receiver: hooks.receiver },
+    cluster(version) {
+      const [name, model] = [`c-${short()}`, smallModel(version)];
+      const own = modelDependencies(model);
+      let looks: Barrier | undefined;
+      models.set(name, {
+        ...own,
+        system(cluster) {
+          const system = own.system(cluster);
+          return { ...system, observe: async (...args) => (await looks?.pass(), system.observe(...args)) };
+        },
+      });
+      return {
+        ...{ name, model, document: documentOf(model, name) },
+        holdLooks: () => (looks = kept(barrier())),
+        holdStep() {
+          const step = kept(barrier());
+          model.onEffect = (effect) => (effect.startsWith('install ') ? step.pass() : undefined);
+          return step;
+        },
+      };
+    },
+    start(clusters, fields, { name = `t-${short()}`, around } = {}) {
+      if (around) arounds.set(trainIdOf(name), around);
+      const documents = clusters.map((c) => c.document);
+      return startTrain({ client, taskQueue }, name, documents, fields);
+    },
+    startRun({ name, document }, to) {
+      const upgrade = RollingUpgradeSpec.parse({ name: 'by-hand', cluster: name, to, ...patientRuns });
+      return client.workflow.start('rollingUpgrade', {
+        ...{ workflowId: workflowIdOf(name), taskQueue, args: [{ cluster: document, upgrade }] },
+        memo: missing.length > 1 ? { [withoutSearchAttributes]: {} } : {},
+      });
+    },
+    async close() {
+      for (const one of barriers) one.open();
+      worker.shutdown();
+      await running;
+      await Promise.all([native.close(), connection.close(), hooks.close()]);
+    },
+  };
+}
+
+async function newNamespace({ workflowService }: Connection): Promise<string> {
+  const namespace = `n-${randomUUID()}`;
+  const workflowExecutionRetentionPeriod = google.protobuf.Duration.fromObject({ seconds: 86_400 });
+  await workflowService.registerNamespace({ namespace, workflowExecutionRetentionPeriod });
+  return namespace;
+}
+
+/** Each call goes to the model of its cluster. */
+function overAll(models: ReadonlyMap<string, ActivityDependencies>): Omit<ActivityDependencies, 'secrets'> {
+  const of = (name = ''): ActivityDependencies => {
+    const found = models.get(name);
+    if (!found) throw new Error(`no model for ${name}`);
+    return found;
+  };
+  const probed = new Map<string, string>();
+  return {
+    system: (cluster) => of(cluster.name).system(cluster),
+    host: (node) => of(clusterNameOf(node)).host(node),
+    router: (cluster) => of(cluster.name).router(cluster),
+    probe: {
+      start(cluster, runId, ...more) {
+        probed.set(runId, cluster.name);
+        return of(cluster.name).probe.start(cluster, runId, ...more);
+      },
+      stop: (runId, ctx) => of(probed.get(runId)).probe.stop(runId, ctx),
+      ledger: (cluster, ...more) => of(cluster.name).probe.ledger(cluster, ...more),
+    },
+    temporal: 'the model',
+    backupFile: (runId, name) => Promise.resolve(`/backups/${runId}/${name}`),
+    writeArtifacts: (state) => of(state.run.cluster).writeArtifacts(state),
+  };
+}
+
+async function webhooks(): Promise<Pick<TrainStage, 'receiver' | 'close'>> {
+  const receivers = new Map<string, ReturnType<TrainStage['receiver']> & { status: number }>();
+  const server = createServer((request, response) => {
+    void text(request).then((body) => {
+      const to = receivers.get(request.url ?? '');
+      to?.got.push({ message: JSON.parse(body) as TrainMessage, headers: request.headers });
+      response.writeHead(to?.status ?? 404).end();
+    });
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  return {
+    receiver(status = 200) {
+      const path = `/${randomUUID()}`;
+      const to = {
+        url: `http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`,
+        got: [],
+        status,
+      };
+      receivers.set(path, to);
+      return to;
+    },
+    async close() {
+      server.close().closeAllConnections();
+      await once(server, 'close');
+    },
+  };
+}
