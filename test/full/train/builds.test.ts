@@ -2,6 +2,7 @@ import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import type { Train, TrainDecision } from '../../../core/train/state.js';
+import { mortalTemporal } from '../../support/mortal-temporal.js';
 import { endedRuns, type History, payloadsIn, statusesOf } from '../../support/train/trains.js';
 import { createYard } from '../../support/train/workers.js';
 
@@ -30,8 +31,13 @@ function decisionsIn(histories: readonly History[]) {
 }
 
 it('R-TRAIN-1: failure 13: a train of one build is finished by another whose decisions differ, and by both side by side', async () => {
+  // That of all tests hands each activity to the worker that has its workflow.
+  const temporal = await mortalTemporal();
   const yard = await createYard();
-  onTestFinished(() => yard.close());
+  onTestFinished(async () => {
+    await yard.close();
+    await temporal.stop();
+  });
   const [former, later] = [await yard.build(), await yard.build()];
   const decide = join(later, 'dist/core/train/decide');
   await rename(join(decide, 'next.js'), join(decide, 'before.js'));

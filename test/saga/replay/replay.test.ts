@@ -13,10 +13,15 @@ describe('R-SAGA-1: workflow code replays the histories of finished runs', () =>
     expect(files.length).toBeGreaterThanOrEqual(4);
   });
 
-  it.each(files)('%s', async (file) => {
+  const replay = async (file: string): Promise<void> => {
     const history: unknown = JSON.parse(readFileSync(`${directory}/${file}`, 'utf8'));
     await Worker.runReplayHistory({ workflowBundle }, history);
-  });
+  };
+  const ofTrains = files.filter((file) => file.startsWith('train-'));
+
+  it.each(files.filter((file) => !ofTrains.includes(file)))('%s', replay);
+
+  it.each(ofTrains)('R-TRAIN-1: failure 13: %s', replay);
 
   it('a history that the code does not fit is found', async () => {
     const [file] = files;
