@@ -53,7 +53,10 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       };
     },
 
-    drainNode: ({ cluster, node, timeoutMs = handOverMs }, ctx) => drain(deps, cluster, node, timeoutMs, ctx),
+    drainNode: async ({ cluster, node, timeoutMs = handOverMs }, ctx) => {
+      await deps.system(cluster).keepUpstream?.(cluster, node, ctx);
+      return drain(deps, cluster, node, timeoutMs, ctx);
+    },
 
     restoreNode: async ({ cluster, node, staysOut }, ctx) => {
       const spec = nodeSpec(cluster, node);

@@ -164,6 +164,9 @@ export interface WaitingWriter {
 /** The obstacle of every system: what answers at the address of a node is not what its host would stop. */
 export const otherServer = 'OTHER_SERVER';
 
+/** The obstacle of a cluster file whose groups are not those of the nodes: whatever else is seen of them follows from that. */
+export const wrongGroup = 'WRONG_GROUP';
+
 export const otherServerAt = (node: NodeId, message: string): Obstacle => ({
   ...{ code: otherServer, node, message },
   remedy: `Correct address, directory or dataDir of ${node} in the cluster file.`,

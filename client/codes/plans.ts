@@ -194,6 +194,11 @@ export const ofPlans: Codes = {
     help: 'Try the adapter with `rollgate adapter test --break-nodes`, and accept it.',
     accept: 'asynchronous-replication',
   },
+  WRONG_GROUP: {
+    means:
+      'A node follows the primary of another group, or the primaries of several shards are in one group.',
+    help: 'Give each node the name of its shard as `group` in the cluster file.',
+  },
   LEADERS_STAY: {
     means:
       'Nodes lead further groups, and would be stopped without handing them over: the adapter says `leads` and has no `drain`, or the other way round.',

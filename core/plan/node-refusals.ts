@@ -42,7 +42,7 @@ export function unreachableRefusal(node: NodeView): Refusal | undefined {
     code: 'NODE_UNREACHABLE',
     node: node.id,
     message: `${node.id} (${node.address}) does not answer${why}`,
-    remedy: `Bring ${node.id} back, or make it reachable from the worker, ${again}`,
+    remedy: `Bring ${node.id} back, or make it reachable from the worker, ${again} Where a login has failed, correct that.`,
   };
 }
 

@@ -1,4 +1,4 @@
-import { findNode } from '../view.js';
+import { findNode, wrongGroup } from '../view.js';
 import { groupRefusals, versionRefusals } from './group-refusals.js';
 import { isByCaller, type PlanInput, planNodes } from './input.js';
 import { installedOfPrimary, nodeRefusals, unreachableRefusal, versionsOnHosts } from './node-refusals.js';
@@ -38,6 +38,9 @@ export function refusalsOfDone(input: PlanInput): readonly Refusal[] {
 
 /** What is wrong with the cluster itself, whatever the target. */
 export function stateRefusals(input: PlanInput, changes: readonly PlanNode[]): readonly Refusal[] {
+  // The remedies of the others would make a second primary, or a replica that is there already.
+  const misplaced = input.view.obstacles.filter((o) => o.code === wrongGroup);
+  if (misplaced.length > 0) return obstacleRefusals(misplaced, []);
   return [
     // They name causes; what follows may be their consequence.
     ...obstacleRefusals(input.view.obstacles, input.change.accept),

@@ -56,6 +56,8 @@ export interface DataSystem {
     started: readonly NodeId[],
     ctx: EffectContext,
   ): Promise<readonly { readonly node: NodeId; readonly text: string }[]>;
+  /** Beside `attach`: tell a replica that is about to stop of its primary once more, so that it can keep that for its start. Idempotent. */
+  keepUpstream?(cluster: ClusterSpec, node: NodeId, ctx: EffectContext): Promise<void>;
   /**
    * Who needs this cluster to go on themselves, as far as it can tell. Asked when a plan is made, and by no step. Changes
    * nothing; what cannot be learned is a note.

@@ -22,14 +22,38 @@ export const createAttach =
       ),
     );
     for (const one of asked) if (one.status === 'rejected') throw one.reason;
-    return found.nodes.map((node) => ({ node, text: `was told to follow ${found.primary}` }));
+    return found.nodes.map((node) => ({
+      node,
+      text: `was told to follow ${found.primary}${takesWrites(seen, node) ? ': it had started as a second primary, and what clients wrote to it is lost' : ''}`,
+    }));
+  };
+
+const takesWrites = ({ primaries, nodes }: GroupView, id: NodeId): boolean =>
+  primaries.includes(id) && nodes.some((n) => n.id === id && valueOf(n.serving) === true);
+
+export const createKeepUpstream =
+  (deps: AdapterDependencies, describe: Describe, look: Look): NonNullable<DataSystem['keepUpstream']> =>
+  async (cluster, node, ctx) => {
+    if (!(await describe(cluster, ctx)).verbs.includes('attach')) return;
+    const [seen] = (await look(cluster, ctx, nodeSpec(cluster, node).group)).groups;
+    const follows = seen?.nodes.find((n) => n.id === node)?.upstream;
+    const to = follows && valueOf(follows);
+    if (to === undefined || seen?.primaries.join() !== to) return;
+    await askForChange(
+      deps,
+      cluster,
+      node,
+      'attach',
+      { to, at: nodeSpec(cluster, to).address },
+      { ctx, timeoutMs: attachMs },
+    );
   };
 
 /**
  * The nodes that answer and follow another one than the primary, or none. A node that is attached loses what it alone has: so one
  * that says it is a primary is among them only where it was just started, and nobody is while some node has seen a later epoch.
  */
-export function strays(
+function strays(
   { primaries, nodes }: GroupView,
   started: readonly NodeId[],
 ): { primary: NodeId; nodes: NodeId[] } | undefined {

@@ -42,7 +42,8 @@ async function ask(
       );
     } catch (error) {
       signal.throwIfAborted();
-      if (error instanceof RollgateError && error.code === 'SYSTEM_REFUSED') throw error;
+      if (error instanceof RollgateError && ['SYSTEM_REFUSED', 'SECRET_UNRESOLVED'].includes(error.code))
+        throw error;
       failures.push(messageOf(error));
       // On the worker it is the same program for each node.
       if (settingsOf(cluster).runs === 'worker') break;

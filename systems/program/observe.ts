@@ -20,6 +20,7 @@ import { type AdapterDependencies, askAdapter, settingsOf } from './adapter.js';
 import type { Description } from './describe.js';
 import {
   durabilityObstacles,
+  groupObstacles,
   type KnownProcesses,
   leadObstacles,
   obstaclesOf,
@@ -84,7 +85,8 @@ async function observeGroup(
       return { spec, said: undefined, failure: error.message };
     }
   };
-  const first = ofOneCluster(await Promise.all(cluster.nodes.filter((n) => n.group === id).map(look)));
+  const answered = await Promise.all(cluster.nodes.filter((n) => n.group === id).map(look));
+  const first = ofOneCluster(answered);
   const leading = primariesOf(first, description)[0]?.said;
   const end = leading?.committed ?? leading?.applied;
   // What the primary had is known now: whoever seemed behind may only have been asked before it.
@@ -96,6 +98,7 @@ async function observeGroup(
   return {
     view: groupView(id, seen, context),
     obstacles: [
+      ...groupObstacles(cluster, answered),
       ...obstacles.flat(),
       ...voterObstacles(cluster, description, primariesOf(seen, description)),
       ...leadObstacles(seen, description),
@@ -115,7 +118,7 @@ function ofOneCluster(seen: readonly Seen[]): Seen[] {
   const own = isTie ? undefined : first;
   return seen.map((s) => {
     if (s.said === undefined || s.said.cluster === own) return s;
-    const failure = `${s.spec.address} answers for the cluster ${s.said.cluster}, the other nodes ${own === undefined ? 'of its group are of different ones; if they are shards, give each node its group in the cluster file' : `are of ${own}`}`;
+    const failure = `${s.spec.address} answers for the cluster ${s.said.cluster}, the other nodes are of ${own ?? 'different ones'}`;
     return { ...s, said: undefined, failure };
   });
 }
@@ -212,7 +215,7 @@ function syncOf({ said, failure }: Seen, { cluster, end }: Context): Pick<NodeVi
   if (!said) return { lag: unknown(failure), inSync: unknown(failure) };
   if (said.inSync !== undefined) {
     if (said.role === 'primary') return { lag: known(0), inSync: known(true) };
-    const why = said.inSync ? 'the adapter does not say it' : 'it is not in sync';
+    const why = said.inSync ? 'the adapter does not say it' : 'it has not caught up with its primary yet';
     return { lag: said.lag === undefined ? unknown(why) : known(said.lag), inSync: known(said.inSync) };
   }
   if (end === undefined || said.applied === undefined) {
@@ -235,7 +238,9 @@ function stopSafety(id: string, seen: readonly Seen[], context: Context): StopSa
         verdict: 'unknown',
         evidence: 'the adapter says neither who votes nor whether a stop is safe',
       };
-    return { verdict: own.safe ? 'pass' : 'hold', evidence: own.why };
+    const { safe, why, acceptAs: name } = own;
+    const window = safe || name === undefined ? undefined : { name, risk: why, borrow: [] };
+    return { verdict: safe ? 'pass' : 'hold', evidence: why, ...(window && { window }) };
   }
   const quorum = Math.floor(voters.length / 2) + 1;
   const left = voters.filter((voter) => {

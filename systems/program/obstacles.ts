@@ -1,5 +1,5 @@
 import type { ClusterSpec, EffectContext, HostStatus, NodeSpec, Obstacle } from '../../core/index.js';
-import { messageOf, otherServerAt } from '../../core/index.js';
+import { messageOf, otherServerAt, wrongGroup } from '../../core/index.js';
 import type { AdapterDependencies } from './adapter.js';
 import type { Description } from './describe.js';
 import { launch } from './launch.js';
@@ -89,6 +89,23 @@ export function voterObstacles(
   });
 }
 
+/** The cluster file puts a node into another group than that of its primary, or the primaries of several shards into one. */
+export function groupObstacles({ nodes }: ClusterSpec, seen: readonly Seen[]): Obstacle[] {
+  const remedy = 'Give each node the name of its shard as group in the cluster file.';
+  const leading = seen.filter((s) => s.said?.role === 'primary');
+  // A primary that nobody follows may be a node that has lost its data, or a mistyped address.
+  const followed = leading.filter(({ spec }) => seen.some((s) => s.said?.follows === spec.id));
+  if (new Set(followed.map((s) => s.said?.cluster)).size > 1) {
+    const message = `${followed.map((s) => s.spec.id).join(' and ')} lead different shards, and are in one group`;
+    return [{ code: wrongGroup, message, remedy }];
+  }
+  return seen.flatMap(({ spec: { id, group }, said }) => {
+    const primary = nodes.find((n) => n.id === said?.follows && n.group !== group);
+    const message = `${id} is in the group ${group}, and follows ${primary?.id ?? ''} of the group ${primary?.group ?? ''}`;
+    return primary ? [{ code: wrongGroup, node: id, message, remedy }] : [];
+  });
+}
+
 /** Whatever the nodes lead at this moment: by the time of its stop each of them may lead something. */
 export function leadObstacles(seen: readonly Seen[], { verbs }: Description): Obstacle[] {
   const offered = verbs.includes('drain');
@@ -106,12 +123,13 @@ export function leadObstacles(seen: readonly Seen[], { verbs }: Description): Ob
   ];
 }
 
-export const durabilityObstacles = ({ acknowledges, system }: Description): Obstacle[] =>
+export const durabilityObstacles = ({ acknowledges }: Description): Obstacle[] =>
   acknowledges === 'primary'
     ? [
         {
           code: 'ASYNCHRONOUS_STORE',
-          message: `${system} acknowledges a write before a replica has it: if a primary is lost by accident, its last writes are lost`,
+          message:
+            'a primary acknowledges a write before a replica has it: if it is lost by accident, its last writes are lost',
           remedy: 'Say that you know.',
           acceptAs: 'asynchronous-replication',
         },

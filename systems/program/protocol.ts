@@ -14,11 +14,14 @@ const Node = z.object({
   group: z.string().describe('Its shard: `group` of the cluster file.'),
 });
 
+const AcceptAs = Name.optional().describe('A name under which a run may accept it, such as no-persistence.');
+
 /** What the system says against a run, in its own words. */
 const Objection = z.strictObject({
   code: z.string().regex(/^[A-Z][A-Z0-9_]{2,60}$/, 'a code such as DISK_FULL'),
   message: Text.describe('What was seen.'),
   remedy: Text.describe('What to do.'),
+  acceptAs: AcceptAs,
 });
 
 /** An adapter answers with one of these; or with `{"refused": "why"}` where nothing was changed. */
@@ -106,7 +109,7 @@ export const answers = {
         .optional()
         .describe('All nodes of its list, with a vote or without. Needed to add and remove them.'),
       stop: z
-        .strictObject({ safe: z.boolean(), why: Text })
+        .strictObject({ safe: z.boolean(), why: Text, acceptAs: AcceptAs })
         .optional()
         .describe('Where there are no voters: whether clients could go on without this node.'),
       level: VersionText.optional().describe('The feature level that it behaves by.'),

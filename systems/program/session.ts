@@ -1,10 +1,13 @@
-import { type ClusterSpec, messageOf } from '../../core/index.js';
+import type { ClusterSpec, EffectContext, NodeId, Obstacle } from '../../core/index.js';
+import { messageOf, nodeSpec } from '../../core/index.js';
 import { closeAfterExit } from '../../machines/last-output.js';
-import { type AdapterDependencies, resolved, settingsOf } from './adapter.js';
+import { type AdapterDependencies, askAdapter, resolved, settingsOf } from './adapter.js';
+import type { Describe } from './describe.js';
+import { ownKeys } from './groups.js';
 import { sessionVerb } from './protocol.js';
 import { endGroup, keptWords, type ProgramCall, type Said, startProgram } from './run-program.js';
 
-export interface Session {
+interface Session {
   /** One question at a time. A process that has left one unanswered is ended: its late answer would be taken for the next one's. */
   readonly ask: (call: ProgramCall, signal: AbortSignal) => Promise<Said>;
   end(): void;
@@ -26,6 +29,38 @@ export function createSession({ secrets }: AdapterDependencies, cluster: Cluster
     },
     end: () => talk?.end('it is not needed any more'),
   };
+}
+
+/** A read that a process of its own answers, and a session does not: the probe would never write. What fails both ways is the node's. */
+export async function rehearseSession(
+  deps: AdapterDependencies,
+  describe: Describe,
+  cluster: ClusterSpec,
+  node: NodeId | undefined,
+  ctx: EffectContext,
+): Promise<Obstacle[]> {
+  if (node === undefined || !(await describe(cluster, ctx)).verbs.includes(sessionVerb)) return [];
+  const args = { prefix: `${ownKeys(cluster, nodeSpec(cluster, node).group)}canary`, stale: true };
+  const failure = async (by?: Session): Promise<string | undefined> => {
+    try {
+      await askAdapter(deps, cluster, node, 'read', args, { signal: ctx.signal, by: by?.ask });
+      return undefined;
+    } catch (error) {
+      ctx.signal.throwIfAborted();
+      return messageOf(error);
+    } finally {
+      by?.end();
+    }
+  };
+  const inSession = () => failure(createSession(deps, cluster));
+  // Twice: the machine may have stood still for the first.
+  const why =
+    (await inSession()) !== undefined && (await failure()) === undefined ? await inSession() : undefined;
+  const remedy =
+    'Let it print exactly one line for each question, and flush it; anything else goes to standard error.';
+  return why === undefined
+    ? []
+    : [{ code: 'REHEARSAL_FAILED', message: `the session of the adapter does not work: ${why}`, remedy }];
 }
 
 interface Talk {

@@ -1,7 +1,7 @@
 import type { DataSystem, SystemDependencies } from '../../core/index.js';
 import { RollgateError } from '../../core/index.js';
 import { settingsOf } from './adapter.js';
-import { createAttach } from './attach.js';
+import { createAttach, createKeepUpstream } from './attach.js';
 import { createSave } from './backup.js';
 import { createCompare } from './compare.js';
 import { createDescriptions, offersOf } from './describe.js';
@@ -13,6 +13,7 @@ import { type Look, observe } from './observe.js';
 import type { KnownProcesses } from './obstacles.js';
 import { createProbe } from './probe.js';
 import { createScratch } from './scratch.js';
+import { rehearseSession } from './session.js';
 import { createStorage } from './storage/facet.js';
 import { createTransfer } from './transfer.js';
 import { createVersionSwitch } from './version-switch.js';
@@ -35,6 +36,8 @@ export function createProgramSystem(deps: SystemDependencies): DataSystem {
     // It finds its primary by itself, or is attached once it answers.
     startAsReplica: () => Promise.resolve(),
     attach: createAttach(deps, describe, look),
+    keepUpstream: createKeepUpstream(deps, describe, look),
+    rehearse: (cluster, { nodes }, ctx) => rehearseSession(deps, describe, cluster, nodes[0], ctx),
     leadership: createLeadership(deps, describe),
     scratch: createScratch(deps, describe),
     settings: {

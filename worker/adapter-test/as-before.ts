@@ -22,7 +22,11 @@ export function notPutBack(
     broken.push(...nodes.flatMap((was) => worse(was, findNode(after, was.id), primaries, now) ?? []));
   }
   const all = [...broken, ...moved, ...(kept === undefined ? [] : [kept])].join('; ');
-  if (broken.length > 0) return fails(`not put back: ${all}`, 'Do it by hand.');
+  if (broken.length > 0)
+    return fails(
+      `not put back: ${all}`,
+      'Bring each group to the one primary that clients have written to, and let the others follow it.',
+    );
   return all === '' ? undefined : { kind: 'not-put-back', seen: all };
 }
 

@@ -140,11 +140,18 @@ export const deadNode: Check = {
     const { spare } = await trial.whole();
     const id = spare();
     trial.announce(`${id} is killed, and started again`);
+    // As a run does before it stops a node.
+    await trial.system.keepUpstream?.(trial.cluster, id, trial.ctx);
     await trial.kill(id);
     const found = await lookWithout(trial, id, 'dead');
     await trial.requireDown(id);
     if (found.kind !== 'holds') return found;
-    await trial.bringBack(id);
+    if (await trial.bringBack(id)) {
+      return fails(
+        `${id} came back as a second primary, which took writes until it was attached: those are lost`,
+        'Let attach and transfer keep the role for the next start; or let a node that has not been told refuse writes, and say serving: false.',
+      );
+    }
     let against = 'it is not seen';
     const isBack = await trial.until((view) => {
       const node = findNode(view, id);

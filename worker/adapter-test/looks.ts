@@ -1,6 +1,6 @@
 import { follows, healthy } from '../../core/gates/facts.js';
 import type { NodeView, Observed } from '../../core/index.js';
-import { findNode, nodesOf, nodeSpec, otherServer, valueOf } from '../../core/index.js';
+import { findNode, nodesOf, nodeSpec, otherServer, valueOf, wrongGroup } from '../../core/index.js';
 import { type Check, fails, holds } from './check.js';
 
 const notForged = 'Let the adapter say what the node itself says now, and nothing that it remembers.';
@@ -10,6 +10,8 @@ export const answersFit: Check = {
   claim: 'every node answers in time, and says what a run needs to know',
   async run({ look, patience }) {
     const { view, ms } = await look();
+    const misplaced = view.obstacles.find((o) => o.code === wrongGroup);
+    if (misplaced) return fails(misplaced.message, misplaced.remedy);
     const missing = nodesOf(view).flatMap((node) =>
       Object.entries(neededOf(node)).flatMap(([fact, { kind, ...of }]) =>
         kind === 'unknown' && 'reason' in of ? [`${node.id}: ${fact} is unknown: ${of.reason}`] : [],
@@ -19,7 +21,10 @@ export const answersFit: Check = {
     const [first] = missing;
     if (first !== undefined) {
       const more = missing.length === 1 ? '' : ` (and ${missing.length - 1} more facts)`;
-      return fails(`${first}${more}`, 'Ask the adapter by hand as the message says, and correct its answer.');
+      return fails(
+        `${first}${more}`,
+        'Mend what is said there: in the adapter, in its settings and secrets, or on the node.',
+      );
     }
     if (ms > patience.look) return fails(`a look took ${ms} ms`, `Answer within ${patience.look} ms.`);
     return holds(`${nodesOf(view).map(inShort).join(', ')}; in ${ms} ms`);

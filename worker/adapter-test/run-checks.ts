@@ -80,7 +80,7 @@ export async function runChecks(options: RunChecks): Promise<readonly Tried[]> {
       );
       if (check.breaks !== undefined && !breakNodes)
         tell(check, notTried(`needs --break-nodes: ${check.breaks}`));
-      else if (first) tell(check, blocked(`"${first.name}" does not hold`, 'See there.'));
+      else if (first) tell(check, blocked(`"${first.name}" does not hold`, ''));
       else {
         // Until here there were only looks.
         if (check === writes) before = (await trial.look()).view;
@@ -93,7 +93,7 @@ export async function runChecks(options: RunChecks): Promise<readonly Tried[]> {
     await putBack();
     for (const node of cluster.nodes)
       trial.undoLater(`let runs work on ${node.id} again`, (by) => host(node).release(node, runId, by));
-    trial.undoLater('remove the canaries', (by) => system.scratch.drop(cluster, by));
+    if (before ?? isBroken) trial.undoLater('remove the canaries', (by) => system.scratch.drop(cluster, by));
     await putBack();
     const left =
       before && (await leftBehind(options, before, { ...ctx, signal: new AbortController().signal }));

@@ -55,8 +55,11 @@ export interface Trial extends Tested {
   freeze(node: NodeId): Promise<void>;
   /** SIGKILL to all processes of a node. */
   kill(node: NodeId): Promise<void>;
-  /** Let it go on, or start it; and tell it whom to follow, where it must be told. Idempotent. */
-  bringBack(node: NodeId, by?: EffectContext): Promise<void>;
+  /**
+   * Let it go on, or start it; and tell it whom to follow, where it must be told. Idempotent.
+   * @returns whether it took writes until then, beside the primary
+   */
+  bringBack(node: NodeId, by?: EffectContext): Promise<boolean>;
   /** @throws Unfit when a node that was killed runs again */
   requireDown(node: NodeId): Promise<void>;
   /** Noted before something is changed; idempotent. */
@@ -110,7 +113,7 @@ export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoA
     const found = await status(node, ctx);
     if (found.kind !== 'running')
       throw new Unfit(`the host of ${node} does not know its process`, 'Bring the cluster to health first.');
-    undoLater(`bring ${node} back`, (by) => bringBack(node, by));
+    undoLater(`bring ${node} back`, async (by) => void (await bringBack(node, by)));
     await signalNode(at(node).on, at(node).spec, found.pid, name, ctx);
   };
   const bringBack: Trial['bringBack'] = async (node, by = ctx) => {
@@ -118,14 +121,20 @@ export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoA
     const found = await on.status(spec, launch, by);
     if (found.kind === 'running') await signalNode(on, spec, found.pid, 'CONT', by);
     else await on.start(spec, launch, by);
-    if (!system.attach || (await offersOf(system, cluster, by)).attaches !== true) return;
+    if (!system.attach || (await offersOf(system, cluster, by)).attaches !== true) return false;
     const end = performance.now() + patience.recovery;
-    while (
-      findNode(await system.observe(cluster, by), node)?.reachable.kind !== 'known' &&
-      performance.now() < end
-    )
+    let seen = findNode(await system.observe(cluster, by), node);
+    while (seen?.reachable.kind !== 'known' && performance.now() < end) {
       await sleep(patience.poll, undefined, { signal: by.signal });
-    await system.attach(cluster, spec.group, [node], by);
+      seen = findNode(await system.observe(cluster, by), node);
+    }
+    const told = await system.attach(cluster, spec.group, [node], by);
+    return (
+      told.some((t) => t.node === node) &&
+      seen !== undefined &&
+      valueOf(seen.role) === 'primary' &&
+      !healthy(seen)
+    );
   };
   const requireDown: Trial['requireDown'] = async (node) => {
     if ((await status(node, ctx)).kind === 'stopped') return;

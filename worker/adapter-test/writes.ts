@@ -84,7 +84,10 @@ export const ledger: Check = {
       return fails(`${lost} of ${count('acknowledged')} acknowledged writes are not there`, doneMeansDone);
     if (risen > 0) return fails(`${risen} writes are there that were refused`, doneMeansDone);
     if (count('acknowledged') === 0)
-      return fails(`no write was acknowledged: ${reason}`, 'Remove the cause.');
+      return fails(
+        `no write was acknowledged: ${reason}`,
+        'Remove the cause. A session prints exactly one line for each question; anything else goes to standard error.',
+      );
     return holds(`${count('acknowledged')} acknowledged, none lost`);
   },
 };

@@ -31,7 +31,7 @@ function testCommand(cli: Cli): Command {
     .addOption(fileOption('file with a Cluster').makeOptionMandatory())
     .option(
       '--break-nodes',
-      'also freeze and kill nodes, one at a time, and move the primary; everything is put back',
+      'also freeze and kill nodes, one at a time, and move the primary; it says what it could not put back',
     )
     .action(
       cli.action(

@@ -110,6 +110,7 @@ export function notesOf(
     ...asideNotes(input),
     ...slowNotes(input),
     ...durabilityNotes(input),
+    ...startNotes(input),
     ...acceptNotes(input, changes),
   ];
 }
@@ -215,6 +216,16 @@ function durabilityNotes({ view, capabilities }: PlanInput): string[] {
       (g) =>
         `group ${g.id} acknowledges writes on its primary alone: a crash of it, by whatever cause, loses what no replica has${safe}`,
     );
+}
+
+/** Where nobody votes and rollgate cannot make a node a replica before its start, nothing keeps it from leading itself. */
+function startNotes({ view, capabilities: { switchover, attaches } }: PlanInput): string[] {
+  if (switchover !== 'transfer' || !view.groups.some((g) => valueOf(g.durability) === 'asynchronous'))
+    return [];
+  const until = attaches ? 'until it is told to follow' : 'and nothing here tells it to follow';
+  return [
+    `a node that starts as a primary of its own takes writes, ${until}; they are lost, and the probe need not see them: rollgate adapter test --break-nodes shows how nodes start`,
+  ];
 }
 
 function acceptNotes(input: PlanInput, changes: readonly PlanNode[]): string[] {

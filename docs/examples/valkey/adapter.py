@@ -71,10 +71,6 @@ def in_file(question, address, hostname=''):
     return None
 
 
-def accepted(question, name):
-    return name in question['parameters'].get('accept', [])
-
-
 # ---- observe
 
 
@@ -133,7 +129,7 @@ def observe(question):
         *of_node(question, cluster, info, migrations, lacking),
         *(of_settings(question, cluster, settings) if settings else ()),
     ]
-    answer['obstacles'] = [{'code': code, 'message': seen[:2000], 'remedy': do} for code, seen, do in found]
+    answer['obstacles'] = [dict(zip(('code', 'message', 'remedy', 'acceptAs'), (code, seen[:2000], *rest))) for code, seen, *rest in found]
     return answer
 
 
@@ -164,15 +160,14 @@ def stop_safety(question, cluster, theirs, least):
         remain = max(0, len(good) - 1)  # one of them takes over
     else:  # one whose address is not that of the file may be this node
         remain = len(good) - (me in good or None in good)
-    needed = max(least, 0 if accepted(question, 'sole-replica-down') else 1)
     why = f'without {me["id"]} the primary of its shard has {remain} replica{"s" * (remain != 1)} in sync'
     if cluster.me.leads and not good:
         return {'safe': False, 'why': f'no replica of {me["id"]} is in sync'}
     if remain < least:
-        why += f', and refuses writes with fewer than {least} (min-replicas-to-write)'
-    elif remain < needed:
-        why += ', so no copy of it exists meanwhile; add a replica, or sole-replica-down to parameters.accept'
-    return {'safe': remain >= needed, 'why': why}
+        return {'safe': False, 'why': f'{why}, and refuses writes with fewer than {least} (min-replicas-to-write)'}
+    if remain == 0:
+        return {'safe': False, 'why': f'{why}, so no copy of it exists meanwhile', 'acceptAs': 'sole-replica-down'}
+    return {'safe': True, 'why': why}
 
 
 # Obstacles hold every shard. None of them is a replica that is down: the run itself does that.
@@ -215,11 +210,12 @@ def of_node(question, cluster, info, migrations, lacking):
 
 def of_settings(question, cluster, settings):
     me = question['node']['id']
-    if settings['appendonly'] == 'no' and not settings['save'] and not accepted(question, 'no-persistence'):
+    if settings['appendonly'] == 'no' and not settings['save']:
         yield (
             'NO_PERSISTENCE',
             f'{me} keeps nothing on disk: if it crashes as a primary and is started again before a failover, it is empty, and its replicas copy that',
-            'Set appendonly or save; for a cache that may be emptied, add no-persistence to parameters.accept.',
+            'Set appendonly or save, unless it is a cache that may be emptied.',
+            'no-persistence',
         )
     # A replica leaves for a primary that has lost its last one, if its own keeps enough.
     if settings['cluster-allow-replica-migration'] == 'yes' and cluster.primary and not cluster.me.leads:

@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """rollgate's adapter for one primary of Valkey or Redis with replicas: no cluster mode, no Sentinel. It needs resp.py beside it.
 
-The servers have neither an id of their group nor an epoch, so both are kept in a key that is replicated. Make it once, on the primary:
+The servers have neither an id of their group nor an epoch, so both are kept in a key that is replicated. Make it once, on the primary of each shard:
 
     valkey-cli HSET rollgate:group id "$(uuidgen)" epoch 1
 
-The nodes need persistence, or they lose that key with each start. The addresses of the cluster file are those by which the nodes reach
-each other. Where clients go after a move is for `routing` in the cluster file to say.
+The nodes need persistence, or they lose that key with each start. Each change of a role is kept by CONFIG REWRITE, so they must be allowed
+to write their configuration file, and nothing may put a former `replicaof` back. The addresses of the cluster file are those by which the
+nodes reach each other. Where clients go after a move is for `routing` in the cluster file to say.
 """
 import time
 
@@ -47,6 +48,9 @@ def observe(question):
     if info['aof_enabled'] == '0' and node.call('CONFIG', 'GET', 'save')[1] == '':
         message = f'{question["node"]["id"]} saves nothing, and would start empty'
         answer['obstacles'].append({'code': 'NO_PERSISTENCE', 'message': message, 'remedy': 'Set appendonly or save.'})
+    if not info['config_file']:
+        message = f'{question["node"]["id"]} has no configuration file to keep its role in, and would start as a second primary'
+        answer['obstacles'].append({'code': 'NO_CONFIG_FILE', 'message': message, 'remedy': 'Start it with one that it may write.'})
     primary = info
     if address := upstream(info):
         answer['follows'] = next((n['id'] for n in question['cluster']['nodes'] if n['address'] == address), address)
@@ -60,6 +64,8 @@ def observe(question):
     # The primary stops after it has moved, as one of the replicas.
     others = online - (1 if answer['inSync'] else 0)
     answer['stop'] = {'safe': others > 0, 'why': f'without it the primary has {max(0, others)} replicas in sync'}
+    if answer['role'] == 'replica' or online:
+        answer['stop']['acceptAs'] = 'sole-replica-down'
     return answer
 
 
@@ -110,7 +116,9 @@ def follow(node, address):
 
 
 def attach(question):
-    follow(connect(question['node']['address']), question['at'])
+    node = connect(question['node']['address'])
+    follow(node, question['at'])
+    node.call('CONFIG', 'REWRITE')
     return {}
 
 
@@ -121,7 +129,7 @@ def transfer(question):
         old, new = connect(here), connect(there)
         old_follows, new_follows = upstream(old.info('replication')), upstream(new.info('replication'))
     if new_follows is None and old_follows == there:
-        return {}
+        return keep_roles(new, old)
     if new_follows != here or old_follows not in (None, there):
         raise Refused(f'{question["to"]} follows {new_follows or "no node"}, and {here} follows {old_follows or "no node"}')
     try:
@@ -140,6 +148,13 @@ def transfer(question):
         new.pipeline([['REPLICAOF', 'NO', 'ONE'], ['HINCRBY', GROUP, 'epoch', 1]])  # promote
     finally:
         old.call('CLIENT', 'UNPAUSE')  # release: writes that have waited are refused now, and go to the new primary
+    return keep_roles(new, old)
+
+
+def keep_roles(*nodes):
+    """Else the new primary would start as a replica of its own replica, and the old one as a second primary."""
+    for node in nodes:
+        node.call('CONFIG', 'REWRITE')
     return {}
 
 

@@ -76,3 +76,15 @@ verbs['describe'] = lambda q: describe(q) | {'verbs': ['observe', 'write', 'read
     seen: 'the keys below rollgate/ stay, because the adapter has no verb erase',
   });
 });
+
+test('R-OWN-2: one whose nodes start as a second primary fails, and the node follows again', async () => {
+  const forgetful = await replicationWith(
+    valkey,
+    `verbs['attach'] = lambda q: follow(connect(q['node']['address']), q['at']) or {}
+verbs['describe'] = lambda q: describe(q) | {'verbs': ['observe', 'write', 'read', 'erase', 'attach']}`,
+  );
+  const tried = await tryOn(forgetful);
+  expect(named(tried, 'fails', 'blocked'), JSON.stringify(tried, undefined, 1)).toEqual(['dead-node']);
+  expect(tried.find((t) => t.name === 'dead-node')?.seen).toContain('n3 came back as a second primary');
+  expect(await valkey.info('n3', 'role')).toBe('slave');
+});

@@ -90,8 +90,7 @@ describe('R-OWN-1: the adapter for Valkey Cluster', () => {
     try {
       await until('a2 may not stop', async () => (await observe('a2')).stop?.safe === false);
       expect((await observe('a1')).stop?.safe).toBe(false);
-      const accepting = withSettings({ parameters: { accept: ['sole-replica-down'] } });
-      expect((await observe('a2', accepting)).stop?.safe).toBe(true);
+      expect((await observe('a2')).stop?.acceptAs).toBe('sole-replica-down');
       expect(await codes('a2')).toEqual([]);
     } finally {
       await sample.signal('a3', 'SIGCONT');
@@ -158,7 +157,7 @@ describe('R-OWN-1: the adapter for Valkey Cluster', () => {
   it('names a node without persistence, unless that is accepted', async () => {
     await configured('b2', { appendonly: 'no', save: '' }, async () => {
       expect(await codes('b2')).toEqual(['NO_PERSISTENCE']);
-      expect(await codes('b2', withSettings({ parameters: { accept: ['no-persistence'] } }))).toEqual([]);
+      expect((await observe('b2')).obstacles[0]?.acceptAs).toBe('no-persistence');
     });
   });
 

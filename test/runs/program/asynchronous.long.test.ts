@@ -5,7 +5,7 @@ import { runOn } from '../../../lab/scenario/run.js';
 import { toldOf } from '../../machines/upgrade.js';
 import { createValkeyReplication } from '../../support/valkey-replication.js';
 
-it('R-OWN-1: a Valkey whose replicas forget their primary goes a version up and back, and loses no write', async () => {
+it('R-OWN-1: a Valkey whose replicas have to be told of their primary goes a version up and back, and loses no write', async () => {
   const { state } = await runOn(
     {
       make: createValkeyReplication,
@@ -15,7 +15,9 @@ it('R-OWN-1: a Valkey whose replicas forget their primary goes a version up and 
           ...{ probe: { writers: 4, interval: '10ms' }, approvals: { before: ['finish'] } },
         };
         const { refusals } = await client.plan(cluster, RollingUpgradeSpec.parse(fields));
-        expect(refusals).toMatchObject([{ code: 'ASYNCHRONOUS_STORE', acceptAs: 'asynchronous-replication' }]);
+        expect(refusals).toMatchObject([
+          { code: 'ASYNCHRONOUS_STORE', acceptAs: 'asynchronous-replication' },
+        ]);
         const upgrade = RollingUpgradeSpec.parse({ ...fields, accept: ['asynchronous-replication'] });
         return client.start({ cluster, upgrade });
       },
@@ -31,12 +33,15 @@ it('R-OWN-1: a Valkey whose replicas forget their primary goes a version up and 
         for (const { id } of cluster.nodes) expect(await sample.version(id)).toBe('9.0.3');
         expect(await sample.info('n1', 'connected_slaves')).toBe('2');
         expect(await sample.call('n1', 'KEYS', '*')).toBe('rollgate:group');
+        await sample.node('n1', 'stop');
+        await sample.node('n1', 'start');
+        await expect.poll(() => sample.info('n1', 'role'), { timeout: 60_000 }).toBe('master');
       },
     },
   );
   expect(state.switchovers.map((s) => s.result)).toEqual(['done', 'done']);
   expect(state.writes).toMatchObject({ lost: 0, resurrected: 0 });
   expect(state.writes?.acknowledged).toBeGreaterThan(100);
-  // Six starts, and the replica that stood by in each move.
-  expect(state.timeline.filter((e) => e.text.includes('was told to follow'))).toHaveLength(8);
+  // The replica that stood by in each move. No node has started as a second primary, though none had `replicaof` in its file.
+  expect(state.timeline.filter((e) => e.text.includes('was told to follow'))).toHaveLength(2);
 });

@@ -9,13 +9,15 @@ it('R-OWN-1, R-PROOF-2: two shards of Valkey Cluster go from 9.0 to 9.1, each wi
     {
       make: (where) => createValkeyCluster({ ...where, shards: 2, nodesEach: 2 }),
       start: (client, cluster) =>
-        client.start({ cluster, upgrade: valkeyUpgrade(cluster, { probe: { writers: 4 } }) }),
+        client.start({
+          cluster,
+          upgrade: valkeyUpgrade(cluster, {
+            probe: { writers: 4 },
+            accept: ['asynchronous-replication', 'sole-replica-down'],
+          }),
+        }),
     },
     {
-      before: ({ cluster }) => ({
-        ...cluster,
-        settings: { ...cluster.settings, parameters: { accept: ['sole-replica-down'] } },
-      }),
       after: (context, { state }) => expectRolled(context, state, '9.1.0'),
     },
   );

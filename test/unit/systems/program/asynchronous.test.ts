@@ -84,6 +84,43 @@ describe('R-OWN-3: what is seen of shards without a shared log', () => {
     expect((await system.observe(cluster, ctx)).groups[0]?.primaries).toEqual(['a2', 'a1']);
   });
 
+  it.each([
+    [
+      'a node follows the primary of another',
+      { a1: primary(1), b1: replica('a1', 1) },
+      'b1 is in the group b, and follows a1 of the group a',
+    ],
+    [
+      'two shards are in one',
+      {
+        a1: primary(1),
+        a2: replica('a1', 1),
+        a3: primary(2, { cluster: 'b' }),
+        a4: replica('a3', 2, { cluster: 'b' }),
+      },
+      'a1 and a3 lead different shards, and are in one group',
+    ],
+  ])('the groups of the cluster file are wrong where %s', async (_, said, message) => {
+    const { system, cluster } = given(said);
+    expect((await system.observe(cluster, ctx)).obstacles[0]).toMatchObject({ code: 'WRONG_GROUP', message });
+  });
+
+  it('a stop that is not safe passes where a run accepts the name that the adapter gives it', async () => {
+    const stop = { safe: false, why: 'no copy is left', acceptAs: 'sole-replica-down' };
+    const { judge } = given({ a1: primary(1), a2: replica('a1', 1, { stop }) });
+    const verdictWith = async (acceptedWindows: string[]) =>
+      (await judge({ gate: 'quorum-without-node', node: 'a2', acceptedWindows }))?.verdict;
+    expect([await verdictWith([]), await verdictWith(['sole-replica-down'])]).toEqual(['hold', 'pass']);
+  });
+
+  it('a session that talks is found when the plan is made', async () => {
+    const changes = `[ $1 != session ] || { read -r line; echo DEBUG; }; echo '{"entries":[]}'`;
+    const { system, cluster } = given({ a1: primary(1) }, { verbs: ['session'], changes });
+    expect(await system.rehearse?.(cluster, { nodes: ['a1'], versions: [] }, ctx)).toMatchObject([
+      { code: 'REHEARSAL_FAILED', remedy: expect.stringContaining('exactly one line') as string },
+    ]);
+  });
+
   it('an answer with neither a position nor inSync is none', async () => {
     const { judge } = given({ a1: { role: 'primary', epoch: 1 } });
     expect(await judge({ gate: 'node-healthy', node: 'a1' })).toMatchObject({
