@@ -96,13 +96,26 @@ export async function startTrain(
     async histories() {
       const all: History[] = [];
       for (let runId: string | null | undefined = handle.firstExecutionRunId; runId;) {
-        const history: History = await client.workflow.getHandle(handle.workflowId, runId).fetchHistory();
+        const history: History = await historyOf(client, handle.workflowId, runId);
         all.push(history);
         runId = history.events?.at(-1)?.workflowExecutionContinuedAsNewEventAttributes?.newExecutionRunId;
       }
       return all;
     },
   };
+}
+
+/** In small pages: those of `fetchHistory` may have more than the 4 MiB that a client takes. */
+async function historyOf(client: Client, workflowId: string, runId: string): Promise<History> {
+  const ask = { namespace: client.options.namespace, execution: { workflowId, runId }, maximumPageSize: 16 };
+  const events: NonNullable<History['events']> = [];
+  let nextPageToken: Uint8Array | undefined;
+  do {
+    const page = await client.workflowService.getWorkflowExecutionHistory({ ...ask, nextPageToken });
+    events.push(...(page.history?.events ?? []));
+    ({ nextPageToken } = page);
+  } while (nextPageToken.length > 0);
+  return { events };
 }
 
 export const statusesOf = (train: Train): string[] =>
