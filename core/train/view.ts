@@ -57,18 +57,18 @@ export function viewOfTrain(train: Train, { all = false }: { readonly all?: bool
     { kind: 'lines', lines: waitsOf(train).flatMap(waitLines) },
     {
       kind: 'table',
-      head: ['wave', 'clusters', 'so far', 'state'],
-      rows: spec.waves.map((wave, i) => {
+      head: ['wave', 'clusters', 'done', 'state'],
+      rows: spec.waves.map((wave) => {
         const members = clusters.filter((c) => c.wave === wave.name);
         const { text, tone } = waveState(train, wave, members);
         return {
           cells: [
-            `${i + 1} ${wave.name}`,
+            wave.name,
             some(
               members.map((c) => c.name),
               2,
             ),
-            waveTally(members),
+            waveTally(members).replace(' done', ''),
             text,
           ],
           tone,
@@ -163,6 +163,22 @@ export function headline({ spec, progress, wanted }: Train): string {
   const number = spec.waves.findIndex((w) => w.name === wave) + 1;
   const where = number === 0 ? '' : ` in wave ${number} of ${spec.waves.length} (${wave ?? ''})`;
   return `${status.charAt(0).toUpperCase()}${status.slice(1)}${where}`;
+}
+
+const briefWords: Readonly<Partial<Record<TrainWait['kind'], string>>> = {
+  ...{ halt: 'a person', pause: 'a person', person: 'a person', approval: 'an approval' },
+  ...{ soak: 'the end of a soak', window: 'the window', metric: 'a metric', busy: 'another run' },
+};
+
+/** One line for the first page of the Temporal UI. It has no text of users: Temporal refuses a summary of more than 400 bytes. */
+export function briefOf(train: Train): string {
+  const { status, wave, waits } = train.progress;
+  const { clusters } = train.fleet;
+  const done = clusters.filter((c) => ['done', 'already'].includes(progressIn(train, c.name).status)).length;
+  const number = train.spec.waves.findIndex((w) => w.name === wave) + 1;
+  const where = number === 0 ? '' : ` in wave ${number} of ${train.spec.waves.length}`;
+  const [what] = waits.flatMap(({ kind }) => briefWords[kind] ?? []);
+  return `${status}${where}, ${done} of ${counted(clusters.length, 'cluster')} upgraded${what === undefined ? '' : `: waits for ${what}`}`;
 }
 
 const waitWords: Readonly<Record<TrainWait['kind'], string>> = {

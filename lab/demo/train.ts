@@ -38,7 +38,7 @@ const fleet: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 /** Its file names a 17.10 that lacks a library. */
 const broken = 'users';
 
-/** How long the demo's operator reads before he answers, ms. */
+/** How long the demo's operator reads before answering, ms. */
 const readingMs = 8000;
 
 /** A day of the demo: so long open, then so long closed, ms. */
@@ -53,9 +53,14 @@ function trainDocument(now: number): object {
   const waves = [
     { name: 'canary', clusters: { env: 'staging' }, soak: '10s' },
     { name: 'small', clusters: { tier: '3' }, atOnce: 2 },
-    { name: 'rest', clusters: 'others', atOnce: 2, apart: ['product'], approval: true },
+    { name: 'critical', clusters: 'others', atOnce: 2, apart: ['product'], approval: true },
   ];
-  const upgrade = { soak: '1s', onFailure: 'rollback', accept: ['asynchronous-replication'], timeouts: { start: '20s' } };
+  const upgrade = {
+    soak: '1s',
+    onFailure: 'rollback',
+    accept: ['asynchronous-replication'],
+    timeouts: { start: '20s' },
+  };
   return {
     apiVersion,
     kind: 'ReleaseTrain',

@@ -14,6 +14,7 @@ import type { TrainActivities } from '../../core/ports/train.js';
 import type { ActionOutcome, Train, TrainAction, TrainDecision } from '../../core/train/state.js';
 import type { TrainInput, TrainState } from '../../core/train/state.js';
 import { newTrain, takeDecision, takeOutcome } from '../../core/train/state.js';
+import { briefOf } from '../../core/train/view.js';
 import { now } from '../engine/failure.js';
 import { installTrainControls, type Loop, shown, showTrain } from './controls.js';
 
@@ -96,7 +97,7 @@ async function nextDecision(state: TrainState, loop: Loop): Promise<TrainDecisio
   loop.watching = new CancellationScope();
   try {
     const decision = await loop.watching.run(() =>
-      watchTrain.executeWithOptions({ summary: 'look at runs, clock and metrics' }, [input]),
+      watchTrain.executeWithOptions({ summary: briefOf(state) }, [input]),
     );
     return isSame() ? decision : undefined;
   } catch (error) {

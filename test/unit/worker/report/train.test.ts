@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { Train } from '../../../../core/train/state.js';
-import { viewOfTrain } from '../../../../core/train/view.js';
+import { briefOf, viewOfTrain } from '../../../../core/train/view.js';
 import { renderTrainHtml } from '../../../../worker/report/html/train/page.js';
 import { markdownOf } from '../../../../workflows/engine/publish.js';
 import { trains, trainStates } from '../../../support/client/train-states.js';
@@ -50,6 +50,14 @@ describe('R-PROOF-1: the page of a train', () => {
       '\\<script>alert(1)\\</script> \\[a\\](http://b.example) \\*c\\* \\`d\\` \\| \\_e\\_',
     );
     expect(markdown).not.toMatch(/(?<!\\)[<[]/);
+  });
+
+  test('the first page of the Temporal UI has one line, without their words', () => {
+    expect([trains.closed, trains.halted, trains.asking].map(briefOf)).toEqual([
+      'waiting in wave 1 of 3, 0 of 6 clusters upgraded: waits for the window',
+      'halted in wave 2 of 3, 2 of 6 clusters upgraded: waits for a person',
+      'waiting in wave 3 of 3, 3 of 6 clusters upgraded: waits for an approval',
+    ]);
   });
 
   test('of 300 clusters it shows at first only those that need a look', () => {
