@@ -20,7 +20,7 @@ import {
 import { packTrain } from '../../../worker/train/packs.js';
 
 /** What people and servers say may be anything. */
-export const hostile = '<script>alert(1)</script> [a](http://b.example) *c* `d` | _e_ \u001b[2J';
+const hostile = '<script>alert(1)</script> [a](http://b.example) *c* `d` | _e_ \u001b[2J';
 
 const minuteMs = 60_000;
 const digest = (text: string): string => createHash('sha256').update(text).digest('hex');

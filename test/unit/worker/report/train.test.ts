@@ -18,7 +18,7 @@ describe('R-PROOF-1: the page of a train', () => {
     );
     expect(titles).toEqual(
       expect.arrayContaining([
-        'window closed, 2027-01-11 20:00:00 – 2027-01-12 09:00:00, 13 h 0 min',
+        'waits for window, 2027-01-11 20:00:00 – 2027-01-12 09:00:00, 13 h 0 min',
         'wave 1: canary: soak, 2027-01-12 09:20:00 – 11:20:00, 2 h 0 min',
         'db-2: failed, 2027-01-12 11:40:00 – 12:00:00, 20 min 0 s',
         'halted, 2027-01-12 12:00:00 – 13:10:00, 1 h 10 min',

@@ -22,7 +22,7 @@ const words: Readonly<Record<Bar['kind'], string>> = {
   ...{
     pause: 'paused',
     approval: 'approval wanted',
-    window: 'window closed',
+    window: 'waits for window',
     metric: 'metric not fine',
     soak: 'soak',
   },
