@@ -53,7 +53,7 @@ export const createKeepUpstream =
  * The nodes that answer and follow another one than the primary, or none. A node that is attached loses what it alone has: so one
  * that says it is a primary is among them only where it was just started, and nobody is while some node has seen a later epoch.
  */
-function strays(
+export function strays(
   { primaries, nodes }: GroupView,
   started: readonly NodeId[],
 ): { primary: NodeId; nodes: NodeId[] } | undefined {
