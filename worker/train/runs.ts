@@ -70,13 +70,14 @@ export function createTrainRuns(temporal: Temporal): TrainRuns {
   /** A list that has the latest run has those before it. */
   const listed = async (latest: WorkflowExecutionDescription, mark: RunMark, from: number) => {
     const query = `WorkflowId = '${latest.workflowId}' AND StartTime >= '${new Date(from).toISOString()}'`;
-    for (const until = Date.now() + listLagMs; Date.now() < until; await delay(250)) {
+    for (const until = Date.now() + listLagMs; Date.now() < until;) {
       let isCurrent = false;
       for await (const run of client.workflow.list({ query })) {
         if (isMarked(run, mark)) return run.runId;
         isCurrent ||= run.runId === latest.runId;
       }
       if (isCurrent) return undefined;
+      await delay(250);
     }
     throw new Error(
       `Temporal's list lacks the latest run of ${latest.workflowId}, and so perhaps one before it`,

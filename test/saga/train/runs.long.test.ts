@@ -113,14 +113,15 @@ describe('R-TRAIN-1: a train finds its runs, and starts none twice', () => {
   }) => {
     const [terminated, deleted, later] = [stage.cluster('1.1'), stage.cluster('1.1'), stage.cluster('1.1')];
     const looks = [terminated.holdLooks(), deleted.holdLooks()];
-    let away: ReturnType<typeof barrier> | undefined;
+    const away = barrier();
+    let isAway = false;
     const fields = { waves: [{ clusters: 'others', atOnce: 2 }], lookEvery: '10m' };
     const train = await stage.start([terminated, deleted, later], fields, {
-      around: async (_, next) => (await away?.pass(), next()),
+      around: async (_, next) => (isAway && (await away.pass()), next()),
     });
     await train.until(are('running', 'running', 'pending'));
     // The watch that may look once more is cancelled, and the next one does not begin.
-    away = barrier();
+    isAway = true;
     const updated = train.update({ lookEvery: '200ms' });
     await away.reached;
     await run(terminated).terminate();
