@@ -164,7 +164,7 @@ export async function runOn<S extends Sample>(
       until: (what, holds) => until(handle, what, holds, () => failure),
     };
     await steps.during?.(context);
-    await until(handle, 'the run has ended', isOver, () => failure);
+    await until(handle, 'the run has ended', isOver, () => failure, steps.faults?.length);
     // The outcome stands before the last effect, the report, has been written.
     const state = await handle.result();
     const result: ScenarioResult = {
@@ -196,14 +196,17 @@ const endOf = (state: RunState): string => {
 };
 
 const patience = 600_000;
+/** For a worker to die and another to start, on a busy machine. */
+const perFault = 20_000;
 
 async function until(
   handle: RunHandle,
   what: string,
   holds: (state: RunState) => boolean,
   failed: () => string | undefined,
+  faults = 0,
 ): Promise<RunState> {
-  const deadline = Date.now() + patience;
+  const deadline = Date.now() + patience + faults * perFault;
   let last: RunState | undefined;
   for (;;) {
     last = (await statusOrNothing(handle)) ?? last;
