@@ -115,7 +115,7 @@ export async function act(
       const seen = await runs.look(ask, mark);
       if (seen.kind !== 'none') return seen;
       if (ports.now() >= Date.parse(notAfter)) return { kind: 'late' };
-      const runId = await runs.start(inputOf(cluster, isApproved), mark);
+      const runId = await runs.start(inputOf(cluster, isApproved), mark, Date.parse(notAfter));
       if (runId !== undefined)
         return { kind: 'started', runId, startedAt: new Date(ports.now()).toISOString() };
       const first = await runs.look(ask, mark);

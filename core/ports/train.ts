@@ -19,7 +19,7 @@ export interface TrainRuns {
   /** @throws where Temporal does not say it */
   look(ask: RunAsk, mark: RunMark): Promise<SeenRun>;
   /** @returns the id of the run; `undefined`: the cluster has one in progress */
-  start(input: RunInput, mark: RunMark): Promise<string | undefined>;
+  start(input: RunInput, mark: RunMark, notAfter: number): Promise<string | undefined>;
   /** Reaches this run and no later one. A run that is over, or ends, needs nothing. @throws where it is not known to have arrived */
   steer(
     cluster: string,

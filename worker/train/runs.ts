@@ -103,7 +103,7 @@ export function createTrainRuns(temporal: Temporal): TrainRuns {
         return ours ? seen(client, ours) : other;
       }),
 
-    async start(input, mark) {
+    async start(input, mark, notAfter) {
       const { cluster } = input;
       const { workflow, start } = kindOfSpec(input);
       const { target, aim, memo } = start(input);
@@ -117,7 +117,8 @@ export function createTrainRuns(temporal: Temporal): TrainRuns {
       };
       const without = missing.some((name) => name !== trainAttribute);
       try {
-        const handle = await inTime(() =>
+        // Also a worker that has stood still since it looked at its clock starts nothing late.
+        const handle = await connection.withDeadline(Math.min(notAfter, Date.now() + answerMs), () =>
           client.workflow.start(workflow, {
             ...{ workflowId: workflowIdOf(cluster.name), taskQueue, args: [input] },
             ...{ workflowIdConflictPolicy: 'FAIL', workflowIdReusePolicy: 'ALLOW_DUPLICATE' },

@@ -91,7 +91,7 @@ export function foresee(turn: Turn): void {
   const late = [...runs].filter(([, { to }]) => to > deadline).map(([name]) => name);
   const minute = Math.ceil(endsAt / 60_000) * 60_000;
   const ends = Number.isFinite(endsAt)
-    ? `if nothing holds it up, it ends about ${told(turn, minute)}`
+    ? `if people answer at once and nothing fails, it ends about ${told(turn, minute)}`
     : 'some clusters have no window within a year';
   const misses =
     late.length === 0

@@ -103,7 +103,7 @@ function ask(turn: Turn, { name: wave }: WaveSpec, clusters: readonly string[]):
   const before = train.progress.approval;
   progress.approval = { wave, hash, clusters, since: before?.hash === hash ? before.since : turn.at };
   const risks = [...new Set(terms.flatMap((t) => t.risks ?? []))];
-  const text = `the wave ${wave} needs an approval: ${some(clusters)} from ${some([...new Set(terms.map((t) => t.from))])} to ${train.spec.to}${risks.length === 0 ? '' : `, with ${risks.join(', ')}`}`;
+  const text = `the wave ${wave} needs an approval: ${some(clusters)} from ${some([...new Set(terms.map((t) => t.from))])} to ${train.spec.to}${risks.length === 0 ? '' : `, which accepts ${risks.length === 1 ? 'a risk' : 'risks'}: ${risks.join(', ')}`}`;
   const commands = [`rollgate train approve ${train.spec.name} --wave ${wave} --plan-hash ${hash}`];
   progress.waits.push({ kind: 'approval', text, commands });
   if (before?.hash === hash) return;

@@ -18,7 +18,7 @@ describe('the approval of a wave', () => {
     expect(train.settle(365 * day)).toEqual([]);
     expect(train.told).toMatchObject([
       {
-        text: /db-1, db-2, db-3 and 21 more from 17.5 to 17.10, with asynchronous-replication$/,
+        text: /db-1, db-2, db-3 and 21 more from 17.5 to 17.10, which accepts a risk: asynchronous-replication$/,
         commands: [
           `rollgate train approve minor --wave rest --plan-hash ${train.state.progress.approval?.hash ?? ''}`,
         ],

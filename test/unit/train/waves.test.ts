@@ -260,7 +260,7 @@ describe('the deadline', () => {
     const train = trainOf({ ...written, windows: [{ ...officeHours[0], to: '16:30' }] }, numbered(9));
     train.settle();
     expect(train.state.progress.forecast?.text).toBe(
-      'if nothing holds it up, it ends about Tue 2027-01-19 12:00 Europe/Berlin',
+      'if people answer at once and nothing fails, it ends about Tue 2027-01-19 12:00 Europe/Berlin',
     );
     train.now += 10 * minute;
     train.finish('db-0');
