@@ -7,7 +7,7 @@ import type { Calendar } from './calendar.js';
  */
 
 /** From `from` on, and before `to`, a step may begin: the reserve is taken off. `to` is infinite where nothing closes it. */
-export interface Opening {
+interface Opening {
   readonly from: number;
   readonly to: number;
 }

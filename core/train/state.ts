@@ -27,7 +27,7 @@ export interface TrainCluster {
   readonly calendar?: number;
 }
 
-export interface Fleet {
+interface Fleet {
   readonly system: string;
   /** Wave by wave, in the order in which they start. */
   readonly clusters: readonly TrainCluster[];
@@ -49,7 +49,7 @@ export interface Said {
 }
 
 /** Written by people alone. */
-export interface Wanted {
+interface Wanted {
   /** Grows with each request that has changed something. */
   revision: number;
   paused?: Said & { readonly revision: number };
@@ -108,7 +108,7 @@ export interface ClusterProgress {
   readonly known?: readonly ('failed' | 'lost' | 'gap' | 'told')[];
 }
 
-export interface WaveProgress {
+interface WaveProgress {
   readonly begunAt?: string;
   /** When all of its clusters were done, already there or skipped. */
   readonly doneAt?: string;
@@ -310,7 +310,7 @@ export type ActionOutcome =
     }
   | { readonly kind: 'done' };
 
-export interface TrainRequest extends Said {
+interface TrainRequest extends Said {
   readonly action: string;
   readonly what: string;
   readonly accepted: boolean;

@@ -115,8 +115,8 @@ export const controls: readonly (readonly [Broken['rule'], string, Sabotage])[] 
     9,
     'runs leave their windows to the train',
     withRuns((runs) => ({
-      start: (input, mark) =>
-        runs.start({ ...input, upgrade: { ...input.upgrade, windows: undefined } }, mark),
+      start: (input, mark, notAfter) =>
+        runs.start({ ...input, upgrade: { ...input.upgrade, windows: undefined } }, mark, notAfter),
     })),
   ],
   [
