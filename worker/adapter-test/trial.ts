@@ -113,7 +113,9 @@ export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoA
     const found = await status(node, ctx);
     if (found.kind !== 'running')
       throw new Unfit(`the host of ${node} does not know its process`, 'Bring the cluster to health first.');
-    undoLater(`bring ${node} back`, async (by) => void (await bringBack(node, by)));
+    undoLater(`bring ${node} back`, async (by) => {
+      await bringBack(node, by);
+    });
     await signalNode(at(node).on, at(node).spec, found.pid, name, ctx);
   };
   const bringBack: Trial['bringBack'] = async (node, by = ctx) => {
