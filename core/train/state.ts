@@ -98,6 +98,7 @@ export interface ClusterProgress {
   readonly misses?: number;
   /** pending: somebody else's run is in progress. */
   readonly busy?: true;
+  readonly busySince?: string;
   readonly terms?: Terms;
   readonly waits?: RunWait;
   /** The halt or pause for which the run was told to pause; `?`: it may have been. */

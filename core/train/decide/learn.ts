@@ -153,6 +153,8 @@ function backInLine(turn: Turn, cluster: string, isBusy: boolean): void {
   change(turn, cluster, {
     status: 'pending',
     busy: isBusy || undefined,
+    busySince: isBusy ? (progressOf(turn, cluster).busySince ?? turn.at) : undefined,
+    ...(!isBusy && { known: undefined }),
     startedAt: undefined,
     why: undefined,
   });
@@ -173,7 +175,15 @@ function learnRun(turn: Turn, cluster: string, seen: SeenRun, seenAt = turn.now)
     if (was.status !== 'running') note(turn, `${cluster}: its run was found in progress`);
     else if (waits && !isAsBefore) note(turn, `${cluster}: ${waits.why}`);
     change(turn, cluster, {
-      ...{ status: 'running', runId, startedAt, waits, busy: undefined, why: undefined },
+      ...{
+        status: 'running',
+        runId,
+        startedAt,
+        waits,
+        busy: undefined,
+        busySince: undefined,
+        why: undefined,
+      },
       // A run that has gone on may be news again.
       known: isAsBefore ? was.known : undefined,
     });

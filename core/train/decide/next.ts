@@ -20,6 +20,8 @@ export interface TrainLook {
 
 /** How long a train that has ended tries to deliver its last messages, ms. */
 const lastMessagesMs = 900_000;
+/** A run of others that lasts longer may be forgotten, such as one that an aborted train has left paused, ms. */
+const busyForMs = 86_400_000;
 /** Between two messages about single clusters, ms. */
 const tellEveryMs = 3_600_000;
 
@@ -178,7 +180,12 @@ function waitForPeople(turn: CalledTurn, halted: boolean): void {
     const isAsking =
       of.waits?.phase === 'waiting-for-approval' ||
       (of.waits?.phase === 'paused' && of.heldFor === undefined);
-    return (isAsking || isTroubled(of)) && statusNow(turn, name) !== 'skipped' ? [{ name, ...of }] : [];
+    if (statusNow(turn, name) === 'skipped') return [];
+    if (now - Date.parse(of.busySince ?? '') >= busyForMs)
+      return [
+        { name, ...of, why: "somebody else's run has been in progress for a day, and may wait for ever" },
+      ];
+    return isAsking || isTroubled(of) ? [{ name, ...of }] : [];
   });
   const [first] = needy;
   if (!first) return;

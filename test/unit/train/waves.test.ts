@@ -122,6 +122,18 @@ describe('the runs of others', () => {
     expect([train.statusOf('a'), train.status()]).toEqual(['already', 'completed']);
   });
 
+  it('R-TRAIN-4: one that has lasted for a day is told to people, once: it may be paused and forgotten', () => {
+    const train = trainOf({ notify: [{ slack: 'env:SLACK' }] }, ['a']);
+    train.runs.set('a', { kind: 'busy' });
+    train.settle();
+    train.settle(day - 60_000);
+    expect(train.told).toEqual([]);
+    train.settle(60_000);
+    train.settle(7 * day);
+    expect(train.waitsFor()).toContain('person: a needs a person');
+    expect(train.told).toMatchObject([{ kind: 'needs-person', commands: ['rollgate status a'] }]);
+  });
+
   it('R-TRAIN-1, failure 15: a cluster that another train has taken further is refused, and can be skipped', () => {
     const train = trainOf({}, ['a', 'b']);
     train.runs.set('a', { kind: 'busy' });
