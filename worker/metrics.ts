@@ -54,9 +54,9 @@ export async function countOpen(
     try {
       const [ofRuns, ofTrains] = [[] as string[], [] as string[]];
       for await (const open of client.workflow.list({
-        query: "ExecutionStatus = 'Running' AND WorkflowId STARTS_WITH 'rollgate'",
+        // Those of another task queue may have another codec.
+        query: `ExecutionStatus = 'Running' AND TaskQueue = ${JSON.stringify(taskQueue)}`,
       })) {
-        if (open.taskQueue !== taskQueue) continue;
         if (open.type === trainWorkflowType) ofTrains.push(statusIn(open.memo));
         else if (open.workflowId.startsWith(workflowIdOf('')))
           ofRuns.push(phaseOf(open.typedSearchAttributes.get(phaseKey)));

@@ -73,10 +73,10 @@ describe('R-SAGA-6: a release train by the client', () => {
       ({ stdout }) => row.test(stdout),
     );
     const runs = await until(
-      () => client.list({ limit: 1000 }),
-      (all) => all.some((run) => run.cluster === cluster),
+      () => client.list({ cluster }),
+      (all) => all.some((run) => run.endedAt !== undefined),
     );
-    expect(runs.map((run) => run.workflowId)).not.toContain(train.workflowId);
+    expect(runs.map((run) => run.workflow)).toEqual(['completed']);
   });
 
   it('tells how it has ended, also after a failure, a termination, and another train of its name', async () => {
