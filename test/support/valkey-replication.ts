@@ -13,7 +13,12 @@ export async function createValkeyReplication(
   where: Pick<ValkeyOptions, 'name' | 'directory'> = {},
 ): Promise<ValkeyCluster> {
   const adapter = await valkeyExample('replication.py');
-  const sample = await createValkeyCluster({ ...where, mode: 'replication', adapter });
+  const sample = await createValkeyCluster({
+    ...where,
+    mode: 'replication',
+    adapter,
+    config: ['aclfile /dev/null'],
+  });
   await sample.call('n1', 'HSET', 'rollgate:group', 'id', 'sample', 'epoch', '1');
   return sample;
 }

@@ -51,6 +51,14 @@ def observe(question):
     if not info['config_file']:
         message = f'{question["node"]["id"]} has no configuration file to keep its role in, and would start as a second primary'
         answer['obstacles'].append({'code': 'NO_CONFIG_FILE', 'message': message, 'remedy': 'Start it with one that it may write.'})
+    if node.call('CONFIG', 'GET', 'aclfile')[1] == '':
+        answer['obstacles'].append({
+            'code': 'NO_ACL_FILE',
+            'message': 'without an aclfile CONFIG REWRITE writes the users in the words of the release that runs, '
+                       'and an older one may not start on them: Valkey 9.0 does not after 9.1',
+            'remedy': 'Keep the users in an aclfile; between releases of one minor version you may accept it.',
+            'acceptAs': 'users-in-config',
+        })
     primary = info
     if address := upstream(info):
         answer['follows'] = next((n['id'] for n in question['cluster']['nodes'] if n['address'] == address), address)

@@ -14,6 +14,7 @@ it('R-OWN-1: a Valkey whose replicas have to be told of their primary goes a ver
           ...{ name: 'u', cluster: cluster.name, to: '9.1.0', soak: '200ms', onFailure: 'rollback' },
           ...{ probe: { writers: 4, interval: '10ms' }, approvals: { before: ['finish'] } },
         };
+        await expect.poll(() => client.workers(), { timeout: 120_000, interval: 500 }).not.toEqual([]);
         const { refusals } = await client.plan(cluster, RollingUpgradeSpec.parse(fields));
         expect(refusals).toMatchObject([
           { code: 'ASYNCHRONOUS_STORE', acceptAs: 'asynchronous-replication' },
