@@ -2,19 +2,12 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Client } from '@temporalio/client';
 import { defineSearchAttributeKey, type MetricMeter, SearchAttributeType } from '@temporalio/common';
 import type { Logger } from 'pino';
-import { messageOf, type Phase, searchAttributes, workflowIdOf } from '../core/index.js';
+import { messageOf, searchAttributes, waitingPhases, workflowIdOf } from '../core/index.js';
 import { type TrainStatus, trainWorkflowType } from '../core/train/state.js';
 
 const countEveryMs = 15_000;
 
 /** Each has a series from the start, so that an alarm sees 0 become 1. */
-const phases = [
-  'blocked',
-  'paused',
-  'waiting-for-approval',
-  'waiting-for-caller',
-  'waiting-for-window',
-] satisfies Phase[];
 const statuses = ['running', 'waiting', 'waiting-for-person', 'paused', 'halted'] satisfies (
   TrainStatus | 'waiting-for-person'
 )[];
@@ -61,7 +54,7 @@ export async function countOpen(
         else if (open.workflowId.startsWith(workflowIdOf('')))
           ofRuns.push(phaseOf(open.typedSearchAttributes.get(phaseKey)));
       }
-      for (const phase of [...phases, 'working', 'unknown'])
+      for (const phase of [...waitingPhases, 'working', 'unknown'])
         runs.set(ofRuns.filter((p) => p === phase).length, { phase });
       for (const status of statuses) trains.set(ofTrains.filter((s) => s === status).length, { status });
       counted.set(Math.floor(Date.now() / 1000));
@@ -76,7 +69,7 @@ export async function countOpen(
 
 /** A run without search attributes does not tell its phase to a list. */
 const phaseOf = (phase: string | undefined): string =>
-  phase === undefined ? 'unknown' : (phases.find((waiting) => waiting === phase) ?? 'working');
+  phase === undefined ? 'unknown' : (waitingPhases.find((waiting) => waiting === phase) ?? 'working');
 
 function statusIn(memo: Record<string, unknown> | undefined): string {
   const status = statuses.find((known) => known === memo?.['status']) ?? 'running';

@@ -121,3 +121,12 @@ export function phaseOf({ status }: WithStatus): Phase {
   if (status.kind === 'running') return status.work;
   return status.kind === 'ended' ? status.outcome : status.kind;
 }
+
+/** The phases of a run in progress that does not go on by itself now. */
+export const waitingPhases: readonly Phase[] = [
+  'blocked',
+  'paused',
+  'waiting-for-approval',
+  'waiting-for-caller',
+  'waiting-for-window',
+];

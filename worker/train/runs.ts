@@ -11,12 +11,13 @@ import {
   WorkflowUpdateFailedError,
 } from '@temporalio/client';
 import { defineSearchAttributeKey, SearchAttributeType } from '@temporalio/common';
-import type { Phase, RunState } from '../../core/index.js';
+import type { RunState } from '../../core/index.js';
 import {
   failedWith,
   phaseOf,
   searchAttributes,
   statusQuery,
+  waitingPhases,
   waitsFor,
   windowAwaited,
 } from '../../core/index.js';
@@ -204,14 +205,6 @@ async function seen(client: Client, run: WorkflowExecutionDescription): Promise<
     }),
   };
 }
-
-const waitingPhases: readonly Phase[] = [
-  'blocked',
-  'paused',
-  'waiting-for-approval',
-  'waiting-for-window',
-  'waiting-for-caller',
-];
 
 function waitIn(state: RunState): RunWait | undefined {
   const phase = phaseOf(state);
