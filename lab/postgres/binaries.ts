@@ -5,8 +5,10 @@ import { digestDirectory } from '../../platforms/artifact-digest.js';
 import { withCondaPackage } from '../conda-forge.js';
 import { keepArtifact, type KeptArtifact } from '../kept-artifact.js';
 
-export const sampleVersions = ['17.5', '17.10', '18.4'] as const;
+export const sampleVersions = ['13.23', '14.23', '15.18', '16.14', '17.5', '17.10', '18.4'] as const;
 export type SampleVersion = (typeof sampleVersions)[number];
+
+export const majorOfSample = (version: SampleVersion): number => Number.parseInt(version, 10);
 
 /**
  * PostgreSQL of a version as an artifact that any user can execute: taken once from conda-forge and kept in this user's

@@ -99,12 +99,14 @@ async function build(
   const artifact = cluster.artifacts[version];
   if (!first || !artifact?.path) throw new Error('a sample cluster needs a node and an artifact');
   const owner = await ownerOf(layoutOf(first));
-  const confOf = (node: NodeSpec) => postgresqlConf({ id: node.id, port: portOf(node), ...settings });
+  const confOf = (node: NodeSpec) =>
+    postgresqlConf({ id: node.id, port: portOf(node), version, ...settings });
   for (const node of cluster.nodes) await mkdir(layoutOf(node).directory, { mode: 0o755 });
 
   const password = sample.connection(first.id).password;
   await initialise(layoutOf(first), owner, {
     artifact: artifact.path,
+    version,
     password,
     conf: confOf(first),
     checksums,
@@ -132,7 +134,7 @@ async function build(
       conf: confOf(node),
       autoConf: replicaAutoConf({ id: node.id, upstreamPort: portOf(first), passfile }),
     }));
-    if (replicas.length > 0) await makeReplicas(primary, layoutOf(first), replicas);
+    if (replicas.length > 0) await makeReplicas(primary, layoutOf(first), replicas, version);
     for (const node of others) await startNode(cluster, node, version);
     for (const node of others) await waitUntilReady(sample, node.id);
     await until('every replica streams', async () => {

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { stringify } from 'yaml';
 import { apiVersion, ClusterSpec, NodeSpec } from '../../core/index.js';
 import { type KeptArtifact, sampleUser } from '../kept-artifact.js';
+import { majorOfSample, type SampleVersion } from './binaries.js';
 
 /**
  * What a sample node is told. All nodes are told the same but for port and name, so that any of them can take any
@@ -12,6 +13,7 @@ export function postgresqlConf(node: {
   port: number;
   synchronous: string | null;
   logical: boolean;
+  version: SampleVersion;
 }): string {
   const settings: Record<string, string> = {
     listen_addresses: '127.0.0.1',
@@ -33,7 +35,7 @@ export function postgresqlConf(node: {
     synchronous_commit: 'on',
     synchronous_standby_names: node.synchronous ?? '',
     password_encryption: 'scram-sha-256',
-    scram_iterations: scramIterations,
+    ...(hasScramIterations(node.version) && { scram_iterations: scramIterations }),
     log_destination: 'stderr',
     logging_collector: 'off',
     ...(node.logical && logicalSettings),
@@ -48,6 +50,7 @@ export function postgresqlConf(node: {
 
 /** The default of 4096 is a third of what a session of a sample costs, and there is nobody to guess its password. */
 export const scramIterations = '1';
+export const hasScramIterations = (version: SampleVersion): boolean => majorOfSample(version) >= 16;
 
 /** Enough for a stream each way, for a session of every worker, and for the standbys. A standby must have no less. */
 const logicalSettings: Readonly<Record<string, string>> = {

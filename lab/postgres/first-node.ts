@@ -6,7 +6,8 @@ import { promisify } from 'node:util';
 import type { Client } from 'pg';
 import type { Layout } from '../../platforms/local/layout.js';
 import type { ProcessOwner } from '../../platforms/local/run-as.js';
-import { pgHbaConf, scramIterations, superuser } from './configuration.js';
+import { majorOfSample, type SampleVersion } from './binaries.js';
+import { hasScramIterations, pgHbaConf, scramIterations, superuser } from './configuration.js';
 
 const run = promisify(execFile);
 
@@ -16,7 +17,7 @@ export const newPassword = (): string => randomBytes(18).toString('base64url');
 export async function initialise(
   layout: Layout,
   owner: ProcessOwner | undefined,
-  options: { artifact: string; password: string; conf: string; checksums: boolean },
+  options: { artifact: string; version: SampleVersion; password: string; conf: string; checksums: boolean },
 ): Promise<void> {
   await makeOwned(layout.dataDir, owner);
   const passwordFile = join(layout.directory, 'initdb-password');
@@ -26,7 +27,8 @@ export async function initialise(
       ...['--pgdata', layout.dataDir, '--username', superuser, '--pwfile', passwordFile],
       ...['--auth', 'scram-sha-256', '--encoding', 'UTF8', '--locale', 'C', '--data-checksums'],
       // Processes are killed here, not machines: what is written need not be on the disk yet.
-      ...['--no-sync', '--set', `scram_iterations=${scramIterations}`],
+      '--no-sync',
+      ...(hasScramIterations(options.version) ? ['--set', `scram_iterations=${scramIterations}`] : []),
     ];
     const env = { PATH: process.env['PATH'] ?? '', LC_ALL: 'C', TZ: 'UTC' };
     await run(join(options.artifact, 'bin', 'initdb'), args, { ...owner, cwd: layout.dataDir, env });
@@ -68,19 +70,24 @@ interface NewReplica {
 }
 
 /**
- * Make replicas of a running primary by the low-level backup API; `pg_basebackup` is not among the sample
- * binaries. The WAL of the copy comes by streaming, from a slot that must exist already.
+ * Make replicas of a running primary by the low-level backup API.
+ * The WAL of the copy comes by streaming, from a slot that must exist already.
  */
 export async function makeReplicas(
   primary: Client,
   source: Layout,
   replicas: readonly NewReplica[],
+  version: SampleVersion,
 ): Promise<void> {
-  await primary.query("SELECT pg_backup_start('rollgate sample', true)");
+  const [start, stop] =
+    majorOfSample(version) >= 15
+      ? ["pg_backup_start('rollgate sample', true)", 'pg_backup_stop(false)']
+      : ["pg_start_backup('rollgate sample', true, false)", 'pg_stop_backup(false, false)'];
+  await primary.query(`SELECT ${start}`);
   for (const { layout, owner } of replicas) await copyOwned(source.dataDir, layout.dataDir, owner, leaveOut);
-  const stopped = await primary.query<{ labelfile: string }>('SELECT labelfile FROM pg_backup_stop(false)');
+  const stopped = await primary.query<{ labelfile: string }>(`SELECT labelfile FROM ${stop}`);
   const label = stopped.rows[0]?.labelfile;
-  if (label === undefined) throw new Error('pg_backup_stop returned no label');
+  if (label === undefined) throw new Error(`${stop} returned no label`);
   for (const { layout, owner, conf, autoConf } of replicas) {
     await writeOwned(join(layout.dataDir, 'backup_label'), label, owner);
     await writeOwned(join(layout.dataDir, 'standby.signal'), '', owner);

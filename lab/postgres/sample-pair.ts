@@ -1,7 +1,10 @@
 import { join } from 'node:path';
 import type { Pair } from '../../core/kinds/storage-migration/migration.js';
+import type { SampleVersion } from './binaries.js';
 import { createSampleCluster } from './cluster.js';
 import type { SampleCluster } from './sample-cluster.js';
+
+export type SourceVersion = Exclude<SampleVersion, '18.4'>;
 
 export interface SamplePairOptions {
   /** Nodes of the source, `pg-1`, …; default 1. With more than one, commits are synchronous (`ANY 1`). */
@@ -13,7 +16,7 @@ export interface SamplePairOptions {
   /** `null`: commits of the destination wait for none of its standbys; default: for `ANY 1`, where it has any. */
   readonly destinationSynchronous?: null;
   /** What the source runs; default 17.10. The destination runs 18.4. One on 17.5 has 17.10 at hand as well. */
-  readonly version?: '17.5' | '17.10';
+  readonly version?: SourceVersion;
   /** Of the source; the destination is `<name>-18`. Default: source and destination. */
   readonly name?: string;
   /** Below it both are made; default: new ones below the temporary directory. */
@@ -37,7 +40,7 @@ export async function createSamplePair(options: SamplePairOptions = {}): Promise
   const side = (
     side: string,
     prefix: string,
-    version: '17.5' | '17.10' | '18.4',
+    version: SampleVersion,
     nodes = 1,
     synchronous?: null,
     dataDirectory?: string,

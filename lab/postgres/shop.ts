@@ -75,8 +75,13 @@ export const shop = (rows: number): string => `
     EXCLUDE USING gist ("SKU" WITH =, "Valid" WITH &&)
   );
   CREATE VIEW shop.open_orders AS SELECT id, amount FROM shop.orders WHERE state <> 'sent';
-  CREATE VIEW "Back Office"."Open by customer" WITH (security_invoker) AS
+  CREATE VIEW "Back Office"."Open by customer" AS
     SELECT c.name, count(*) AS "Orders" FROM shop.open_orders o JOIN shop.orders USING (id) JOIN shop.customer c ON c.id = customer GROUP BY 1;
+  DO $$ BEGIN
+    IF current_setting('server_version_num')::int >= 150000 THEN
+      ALTER VIEW "Back Office"."Open by customer" SET (security_invoker);
+    END IF;
+  END $$;
   CREATE FUNCTION shop.stamp() RETURNS trigger LANGUAGE plpgsql AS $$
   BEGIN
     NEW.note := coalesce(NEW.note, '') || '; stamped';

@@ -22,7 +22,7 @@ export interface MigrationScenario extends ScenarioSteps<MigrationSample> {
   readonly given?: (cluster: ClusterSpec) => Promise<ClusterSpec>;
 }
 
-/** A real PostgreSQL 17.10 with a shop in it, and an empty 18.4: the storage migration from one to the other. */
+/** A real PostgreSQL (17.10, or `sample.version`) with a shop in it, and an empty 18.4: the storage migration from one to the other. */
 export const runMigrationScenario = (scenario: MigrationScenario): Promise<ScenarioResult> => {
   let made: MigrationSample | undefined;
   return runOn<MigrationSample>(

@@ -8,7 +8,11 @@ import type {
   TableSize,
 } from '../../../../../core/index.js';
 import { samplePgDump } from '../../../../../lab/postgres/binaries.js';
-import { createSamplePair, type SamplePair } from '../../../../../lab/postgres/sample-pair.js';
+import {
+  createSamplePair,
+  type SamplePair,
+  type SamplePairOptions,
+} from '../../../../../lab/postgres/sample-pair.js';
 import { createCopyRange } from '../../../../../systems/postgres/migration/copy.js';
 import { createDdlGuard } from '../../../../../systems/postgres/migration/ddl-guard.js';
 import { createExport } from '../../../../../systems/postgres/migration/export.js';
@@ -45,8 +49,8 @@ const stepsOf = (sessions: Sessions) => ({
   ...createSchemaSteps(sessions),
 });
 
-export async function createCopyingPair(): Promise<CopyingPair> {
-  const sample = await createSamplePair();
+export async function createCopyingPair(options: SamplePairOptions = {}): Promise<CopyingPair> {
+  const sample = await createSamplePair(options);
   const sessions = createSessions(createSecretResolver());
   const { source, destination } = sample.pair;
   const pgDump = await samplePgDump();

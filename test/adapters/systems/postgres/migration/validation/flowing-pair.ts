@@ -11,7 +11,7 @@ import {
   type TableSize,
 } from '../../../../../../core/index.js';
 import { type SampleCluster, until } from '../../../../../../lab/postgres/sample-cluster.js';
-import { createSamplePair } from '../../../../../../lab/postgres/sample-pair.js';
+import { createSamplePair, type SamplePairOptions } from '../../../../../../lab/postgres/sample-pair.js';
 import { makeBookkeeping } from '../../../../../../systems/postgres/migration/bookkeeping.js';
 import { replicatedTables } from '../../../../../../systems/postgres/migration/stream/publication.js';
 import { createCut } from '../../../../../../systems/postgres/migration/validation/cut.js';
@@ -49,8 +49,8 @@ export interface FlowingPair {
 
 export const firstNode: Readonly<Record<Side, string>> = { source: 'pg-1', destination: 'new-1' };
 
-export async function flowingPair(): Promise<FlowingPair> {
-  const sample = await createSamplePair();
+export async function flowingPair(options: SamplePairOptions = {}): Promise<FlowingPair> {
+  const sample = await createSamplePair(options);
   const { pair } = sample;
   const sessions = createSessions(createSecretResolver());
   const ctx: EffectContext = {
