@@ -492,14 +492,32 @@ export const StorageMigrationSpec = z.strictObject({
   name: Name,
   source: Name.describe('metadata.name of the Cluster document of A, which is live.'),
   destination: Name.describe(
-    'metadata.name of the Cluster document of B: initialised, empty, running, on the new version.',
+    'metadata.name of the Cluster document of B, on the new version: initialised, empty and running; with copy.from standby, machines without data.',
   ),
   copy: z
     .strictObject({
-      streams: z.int().min(1).max(64).default(3).describe('Ranges that are copied at once. Default 3.'),
+      from: z
+        .enum(['rows', 'standby'])
+        .optional()
+        .describe(
+          'rows: they are copied into a cluster that you have made. standby: rollgate makes B of a physical standby of A, and upgrades its files. Default rows.',
+        ),
+      streams: z
+        .int()
+        .min(1)
+        .max(64)
+        .default(3)
+        .describe('Ranges that are copied at once; from a standby, jobs of the upgrade. Default 3.'),
+      maxRate: Size.optional().describe(
+        'With from standby: how much each standby may read from A in a second while it is made. Default: no limit.',
+      ),
+    })
+    .refine(({ from, maxRate }) => from === 'standby' || maxRate === undefined, {
+      path: ['maxRate'],
+      error: 'needs from: standby; a copy of rows is held back by fewer streams',
     })
     .prefault({})
-    .describe('The first copy of the rows.'),
+    .describe('The first copy.'),
   validation: z
     .strictObject({
       streams: z
