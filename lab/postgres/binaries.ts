@@ -22,7 +22,7 @@ export function preparePostgres(
   home?: string,
   say: (line: string) => void = (line) => console.error(line),
 ): Promise<KeptArtifact> {
-  const name = `postgres-${version}${home === undefined ? '' : home.replaceAll('/', '-')}`;
+  const name = `postgresql-${version}${home === undefined ? '' : home.replaceAll('/', '-')}`;
   return keepArtifact(name, async (to, kept) => {
     const directory = join(dirname(to), 'package');
     await withCondaPackage(`postgresql=${version}`, { directory, home: home ?? kept }, say, () =>
@@ -34,7 +34,7 @@ export function preparePostgres(
 /** Its programs, and what these load and read: not those of other packages, manuals, or what one compiles with. */
 const isNeeded = (path: string): boolean =>
   /^(bin|lib|share)$/.test(path) ||
-  /^bin\/(initdb|pg|postgres|psql)/.test(path) ||
+  /^bin\/(initdb|pg|postgres|psql|vacuumdb)/.test(path) ||
   /^lib\/[^/]+\.(so[.\d]*|dylib)$/.test(path) ||
   /^share\/(?!doc|gtk-doc|icu|info$|info\/|keyutils|licenses|locale|man|terminfo)/.test(path);
 
