@@ -46,10 +46,11 @@ export async function pipeline(input: PipelineInput): Promise<RunState> {
     progress.stage = next.stage;
     const fresh =
       next.direction === 'forward' ? stateOf(stages, progress, next.stage) : again(next.done, progress);
-    const { pauses = [], calendars } = state;
+    const { pauses = [], calendars, tokens } = state;
     state = {
       ...fresh,
       ...(calendars && { calendars }),
+      ...(tokens && { tokens }),
       chapters: [...(state.chapters ?? []), asChapter(state)],
       // A pause that came too late for this stage counts for the next one.
       ...(pauses.length > 0 && { pauses }),

@@ -29,8 +29,10 @@ export interface ControlInput {
   readonly node?: NodeId;
   /** rejoin: how long it may take until the node has caught up, ms; default: as the run was told. */
   readonly withinMs?: number;
-  /** pause, resume: the program whose pause it is. It lifts only its own, and holds no rollback and no repair. */
+  /** pause, resume, reschedule: the program that asks. It lifts only its own pause, which holds no rollback and no repair. */
   readonly owner?: string;
+  /** With `owner`: a number that only grows. A request with a lower one than the run has had comes late, and changes nothing. */
+  readonly token?: number;
   /** reschedule: the windows and freezes of the run and of its cluster from now on; `{}` is always open. */
   readonly calendars?: RunCalendars;
 }

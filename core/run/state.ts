@@ -205,6 +205,8 @@ export interface RunRecord {
   status: RunStatus;
   /** Who has paused it; read by `pausesOf`. */
   pauses?: readonly Pause[];
+  /** The highest `ControlInput.token` of each owner. */
+  tokens?: readonly { readonly owner: string; readonly token: number }[];
   /** What `reschedule` has put in the place of the windows and freezes of `spec`. */
   calendars?: RunCalendars;
   /** The step that a person has told not to wait for its window. */

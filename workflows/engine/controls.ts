@@ -163,6 +163,7 @@ function approvalObjection(
 
 function decide(run: Run, action: ControlAction, input: ControlInput): ControlReply {
   const { state } = run;
+  if (!takeToken(state, input)) return { accepted: false, effect: 'a later request has overtaken it' };
   // Programs say the same again and again: that must not fill the record.
   if (isSoAlready(state, action, input)) return { accepted: true, effect: 'already' };
   const lifted = action === 'resume' ? liftedBy(state, input) : [];
@@ -171,6 +172,15 @@ function decide(run: Run, action: ControlAction, input: ControlInput): ControlRe
   const effect = apply(run, action, input);
   record(run, action, { ...input, step: input.step ?? waitsFor(state)?.step ?? state.step }, true, note);
   return { accepted: true, effect: note === undefined ? effect : `${effect}; it ${note}` };
+}
+
+/** A worker that comes back late must not undo what its program has asked for since. @returns whether the request is the latest */
+function takeToken(state: RunState, input: ControlInput): boolean {
+  const [owner, { token }, { tokens = [] }] = [ownerOf(input), input, state];
+  if (owner === undefined || typeof token !== 'number') return true;
+  if (tokens.some((had) => had.owner === owner && had.token > token)) return false;
+  state.tokens = [...tokens.filter((had) => had.owner !== owner), { owner, token }];
+  return true;
 }
 
 function isSoAlready(state: RunState, action: ControlAction, input: ControlInput): boolean {

@@ -74,6 +74,20 @@ describe.concurrent('R-TRAIN-2: pauses that have an owner', () => {
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
+  it('a request that comes after a later one of its owner changes nothing', async () => {
+    const run = await pausedBy(new Model(), { ...train, token: 1 }, { owner: 'train autumn', token: 9 });
+    await run.update('pause', { ...train, token: 3 });
+    const calendars = { run: {}, cluster: { freezes: [{ from: '2020-01-01', to: '2020-01-02' }] } };
+    for (const name of ['resume', 'reschedule'])
+      expect(await run.update(name, { ...train, calendars, token: 2 })).toMatchObject({ accepted: false });
+    const state = await run.status();
+    expect([pausesOf(state).length, state.calendars]).toEqual([2, undefined]);
+    await run.update('resume', { ...train, token: 4 });
+    await run.update('pause', { ...train, token: 3 });
+    await run.update('resume', { owner: 'train autumn', token: 9 });
+    expect(outcomeOf(await run.result())).toBe('completed');
+  });
+
   it('holds no rollback', async () => {
     const model = new Model();
     const run = await pausedBy(model, train);
