@@ -48,10 +48,11 @@ export async function effect<T>(
   runId: string,
   secrets: SecretResolver,
   run: (ctx: EffectContext) => Promise<T>,
+  heartbeatEveryMs = heartbeatEvery,
 ): Promise<T> {
   const context = Context.current();
   let details: unknown = context.info.heartbeatDetails;
-  const timer = setInterval(() => context.heartbeat(details), heartbeatEvery);
+  const timer = setInterval(() => context.heartbeat(details), heartbeatEveryMs);
   try {
     const { scheduledTimestampMs: first, currentAttemptScheduledTimestampMs: handedOut } = context.info;
     return await run({

@@ -1,10 +1,11 @@
-import { type EffectContext, messageOf, type Plan, type RunInput } from '../core/index.js';
-import type { TrainActivities, TrainPorts } from '../core/ports/train.js';
+import { Context } from '@temporalio/activity';
+import { type ControlInput, type EffectContext, messageOf, type Plan, type RunInput } from '../core/index.js';
+import type { TrainActivities, TrainPorts, TrainRuns } from '../core/ports/train.js';
 import { calendarOf } from '../core/schedule/calendar.js';
 import { asksOf, startWithinMs } from '../core/train/decide/learn.js';
 import { decide, type TrainLook } from '../core/train/decide/next.js';
 import type { ReleaseTrainSpec } from '../core/train/spec.js';
-import { upgradeOf } from '../core/train/upgrade.js';
+import { termsIn, upgradeOf } from '../core/train/upgrade.js';
 import type { ActionOutcome, RunMark, SeenRun, Train, TrainDecision } from '../core/train/state.js';
 import { clipped } from '../core/train/words.js';
 import { type ActivityDependencies, effect, sleep } from './effect.js';
@@ -22,6 +23,8 @@ export interface TrainMeans extends TrainPorts {
   plan(input: RunInput): Promise<Plan>;
   redact(text: string): string;
   readonly signal: AbortSignal;
+  /** When Temporal gave out this attempt: it grows from one action to the next, whatever the clocks of workers say. */
+  readonly token: number;
 }
 
 const meansOf = (deps: ActivityDependencies, ports: TrainPorts, ctx: EffectContext): TrainMeans => ({
@@ -30,27 +33,38 @@ const meansOf = (deps: ActivityDependencies, ports: TrainPorts, ctx: EffectConte
   plan: (input) => makePlan(deps, { ...input, runId: ctx.runId }, ctx),
   redact: (text) => deps.secrets.redact(text),
   signal: ctx.signal,
+  token: Context.current().info.currentAttemptScheduledTimestampMs,
 });
 
 export const createTrainActivities = (deps: ActivityDependencies, ports: TrainPorts): TrainActivities => ({
-  watchTrain: ({ runId, train }) =>
-    effect(runId, deps.secrets, async (ctx) => {
-      const whole = { ...train, requests: [] };
-      for (const began = performance.now(); performance.now() - began < quietMs;) {
-        const look = await lookAt(meansOf(deps, ports, ctx), whole);
-        const decision = decide(whole, look, Date.now(), sha256);
-        if (decision) return { ...decision, memo: memoOf(decision) };
-        ctx.heartbeat({ waitingFor: train.progress.waits.map((w) => w.text) });
-        await sleep(train.spec.lookEvery, ctx.signal);
-      }
-      return undefined;
-    }),
+  watchTrain: ({ runId, train }) => {
+    // It lasts for weeks, and nobody waits until it has heard of its cancellation.
+    const heartbeatEveryMs = 0.6 * (Context.current().info.heartbeatTimeoutMs ?? 1000);
+    const watching = (ctx: EffectContext) => watch(meansOf(deps, ports, ctx), train, ctx);
+    return effect(runId, deps.secrets, watching, heartbeatEveryMs);
+  },
   actForTrain: (input) => effect(input.runId, deps.secrets, (ctx) => act(meansOf(deps, ports, ctx), input)),
 });
 
+async function watch(
+  means: TrainMeans,
+  given: Omit<Train, 'requests'>,
+  ctx: EffectContext,
+): Promise<TrainDecision | undefined> {
+  const train = { ...given, requests: [] };
+  ctx.heartbeat({ waitingFor: train.progress.waits.map((w) => w.text) });
+  for (const began = performance.now(); performance.now() - began < quietMs;) {
+    const decision = decide(train, await lookAt(means, train), means.now(), sha256);
+    if (decision) return { ...decision, memo: memoOf(train, decision) };
+    await sleep(train.spec.lookEvery, ctx.signal);
+  }
+  return undefined;
+}
+
 /** What lists and metrics know of a train without asking it. */
-const memoOf = ({ progress: { status, waits } }: TrainDecision) => ({
+const memoOf = ({ fleet }: Train, { progress: { status, waits } }: TrainDecision) => ({
   status,
+  clusters: fleet.clusters.length,
   needsPerson: waits.some(({ kind }) => kind === 'approval' || kind === 'person'),
 });
 
@@ -93,8 +107,16 @@ export async function act(
   ports: TrainMeans,
   { runId: trainId, action, spec, pack = '' }: Parameters<TrainActivities['actForTrain']>[0],
 ): Promise<ActionOutcome> {
-  const { runs } = ports;
+  const { runs, token } = ports;
   const owner = `train ${spec.name}`;
+  const steer = async (
+    { cluster, runId }: { readonly cluster: string; readonly runId: string },
+    control: Parameters<TrainRuns['steer']>[2],
+    input: ControlInput,
+  ): Promise<ActionOutcome> => {
+    await runs.steer(cluster, runId, control, { by: owner, owner, token, ...input });
+    return { kind: 'done' };
+  };
   const inputOf = (name: string, isApproved: boolean): RunInput => {
     const cluster = ports.unpack(pack).find((c) => c.name === name);
     if (!cluster) throw new RangeError(`the train has no document of ${name}`);
@@ -122,23 +144,12 @@ export async function act(
       return first.kind === 'none' ? { kind: 'busy' } : first;
     }
     case 'hold':
-      await runs.steer(action.cluster, action.runId, 'pause', { by: owner, owner, reason: action.reason });
-      return { kind: 'done' };
+      return steer(action, 'pause', { reason: action.reason });
     case 'release':
-      await runs.steer(action.cluster, action.runId, 'resume', {
-        by: owner,
-        owner,
-        reason: 'the train goes on',
-      });
-      return { kind: 'done' };
+      return steer(action, 'resume', { reason: 'the train goes on' });
     case 'reschedule': {
       const calendars = { run: calendarOf(spec), cluster: action.own };
-      await runs.steer(action.cluster, action.runId, 'reschedule', {
-        by: owner,
-        reason: 'the train has other windows',
-        calendars,
-      });
-      return { kind: 'done' };
+      return steer(action, 'reschedule', { reason: 'the train has other windows', calendars });
     }
     case 'notify':
       await ports.notify(action.to, action.message, ports.signal);
@@ -151,17 +162,7 @@ export async function act(
   }
 }
 
-function plannedIn({ kind, nodes, refusals, windows, pointOfNoReturn }: Plan): ActionOutcome {
-  return {
-    ...{
-      kind: 'planned',
-      plan: kind,
-      why: clipped(refusals.map((r) => `${r.code}: ${r.message}`).join('; ')),
-    },
-    from: [...new Set(nodes.filter((n) => n.from !== n.to).map((n) => n.from))].sort(),
-    risks: [
-      ...windows.map((w) => w.name).sort(),
-      ...(pointOfNoReturn === undefined ? [] : ['a point of no return']),
-    ],
-  };
-}
+const plannedIn = (plan: Plan): ActionOutcome => ({
+  ...{ kind: 'planned', plan: plan.kind, ...termsIn(plan) },
+  why: clipped(plan.refusals.map((r) => `${r.code}: ${r.message}`).join('; ')),
+});

@@ -1,7 +1,7 @@
 import { type Calendar, calendarOf, isAlwaysOpen } from '../schedule/calendar.js';
 import type { ClusterSpec } from '../spec.js';
 import type { ReleaseTrainSpec, WaveSpec } from './spec.js';
-import { own, type TrainCluster, type TrainDocuments } from './state.js';
+import { own, perPack, type TrainCluster, type TrainDocuments } from './state.js';
 import { some } from './words.js';
 
 /** What is wrong between a train and its clusters; `path` leads to the key below its `spec`. */
@@ -105,9 +105,6 @@ export function fleetProblems(spec: ReleaseTrainSpec, given: readonly ClusterSpe
   return found;
 }
 
-/** Documents that are alike pack well together, and a start carries one pack. */
-const perPack = 64;
-
 /** Of a train without {@link fleetProblems}. */
 export function trainDocuments(
   spec: ReleaseTrainSpec,
@@ -119,7 +116,7 @@ export function trainDocuments(
   );
   const apartBy = [...new Set(spec.waves.flatMap((w) => w.apart))];
   const calendars = new Map<string, { readonly index: number; readonly calendar: Calendar }>();
-  const clusters = all.map(({ wave, cluster }, i): TrainCluster => {
+  const clusters = all.map(({ wave, cluster }): TrainCluster => {
     const calendar = calendarOf(cluster);
     const key = JSON.stringify(calendar);
     if (!isAlwaysOpen(calendar) && !calendars.has(key))
@@ -130,7 +127,7 @@ export function trainDocuments(
     });
     const bare = { ...cluster, labels: undefined, windows: undefined, freezes: undefined };
     return {
-      ...{ name: cluster.name, wave: wave.name, nodes: cluster.nodes.length, pack: Math.floor(i / perPack) },
+      ...{ name: cluster.name, wave: wave.name, nodes: cluster.nodes.length },
       digest: digest(JSON.stringify(bare)).slice(0, 10),
       ...(apart.length > 0 && { apart }),
       ...(calendars.has(key) && { calendar: calendars.get(key)?.index }),

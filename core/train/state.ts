@@ -1,6 +1,7 @@
 import type { Ending, Phase } from '../run/status.js';
 import type { Calendar } from '../schedule/calendar.js';
 import type { NotifyTarget, ReleaseTrainSpec } from './spec.js';
+import { clipped } from './words.js';
 
 /*
  * A train lives for weeks, under workers of several releases at once. So its workflow only carries this state from one decision
@@ -17,8 +18,6 @@ export interface TrainCluster {
   readonly name: string;
   readonly wave: string;
   readonly nodes: number;
-  /** Which of `TrainState.packs` has the document. */
-  readonly pack: number;
   /** Of the document, without its labels and its calendar. */
   readonly digest: string;
   /** `product=shop`, for each label that some wave keeps apart. */
@@ -38,9 +37,18 @@ interface Fleet {
 export interface TrainDocuments {
   readonly spec: ReleaseTrainSpec;
   readonly fleet: Fleet;
-  /** The Cluster documents, packed some dozens to a text; only who plans or starts a run unpacks one. */
+  /** The Cluster documents, in the order of `Fleet.clusters` and `perPack` to a text; only who plans or starts a run unpacks one. */
   readonly packs: readonly string[];
 }
+
+/** Documents that are alike pack well together, and a start carries one pack. */
+export const perPack = 64;
+
+/** The one with the document of an action's cluster. */
+export const packFor = ({ fleet, packs }: TrainDocuments, action: TrainAction): string | undefined =>
+  'cluster' in action
+    ? packs[Math.floor(fleet.clusters.findIndex((c) => c.name === action.cluster) / perPack)]
+    : undefined;
 
 export interface Said {
   readonly by: string;
@@ -57,7 +65,7 @@ interface Wanted {
   /** The number of the last halt that a person has ended. */
   endedHalt: number;
   skipped: Record<string, Said>;
-  /** Cluster → the attempt after which it gets another. */
+  /** Cluster → the attempt after which it gets another; until it has it. */
   retried: Record<string, number>;
   /** Cluster → the hash of the terms that were approved; until it is on the target, for the state of a thousand clusters to be small. */
   approved: Record<string, string>;
@@ -89,15 +97,14 @@ export interface ClusterProgress {
   readonly runId?: string;
   readonly startedAt?: string;
   readonly tookMs?: number;
-  /** Why it has failed or was refused; of one that is starting, why that is not known. */
+  /** Why it has failed or was refused, read by `whyOf`; of one that is starting, why that is not known. */
   readonly why?: string;
   readonly acknowledged?: number;
   readonly lost?: number;
   readonly gapMs?: number;
   /** Starts of this attempt that ended in an error, and started nothing. */
   readonly misses?: number;
-  /** pending: somebody else's run is in progress. */
-  readonly busy?: true;
+  /** pending: somebody else's run is in progress, and was first seen then. */
   readonly busySince?: string;
   readonly terms?: Terms;
   readonly waits?: RunWait;
@@ -251,7 +258,7 @@ export type TrainAction = { readonly title: string } & (
       readonly cluster: string;
       readonly attempt: number;
       readonly of: string;
-      readonly at?: string;
+      readonly at: string;
     }
   | {
       readonly kind: 'start';
@@ -361,6 +368,12 @@ const untouched: ClusterProgress = { status: 'pending' };
 export const progressIn = ({ progress }: Pick<Train, 'progress'>, cluster: string): ClusterProgress =>
   own(progress.clusters, cluster) ?? untouched;
 
+/** Of a cluster that needs a person. Where very many have failed, the train has not kept the reason of each. */
+export const whyOf = (
+  cluster: string,
+  { status, why, waits }: Pick<ClusterProgress, 'why' | 'waits'> & { readonly status: ClusterStatus },
+): string => why ?? waits?.why ?? `rollgate ${status === 'refused' ? 'plan' : `status ${cluster}`} says why`;
+
 export type ClusterStatus = ClusterProgress['status'] | 'skipped';
 
 export const isInProgress = (status: ClusterStatus): boolean => status === 'starting' || status === 'running';
@@ -392,12 +405,21 @@ export interface TrainDecision {
 export function takeDecision(train: Train, { progress, actions }: TrainDecision): void {
   train.progress = { ...progress, clusters: Object.assign(train.progress.clusters, progress.clusters) };
   train.outcomes = [];
-  for (const [cluster, { status }] of Object.entries(progress.clusters))
-    if (isFinished(status)) Reflect.deleteProperty(train.wanted.approved, cluster);
+  const { approved, retried } = train.wanted;
+  for (const [cluster, { status, attempt = 1 }] of Object.entries(progress.clusters)) {
+    if (isFinished(status)) Reflect.deleteProperty(approved, cluster);
+    if (attempt > (own(retried, cluster) ?? attempt)) Reflect.deleteProperty(retried, cluster);
+  }
   train.underway.push(...actions);
 }
 
 export function takeOutcome(train: Train, action: TrainAction, outcome: ActionOutcome): void {
   train.underway = train.underway.filter((other) => other !== action);
-  train.outcomes.push({ action, outcome });
+  // Where Temporal fails, a hundred wait here with the same error.
+  const why = 'why' in outcome ? outcome.why : undefined;
+  const most = outcome.kind === 'unknown' && action.kind !== 'plan' ? 120 : undefined;
+  train.outcomes.push({
+    action,
+    outcome: { ...outcome, ...(why !== undefined && { why: clipped(why, most) }) },
+  });
 }

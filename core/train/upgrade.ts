@@ -1,3 +1,4 @@
+import type { Plan } from '../plan/plan.js';
 import type { RollingUpgradeSpec } from '../spec.js';
 import type { ReleaseTrainSpec } from './spec.js';
 
@@ -20,4 +21,13 @@ export const upgradeOf = (
   },
   ...{ strategy: 'in-place', install: 'by-rollgate', replacements: {}, learnerLag: 0 },
   ...(isApproved && { switch: { ...train.upgrade.switch, approval: false } }),
+});
+
+/** What people approve of its plan: the versions that would be left, windows of possible loss, and a point of no return. */
+export const termsIn = ({ nodes, windows, pointOfNoReturn }: Plan): { from: string[]; risks: string[] } => ({
+  from: [...new Set(nodes.filter((n) => n.from !== n.to).map((n) => n.from))].sort(),
+  risks: [
+    ...windows.map((w) => w.name).sort(),
+    ...(pointOfNoReturn === undefined ? [] : ['a point of no return']),
+  ],
 });

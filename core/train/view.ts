@@ -9,7 +9,7 @@ import type {
   TrainStatus,
   TrainWait,
 } from './state.js';
-import { isFinished, isInProgress, own, progressIn, statusOf } from './state.js';
+import { isFinished, isInProgress, own, progressIn, statusOf, whyOf } from './state.js';
 import { clipped, counted, some } from './words.js';
 
 /** A cluster of a train, as people are shown it. */
@@ -250,10 +250,13 @@ export function waveState({ progress }: Train, wave: WaveSpec, members: readonly
 
 /** One cluster in a few words. */
 export function standingOf({ wanted }: Train, cluster: ShownCluster): ViewLine {
-  const { name, status, why = '', waits, gapMs, lost, busy } = cluster;
+  const { name, status, why = '', waits, gapMs, lost, busySince } = cluster;
   switch (status) {
     case 'pending':
-      return line(busy ? "waits for the end of somebody else's run" : 'not begun', 'quiet');
+      return line(
+        busySince === undefined ? 'not begun' : "waits for the end of somebody else's run",
+        'quiet',
+      );
     case 'starting':
       return line(why === '' ? 'starting' : `starting: ${why}`, 'busy');
     case 'running':
@@ -269,7 +272,7 @@ export function standingOf({ wanted }: Train, cluster: ShownCluster): ViewLine {
       return line('was on the target already', 'good');
     case 'failed':
     case 'refused':
-      return line(`${status}: ${why}`, 'bad');
+      return line(`${status}: ${whyOf(name, cluster)}`, 'bad');
     case 'skipped': {
       const { by = '', reason = '' } = own(wanted.skipped, name) ?? {};
       return line(`skipped by ${by}: ${reason}`, 'attention');

@@ -6,8 +6,19 @@ export function some(names: readonly string[], most = 3): string {
 
 export const counted = (count: number, thing: string): string => `${count} ${thing}${count === 1 ? '' : 's'}`;
 
-/** Text of others, fit for a terminal and for the state: one line, of a bounded length. */
+/** Text of others, fit for a terminal and for the state: one line, of about so many bytes at most as JSON. */
 export function clipped(text: string, most = 240): string {
   const line = text.replace(/\p{Cc}+/gu, ' ').trim();
-  return line.length <= most ? line : `${line.slice(0, most - 1)}…`;
+  let [bytes, fits] = [0, 0];
+  for (const sign of line) {
+    bytes += bytesOf(sign);
+    if (bytes > most) return `${line.slice(0, fits)}…`;
+    if (bytes < most) fits += sign.length;
+  }
+  return line;
+}
+
+function bytesOf(sign: string): number {
+  if (sign < '\x80') return sign === '"' || sign === '\\' ? 2 : 1;
+  return sign < '\u0800' ? 2 : 2 + sign.length;
 }

@@ -11,7 +11,7 @@ import {
   WorkflowUpdateFailedError,
 } from '@temporalio/client';
 import { defineSearchAttributeKey, SearchAttributeType } from '@temporalio/common';
-import type { RunState } from '../../core/index.js';
+import type { ControlInput, ControlReply, RunState } from '../../core/index.js';
 import {
   failedWith,
   phaseOf,
@@ -146,7 +146,14 @@ export function createTrainRuns(temporal: Temporal): TrainRuns {
         firstExecutionRunId: runId,
       });
       try {
-        await inTime(() => chain.executeUpdate(action, { args: [input], updateId: randomUUID() }));
+        const { accepted, effect } = await inTime(() =>
+          chain.executeUpdate<ControlReply, [ControlInput]>(action, {
+            args: [input],
+            updateId: randomUUID(),
+          }),
+        );
+        // Nobody hears an attempt that is late. If a clock of Temporal was set back, the next one has a later token.
+        if (!accepted) throw new Error(`the run of ${cluster} has not taken ${action}: ${effect}`);
       } catch (error) {
         if (error instanceof WorkflowNotFoundError) return;
         // A run that ends refuses everything. Any other refusal is of a worker that does not know the request, and another may.

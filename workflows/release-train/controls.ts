@@ -12,7 +12,7 @@ import {
 import { type ControlReply, statusQuery } from '../../core/run/control.js';
 import type { TrainControl, TrainControlInput } from '../../core/train/controls.js';
 import { objectionToTrain, recordRequest, takeControl, trainControls } from '../../core/train/controls.js';
-import type { Train, TrainDocuments, TrainState } from '../../core/train/state.js';
+import { perPack, type Train, type TrainDocuments, type TrainState } from '../../core/train/state.js';
 import { viewOfTrain } from '../../core/train/view.js';
 import { now } from '../engine/failure.js';
 import { markdownOf } from '../engine/publish.js';
@@ -112,5 +112,5 @@ function textsIn(given: unknown): TrainControlInput {
 /** As far as the workflow itself reads them. */
 function areWhole({ spec, fleet, packs }: Partial<TrainDocuments>): boolean {
   if (![spec?.waves, fleet?.clusters, packs].every(Array.isArray)) return false;
-  return fleet?.clusters.every(({ pack }) => typeof packs?.[pack] === 'string') === true;
+  return packs?.length === Math.ceil((fleet?.clusters.length ?? 0) / perPack);
 }

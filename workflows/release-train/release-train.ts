@@ -13,7 +13,7 @@ import {
 import type { TrainActivities } from '../../core/ports/train.js';
 import type { ActionOutcome, Train, TrainAction, TrainDecision } from '../../core/train/state.js';
 import type { TrainInput, TrainState } from '../../core/train/state.js';
-import { newTrain, takeDecision, takeOutcome } from '../../core/train/state.js';
+import { newTrain, packFor, takeDecision, takeOutcome } from '../../core/train/state.js';
 import { briefOf } from '../../core/train/view.js';
 import { now } from '../engine/failure.js';
 import { installTrainControls, type Loop, shown, showTrain } from './controls.js';
@@ -124,12 +124,8 @@ async function leaveHistory(state: TrainState, loop: Loop): Promise<never> {
   return continueAsNew({ spec, fleet, packs, state: rest });
 }
 
-async function outcomeOf(
-  { id, spec, fleet, packs }: TrainState,
-  action: TrainAction,
-): Promise<ActionOutcome> {
-  const cluster = 'cluster' in action ? fleet.clusters.find((c) => c.name === action.cluster) : undefined;
-  const input = { runId: id, action, spec, pack: cluster && packs[cluster.pack] };
+async function outcomeOf(state: TrainState, action: TrainAction): Promise<ActionOutcome> {
+  const input = { runId: state.id, action, spec: state.spec, pack: packFor(state, action) };
   try {
     return await actForTrain.executeWithOptions({ summary: action.title }, [input]);
   } catch (error) {

@@ -1,6 +1,6 @@
 import { duration } from '../../text.js';
 import type { ClusterProgress, MetricProgress } from '../state.js';
-import { isHalted, own } from '../state.js';
+import { isHalted, own, whyOf } from '../state.js';
 import { clipped, counted } from '../words.js';
 import { send } from './messages.js';
 import type { CalledTurn } from './roll-call.js';
@@ -64,8 +64,8 @@ function causesInClusters(turn: CalledTurn): { lost: string[]; others: string[] 
   }
   if (troubled.length >= limit) {
     for (const name of troubled.filter((each) => count(each, 'failed'))) {
-      const { status, why, waits } = progressOf(turn, name);
-      others.push(clipped(`${name}${status === 'refused' ? ' is refused' : ''}: ${why ?? waits?.why ?? ''}`));
+      const its = progressOf(turn, name);
+      others.push(clipped(`${name}${its.status === 'refused' ? ' is refused' : ''}: ${whyOf(name, its)}`));
     }
   }
   return { lost, others };
@@ -98,7 +98,7 @@ export function helpFor(turn: CalledTurn): string[] {
   if (first === undefined) return [];
   const { status, runId } = progressOf(turn, first);
   return [
-    ...(runId === undefined ? [] : [`rollgate status ${first}`]),
+    ...(runId === undefined && status === 'refused' ? [] : [`rollgate status ${first}`]),
     ...(status === 'running'
       ? []
       : [`rollgate train retry ${train} ${first}`, `rollgate train skip ${train} ${first} --reason …`]),
@@ -130,7 +130,13 @@ export function steerRuns(turn: CalledTurn): void {
     // Once for each halt: a person who resumes the run meanwhile has the last word.
     if (stop && heldFor !== stop.key) {
       change(turn, cluster, { heldFor: stop.key });
-      act(turn, { kind: 'hold', title: `pause ${cluster}`, cluster, runId, reason: stop.reason });
+      act(turn, {
+        kind: 'hold',
+        title: `pause ${cluster}`,
+        cluster,
+        runId,
+        reason: clipped(stop.reason, 160),
+      });
     } else if (has !== calendars) {
       // Before a release: the run must not go on into a freeze that is new.
       const [, own] = calendarsOf(train, each);

@@ -33,10 +33,11 @@ export function asksOf(train: Train): RunAsk[] {
   );
   const asks: RunAsk[] = [];
   for (const { name: cluster } of train.fleet.clusters) {
-    const { status, attempt = 1, runId, startedAt: since, busy } = progressIn(train, cluster);
+    const { status, attempt = 1, runId, startedAt: since, busySince } = progressIn(train, cluster);
     if (status === 'running') asks.push({ cluster, attempt, runId });
     else if (status === 'starting') asks.push({ cluster, attempt, since });
-    else if (status === 'pending' && (busy || !train.progress.isSurveyed)) asks.push({ cluster, attempt });
+    else if (status === 'pending' && (busySince !== undefined || !train.progress.isSurveyed))
+      asks.push({ cluster, attempt });
   }
   return asks.filter(({ cluster }) => !inFlight.has(cluster));
 }
@@ -79,7 +80,7 @@ function learnOutcome(
     } else if (outcome.kind === 'late' || outcome.kind === 'busy') {
       backInLine(turn, cluster, outcome.kind === 'busy');
     } else if (outcome.kind === 'unknown') {
-      change(turn, cluster, { why: clipped(outcome.why) });
+      change(turn, cluster, { why: outcome.why });
       note(turn, `${cluster}: it is not known whether its run has started: ${outcome.why}`);
     } else if (outcome.kind === 'open' || outcome.kind === 'ended') learnRun(turn, cluster, outcome);
     return;
@@ -99,7 +100,7 @@ function learnOutcome(
 
 function learnPlan(
   turn: Turn,
-  { cluster, of, at = turn.at }: Extract<TrainAction, { kind: 'plan' }>,
+  { cluster, of, at }: Extract<TrainAction, { kind: 'plan' }>,
   outcome: ActionOutcome,
 ): void {
   const { status, terms } = progressOf(turn, cluster);
@@ -148,12 +149,12 @@ function refuse(turn: Turn, cluster: string, why: string): void {
 }
 
 function backInLine(turn: Turn, cluster: string, isBusy: boolean): void {
-  if (isBusy && !progressOf(turn, cluster).busy)
+  const { busySince } = progressOf(turn, cluster);
+  if (isBusy && busySince === undefined)
     note(turn, `${cluster} has a run of somebody else's, and waits for its end`);
   change(turn, cluster, {
     status: 'pending',
-    busy: isBusy || undefined,
-    busySince: isBusy ? (progressOf(turn, cluster).busySince ?? turn.at) : undefined,
+    busySince: isBusy ? (busySince ?? turn.at) : undefined,
     ...(!isBusy && { known: undefined }),
     startedAt: undefined,
     why: undefined,
@@ -175,15 +176,7 @@ function learnRun(turn: Turn, cluster: string, seen: SeenRun, seenAt = turn.now)
     if (was.status !== 'running') note(turn, `${cluster}: its run was found in progress`);
     else if (waits && !isAsBefore) note(turn, `${cluster}: ${waits.why}`);
     change(turn, cluster, {
-      ...{
-        status: 'running',
-        runId,
-        startedAt,
-        waits,
-        busy: undefined,
-        busySince: undefined,
-        why: undefined,
-      },
+      ...{ status: 'running', runId, startedAt, waits, busySince: undefined, why: undefined },
       // A run that has gone on may be news again.
       known: isAsBefore ? was.known : undefined,
     });
@@ -194,7 +187,7 @@ function learnRun(turn: Turn, cluster: string, seen: SeenRun, seenAt = turn.now)
     });
   } else if (was.status === 'pending') {
     // Whoever has worked on it may have changed it.
-    if (was.busy && seen.kind === 'none') change(turn, cluster, { terms: undefined });
+    if (was.busySince !== undefined && seen.kind === 'none') change(turn, cluster, { terms: undefined });
     backInLine(turn, cluster, seen.kind === 'busy');
   } else if (seenAt > Date.parse(was.startedAt ?? '') + startWithinMs + skewMs) {
     const misses = (was.misses ?? 0) + 1;

@@ -3,7 +3,7 @@ import type { TrainMessage, Undelivered } from '../state.js';
 import { clipped } from '../words.js';
 import { act, iso, note, type Turn } from './turn.js';
 
-/** Of one receiver: one that is down for weeks must not fill the state. */
+/** Of one receiver; those that are down share it, or weeks of that would fill the state. */
 const mostUndelivered = 20;
 const firstPauseMs = 10_000;
 const longestPauseMs = 900_000;
@@ -28,9 +28,11 @@ export function send(
     ...{ id: `${train.id}/${kind}/${key}`, kind, train: name, at },
     ...{ text: clipped(`The train ${name} ${text}`, 1000), ...(commands.length > 0 && { commands }) },
   };
+  const down = progress.outbox.filter((m) => m.error !== undefined).length;
   for (const to of train.spec.notify) {
     const waiting = progress.outbox.filter((m) => keyOf(m.to) === keyOf(to));
-    const dropped = waiting.length >= mostUndelivered ? waiting[1] : undefined;
+    const most = waiting[0]?.error === undefined ? mostUndelivered : Math.floor(mostUndelivered / down);
+    const dropped = waiting.length >= most ? waiting[1] : undefined;
     if (dropped)
       note(turn, `${receiverOf(to)} does not get the message "${dropped.message.text}": too many wait`);
     progress.outbox = [
@@ -49,7 +51,7 @@ export function deliver(turn: Turn): void {
       if (m.message.id !== action.message.id || keyOf(m.to) !== keyOf(action.to)) return [m];
       if (outcome.kind !== 'unknown') return [];
       const pauseMs = Math.min(longestPauseMs, firstPauseMs * 2 ** m.tries);
-      return [{ ...m, tries: m.tries + 1, nextAt: iso(now + pauseMs), error: clipped(outcome.why) }];
+      return [{ ...m, tries: m.tries + 1, nextAt: iso(now + pauseMs), error: outcome.why }];
     });
   }
   progress.outbox = progress.outbox.filter((m) => train.spec.notify.some((to) => keyOf(to) === keyOf(m.to)));

@@ -1,6 +1,7 @@
 import type { SeenRun, Train, TrainCluster, TrainDecision, TrainEnding } from '../state.js';
-import { isHalted, isInProgress, own } from '../state.js';
+import { isHalted, isInProgress, own, whyOf } from '../state.js';
 import { counted, some } from '../words.js';
+import { abridge } from './abridge.js';
 import { foresee } from './forecast.js';
 import { halt, haltCommands, helpFor, isTroubled, type MetricVerdict, steerRuns } from './halt.js';
 import { learn } from './learn.js';
@@ -45,6 +46,7 @@ export function decide(
     const called = callRoll(turn);
     goOn(called, look);
     noteSpans(called);
+    abridge(called);
   }
   deliver(turn);
   if (progress.endedAt !== undefined && actions.length + train.underway.length === 0) {
@@ -198,13 +200,7 @@ function waitForPeople(turn: CalledTurn, halted: boolean): void {
   if (!news || halted || now - Date.parse(progress.toldAt ?? '') < tellEveryMs) return;
   progress.toldAt = at;
   for (const { name, known = [] } of untold) change(turn, name, { known: [...known, 'told'] });
-  send(
-    turn,
-    'needs-person',
-    at,
-    `waits: ${text}. ${news.name}: ${news.why ?? news.waits?.why ?? ''}`,
-    commands,
-  );
+  send(turn, 'needs-person', at, `waits: ${text}. ${news.name}: ${whyOf(news.name, news)}`, commands);
 }
 
 function tally(turn: Turn, clusters: readonly TrainCluster[]): string {
@@ -232,6 +228,7 @@ function end(turn: Turn, ending: TrainEnding): void {
   const lost = progress.lost === undefined ? '' : `; ${counted(progress.lost, 'acknowledged write')} lost`;
   const text = `${ending}: of ${counted(clusters.length, 'cluster')} ${tally(turn, clusters)}${lost}${waiting}`;
   Object.assign(progress, { status: ending, endedAt: at, waits: [], forecast: undefined });
-  note(turn, text);
   send(turn, 'ended', ending, `is ${text}`);
+  // The last event is what the workflow closes with.
+  note(turn, text);
 }

@@ -28,7 +28,7 @@ export function callRoll(turn: Turn): CalledTurn {
     const status = statusOf(train, cluster.name, progress);
     const isQuiet =
       progress.status === 'pending'
-        ? !progress.busy
+        ? progress.busySince === undefined
         : isFinished(progress.status) && (progress.gapMs ?? 0) <= writeGap;
     if (!isQuiet) notable.push(cluster);
     const wave = waves.get(cluster.wave) ?? emptyWave();

@@ -15,7 +15,7 @@ const ofPhase: Readonly<Partial<Record<Phase, TrainSpan['kind']>>> = {
 
 const keyOf = ({ kind, cluster = '' }: Pick<TrainSpan, 'kind' | 'cluster'>): string => `${kind} ${cluster}`;
 
-/** End the waits that are over, begin the new ones, and keep a failed run, which a retry would wipe out. Last in a decision. */
+/** End the waits that are over, begin the new ones, and keep a failed run, which a retry would wipe out. */
 export function noteSpans(turn: CalledTurn): void {
   const { train, progress, at } = turn;
   const now: TrainSpan[] = ofTrain

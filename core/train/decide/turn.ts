@@ -59,10 +59,13 @@ export function act(turn: Turn, action: TrainAction): void {
   if ('cluster' in action) turn.occupied.add(action.cluster);
 }
 
-const keptEvents = 100;
+const kept = { events: 100, characters: 10_000 };
 
 export function note({ progress, at }: Turn, text: string): void {
-  progress.events = [...progress.events, { at, text: clipped(text) }].slice(-keptEvents);
+  const events = [...progress.events, { at, text: clipped(text) }].slice(-kept.events);
+  let characters = 0;
+  const dropped = events.findLastIndex((event) => (characters += event.text.length) > kept.characters);
+  progress.events = events.slice(dropped + 1);
 }
 
 /** The train's and the cluster's own. */

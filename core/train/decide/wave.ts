@@ -71,9 +71,9 @@ function approved(
   const [unplanned, unasked, allowed] = [[] as TrainCluster[], [] as TrainCluster[], [] as TrainCluster[]];
   const documents = documentsOf(turn);
   for (const cluster of pending) {
-    const { terms, busy } = progressOf(turn, cluster.name);
+    const { terms, busySince } = progressOf(turn, cluster.name);
     if (terms?.of !== documents(cluster)) {
-      if (!busy) unplanned.push(cluster);
+      if (busySince === undefined) unplanned.push(cluster);
     } else if (own(train.wanted.approved, cluster.name) === terms.hash) {
       allowed.push(cluster);
       if (terms.risks) change(turn, cluster.name, { terms: { ...terms, risks: undefined } });
@@ -122,9 +122,9 @@ function startSome(
   let room = wave.atOnce;
   // Of any wave: a former train may have left runs in later ones. Somebody else's run takes no place, and disturbs its product too.
   for (const cluster of turn.notable) {
-    const { status, busy } = progressOf(turn, cluster.name);
+    const { status, busySince } = progressOf(turn, cluster.name);
     if (isInProgress(status)) room -= 1;
-    else if (!busy) continue;
+    else if (busySince === undefined) continue;
     // A cluster that is tried again in an earlier wave heeds what the later one keeps apart.
     const { apart = [] } = train.spec.waves.find((w) => w.name === cluster.wave) ?? {};
     for (const key of apartKeys(cluster, [...wave.apart, ...apart])) taken.add(key);

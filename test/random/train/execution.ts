@@ -13,6 +13,7 @@ import { trainDocuments } from '../../../core/train/fleet.js';
 import {
   type ActionOutcome,
   newTrain,
+  packFor,
   takeDecision,
   takeOutcome,
   type TrainAction,
@@ -125,9 +126,7 @@ export function beginTrain(world: World, id: string, first: Documents, onNews: (
   }
 
   function dispatch(action: TrainAction): void {
-    const cluster =
-      'cluster' in action ? state.fleet.clusters.find((c) => c.name === action.cluster) : undefined;
-    const input = { runId: id, action, spec: state.spec, pack: cluster && state.packs[cluster.pack] };
+    const input = { runId: id, action, spec: state.spec, pack: packFor(state, action) };
     const answer = (outcome: ActionOutcome): void => {
       meet(world, `${action.kind}: ${outcome.kind}`);
       judge.answered(action, outcome);

@@ -27,6 +27,7 @@ export function meansIn(world: World, { judge, train, packs }: Actor, action?: T
       : Promise.resolve(answer());
   return {
     signal,
+    token: clock.now,
     now: () => clock.now,
     redact: (text) => text,
     unpack: (pack) => packs[Number(pack)] ?? [],

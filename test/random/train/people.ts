@@ -13,10 +13,11 @@ export const callsForPeople = (train: Execution): boolean =>
 export function attend(world: World, train: Execution): void {
   const { dice } = world;
   const shown = train.shown();
-  for (const { name, status, waits, heldFor, busy } of clustersOf(shown)) {
+  for (const { name, status, waits, heldFor, busySince } of clustersOf(shown)) {
     const cluster = world.clusters.get(name) as Cluster;
     const run = openRunOf(cluster);
-    const isPaused = busy ? run?.waits === 'paused' : waits?.phase === 'paused' && heldFor === undefined;
+    const isPaused =
+      busySince !== undefined ? run?.waits === 'paused' : waits?.phase === 'paused' && heldFor === undefined;
     if (run && isPaused) resumeByHand(world, run);
     if ((status !== 'failed' && status !== 'refused') || dice.chance(0.1)) continue;
     cluster.isBroken = false;

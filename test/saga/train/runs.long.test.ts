@@ -1,7 +1,9 @@
+import { isGrpcDeadlineError } from '@temporalio/client';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { phaseOf, type RunState } from '../../../core/index.js';
 import { pausesOf } from '../../../core/run/pauses.js';
 import { progressIn, type Train } from '../../../core/train/state.js';
+import { upgradeOf } from '../../../core/train/upgrade.js';
 import { stateAtEnd } from '../../../worker/run-end.js';
 import { barrier, createTrainStage, type FleetCluster, type TrainStage } from '../../support/train/stage.js';
 import {
@@ -11,6 +13,7 @@ import {
   runOf,
   statusesOf,
   statusOf,
+  trainSpec,
   untilRun,
 } from '../../support/train/trains.js';
 
@@ -108,6 +111,18 @@ describe('R-TRAIN-1: a train finds its runs, and starts none twice', () => {
     expect(cluster.model.effects.filter((e) => e.startsWith('install '))).toHaveLength(2);
   });
 
+  it('failure 3: a worker that has stood still since it looked at its clock starts nothing late', async ({
+    expect,
+  }) => {
+    const cluster = stage.cluster('1.1');
+    const input = { cluster: cluster.document, upgrade: upgradeOf(trainSpec('late'), cluster.name, false) };
+    const mark = { train: 'late', trainId: 'late', to: '1.1', attempt: 1 };
+    await expect(stage.runs.start(input, mark, Date.now() - 1)).rejects.toSatisfy(isGrpcDeadlineError);
+    const runId = await stage.runs.start(input, mark, Date.now() + 60_000);
+    await endOf(cluster);
+    expect((await endedRuns(stage.client, cluster)).map((r) => r.runId)).toEqual([runId]);
+  });
+
   it('failure 8: a run is terminated, and another one deleted before anybody has looked', async ({
     expect,
   }) => {
@@ -178,7 +193,7 @@ describe('R-TRAIN-1: a train finds its runs, and starts none twice', () => {
     const newer = await stage.start([cluster], { to: '1.2' });
     await step.reached;
     const older = await stage.start([cluster], { to: '1.1' });
-    await older.until((t) => progressIn(t, cluster.name).busy === true);
+    await older.until((t) => progressIn(t, cluster.name).busySince !== undefined);
     step.open();
     expect(statusesOf(await newer.result())).toEqual(['done']);
     const halted = await older.until((t) => t.progress.status === 'halted');
@@ -254,6 +269,30 @@ describe('R-TRAIN-2, R-TRAIN-3: a train steers its runs', () => {
     ]);
     await run(cluster).executeUpdate('resume', { args: [{ by: 'grace' }] });
     expect(statusesOf(await train.result())).toEqual(['done', 'refused']);
+  });
+
+  it('a worker that comes back late does not lift a later pause of the train', async ({ expect }) => {
+    const cluster = stage.cluster('1.1');
+    const [looks, frozen] = [cluster.holdLooks(), barrier()];
+    let late: Promise<unknown> | undefined;
+    const train = await stage.start([cluster], undefined, {
+      around({ action }, next) {
+        if (action?.kind !== 'release' || late) return next();
+        late = frozen.pass().then(next);
+        return Promise.reject(new Error('the worker stands still'));
+      },
+    });
+    await train.until(are('running'));
+    for (const control of ['pause', 'resume', 'pause'] as const) {
+      await train.control(control);
+      await untilRun(run(cluster), (state) => owners(state).length === Number(control === 'pause'));
+    }
+    frozen.open();
+    await expect(late).rejects.toThrow('a later request has overtaken it');
+    expect(owners(await statusOf<RunState>(run(cluster)))).toEqual([`train ${train.name}`]);
+    await train.control('resume');
+    looks.open();
+    expect(statusesOf(await train.result())).toEqual(['already']);
   });
 
   it('failure 7: a lost write; three runs stop at their next safe point, nothing starts, one message', async ({

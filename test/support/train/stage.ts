@@ -10,6 +10,7 @@ import { type ActivityDependencies, createActivities } from '../../../activities
 import { createTrainActivities } from '../../../activities/train.js';
 import { type ClusterSpec, RollingUpgradeSpec, searchAttributes } from '../../../core/index.js';
 import { withoutSearchAttributes, workflowIdOf } from '../../../core/index.js';
+import type { TrainRuns } from '../../../core/ports/train.js';
 import { type TrainAction, trainAttribute, trainIdOf, type TrainMessage } from '../../../core/train/state.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { loadCodec } from '../../../worker/codec.js';
@@ -56,6 +57,8 @@ type Around = (
 
 export interface TrainStage {
   readonly client: Client;
+  /** As its worker has them. */
+  readonly runs: TrainRuns;
   /** The variables in which the worker finds secrets. */
   readonly env: Record<string, string>;
   cluster(version?: string): FleetCluster;
@@ -124,7 +127,7 @@ export async function createTrainStage({ attributes, encoded }: StageOptions = {
   const kept = (one: Barrier): Barrier => (barriers.push(one), one);
   const hooks = await webhooks();
   return {
-    ...{ client, env, receiver: hooks.receiver },
+    ...{ client, env, runs: ports.runs, receiver: hooks.receiver },
     cluster(version) {
       const [name, model] = [`c-${short()}`, smallModel(version)];
       const own = modelDependencies(model);

@@ -60,7 +60,7 @@ export const documentsOf = (written: object, given: Given) =>
     ),
   );
 
-type Ended = Partial<Extract<SeenRun, { kind: 'ended' }>>;
+export type Ended = Partial<Extract<SeenRun, { kind: 'ended' }>>;
 type Planned = Partial<Extract<ActionOutcome, { kind: 'planned' }>>;
 
 /** A train whose world is written by hand: what is not set there goes well. */
@@ -98,14 +98,15 @@ export function trainOf(written: object, given: Given) {
     answer: (() => undefined) as (action: TrainAction) => ActionOutcome | undefined,
     /** What was delivered. */
     told: [] as TrainMessage[],
-    /** After each decision. */
-    onDecision: (): void => undefined,
+    /** Before each decision, and after it. */
+    onTurn: (): void => undefined,
 
     /** One look and its decision, whose actions stay underway. */
     decide(began?: number): readonly TrainAction[] | undefined {
       const runs = asksOf(desk.state).map(
         ({ cluster: name }) => [name, desk.runs.get(name) ?? { kind: 'none' }] as const,
       );
+      desk.onTurn();
       const decision = decide(
         desk.state,
         { runs: Object.fromEntries(runs), metrics: desk.metrics, began },
@@ -114,7 +115,7 @@ export function trainOf(written: object, given: Given) {
       );
       const taken = decision && throughJson(decision);
       if (taken) takeDecision(desk.state, taken);
-      desk.onDecision();
+      desk.onTurn();
       return taken?.actions;
     },
     /** Until there is no news. @returns what was done with clusters */
@@ -168,3 +169,4 @@ export function trainOf(written: object, given: Given) {
   };
   return desk;
 }
+export type Desk = ReturnType<typeof trainOf>;

@@ -3,7 +3,17 @@ import { describe, expect, it } from 'vitest';
 import { ClusterSpec } from '../../../core/spec.js';
 import { fleetProblems } from '../../../core/train/fleet.js';
 import { unpack } from '../../../worker/train/packs.js';
-import { cluster, documentsOf, hour, minute, officeHours, specOf, trainOf } from './desk.js';
+import {
+  cluster,
+  type Desk,
+  documentsOf,
+  type Ended,
+  minute,
+  numbered,
+  officeHours,
+  specOf,
+  trainOf,
+} from './desk.js';
 
 const given = [
   cluster('a', { labels: { env: 'production', product: 'shop' } }),
@@ -98,44 +108,53 @@ describe('a thousand clusters', () => {
       9,
     );
 
-  it('R-TRAIN-1, failure 12: in one wave with an approval are less than 512 KiB of state, also where a tenth fails and nobody takes a message', () => {
+  const foreign = `GATE_TIMEOUT: ${'レプリカ "b" が追いついていません。'.repeat(40)}`;
+  const figures = { acknowledged: 1_234_567, lost: 0, gapMs: 1234 };
+
+  /** In one wave with an approval, a hundred at once; none of ten receivers takes a message, and people resume every halt. */
+  function mostBytes(endOf: (i: number) => Ended, answer: Desk['answer'] = () => undefined) {
     const train = trainOf(
       {
         waves: [{ name: 'production', clusters: 'others', atOnce: 100, apart: ['product'], approval: true }],
-        ...{
-          windows: officeHours,
-          halt: { failed: 2000 },
-          upgrade: { accept: ['asynchronous-replication'] },
-        },
-        notify: [{ slack: 'env:SLACK' }, { webhook: 'https://ops.example/rollgate' }],
+        ...{ windows: officeHours, upgrade: { accept: ['asynchronous-replication'] } },
+        notify: numbered(10).map((name) => ({ webhook: `https://ops.example/${name}` })),
       },
       clusters,
     );
+    let bytes = 0;
+    train.onTurn = () => void (bytes = Math.max(bytes, Buffer.byteLength(JSON.stringify(train.state))));
     train.plans = () => ({
       from: ['17.5', '17.6'],
       risks: ['asynchronous-replication', 'a point of no return'],
     });
-    train.answer = (action) => (action.kind === 'notify' ? { kind: 'unknown', why } : undefined);
+    train.answer = (action) => (action.kind === 'notify' ? { kind: 'unknown', why } : answer(action));
     for (let i = 0; i < 100; i++)
       train.ask(i % 2 === 0 ? 'pause' : 'resume', { reason: 'the network team works on the core switches' });
     train.settle();
-    const bytes = (): number => Buffer.byteLength(JSON.stringify(train.state));
-    let most = bytes();
-    train.onDecision = () => void (most = Math.max(most, bytes()));
     train.approve();
-    for (train.settle(); train.state.progress.status === 'running'; train.settle()) {
-      train.now += minute + 1234;
+    const isOver = ({ name }: ClusterSpec): boolean =>
+      ['done', 'failed', 'refused'].includes(train.statusOf(name));
+    for (let rounds = 0; rounds < 100 && !clusters.every(isOver); rounds++) {
+      train.ask('resume');
+      train.settle();
+      train.now += 2 * minute + 1234;
       for (const [i, [name, run]] of [...train.runs].entries())
-        if (run.kind === 'open')
-          train.end(name, {
-            acknowledged: 1_234_567,
-            lost: 0,
-            gapMs: 1234,
-            ...(i % 10 === 0 && { outcome: 'rolled-back', why }),
-          });
+        if (run.kind === 'open') train.end(name, { ...figures, ...endOf(i) });
+      train.settle();
     }
-    train.settle(hour);
-    expect(clusters.filter((c) => !['done', 'failed'].includes(train.statusOf(c.name)))).toEqual([]);
-    expect(most).toBeLessThan(512 * 1024);
+    expect(clusters.filter((c) => !isOver(c))).toEqual([]);
+    return bytes;
+  }
+
+  it.each<[string, ...Parameters<typeof mostBytes>]>([
+    ['a few fail', (i) => (i % 30 === 0 ? { outcome: 'rolled-back', why } : {})],
+    ['all fail', (i) => ({ outcome: 'rolled-back', why, ...(i % 2 === 0 && { lost: 12, why: foreign }) })],
+    [
+      'no start succeeds',
+      () => ({}),
+      ({ kind }) => (kind === 'start' ? { kind: 'unknown', why } : undefined),
+    ],
+  ])('R-TRAIN-1, failure 12: are less than 512 KiB of state where %s', (_what, ...how) => {
+    expect(mostBytes(...how)).toBeLessThan(512 * 1024);
   });
 });

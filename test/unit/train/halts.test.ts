@@ -1,10 +1,48 @@
 import { describe, expect, it } from 'vitest';
+import { clustersOf, standingOf, writesOf } from '../../../core/train/view.js';
 import { day, hour, minute, numbered, trainOf } from './desk.js';
 
 const three = { waves: [{ clusters: 'others', atOnce: 3 }] };
 const failed = { outcome: 'failed', why: 'a node is gone' } as const;
 
 describe('what runs do', () => {
+  it('R-TRAIN-3: of very many failures the first keep their reasons, and the others say where theirs is', () => {
+    const train = trainOf(
+      { waves: [{ clusters: 'others', atOnce: 40 }], halt: { failed: 100 } },
+      numbered(40),
+    );
+    train.settle();
+    for (const name of numbered(39)) train.end(name, { ...failed, acknowledged: 10 });
+    train.settle();
+    const shown = (): string[] => clustersOf(train.state).map((c) => standingOf(train.state, c).text);
+    expect(shown().slice(29, 31)).toEqual([
+      'failed: its run has failed: a node is gone',
+      'failed: rollgate status db-30 says why',
+    ]);
+    expect(writesOf(train.state)?.acknowledged).toBe(390);
+    train.ask('skip', { cluster: 'db-0' });
+    train.finish('db-39', failed);
+    expect(shown().at(-1)).toBe('failed: its run has failed: a node is gone');
+    train.ask('retry', { cluster: 'db-30' });
+    expect(train.settle()).toEqual(['start db-30']);
+    expect(train.state.wanted.retried).toEqual({});
+  });
+
+  it('R-TRAIN-4: receivers that are down share the room for messages, and the last event of a train is its end', () => {
+    const notify = ['a', 'b', 'up'].map((name) => ({ webhook: `https://ops.example/${name}` }));
+    const waves = numbered(15).map((name) => ({ clusters: [name] }));
+    const train = trainOf({ waves, notify }, numbered(15));
+    train.answer = (action) =>
+      action.kind === 'notify' && action.to.webhook !== notify[2]?.webhook
+        ? { kind: 'unknown', why: 'down' }
+        : undefined;
+    train.settle();
+    for (const name of numbered(15)) train.finish(name);
+    const { outbox, events } = train.state.progress;
+    expect([outbox.length, train.told.length]).toEqual([20, 16]);
+    expect(events.at(-1)?.text).toBe('completed: of 15 clusters 15 upgraded');
+  });
+
   it('R-TRAIN-3, failure 7: a lost write pauses the three in progress, starts nothing, and is one message', () => {
     const train = trainOf(
       { waves: [{ clusters: 'others', atOnce: 4 }], halt: { failed: 50 }, onHalt: 'finish' },
