@@ -106,7 +106,11 @@ export interface Plan {
   /** Artifacts of the cluster, with the digests that the hosts have where the file declares none. */
   readonly artifacts?: ClusterSpec['artifacts'];
   /** What the system has said for a growth, and the nodes that have not the version of the cluster yet. */
-  readonly growth?: Pick<GrowthProspect, 'joinsAs' | 'before'> & { readonly install: readonly NodeId[] };
+  readonly growth?: Pick<GrowthProspect, 'joinsAs' | 'before'> & {
+    readonly install: readonly NodeId[];
+    /** Nodes that an earlier run has left half joined. */
+    readonly begun?: readonly NodeId[];
+  };
   /** Of a change of storage. `halfway`: nodes whose cutover was cut off. */
   readonly storage?: { readonly stopsNode: boolean; readonly halfway: readonly NodeId[] };
   /** The first step that cannot be undone or, in a formation, only from a backup; absent: there is none. */

@@ -35,6 +35,13 @@ export async function clusterGrowth(input: GrowthInput): Promise<RunState> {
       const ending = await loop(run, 'growing', turnOnce);
       focus(run, state.members);
       state.resumeHint = goOnCommand(run);
+      // They are not this run's to take out, and may keep log on the primary.
+      for (const node of state.inherited?.filter((id) => !isTakenOn(run, id)) ?? [])
+        state.leftUndone.push({
+          what: `${node} has half joined, as an earlier run has left it`,
+          command: state.resumeHint,
+          error: 'the run has ended before it came to that node',
+        });
       await finish(run, ending);
     });
   return outcome(run.state);
@@ -51,6 +58,7 @@ async function plan(run: GrowthRun, expected: string | undefined): Promise<void>
     });
     state.members = made.nodes.filter((n) => n.joins === 'no').map((n) => n.id);
     state.open = made.nodes.filter((n) => n.joins !== 'no').map((n) => n.id);
+    state.inherited = made.growth?.begun;
     focus(run, state.members);
     return made;
   };
@@ -80,13 +88,14 @@ async function turnOnce(run: GrowthRun): Promise<Answer | 'complete'> {
   return (state.direction === 'forward' ? forward : back)(run, view) ?? verify(run);
 }
 
+const isTakenOn = ({ state }: GrowthRun, node: NodeId): boolean =>
+  state.members.includes(node) || state.compensations.some((c) => c.id === joinerId(node));
+
 /** Nodes that are no members and may have data: somebody could make one of them the primary. */
 const outsiders = (run: GrowthRun): NodeId[] =>
   run.state.nodes
     .filter((n) => !run.state.members.includes(n.id))
-    .filter(
-      (n) => howOf(run, n.id) === 'rebuild' || run.state.compensations.some((c) => c.id === joinerId(n.id)),
-    )
+    .filter((n) => howOf(run, n.id) === 'rebuild' || isTakenOn(run, n.id))
     .map((n) => n.id);
 
 /** A primary is only seen to when all are asked that could be it. Until then the run has stopped no member. */

@@ -135,6 +135,7 @@ export async function withdraw(run: GrowthRun, node: NodeId): Promise<void> {
     ...joinerOf(run, node),
   });
   state.members = state.members.filter((id) => id !== node);
+  state.inherited = state.inherited?.filter((id) => id !== node);
   focus(run, state.members);
   settle(run, joinerId(node));
   settle(run, `routing/${node}`);

@@ -78,7 +78,11 @@ export function planGrowth(seen: SeenGrowth): Plan {
       notes: isPossible ? [...(facts.notes ?? []), ...(prospect?.notes ?? []), ...clientNotes(input)] : [],
     },
   );
-  return { ...plan, growth: prospect && { joinsAs: prospect.joinsAs, before: prospect.before, install } };
+  const { begun } = wanted;
+  return {
+    ...plan,
+    growth: prospect && { joinsAs: prospect.joinsAs, before: prospect.before, install, begun },
+  };
 }
 
 const groupOf = ({ nodes }: ClusterSpec, id: NodeId): string => nodes.find((n) => n.id === id)?.group ?? '';

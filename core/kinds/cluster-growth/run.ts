@@ -16,6 +16,8 @@ export interface GrowthRunState extends RunRecord {
   members: NodeId[];
   /** The nodes that have still to join, in order; on the way back, those that have still to leave. */
   open: NodeId[];
+  /** The nodes that an earlier run has left half joined, but for those that this one has taken out. */
+  inherited?: readonly NodeId[];
 }
 
 export type GrowthInput = GrowthRunSpec & InputOfEvery<GrowthRunState>;

@@ -96,6 +96,24 @@ describe.concurrent('R-FORM-5: a running cluster grows', () => {
     expect([...model.modes.keys()]).toEqual(['b']);
   });
 
+  it.each([
+    ['abort', 'add/b', ['b has half joined, as an earlier run has left it']],
+    ['rollback', 'add/b', ['b has half joined, as an earlier run has left it']],
+    ['abort', 'add/c', []],
+    ['rollback', 'add/c', []],
+  ])('R-FORM-4: %s before %s, after a run that was terminated, leaves %j', async (control, step, left) => {
+    const model = single();
+    failOnce(model, 'start b 1.0');
+    const first = await harness.grow(model, { add });
+    await first.until('b does not start', blocked);
+    await first.handle.terminate();
+    const run = await harness.grow(model, { add, approvals: { before: [step] } });
+    await run.until('it waits', (s) => waitsFor(s)?.step === step);
+    await run.update(control);
+    expect((await run.result()).leftUndone.map((l) => l.what)).toEqual(left);
+    expect(model.disks.joining.size).toBe(left.length);
+  });
+
   it.each(['add/c', 'restart/c', 'return/default', 'finish'])(
     'a rollback before %s leaves the single node',
     async (step) => {
