@@ -2,7 +2,7 @@ import { type ClusterSpec, type Plan, RollgateError, type RollingUpgradeSpec } f
 import { deadlineOf, forecast, guessedMs } from '../../core/train/decide/forecast.js';
 import { zoneOf } from '../../core/train/decide/turn.js';
 import type { TrainCluster } from '../../core/train/state.js';
-import { upgradeOf } from '../../core/train/upgrade.js';
+import { termsIn, upgradeOf } from '../../core/train/upgrade.js';
 import type { TrainSpecs } from '../spec/train-problems.js';
 import { documentsOf } from './start.js';
 
@@ -129,15 +129,12 @@ async function verdictOf(
 ): Promise<Verdict> {
   if (await planner.isBusy(cluster.name)) return busy;
   try {
-    const { kind, nodes, refusals, windows, pointOfNoReturn, steps } = await planner.plan(cluster, upgrade);
+    const plan = await planner.plan(cluster, upgrade);
+    const { kind, refusals, steps } = plan;
     return {
       verdict: kind,
-      from: [...new Set(nodes.filter((n) => n.from !== n.to).map((n) => n.from))].sort(),
+      ...termsIn(plan),
       refusals: refusals.map(({ code, message, remedy }) => ({ code, message, remedy })),
-      risks: [
-        ...windows.map((w) => w.name).sort(),
-        ...(pointOfNoReturn === undefined ? [] : ['a point of no return']),
-      ],
       approvals: steps.filter((step) => step.approval).map((step) => step.id),
     };
   } catch (error) {
