@@ -1,14 +1,29 @@
 import { type ClientBase, escapeLiteral } from 'pg';
-import type { ClusterSpec } from '../../../core/index.js';
+import type { ClusterSpec, Direction } from '../../../core/index.js';
 import { bookkeeping } from '../server/objects.js';
 import { primaryOf } from '../server/primary.js';
-import { isOurSchema, scalar, transaction } from '../server/query.js';
+import { finds, isOurSchema, scalar, transaction } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 
 /** What a migration makes on either side has a name of this file or of `objects.ts`; `residue` lists what is left. */
-export const markerTable = `${bookkeeping}.marker`;
 export const factTable = `${bookkeeping}.fact`;
 export const ddlGuard = 'rollgate_ddl_guard';
+
+/** One for each direction: a table that both sides publish would send its rows round for ever. */
+export const markerTable = (direction: Direction): string => `${bookkeeping}.marker_${direction}`;
+
+/**
+ * A migration that was begun before publications were muted has this one for both directions, in the one publication of each.
+ * Nothing of it is ever mute: both of its servers know origins. It ends as it began.
+ */
+export const formerMarkerTable = `${bookkeeping}.marker`;
+
+export const isOfFormerKind = (client: ClientBase): Promise<boolean> =>
+  finds(client, 'SELECT WHERE to_regclass($1) IS NOT NULL', [formerMarkerTable]);
+
+/** Where the markers of a direction are, on both sides. */
+export const markersOf = async (client: ClientBase, direction: Direction): Promise<string> =>
+  (await isOfFormerKind(client)) ? formerMarkerTable : markerTable(direction);
 
 /** application_name of the session that holds a snapshot. */
 export const holdPrefix = 'rollgate hold ';
@@ -42,16 +57,28 @@ export const receivedFunction = `${bookkeeping}.received()`;
 /** By this comment on a schema or a publication we know that it is ours to use and to drop. */
 export const mark = 'rollgate migration';
 
-/** Make our schema and its tables on one side; idempotent. @throws SYSTEM_REFUSED when a schema of that name is not ours */
-export const makeBookkeeping = async (sessions: Sessions, cluster: ClusterSpec): Promise<void> =>
+/**
+ * Make our schema and its tables on one side; idempotent.
+ * @param former the other side has {@link formerMarkerTable}
+ * @throws SYSTEM_REFUSED when a schema of that name is not ours
+ */
+export const makeBookkeeping = async (
+  sessions: Sessions,
+  cluster: ClusterSpec,
+  former = false,
+): Promise<void> =>
   (await primaryOf(sessions, cluster)).on((client) =>
     inTurn(client, async () => {
       if (await hasBookkeeping(client)) return;
+      const markers = (former ? [formerMarkerTable] : [markerTable('forward'), markerTable('back')]).map(
+        (table) =>
+          `CREATE TABLE ${table} (name text PRIMARY KEY, at timestamptz NOT NULL DEFAULT clock_timestamp());`,
+      );
       // What the owner's default privileges would give away is taken back.
       await client.query(`
         CREATE SCHEMA ${bookkeeping};
         COMMENT ON SCHEMA ${bookkeeping} IS '${mark}';
-        CREATE TABLE ${markerTable} (name text PRIMARY KEY, at timestamptz NOT NULL DEFAULT clock_timestamp());
+        ${markers.join(' ')}
         CREATE TABLE ${factTable} (name text PRIMARY KEY, value jsonb NOT NULL);
         CREATE TABLE ${copiedTable} (
           "table" text, from_page bigint, below_page bigint, rows bigint NOT NULL, bytes bigint NOT NULL,

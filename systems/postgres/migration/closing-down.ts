@@ -1,7 +1,8 @@
 import type { ClientBase } from 'pg';
 import type { ClusterSpec, EffectContext, MigrationFacet } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
-import { bookkeeping, streamName } from '../server/objects.js';
+import { endSessions } from '../server/end-sessions.js';
+import { bookkeeping, ourPublications, ourSlots, streamName } from '../server/objects.js';
 import { answeringNodes, primaryIfThere, primaryOf, type Server } from '../server/primary.js';
 import { columnOf, transaction } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
@@ -66,9 +67,9 @@ export async function requireLost(sessions: Sessions, cluster: ClusterSpec, reme
 
 /** End every session that holds a snapshot for us in the database of that side. Idempotent. */
 async function releaseAllHeld({ on }: Server): Promise<void> {
-  const end = `SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity
-    WHERE usename = current_user AND datname = current_database() AND starts_with(application_name, $1)`;
-  await on((client) => client.query(end, [holdPrefix]), { statementTimeoutMs: 60_000 });
+  const holding =
+    'usename = current_user AND datname = current_database() AND starts_with(application_name, $1)';
+  await on((client) => endSessions(client, holding, [holdPrefix], 10_000));
 }
 
 /** Guard, held snapshots and, at last, the bookkeeping of one side; its stream has been stopped before. Idempotent. */
@@ -104,7 +105,7 @@ export async function requireClean(
   if (!silent) return;
   throw new RollgateError(
     'SYSTEM_UNREACHABLE',
-    `one side does not answer, so slots, publications, subscriptions named rollgate_forward and rollgate_back, the event triggers rollgate_ddl_guard, the schema rollgate_migration and closed roles may be left there: ${silent.message}`,
+    `one side does not answer, so slots, publications, subscriptions whose names begin with rollgate_forward, rollgate_back or rollgate_look, the event triggers rollgate_ddl_guard, the schema rollgate_migration and closed roles may be left there: ${silent.message}`,
     'What was to be removed on the other side is removed. Retry when it answers; if it is gone for good, nothing more is to be done.',
     { cause: silent },
   );
@@ -120,6 +121,8 @@ export const residueOf = (client: ClientBase): Promise<string[]> =>
     ddlGuard,
     bookkeeping,
     holdPrefix,
+    ourPublications,
+    ourSlots,
   ]);
 
 /** @throws SYSTEM_UNREACHABLE */
@@ -131,9 +134,9 @@ export const readResidue = async (sessions: Sessions, cluster: ClusterSpec): Pro
  * https://www.postgresql.org/docs/18/catalog-pg-subscription.html. Slots and walsenders are of the whole server.
  */
 const statement = `
-  SELECT 'publication ' || pubname AS name FROM pg_publication WHERE pubname = ANY ($1)
+  SELECT 'publication ' || pubname AS name FROM pg_publication WHERE pubname = ANY ($5)
   UNION ALL
-  SELECT 'slot ' || slot_name FROM pg_replication_slots WHERE slot_name = ANY ($1)
+  SELECT 'slot ' || slot_name FROM pg_replication_slots WHERE slot_name = ANY ($6)
   UNION ALL
   SELECT 'subscription ' || subname FROM pg_subscription
    WHERE subname = ANY ($1) AND subdbid = (SELECT oid FROM pg_database WHERE datname = current_database())

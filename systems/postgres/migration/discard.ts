@@ -53,7 +53,7 @@ export const createDiscard =
         { cause: source },
       );
     }
-    await unfence(sessions, pair, 'forward');
+    await unfence(sessions, pair, 'forward', ctx);
     await stopStream(sessions, pair, 'forward', ctx);
     await stopStream(sessions, pair, 'back', ctx);
     await removeOurs(sessions, source, ctx);

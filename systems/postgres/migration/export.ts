@@ -153,8 +153,9 @@ async function withSlotSnapshot<T>(
       await server.on((other) => other.query('SELECT pg_cancel_backend($1)', [pid]));
     };
     const made = await whileWatched(
+      // The older way to say it, which every version takes.
       client.query<{ consistent_point: string; snapshot_name: string }>(
-        `CREATE_REPLICATION_SLOT ${slot} LOGICAL pgoutput (SNAPSHOT 'export')`,
+        `CREATE_REPLICATION_SLOT ${slot} LOGICAL pgoutput EXPORT_SNAPSHOT`,
       ),
       watch,
     ).catch((error: unknown) => {

@@ -1,8 +1,9 @@
 import type { Client } from 'pg';
 import { type EffectContext, RollgateError } from '../../../core/index.js';
 import { waitUntil } from '../../wait.js';
+import { endSessions } from '../server/end-sessions.js';
 import type { Server } from '../server/primary.js';
-import { columnOf, scalar, sqlState } from '../server/query.js';
+import { scalar, sqlState } from '../server/query.js';
 import { answeredWithin, withoutTimeouts } from '../server/sessions.js';
 import { holdPrefix } from './bookkeeping.js';
 
@@ -68,15 +69,9 @@ export const findHeld = (server: Server, name: string): Promise<string | undefin
  */
 export async function releaseHeld(server: Server, name: string): Promise<void> {
   const own = applicationNameOf(name);
-  const holding = `FROM pg_stat_activity WHERE usename = current_user AND datname = current_database()
+  const holding = `usename = current_user AND datname = current_database()
     AND (application_name = $1 OR starts_with(application_name, $1 || ' '))`;
-  const left = await server.on(
-    async (client) => {
-      await client.query(`SELECT pg_terminate_backend(pid, 10000) ${holding}`, [own]);
-      return columnOf<number>(client, `SELECT pid ${holding}`, [own]);
-    },
-    { statementTimeoutMs: 60_000 },
-  );
+  const left = await server.on((client) => endSessions(client, holding, [own], 10_000));
   if (left.length === 0) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',

@@ -20,7 +20,7 @@ interface LongSessionOptions extends Pick<OpenOptions, 'config' | 'settings'> {
 /**
  * Run `body` in a session of its own without bounds in time. It heartbeats meanwhile, ends at once when the effect is
  * aborted or the server answers nobody any more, and the server ends what it runs for us within a second once we are
- * gone, so that nothing of a lost attempt stays locked.
+ * gone, so that nothing of a lost attempt stays locked. 13 cannot: it notices that when it next has something to send.
  * @throws SYSTEM_UNREACHABLE when the session cannot be had or is lost; errors of statements as `pg` raises them
  */
 export async function longSession<T>(

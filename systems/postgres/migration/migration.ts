@@ -13,7 +13,7 @@ import { primaryOf } from '../server/primary.js';
 import { columnOf, sqlState } from '../server/query.js';
 import { createProbeRole } from '../server/scratch.js';
 import type { Sessions } from '../server/sessions.js';
-import { makeBookkeeping } from './bookkeeping.js';
+import { isOfFormerKind, makeBookkeeping } from './bookkeeping.js';
 import { createAccept } from './closing-down.js';
 import { createCopyRange } from './copy.js';
 import { openSurvivor } from './cutover/open-survivor.js';
@@ -120,10 +120,10 @@ interface PrepareDeps {
 export const createPrepare =
   ({ sessions, ddlGuard }: PrepareDeps): MigrationFacet['prepare'] =>
   async (pair, ctx) => {
-    for (const cluster of [pair.source, pair.destination]) {
-      ctx.signal.throwIfAborted();
-      await makeBookkeeping(sessions, cluster);
-    }
+    ctx.signal.throwIfAborted();
+    await makeBookkeeping(sessions, pair.source);
+    const former = await (await primaryOf(sessions, pair.source)).on(isOfFormerKind);
+    await makeBookkeeping(sessions, pair.destination, former);
     await rememberSuperusers(sessions, pair.destination);
     await ddlGuard.set(pair.source, ctx);
   };

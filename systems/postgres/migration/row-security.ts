@@ -1,4 +1,5 @@
 import type { ClientBase } from 'pg';
+import { endSessions } from '../server/end-sessions.js';
 import { passGuard } from '../server/objects.js';
 import { columnOf } from '../server/query.js';
 import { dropFacts, readFact, relationName, userTables, writeFact } from './bookkeeping.js';
@@ -42,9 +43,10 @@ export async function forceAgain(client: ClientBase): Promise<void> {
  * in, nothing waits for one. https://www.postgresql.org/docs/18/routine-vacuuming.html#AUTOVACUUM
  */
 const endVacuum = (client: ClientBase, tables: readonly string[]) =>
-  client.query(
-    `SELECT pg_terminate_backend(a.pid, 5000) FROM pg_stat_activity a
-      WHERE a.backend_type = 'autovacuum worker' AND a.datname = current_database() AND EXISTS (
+  endSessions(
+    client,
+    `a.backend_type = 'autovacuum worker' AND a.datname = current_database() AND EXISTS (
         SELECT FROM pg_locks l WHERE l.pid = a.pid AND l.relation IN (SELECT to_regclass(name) FROM unnest($1::text[]) name))`,
     [tables],
+    5000,
   );

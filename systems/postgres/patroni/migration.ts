@@ -2,7 +2,7 @@ import type { ClusterSpec, MigrationFacet, Obstacle, Pair, Side } from '../../..
 import { RollgateError, senderOf } from '../../../core/index.js';
 import { residueOf } from '../migration/closing-down.js';
 import { ofPatroni } from '../migration/cutover/clients.js';
-import { streamName } from '../server/objects.js';
+import { ourSlots } from '../server/objects.js';
 import { isUnreachable, primaryIfThere, primaryOf, type Server, serverOf } from '../server/primary.js';
 import { columnOf } from '../server/query.js';
 import { isManaged, type Sessions, settingsOf } from '../server/sessions.js';
@@ -135,11 +135,10 @@ async function dropLeftSlots({ on }: Server): Promise<void> {
   const drop =
     'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = ANY ($1)';
   try {
-    await on((session) => columnOf(session, drop, [streams]));
+    await on((session) => columnOf(session, drop, [ourSlots]));
   } catch (error) {
     if (!isUnreachable(error)) throw error;
   }
 }
 
-const streams = [streamName('forward'), streamName('back')];
-const slots = { names: streams, type: 'logical' } as const;
+const slots = { names: ourSlots, type: 'logical' } as const;

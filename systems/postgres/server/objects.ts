@@ -11,6 +11,23 @@ export const bookkeeping = 'rollgate_migration';
 /** Publication, slot and subscription of one direction share a name; the publication and slot are on its sender. */
 export const streamName = (direction: Direction): string => `rollgate_${direction}`;
 
+/** Beside it on the sender, and never mute: the publication of the marker alone, which is subscribed to as well. */
+export const markerPublication = (direction: Direction): string => `${streamName(direction)}_marker`;
+
+/** Publication and slot by which a closed side is looked at for writes; nobody subscribes to them. */
+export const lookPublication = (direction: Direction): string => `${streamName(direction)}_look`;
+export const lookSlot = 'rollgate_look';
+
+export const publicationsOf = (direction: Direction): string[] => [
+  streamName(direction),
+  markerPublication(direction),
+  lookPublication(direction),
+];
+
+/** All that a migration may have on a side. */
+export const ourPublications: readonly string[] = [...publicationsOf('forward'), ...publicationsOf('back')];
+export const ourSlots: readonly string[] = [streamName('forward'), streamName('back'), lookSlot];
+
 /** The role of the probe during a migration: an ordinary client, which a fence shuts out like every other. */
 export const probeRole = 'rollgate_probe';
 

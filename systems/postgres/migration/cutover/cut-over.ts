@@ -1,13 +1,14 @@
 import type { ClientBase } from 'pg';
 import {
   type Direction,
+  type EffectContext,
   known,
   type MigrationFacet,
   type Observed,
   type Opening,
+  opposite,
   type Pair,
   type PassedValidation,
-  type Position,
   receiverOf,
   RollgateError,
   senderOf,
@@ -15,9 +16,8 @@ import {
   type SideFence,
   unknown,
 } from '../../../../core/index.js';
-import { streamName } from '../../server/objects.js';
 import { primaryIfThere, primaryOf, type Server } from '../../server/primary.js';
-import { finds, scalar, sqlState, transaction } from '../../server/query.js';
+import { scalar, transaction } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import {
   dropFacts,
@@ -32,21 +32,36 @@ import {
 import { counted } from '../obstacles/look.js';
 import { largeObjectsRemedy } from '../obstacles/objects.js';
 import { forceAgain, unforce } from '../row-security.js';
+import { unmute } from '../stream/muting.js';
 import type { Clients } from './clients.js';
 import { clientsOf, clientsThere, leaks, letIn, mayLogIn, setLogIn, standbyRoles } from './clients.js';
+import { muteSender } from './mute-sender.js';
 import type { FenceFact, FenceIdentity, OpenedFact, SideState } from './side-state.js';
-import { fenceFact, loginsFact, openedFact, permitFact, readSideState } from './side-state.js';
+import {
+  commitDurably,
+  fenceFact,
+  hasMarker,
+  loginsFact,
+  openedFact,
+  permitFact,
+  readSideState,
+} from './side-state.js';
+import { standbysBehind } from './standbys.js';
+import { openWriters, strayWrites } from './stray-writes.js';
 
 interface CutOverOptions {
   /** What has been done by then; for tests, which break off there. */
-  readonly onStep?: (step: 'verified' | 'opened') => Promise<void>;
+  readonly onStep?: (step: 'closed' | 'muted' | 'verified' | 'opened') => Promise<void>;
   /** How long it is looked for writes past the fence, ms: nobody can write meanwhile. */
   readonly lookMs?: number;
+  /** How long standbys that may come to lead are waited for, ms. */
+  readonly standbysMs?: number;
 }
 
 /**
- * Open the receiving side: sequences go on where the closed side has left them, and in the same commit roles may log
- * in. It takes away the permit that the fence has left there, so that it happens once, and not after an `unfence`.
+ * Mute the closed side, then open the receiving one: sequences go on where the closed side has left them, and in the same
+ * commit roles may log in and its publication gets its operations.
+ * It takes away the permit that the fence has left there, so that it happens once, and not after an `unfence`.
  * Called again it finds the side open.
  *
  * @throws FENCE_VOID when the sender is not closed as the fence says, or somebody wrote past it; SYSTEM_REFUSED;
@@ -58,7 +73,8 @@ export async function cutOver(
   direction: Direction,
   held: SideFence,
   validation: PassedValidation,
-  { onStep = () => Promise.resolve(), lookMs = 1000 }: CutOverOptions = {},
+  ctx: EffectContext,
+  { onStep = () => Promise.resolve(), lookMs = 1000, standbysMs = 5000 }: CutOverOptions = {},
 ): Promise<Opening> {
   const identity: FenceIdentity = { position: held.position.text, from: held.from };
   const [sender, receiver] = await Promise.all([
@@ -66,17 +82,26 @@ export async function cutOver(
     primaryOf(sessions, pair[receiverOf(direction)]),
   ]);
   const side = receiverOf(direction);
-  const [before, { sequences, clients }] = await Promise.all([
-    receiver.on((client) => readSideState(client, side)),
-    sender.on(async (client) => {
-      const fence = await requireClosed(client, sender.node, direction, held, lookMs);
-      return { sequences: await readSequences(client), clients: await clientsOf(client, fence) };
-    }),
-  ]);
+  const state = receiver.on((client) => readSideState(client, side));
+  const closed = sender.on(async (client) => {
+    const seen = await requireClosed(client, sender.node, direction, held, lookMs);
+    return { ...seen, sequences: await readSequences(client), clients: await clientsOf(client, seen.fence) };
+  });
+  await Promise.allSettled([state, closed]);
   const { node } = receiver;
+  // First: once the receiver is open, the closed side is written to by the stream back.
+  const before = await state;
   if (before.open) return openedBy(before, identity, node);
-  // Closed, it applies what the other side sends from the first write on.
-  await sender.on((client) => transaction(client, () => unforce(client)));
+  const { fence, last, sequences, clients } = await closed;
+  await onStep('closed');
+  await sender.on(async (client) => {
+    const muted = await readyToReceive(client, sender.node, direction, fence, last);
+    if (!muted) return;
+    await onStep('muted');
+    const behind = await standbysBehind(client, sender, direction, standbysMs, ctx);
+    if (behind !== undefined) throw voidFence(behind);
+    await requireNoStrays(client, sender.node, direction, muted, held, lookMs);
+  });
   await onStep('verified');
   const opened: Omit<OpenedFact, 'at'> = {
     direction,
@@ -84,7 +109,9 @@ export async function cutOver(
     fence: identity,
     validation: validation.id,
   };
-  await receiver.on((client) => open(client, node, direction, opened, { sequences, clients }));
+  await receiver.on((client) =>
+    open(client, node, direction, opened, { sequences, clients, marker: fence.marker }),
+  );
   const at = new Date();
   await onStep('opened');
   await requireOpen(receiver, direction);
@@ -97,7 +124,7 @@ async function requireClosed(
   direction: Direction,
   held: SideFence,
   lookMs: number,
-): Promise<FenceFact> {
+): Promise<{ fence: FenceFact; last: string | null }> {
   const { fence } = await readSideState(client, senderOf(direction));
   if (fence?.position?.text !== held.position.text || fence.from !== held.from) {
     throw voidFence(
@@ -116,49 +143,84 @@ async function requireClosed(
       `Nothing was opened. ${largeObjectsRemedy}`,
     );
   }
-  // Usually no transaction has come since. Statistics of autovacuum are one too, so it counts what was written.
-  const none = 'SELECT pg_snapshot_xmax(pg_current_snapshot())::text::numeric = $1::numeric + 1';
-  if ((await scalar<boolean>(client, none, [fence.last])) === true) return fence;
-  // Slots do not follow a failover. An error would be tried again for minutes, and clients wait.
-  if (
-    !(await finds(client, 'SELECT FROM pg_replication_slots WHERE slot_name = $1', [streamName(direction)]))
-  )
+  // Before it is mute: what is found now has been sent, and does no harm.
+  return { fence, last: await requireNoStrays(client, node, direction, fence, held, lookMs) };
+}
+
+/** @returns see {@link FenceFact.last} */
+async function requireNoStrays(
+  client: ClientBase,
+  node: string,
+  direction: Direction,
+  fence: FenceFact,
+  { position }: SideFence,
+  lookMs: number,
+): Promise<string | null> {
+  // In this order: one that commits in between is seen by the second look.
+  const writers = await openWriters(client);
+  if (writers.length > 0) throw voidFence(`on ${node} transactions are open: ${writers.join(', ')}`);
+  const strays = await strayWrites(client, direction, fence, { behind: position.text, lookMs });
+  // An error would be tried again for minutes, and clients wait.
+  if (strays.kind === 'no-slot') {
     throw voidFence(
       `${node} has no slot any more that shows whether anybody wrote past it: it has become the primary since, or somebody has dropped it`,
     );
-  const stray = await strayWrites(client, direction, held.position, lookMs);
-  if (stray === 'unknown') {
-    // The log is read from where the oldest transaction began that was open not long ago; this moves that on.
-    await client.query('SELECT pg_log_standby_snapshot()');
+  }
+  if (strays.kind === 'too-slow') {
     throw voidFence(
       `it could not be seen within ${lookMs} ms whether anybody wrote past it on ${node}, because a transaction that was open for long keeps much WAL to be read`,
     );
   }
-  if (stray > 0) {
-    throw voidFence(`${stray} changes were written on ${node} past the fence at ${held.position.text}`);
-  }
-  return fence;
+  if (strays.changes === 0) return strays.last;
+  throw voidFence(`${strays.changes} changes were written on ${node} past the fence at ${position.text}`);
 }
+
+/**
+ * Closed, it applies what the other side sends from the first write on, and must not send that back.
+ * @returns its fence; `undefined` in a migration of the former kind, which is not muted
+ */
+const readyToReceive = (
+  client: ClientBase,
+  node: string,
+  direction: Direction,
+  fence: FenceFact,
+  last: string | null,
+): Promise<FenceFact | undefined> =>
+  transaction(client, async () => {
+    let muted: FenceFact | undefined;
+    if (fence.marker !== undefined) {
+      await commitDurably(client);
+      muted = await muteSender(client, direction, fence, last);
+      if (!muted) throw voidFence(`${node} was opened, or closed anew, meanwhile`);
+    }
+    await unforce(client);
+    return muted;
+  });
 
 async function open(
   client: ClientBase,
   node: string,
   direction: Direction,
   opened: Omit<OpenedFact, 'at'>,
-  { sequences, clients }: { sequences: readonly SequenceValue[]; clients: Clients },
+  {
+    sequences,
+    clients,
+    marker,
+  }: { sequences: readonly SequenceValue[]; clients: Clients; marker: string | undefined },
 ): Promise<void> {
   const side = receiverOf(direction);
   await transaction(client, async () => {
-    // At least flushed, and wherever else the server is set to have its commits.
-    await client.query(
-      `SELECT set_config('synchronous_commit', 'on', true)
-        WHERE current_setting('synchronous_commit') IN ('off', 'local', 'remote_write')`,
-    );
+    await commitDurably(client);
     const { rowCount } = await client.query(
       `DELETE FROM ${factTable} WHERE name = $1 AND value = $2::jsonb`,
       [permitFact(side), JSON.stringify(opened.fence)],
     );
     if (rowCount !== 1) throw voidFence(`${node} has no permit of the fence at ${opened.fence.position}`);
+    // Rows are applied without a flush. What a crash has undone of them would come again, and be sent back by an open side.
+    if (marker !== undefined && !(await hasMarker(client, markerTable(direction), marker)))
+      throw voidFence(
+        `${node} does not have the last write before the fence at ${opened.fence.position} any more`,
+      );
     await writeSequences(client, sequences);
     const { fence } = await readSideState(client, side);
     const logins = fence?.logins ?? (await readFact<readonly string[]>(client, loginsFact));
@@ -173,6 +235,7 @@ async function open(
     await setLogIn(client, await letIn(client, logins, clients), 'LOGIN');
     await dropFacts(client, [fenceFact(side)]);
     await writeFact(client, openedFact(side), { ...opened, at: new Date().toISOString() });
+    await unmute(client, opposite(direction));
   });
 }
 
@@ -291,53 +354,6 @@ export async function writeSequences(client: ClientBase, values: readonly Sequen
     `sequences are not there on the side that is to be opened: ${missing.join(', ')}`,
     'Nothing was opened. Make them there as they are on the other side, then retry.',
   );
-}
-
-/** https://www.postgresql.org/docs/17/errcodes-appendix.html */
-const queryCanceled = '57014';
-
-/**
- * Changes of published tables that were committed on the sender behind a position, whoever made them. The stream's
- * own slot is copied for a look, because it is being read; that is dropped with its session.
- * https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-REPLICATION and, for the letters of the messages,
- * https://www.postgresql.org/docs/17/protocol-logicalrep-message-formats.html
- */
-async function strayWrites(
-  client: ClientBase,
-  direction: Direction,
-  position: Position,
-  lookMs: number,
-): Promise<number | 'unknown'> {
-  const name = streamName(direction);
-  const look = `rollgate_look_${direction}`;
-  await client.query("SELECT pg_copy_logical_replication_slot($1, $2, true, 'pgoutput')", [name, look]);
-  try {
-    const count = await transaction(client, async () => {
-      // With the transaction it ends, so that nothing else has so little time.
-      await client.query(`SET LOCAL statement_timeout = ${lookMs}`);
-      return scalar<number>(
-        client,
-        `SELECT count(*)::int
-           FROM pg_logical_slot_peek_binary_changes($1, NULL, NULL,
-                  'proto_version', '1', 'publication_names', $2, 'origin', 'none') AS change
-          WHERE change.lsn > $3::pg_lsn
-            AND (chr(get_byte(change.data, 0)) = 'T'
-                 OR (chr(get_byte(change.data, 0)) IN ('I', 'U', 'D')
-                     AND ('x' || encode(substr(change.data, 2, 4), 'hex'))::bit(32)::int <> $4::regclass::oid::int))`,
-        [look, name, position.text, markerTable],
-      );
-    });
-    return count ?? 0;
-  } catch (error) {
-    if (sqlState(error) !== queryCanceled) throw error;
-    return 'unknown';
-  } finally {
-    // After an error the server has done that by itself.
-    await client.query(
-      'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = $1',
-      [look],
-    );
-  }
 }
 
 /**

@@ -3,14 +3,16 @@ import type { Client, ClientBase } from 'pg';
 import type { Direction, EffectContext, Pair, Side } from '../../../../core/index.js';
 import { receiverOf, RollgateError, senderOf } from '../../../../core/index.js';
 import { waitUntil } from '../../../wait.js';
+import { endSessions } from '../../server/end-sessions.js';
 import { streamName } from '../../server/objects.js';
 import { primaryOf, type Server } from '../../server/primary.js';
 import { finds } from '../../server/query.js';
 import { fenceSessionName, ofEffect, type Sessions, withoutTimeouts } from '../../server/sessions.js';
-import { dropFacts, factTable } from '../bookkeeping.js';
+import { dropFacts, factTable, markersOf } from '../bookkeeping.js';
 import { openHolder, releaseHeld, sleepHolding } from '../held-snapshot.js';
 import { publishedTables } from '../validation/row-hash.js';
 import { graceMs, standbyRoles } from './clients.js';
+import { unmuteSender } from './mute-sender.js';
 import { type FenceFact, fenceFact, type Party, permitFact, readParty, readSideState } from './side-state.js';
 
 /** Everything about a fence that takes time and can be had before anybody waits. */
@@ -26,6 +28,8 @@ export interface Ready {
   readonly attempt: string;
   readonly holders: { readonly sender: Holder; readonly receiver: Holder };
   readonly tables: readonly string[];
+  /** The table of the markers of this direction. */
+  readonly markers: string;
   /** Roles that are not closed, beside ours. */
   readonly stay: readonly string[];
   readonly cutName: string;
@@ -61,9 +65,10 @@ export async function openFenceSessions(
   ]);
   const closed = await requireCloseable(sender, receiver, direction);
   const cutName = `fence-${direction}`;
-  const [tables, stay] = await sender.on(async (client) => [
+  const [tables, stay, markers] = await sender.on(async (client) => [
     await publishedTables(client, streamName(direction)),
     await standbyRoles(client, sender.cluster),
+    await markersOf(client, direction),
   ]);
   const party = await receiver.on(readParty);
   if (tables.length === 0) {
@@ -78,6 +83,11 @@ export async function openFenceSessions(
     releaseHeld(sender, cutName),
     releaseHeld(receiver, cutName),
   ]);
+  if (closed?.position) {
+    // Until now a cutover that is still under way could use its permit.
+    await requireCloseable(sender, receiver, direction);
+    await sender.on((client) => unmuteSender(client, direction));
+  }
 
   const opened: { end(): Promise<void> }[] = [];
   const keep = async <T extends { end(): Promise<void> }>(making: Promise<T>): Promise<T> => {
@@ -115,7 +125,7 @@ export async function openFenceSessions(
     const lifetimeMs = limits.timeoutMs + limits.maxWritePauseMs + 10 * graceMs;
     opensByItself(watch.client, { side: senderOf(direction), attempt }, lifetimeMs);
     return {
-      ...{ sender, receiver, party, tables, stay, cutName, closed, attempt },
+      ...{ sender, receiver, party, tables, markers, stay, cutName, closed, attempt },
       async leave() {
         // It does not notice that we are gone; where this fails it ends by itself.
         await end(control.client, [watch.pid], 0).catch(() => undefined);
@@ -137,11 +147,8 @@ export async function openFenceSessions(
 
 /** Sessions of ours, whose numbers nobody else has as long as they may be there. */
 async function end(client: ClientBase, pids: readonly number[], waitMs: number): Promise<void> {
-  await client.query(
-    `SELECT pg_terminate_backend(pid, $3) FROM pg_stat_activity
-      WHERE pid = ANY ($1) AND starts_with(application_name, $2) AND usename = current_user`,
-    [pids, fenceSessionName, waitMs],
-  );
+  const ours = 'pid = ANY ($1) AND starts_with(application_name, $2) AND usename = current_user';
+  await endSessions(client, ours, [pids, fenceSessionName], waitMs);
 }
 
 async function requireCloseable(
@@ -214,8 +221,8 @@ const look = 0.05;
 /**
  * Have the sending server itself open its roles again when a fence is not made in time and nobody is there to undo it:
  * our process has died, or the network between us is away. A session of ours looks after the fact of that attempt, with
- * the server's own clock; it acts as long as no position is written there, so never when the other side may be open.
- * It is to be sent before anything is closed, and goes on without us.
+ * the server's own clock; it acts as long as no position is written there, so never when the other side may be open,
+ * nor when this one is mute. It is to be sent before anything is closed, and goes on without us.
  *
  * Each look is a transaction of its own, so that it locks nothing in between:
  * https://www.postgresql.org/docs/17/plpgsql-transactions.html

@@ -1,13 +1,13 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ClientBase } from 'pg';
-import type { Direction, EffectContext, Pair, Position, SideFence } from '../../../../core/index.js';
+import type { Direction, EffectContext, Pair, SideFence } from '../../../../core/index.js';
 import { messageOf, receiverOf, RollgateError, senderOf, sideFenceFrom } from '../../../../core/index.js';
 import { waitUntil } from '../../../wait.js';
 import { streamName } from '../../server/objects.js';
 import { isUnreachable, type Server } from '../../server/primary.js';
-import { columnOf, scalar, transaction } from '../../server/query.js';
-import { isManaged, type Sessions } from '../../server/sessions.js';
-import { factTable, writeFact } from '../bookkeeping.js';
+import { scalar, transaction } from '../../server/query.js';
+import type { Sessions } from '../../server/sessions.js';
+import { factTable, formerMarkerTable, writeFact } from '../bookkeeping.js';
 import { isReplaced } from '../stream/subscription.js';
 import {
   clientsThere,
@@ -19,8 +19,11 @@ import {
   waitForOldWriters,
 } from './clients.js';
 import { openFenceSessions, type Ready, requireHeld } from './fence-sessions.js';
+import { requireAllSent } from './mute-sender.js';
 import type { FenceFact, FenceIdentity } from './side-state.js';
 import { fenceFact, newMarker, permitFact, seesMarker, writeMarker } from './side-state.js';
+import { standbysBehind } from './standbys.js';
+import { idIfLast, keepForLook } from './stray-writes.js';
 import { unfence } from './unfence.js';
 
 /** What has been done by then; for tests, which break off there. */
@@ -45,7 +48,7 @@ export interface FenceOptions {
  * Neither a superuser nor the owner of a table gets around it. The role that rollgate itself uses is not closed:
  * nobody else may use it. When it fails for whatever reason, the side is opened again.
  *
- * @throws GATE_HELD when the receiver has failed over; FENCE_LATE, PRIMARY_MOVED, SYSTEM_REFUSED, SYSTEM_UNREACHABLE
+ * @throws GATE_HELD when the receiver has failed over, or lacks what was never sent; FENCE_LATE, PRIMARY_MOVED, SYSTEM_REFUSED, SYSTEM_UNREACHABLE
  */
 export async function fence(
   sessions: Sessions,
@@ -58,17 +61,21 @@ export async function fence(
   const ready = await openFenceSessions(sessions, pair, direction, options, ctx);
   try {
     await requireSameReceiver(ready, direction);
+    await requireAllSent(ready.control, ready.sender.node, direction);
     if (!ready.closed) {
       await waitUntilNear(ready, direction, options.maxWritePauseMs, end, ctx);
       await requireStandbys(ready, direction, Math.max(0, end - Date.now()), ctx);
     }
+    const { sender, markers } = ready;
+    if (markers !== formerMarkerTable)
+      await sender.on((client) => keepForLook(client, sender.node, direction));
     const lockedBy = ready.closed || !options.hold ? end : await holdClients(ready, options, end, ctx);
     return await close(ready, direction, options, lockedBy, ctx);
   } catch (error) {
     // Whatever it was: clients must not wait for somebody to look.
     await ready
       .giveUp()
-      .then(() => unfence(sessions, pair, direction))
+      .then(() => unfence(sessions, pair, direction, ctx))
       .catch((undone: unknown) => {
         throw stillClosed(ready.sender.node, error, undone);
       });
@@ -98,7 +105,7 @@ async function requireSameReceiver({ across, receiver }: Ready, direction: Direc
 
 /** The receiver's way through what is under way is part of the pause: it begins when that is short. */
 async function waitUntilNear(
-  { control, across, sender, receiver }: Ready,
+  { control, across, sender, receiver, markers }: Ready,
   direction: Direction,
   pauseMs: number,
   end: number,
@@ -107,8 +114,8 @@ async function waitUntilNear(
   for (;;) {
     const name = newMarker(`near-${direction}`);
     const began = Date.now();
-    await writeMarker(control, name);
-    const seen = await seesMarker(across, name, Math.max(0, end - Date.now()), ctx);
+    await writeMarker(control, markers, name);
+    const seen = await seesMarker(across, markers, name, Math.max(0, end - Date.now()), ctx);
     if (seen && Date.now() - began <= pauseMs / 4) return;
     if (Date.now() < end) continue;
     throw late(
@@ -137,7 +144,7 @@ async function close(
   end: number,
   ctx: EffectContext,
 ): Promise<SideFence> {
-  const { control, across, holders, sender, receiver, cutName } = ready;
+  const { control, across, holders, sender, receiver, markers, cutName } = ready;
   const began = ready.closed ? Date.now() : await lockOut(ready.locker, ready.tables, { pauseMs, end }, ctx);
   const left = (): number => {
     if (Date.now() > began + pauseMs) throw late(`writers have waited for ${Date.now() - began} ms`);
@@ -153,15 +160,16 @@ async function close(
 
   const marker = newMarker(cutName);
   const [position, senderId] = await of(sender, () =>
-    Promise.all([writeMarker(control, marker), holders.sender.take()]),
+    Promise.all([writeMarker(control, markers, marker), holders.sender.take()]),
   );
-  if (!(await of(receiver, () => seesMarker(across, marker, left(), ctx))))
+  if (!(await of(receiver, () => seesMarker(across, markers, marker, left(), ctx))))
     throw late(`${receiver.node} has not applied everything of ${sender.node} within ${pauseMs} ms`);
   const receiverId = await of(receiver, () => holders.receiver.take());
   await onStep('applied');
 
   // Up to here nobody can open the receiver; from the record on, only a question to it shows whether somebody has.
-  await of(sender, () => recordPosition(control, direction, fact, position));
+  const reached = { position, ...(markers !== formerMarkerTable && { marker }) };
+  await of(sender, () => recordPosition(control, direction, fact, reached));
   await of(sender, () => requireStandbys(ready, direction, left(), ctx));
   const [held, heldAcross] = await Promise.all([
     of(sender, () => holders.sender.confirm(control, left(), ctx)),
@@ -218,7 +226,7 @@ async function closeRoles(
     const name = fenceFact(senderOf(direction));
     const { rowCount } = closed
       ? await control.query(
-          `UPDATE ${factTable} SET value = $2 WHERE name = $1 AND value ->> 'attempt' = $3`,
+          `UPDATE ${factTable} SET value = $2 WHERE name = $1 AND value ->> 'attempt' = $3 AND value -> 'muted' IS NULL`,
           [name, JSON.stringify(fact), closed.attempt],
         )
       : await control.query(
@@ -253,31 +261,15 @@ async function endAllClients(
   throw late(`these sessions of ${node} do not end: ${(await clientsThere(control)).join(', ')}`);
 }
 
-/**
- * Patroni may let any of them lead at any moment: that one must be closed too, with the record of it. One that does not stream
- * would open the side once more when it comes back and the others are gone. On the way back it is not waited for.
- * @throws FENCE_LATE
- */
+/** @throws FENCE_LATE */
 async function requireStandbys(
-  { control, sender: { cluster, node } }: Ready,
+  { control, sender }: Ready,
   direction: Direction,
   timeoutMs: number,
   ctx: EffectContext,
 ): Promise<void> {
-  if (!isManaged(cluster)) return;
-  const end = await scalar<string>(control, 'SELECT pg_current_wal_lsn()::text');
-  const behind = `SELECT name FROM unnest($1::text[]) AS name LEFT JOIN pg_stat_replication r ON r.application_name = name
-    WHERE CASE WHEN r.pid IS NULL THEN $3 ELSE r.flush_lsn IS NULL OR r.flush_lsn < $2::pg_lsn END`;
-  const others = cluster.nodes.map((n) => n.id).filter((id) => id !== node);
-  let names: string[] = [];
-  const know = async (): Promise<boolean> => {
-    names = await columnOf(control, behind, [others, end, direction === 'forward']);
-    return names.length === 0;
-  };
-  if (await waitUntil(know, { timeoutMs, pollMs: 1 }, ctx)) return;
-  throw late(
-    `${names.join(', ')} did not receive within ${Math.round(timeoutMs)} ms what ${node} had written`,
-  );
+  const behind = await standbysBehind(control, sender, direction, timeoutMs, ctx);
+  if (behind !== undefined) throw late(behind);
 }
 
 /** The last write of ours on the closed side: by its transaction any later one of somebody else is noticed. */
@@ -285,15 +277,15 @@ async function recordPosition(
   control: ClientBase,
   direction: Direction,
   fact: FenceFact,
-  position: Position,
+  reached: Pick<FenceFact, 'position' | 'marker'>,
 ): Promise<void> {
   await transaction(control, async () => {
     // Only while it is this fence's: one that was undone meanwhile must not come back.
     const { rowCount } = await control.query(
       `UPDATE ${factTable}
-          SET value = value || jsonb_build_object('position', $3::jsonb, 'last', pg_current_xact_id()::text)
+          SET value = value || $3::jsonb || jsonb_build_object('last', ${idIfLast})
         WHERE name = $1 AND value ->> 'attempt' = $2`,
-      [fenceFact(senderOf(direction)), fact.attempt, JSON.stringify(position)],
+      [fenceFact(senderOf(direction)), fact.attempt, JSON.stringify(reached)],
     );
     if (rowCount !== 1) throw undone();
   });

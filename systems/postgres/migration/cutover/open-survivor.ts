@@ -6,6 +6,7 @@ import type { Sessions } from '../../server/sessions.js';
 import { dropFacts, hasBookkeeping, isUserSchema } from '../bookkeeping.js';
 import { readResidue, removeOurs, requireLost } from '../closing-down.js';
 import { forceAgain } from '../row-security.js';
+import { unmute } from '../stream/muting.js';
 import { stopStream } from '../stream/stream.js';
 import { setLogIn } from './clients.js';
 import { ahead, readSequences, type SequenceValue, writeSequences } from './cut-over.js';
@@ -64,6 +65,7 @@ async function reopen(
     await forceAgain(client);
     await setLogIn(client, fence.logins, 'LOGIN');
     await dropFacts(client, [fenceFact('source')]);
+    await unmute(client, 'forward');
   });
 }
 

@@ -7,7 +7,7 @@ import { bookkeeping, streamName } from '../../server/objects.js';
 import { parseLsn } from '../../server/primary.js';
 import { finds, scalar } from '../../server/query.js';
 import { parseStandbyNames } from '../../server/standby-names.js';
-import { markerTable, readFact } from '../bookkeeping.js';
+import { factTable, hasBookkeeping } from '../bookkeeping.js';
 
 /** A server in one of its migrations. */
 export interface Party {
@@ -36,8 +36,15 @@ export interface FenceFact {
    * can open that side, so that this one is opened again without a question to it.
    */
   readonly position?: Position;
-  /** The transaction that wrote this down: the last one of this side, as long as nobody writes past the fence. */
-  readonly last?: string;
+  /** With the position: the name of the last write. Not in a migration of the former kind, in which nothing is muted. */
+  readonly marker?: string;
+  /** From this position of its log on the side does not send what is written there, see mute-sender.ts. */
+  readonly muted?: string;
+  /**
+   * The transaction that wrote this down: the last one of this side, as long as nobody writes past the fence. `null`: another one
+   * was open or has come since, so that only the log shows what was written.
+   */
+  readonly last?: string | null;
 }
 
 /** On a side that a cutover has opened. */
@@ -73,8 +80,16 @@ export interface SideState {
 
 /** @throws errors of statements as `pg` raises them */
 export async function readSideState(client: ClientBase, side: Side): Promise<SideState> {
-  const fence = await readFact<FenceFact>(client, fenceFact(side));
-  const opened = await readFact<OpenedFact>(client, openedFact(side));
+  // In one statement: the commit that opens a side changes both.
+  const both = `SELECT (SELECT value FROM ${factTable} WHERE name = $1) AS fence,
+                       (SELECT value FROM ${factTable} WHERE name = $2) AS opened`;
+  const { rows } = (await hasBookkeeping(client))
+    ? await client.query<{ fence: FenceFact | null; opened: OpenedFact | null }>(both, [
+        fenceFact(side),
+        openedFact(side),
+      ])
+    : { rows: [] };
+  const [fence, opened] = [rows[0]?.fence ?? undefined, rows[0]?.opened ?? undefined];
   const open = fence === undefined && (side === 'source' || opened !== undefined);
   return { ...(fence && { fence }), ...(opened && { opened }), open };
 }
@@ -148,26 +163,38 @@ const refused = (former: string, why: string): SynchronousRule => ({
     "Until the migration is accepted, let the new primary's synchronous_standby_names be empty or ask for every standby that it names, e.g. 'FIRST 2 (a, b)'; or accept the window reverse-asynchronous.",
 });
 
+/** The commit of this transaction is at least flushed, and wherever else the server is set to have its commits. */
+export async function commitDurably(client: ClientBase): Promise<void> {
+  await client.query(
+    `SELECT set_config('synchronous_commit', 'on', true)
+      WHERE current_setting('synchronous_commit') IN ('off', 'local', 'remote_write')`,
+  );
+}
+
 /** Each marker has a name of its own: one that has been seen before would prove nothing. */
 export const newMarker = (word: string): string => `${word}/${randomUUID()}`;
 
 /** Write it after everything that was committed before. @returns a position behind it */
-export async function writeMarker(client: ClientBase, name: string): Promise<Position> {
+export async function writeMarker(client: ClientBase, table: string, name: string): Promise<Position> {
   // Flushed, and with it all commits before that did not wait for a flush.
   await client.query(
     `BEGIN; SET LOCAL synchronous_commit = local;
-     INSERT INTO ${markerTable} (name) VALUES (${client.escapeLiteral(name)}); COMMIT`,
+     INSERT INTO ${table} (name) VALUES (${client.escapeLiteral(name)}); COMMIT`,
   );
   return parseLsn((await scalar<string>(client, 'SELECT pg_current_wal_lsn()::text')) ?? '');
 }
 
-/** Whether the other side has applied it, and so everything before it, within the time. */
+/** Whether the other side has applied it, and so everything before it. */
+export const hasMarker = (client: ClientBase, table: string, name: string): Promise<boolean> =>
+  finds(client, `SELECT FROM ${table} WHERE name = $1`, [name]);
+
+/** The same within a time. */
 export function seesMarker(
   client: ClientBase,
+  table: string,
   name: string,
   timeoutMs: number,
   ctx: EffectContext,
 ): Promise<boolean> {
-  const there = `SELECT FROM ${markerTable} WHERE name = $1`;
-  return waitUntil(() => finds(client, there, [name]), { timeoutMs, pollMs: 1 }, ctx);
+  return waitUntil(() => hasMarker(client, table, name), { timeoutMs, pollMs: 1 }, ctx);
 }

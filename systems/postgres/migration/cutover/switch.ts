@@ -8,8 +8,9 @@ import { unfence } from './unfence.js';
 export function createSwitch(sessions: Sessions): SwitchFacet {
   return {
     fence: (pair, direction, options, ctx) => fence(sessions, pair, direction, options, ctx),
-    unfence: (pair, direction) => unfence(sessions, pair, direction),
-    cutOver: (pair, direction, held, validation) => cutOver(sessions, pair, direction, held, validation),
+    unfence: (pair, direction, ctx) => unfence(sessions, pair, direction, ctx),
+    cutOver: (pair, direction, held, validation, ctx) =>
+      cutOver(sessions, pair, direction, held, validation, ctx),
     open: (pair) => openSides(sessions, pair),
   };
 }

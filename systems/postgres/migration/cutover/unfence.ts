@@ -1,12 +1,22 @@
 import type { ClientBase } from 'pg';
-import { type Direction, type Pair, receiverOf, RollgateError, senderOf } from '../../../../core/index.js';
+import {
+  type Direction,
+  type EffectContext,
+  type Pair,
+  receiverOf,
+  RollgateError,
+  senderOf,
+} from '../../../../core/index.js';
+import { lookSlot } from '../../server/objects.js';
 import { primaryIfThere, primaryOf } from '../../server/primary.js';
 import { transaction } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { dropFacts, factTable } from '../bookkeeping.js';
 import { releaseHeld } from '../held-snapshot.js';
 import { forceAgain } from '../row-security.js';
+import { dropSlot } from '../stream/publication.js';
 import { setLogIn } from './clients.js';
+import { unmuteSender } from './mute-sender.js';
 import { fenceFact, type FenceFact, fenceStateOf, permitFact, readSideState } from './side-state.js';
 
 /**
@@ -18,14 +28,23 @@ import { fenceFact, type FenceFact, fenceStateOf, permitFact, readSideState } fr
  * @throws PRIMARY_MOVED when the other side takes the writes; SYSTEM_UNREACHABLE, also when the other side cannot
  *   be asked and has been given its permit
  */
-export async function unfence(sessions: Sessions, pair: Pair, direction: Direction): Promise<string> {
+export async function unfence(
+  sessions: Sessions,
+  pair: Pair,
+  direction: Direction,
+  ctx: EffectContext,
+): Promise<string> {
   const sender = await primaryOf(sessions, pair[senderOf(direction)]);
   const { fence } = await sender.on((client) => readSideState(client, senderOf(direction)));
   const name = `fence-${direction}`;
+  const release = async (): Promise<void> => {
+    await releaseHeld(sender, name);
+    await sender.on((client) => dropSlot(client, lookSlot, ctx));
+  };
   const unpermitted = fence !== undefined && fence.position === undefined;
   // Without a fence the server may have opened by itself: what was held for it is let go all the same.
   if (!fence || (unpermitted && (await sender.on((client) => openUnpermitted(client, direction))))) {
-    await releaseHeld(sender, name);
+    await release();
     const across = await primaryIfThere(sessions, pair[receiverOf(direction)]);
     // What a silent one holds is let go by the next fence, or the end of the migration.
     if (!(across instanceof RollgateError)) await releaseHeld(across, name);
@@ -53,15 +72,13 @@ export async function unfence(sessions: Sessions, pair: Pair, direction: Directi
     );
   }
   await sender.on((client) =>
-    transaction(client, async () => {
-      const { fence: now } = await readSideState(client, senderOf(direction));
-      if (!now) return;
+    unmuteSender(client, direction, async (now) => {
       await forceAgain(client);
       await setLogIn(client, now.logins, 'LOGIN');
       await dropFacts(client, [fenceFact(senderOf(direction))]);
     }),
   );
-  await releaseHeld(sender, name);
+  await release();
   await releaseHeld(receiver, name);
   return sender.node;
 }

@@ -1,5 +1,5 @@
 import { escapeLiteral } from 'pg';
-import { streamName } from '../../server/objects.js';
+import { ourPublications } from '../../server/objects.js';
 import { ddlGuard, isOfExtension, isUserSchema } from '../bookkeeping.js';
 import {
   aspects,
@@ -15,7 +15,7 @@ import {
 } from './definition.js';
 
 const options = (list: string): string => `(SELECT string_agg(o, ', ' ORDER BY o) FROM unnest(${list}) o)`;
-const ourStreams = [streamName('forward'), streamName('back')].map((n) => escapeLiteral(n)).join(', ');
+const ourStreams = ourPublications.map((n) => escapeLiteral(n)).join(', ');
 
 /** SQL: objects of a catalog by the name that PostgreSQL itself gives each. */
 const identified = (

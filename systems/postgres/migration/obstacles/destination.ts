@@ -1,5 +1,5 @@
 import { listed, type Obstacle, RollgateError } from '../../../../core/index.js';
-import { streamName } from '../../server/objects.js';
+import { ourPublications } from '../../server/objects.js';
 import { scalar } from '../../server/query.js';
 import { settingsOf } from '../../server/sessions.js';
 import { ddlGuard, isOfExtension, isUserSchema, relationName } from '../bookkeeping.js';
@@ -117,7 +117,7 @@ async function notEmpty(look: Place): Promise<Obstacle[]> {
        ${rare.map(objectsOf).join(' UNION ALL ')}
        UNION ALL
        SELECT 6, 'large object ' || oid FROM pg_largeobject_metadata) o ORDER BY rank, name`,
-    [[streamName('forward'), streamName('back')], ddlGuard],
+    [ourPublications, ddlGuard],
   );
   return obstaclesFrom(look, names, (first) => ({
     code: 'PG_DESTINATION_NOT_EMPTY',

@@ -1,5 +1,5 @@
 import { listed } from '../../../../core/index.js';
-import { streamName } from '../../server/objects.js';
+import { ourPublications } from '../../server/objects.js';
 import { ddlGuard, isUserSchema, relationName } from '../bookkeeping.js';
 import { counted, type Look, namesInTheWay, placeOf, type Question, rowsInTheWay } from './look.js';
 
@@ -87,7 +87,7 @@ export function objectQuestions(look: Look): Question[] {
         message: `${counted(names.length, 'publication')} on ${place}, which are not copied: ${listed(names)}`,
         remedy: `DROP PUBLICATION ${first}; and create it again, with its subscribers, after the acceptance.`,
       }),
-      [[streamName('forward'), streamName('back')]],
+      [ourPublications],
     ),
     // The destination takes one only when it has loaded the label's provider, which cannot be asked for.
     rowsInTheWay<{ name: string; provider: string }>(

@@ -1,12 +1,12 @@
 import { escapeIdentifier } from 'pg';
 import type { EffectContext, Host, NodeSpec, Obstacle, Pair, TableSize } from '../../../../core/index.js';
 import { listed, nodeSpec, RollgateError } from '../../../../core/index.js';
-import { streamName } from '../../server/objects.js';
+import { ourSlots, streamName } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
 import { columnOf, scalar } from '../../server/query.js';
 import { settingsOf } from '../../server/sessions.js';
 import { parseStandbyNames } from '../../server/standby-names.js';
-import { isUserSchema } from '../bookkeeping.js';
+import { isOfFormerKind, isUserSchema } from '../bookkeeping.js';
 import { synchronousWith } from '../cutover/side-state.js';
 import type { RoomForWal } from '../stream/kept-wal.js';
 import {
@@ -22,7 +22,8 @@ import {
   rowsOf,
 } from './look.js';
 
-const ours = [streamName('forward'), streamName('back')];
+/** Subscriptions and their senders have the names of their slots. */
+const ours = ourSlots;
 
 /** What each of the two servers must have room for: it sends in one direction and applies in the other. */
 export function serverQuestions(look: Look): Question[] {
@@ -178,8 +179,9 @@ async function room(look: Look): Promise<Obstacle[]> {
       purpose: 'the sessions that copy, compare and close it',
     },
     {
-      ...{ setting: 'max_replication_slots', limit: of('slots'), used: of('usedSlots'), needed: 1 },
-      purpose: 'the slot that keeps its changes for the other side',
+      ...{ setting: 'max_replication_slots', limit: of('slots'), used: of('usedSlots') },
+      needed: (await isOfFormerKind(look.client)) ? 1 : 2,
+      purpose: 'the slot that keeps its changes for the other side, and that which shows writes past a fence',
     },
     {
       ...{ setting: 'max_wal_senders', limit: of('senders'), used: of('usedSenders'), needed: 2 },

@@ -1,6 +1,6 @@
 import { type ClientBase, escapeLiteral } from 'pg';
 import type { Direction, EffectContext } from '../../../../core/index.js';
-import { streamName } from '../../server/objects.js';
+import { lookSlot, streamName } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
 import { dropFacts, factTable, readFact } from '../bookkeeping.js';
 import { openHolder, releaseHeld } from '../held-snapshot.js';
@@ -28,6 +28,7 @@ const lookEvery = 2;
 /**
  * Have the sender itself drop the slot of a direction before its disk is full: a session of ours looks after it there and
  * goes on when every process of ours is gone, until the slot is. Idempotent; a server that was restarted is to be told again.
+ * The slot that a fence has left behind is bounded alike.
  *
  * While commits wait for the stream the slot stays: without it they would wait for ever, and as long as they wait little
  * more comes that must be kept. The configuration is read from its files, because a session that is busy does not
@@ -46,10 +47,19 @@ export async function boundKeptWal(sender: Server, direction: Direction, most: n
         SELECT s.active_pid, pg_wal_lsn_diff(pg_current_wal_lsn(), s.restart_lsn) AS kept INTO seen
           FROM pg_replication_slots s WHERE s.slot_name = ${slot};
         EXIT WHEN NOT FOUND;
+        BEGIN
+          PERFORM pg_drop_replication_slot(s.slot_name) FROM pg_replication_slots s
+            WHERE s.slot_name = '${lookSlot}' AND pg_wal_lsn_diff(pg_current_wal_lsn(), s.restart_lsn) > ${Math.floor(most)};
+        EXCEPTION WHEN object_in_use OR undefined_object THEN NULL;
+        END;
         IF seen.kept > ${Math.floor(most)} AND strpos(coalesce((SELECT f.setting FROM pg_file_settings f
              WHERE f.name = 'synchronous_standby_names' AND f.applied ORDER BY f.seqno DESC LIMIT 1), ''), ${slot}) = 0 THEN
           BEGIN
-            PERFORM pg_terminate_backend(seen.active_pid, 5000);
+            PERFORM pg_terminate_backend(seen.active_pid);
+            FOR look IN 1..500 LOOP
+              EXIT WHEN NOT EXISTS (SELECT FROM pg_replication_slots s WHERE s.active_pid = seen.active_pid);
+              PERFORM pg_sleep(0.01);
+            END LOOP;
             PERFORM pg_drop_replication_slot(${slot});
             INSERT INTO ${factTable} (name, value) VALUES (${escapeLiteral(droppedFact(direction))},
               jsonb_build_object('kept', seen.kept, 'most', ${Math.floor(most)}, 'at', clock_timestamp()));

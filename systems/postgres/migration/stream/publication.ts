@@ -1,19 +1,29 @@
 import { type ClientBase, escapeIdentifier } from 'pg';
 import type { ClusterSpec, Direction, EffectContext, TableSize } from '../../../../core/index.js';
-import { RollgateError } from '../../../../core/index.js';
+import { RollgateError, senderOf } from '../../../../core/index.js';
 import { waitUntil } from '../../../wait.js';
-import { passGuard, streamName } from '../../server/objects.js';
+import { lookPublication, markerPublication, passGuard, streamName } from '../../server/objects.js';
 import { primaryOf } from '../../server/primary.js';
 import { scalar, sqlState } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
-import { isOfExtension, mark, markerTable, userTables } from '../bookkeeping.js';
+import {
+  formerMarkerTable,
+  isOfExtension,
+  isOfFormerKind,
+  mark,
+  markerTable,
+  userTables,
+} from '../bookkeeping.js';
+import { readSideState } from '../cutover/side-state.js';
+import { operations } from './muting.js';
 
 /** SQL: the name of relation `c` in schema `n`, always quoted: one name for one table, whatever it is called. */
 const quotedName = `'"' || replace(n.nspname, '"', '""') || '"."' || replace(c.relname, '"', '""') || '"'`;
-const marker = markerTable
-  .split('.')
-  .map((part) => escapeIdentifier(part))
-  .join('.');
+const quoted = (table: string): string =>
+  table
+    .split('.')
+    .map((part) => escapeIdentifier(part))
+    .join('.');
 
 /**
  * The tables that are copied, carried by the stream and compared: every table with rows of its own, partitions among
@@ -35,8 +45,9 @@ export async function replicatedTables(client: ClientBase): Promise<TableSize[]>
 const lockNotAvailable = '55P03';
 
 /**
- * The publication of a direction on its sender: exactly the replicated tables, each under its own name, and our
- * marker. Idempotent; one that is there already is brought into line.
+ * The publications of a direction on its sender, in one commit. That of the rows has exactly the replicated tables, each under
+ * its own name: `FOR ALL TABLES` would send the other side's markers back. It is mute if the sender is closed, see muting.ts.
+ * Idempotent; one that is there already gets the tables of now, and stays as mute as it is.
  * https://www.postgresql.org/docs/17/sql-createpublication.html
  * @throws CUT_REFUSED when a table is locked by maintenance; SYSTEM_REFUSED when a publication of that name is not ours
  */
@@ -47,27 +58,12 @@ export async function makePublication(
   ctx: EffectContext,
 ): Promise<void> {
   ctx.signal.throwIfAborted();
-  const name = streamName(direction);
   const primary = await primaryOf(sessions, sender);
   await primary.on(async (client) => {
     await client.query('BEGIN');
     await client.query(`SET LOCAL lock_timeout = '5s'; ${passGuard}`);
-    const there = await readPublication(client, name);
-    const wanted = [...(await replicatedTables(client)).map((t) => t.table), marker];
-    // ONLY: a child by inheritance is a table of its own in the list.
-    const list = wanted.map((table) => `ONLY ${table}`).join(', ');
-    const options = "publish = 'insert, update, delete, truncate', publish_via_partition_root = false";
     try {
-      if (there === undefined) {
-        await client.query(
-          `CREATE PUBLICATION ${name} FOR TABLE ${list} WITH (${options});
-           COMMENT ON PUBLICATION ${name} IS '${mark}'`,
-        );
-      } else if (!sameTables(there, wanted)) {
-        await client.query(
-          `ALTER PUBLICATION ${name} SET TABLE ${list}; ALTER PUBLICATION ${name} SET (${options})`,
-        );
-      }
+      for (const wanted of await wantedPublications(client, direction)) await publish(client, wanted);
     } catch (error) {
       if (sqlState(error) !== lockNotAvailable) throw error;
       throw new RollgateError(
@@ -79,6 +75,41 @@ export async function makePublication(
     }
     await client.query('COMMIT');
   });
+}
+
+interface Publication {
+  readonly name: string;
+  readonly tables: readonly string[];
+  readonly isMute?: boolean;
+}
+
+async function wantedPublications(client: ClientBase, direction: Direction): Promise<Publication[]> {
+  const name = streamName(direction);
+  const tables = (await replicatedTables(client)).map((t) => t.table);
+  if (await isOfFormerKind(client)) return [{ name, tables: [...tables, quoted(formerMarkerTable)] }];
+  const { open } = await readSideState(client, senderOf(direction));
+  return [
+    { name, tables, isMute: !open },
+    { name: markerPublication(direction), tables: [quoted(markerTable(direction))] },
+    { name: lookPublication(direction), tables },
+  ];
+}
+
+async function publish(client: ClientBase, { name, tables, isMute = false }: Publication): Promise<void> {
+  const there = await readPublication(client, name);
+  // ONLY: a child by inheritance is a table of its own in the list.
+  const list = (of: readonly string[]): string => `TABLE ${of.map((table) => `ONLY ${table}`).join(', ')}`;
+  if (there === undefined) {
+    await client.query(
+      `CREATE PUBLICATION ${name} ${tables.length > 0 ? `FOR ${list(tables)}` : ''}
+         WITH (publish = '${isMute ? '' : operations}', publish_via_partition_root = false);
+       COMMENT ON PUBLICATION ${name} IS '${mark}'`,
+    );
+  } else if (!sameTables(there, tables)) {
+    await client.query(
+      `ALTER PUBLICATION ${name} ${tables.length > 0 ? `SET ${list(tables)}` : `DROP ${list(there)}`}`,
+    );
+  }
 }
 
 const sameTables = (some: readonly string[], others: readonly string[]): boolean =>

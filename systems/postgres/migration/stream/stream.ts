@@ -2,14 +2,15 @@ import type { ClientBase } from 'pg';
 import type { Direction, EffectContext, MigrationFacet, Observed, Pair } from '../../../../core/index.js';
 import { known, receiverOf, RollgateError, senderOf, unknown, valueOf } from '../../../../core/index.js';
 import { waitUntil } from '../../../wait.js';
-import { passGuard, streamName } from '../../server/objects.js';
+import { lookSlot, markerPublication, passGuard, publicationsOf, streamName } from '../../server/objects.js';
 import { isUnreachable, primaryIfThere, primaryOf, type Server } from '../../server/primary.js';
 import { majorVersion, scalar } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
-import { readFact } from '../bookkeeping.js';
+import { isOfFormerKind, readFact } from '../bookkeeping.js';
 import { readSideState } from '../cutover/side-state.js';
 import { flushAsBefore, flushAtOnce } from './flushes.js';
 import { boundKeptWal, droppedFor, type RoomForWal } from './kept-wal.js';
+import { isOpenAndMute, openAndMute } from './muting.js';
 import { createSlot, dropSlot, makePublication, readSlot, type StreamSlot } from './publication.js';
 import {
   alterSubscription,
@@ -27,7 +28,7 @@ export type StreamFacet = Pick<MigrationFacet, 'startStream' | 'stream' | 'stopS
 
 /**
  * Logical replication of one direction: publication and slot on the sender, a subscription on the receiver, all of
- * the same name. https://www.postgresql.org/docs/17/logical-replication.html
+ * the same name; markers have a publication of their own. https://www.postgresql.org/docs/17/logical-replication.html
  */
 export function createStream(sessions: Sessions, room?: RoomForWal): StreamFacet {
   return {
@@ -45,9 +46,8 @@ export function createStream(sessions: Sessions, room?: RoomForWal): StreamFacet
 const patient = { statementTimeoutMs: 60_000 };
 
 /**
- * Needs PostgreSQL 16 on both sides: origins are distinguished since then. It goes on from the slot that is there (the
- * export has left one). On a sender that is closed to clients it makes one, because such a sender writes nothing
- * that the receiver does not have.
+ * It goes on from the slot that is there (the export has left one). On a sender that is closed to clients it makes one,
+ * because such a sender writes nothing that the receiver does not have.
  *
  * @returns the sender
  * @throws MIGRATION_RESTART when a sender with clients has no slot that it could go on from; SYSTEM_REFUSED
@@ -64,7 +64,10 @@ async function startStream(
     primaryOf(sessions, pair[senderOf(direction)]),
     primaryOf(sessions, pair[receiverOf(direction)]),
   ]);
-  await Promise.all([requireOrigins(sender), requireOrigins(receiver)]);
+  const sends = await sender.on(async (client) => ({
+    version: await majorVersion(client),
+    publications: (await isOfFormerKind(client)) ? [name] : [name, markerPublication(direction)],
+  }));
   const conninfo = await subscriptionConninfo(sessions, sender.cluster, sender.node);
   const goesOn = await canGoOn(sender, receiver, direction);
 
@@ -79,7 +82,7 @@ async function startStream(
     const now = await readSubscription(client, name);
     const wanted = { name, conninfo, waits };
     if (now) await alterSubscription(client, now, wanted);
-    else await createSubscription(client, receiver.node, wanted);
+    else await createSubscription(client, receiver.node, wanted, sends);
   }, patient);
 
   const flows = await waitUntil(
@@ -130,15 +133,6 @@ async function canGoOn(sender: Server, receiver: Server, direction: Direction): 
   );
 }
 
-async function requireOrigins({ node, on }: Server): Promise<void> {
-  if ((await on(majorVersion)) >= 16) return;
-  throw new RollgateError(
-    'SYSTEM_REFUSED',
-    `${node} runs a PostgreSQL before 16, which cannot distinguish replicated changes from its own`,
-    'Upgrade the source to 16 or later first; reverse replication needs it.',
-  );
-}
-
 /**
  * The receiver first, so that nobody reads the slot any more; neither side is asked about the other one. A side that
  * does not answer is left as it is: `residue` reports what remains there, and removed when this is called again.
@@ -160,7 +154,7 @@ export async function stopStream(
   if (!(sender instanceof RollgateError)) await requireNotWaitedFor(sender, name);
   if (!(receiver instanceof RollgateError)) await stopReceiving(sessions, receiver, name, ctx);
   if (sender instanceof RollgateError) return;
-  await stopSending(sender, name, ctx);
+  await stopSending(sender, direction, ctx);
   // Only now: with a slot left over the next start must know that it has been read.
   if (!(receiver instanceof RollgateError)) {
     await receiver.on((client) => forgetSubscription(client, name));
@@ -173,7 +167,7 @@ export async function stopStream(
  */
 export async function leaveStreams(sessions: Sessions, source: Server, ctx: EffectContext): Promise<void> {
   await stopReceiving(sessions, source, streamName('back'), ctx);
-  await stopSending(source, streamName('forward'), ctx);
+  await stopSending(source, 'forward', ctx);
 }
 
 async function stopReceiving(
@@ -186,10 +180,13 @@ async function stopReceiving(
   await flushAsBefore(sessions, receiver, ctx);
 }
 
-const stopSending = ({ on }: Server, name: string, ctx: EffectContext): Promise<void> =>
+const stopSending = ({ on }: Server, direction: Direction, ctx: EffectContext): Promise<void> =>
   on(async (client) => {
-    await dropSlot(client, name, ctx);
-    await client.query(`BEGIN; ${passGuard}; DROP PUBLICATION IF EXISTS ${name}; COMMIT`);
+    await dropSlot(client, streamName(direction), ctx);
+    await dropSlot(client, lookSlot, ctx);
+    await client.query(
+      `BEGIN; ${passGuard}; DROP PUBLICATION IF EXISTS ${publicationsOf(direction).join(', ')}; COMMIT`,
+    );
   });
 
 /** Every commit on the sender would hang, ours first. */
@@ -236,10 +233,13 @@ const streamView =
         ? known(false)
         : await observe(receiver, (client) => isReplaced(client, receiver.node, name));
     const waited = await observe(sender, async (client) => (await scalar<number>(client, longestWait)) ?? 0);
-    const error = await errorOf(name, { sender, receiver, slot, subscription }, ctx);
+    const hushed = valueOf(await observe(sender, (client) => isOpenAndMute(client, direction))) === true;
+    const error = hushed
+      ? openAndMute(pair[senderOf(direction)].name, direction)
+      : await errorOf(name, { sender, receiver, slot, subscription }, ctx);
     return {
       ...(waited.kind === 'known' && { commitWaitMs: waited.value }),
-      flowing: flowing(slot, subscription),
+      flowing: hushed ? known(false) : flowing(slot, subscription),
       lag:
         replaced.kind === 'unknown'
           ? replaced
@@ -307,12 +307,20 @@ async function errorOf(name: string, seen: Seen, ctx: EffectContext): Promise<st
   if (receiver instanceof RollgateError || subscription.kind === 'unknown' || !subscription.value)
     return undefined;
   const before = subscription.value;
+  if (before.errors === undefined) {
+    // A worker that fails is begun again only after seconds. Where the sender has its slot, that is why there is none.
+    if (!before.enabled || valueOf(slot) === undefined) return undefined;
+    const runs = async (): Promise<boolean> =>
+      (await receiver.on((client) => readSubscription(client, name)))?.running !== false;
+    if (before.running || (await waitUntil(runs, { timeoutMs: watchMs, pollMs: 50 }, ctx))) return undefined;
+    return `${receiver.node} does not apply ${name}: its worker has ended; its log says what and why`;
+  }
   if (before.errors === 0) return undefined;
   let now: StreamSubscription | undefined = before;
   await waitUntil(
     async () => {
       now = await receiver.on((client) => readSubscription(client, name));
-      return now?.running !== true || now.errors > before.errors;
+      return now?.running !== true || now.errors !== before.errors;
     },
     { timeoutMs: watchMs, pollMs: 50 },
     ctx,
@@ -320,5 +328,5 @@ async function errorOf(name: string, seen: Seen, ctx: EffectContext): Promise<st
   if (now.running && now.errors === before.errors) return undefined;
   const conflicts = Object.entries(now.conflicts).map(([kind, count]) => `${kind} ${count}`);
   const detail = conflicts.length > 0 ? ` (conflicts: ${conflicts.join(', ')})` : '';
-  return `${receiver.node} could not apply ${name} ${now.errors} times${detail}; its log says what and why`;
+  return `${receiver.node} could not apply ${name} ${now.errors ?? before.errors} times${detail}; its log says what and why`;
 }

@@ -3,7 +3,7 @@ import { type ClusterSpec, messageOf, nodeSpec, RollgateError } from '../../../.
 import { formatConninfo } from '../../server/conninfo.js';
 import { passGuard } from '../../server/objects.js';
 import { timelineOf } from '../../server/primary.js';
-import { sqlState, transaction } from '../../server/query.js';
+import { majorVersion, sqlState, transaction } from '../../server/query.js';
 import { applicationName, type Sessions, settingsOf } from '../../server/sessions.js';
 import type { PostgresSettings } from '../../settings.js';
 import { dropFacts, hasBookkeeping, readFact, unlogged, writeFact } from '../bookkeeping.js';
@@ -16,8 +16,8 @@ export interface StreamSubscription {
   readonly conninfo: string;
   /** Its leading apply worker runs. */
   readonly running: boolean;
-  /** How often it could not apply, since it was made. */
-  readonly errors: number;
+  /** How often it could not apply, since it was made; `undefined`: the server does not count that (before 15). */
+  readonly errors: number | undefined;
   /** Kinds of conflict and how often, as far as the version counts them (18 does). */
   readonly conflicts: Readonly<Record<string, number>>;
 }
@@ -26,15 +26,18 @@ export async function readSubscription(
   client: ClientBase,
   name: string,
 ): Promise<StreamSubscription | undefined> {
-  // As a document, because its columns for conflicts are not there in every version.
+  const counts = (await majorVersion(client)) >= 15;
+  // As documents, because `leader_pid` and the columns for conflicts are not there in every version.
   const { rows } = await client.query<
     Omit<StreamSubscription, 'errors' | 'conflicts'> & { stats: Record<string, unknown> | null }
   >(
     `SELECT s.subenabled AS enabled, s.subslotname::text AS slot, s.subsynccommit AS "synchronousCommit",
-            s.subconninfo AS conninfo, to_jsonb(c) AS stats,
+            s.subconninfo AS conninfo, 
+            ${counts ? '(SELECT to_jsonb(c) FROM pg_stat_subscription_stats c WHERE c.subid = s.oid)' : 'NULL'} AS stats,
             EXISTS (SELECT FROM pg_stat_subscription w
-                     WHERE w.subid = s.oid AND w.pid IS NOT NULL AND w.relid IS NULL AND w.leader_pid IS NULL) AS running
-       FROM pg_subscription s LEFT JOIN pg_stat_subscription_stats c ON c.subid = s.oid
+                     WHERE w.subid = s.oid AND w.pid IS NOT NULL AND w.relid IS NULL 
+                       AND to_jsonb(w) ->> 'leader_pid' IS NULL) AS running
+       FROM pg_subscription s
       WHERE s.subname = $1 AND s.subdbid = (SELECT oid FROM pg_database WHERE datname = current_database())`,
     [name],
   );
@@ -46,7 +49,7 @@ export async function readSubscription(
   );
   return {
     ...rest,
-    errors: counted.find(([key]) => key === 'apply_error_count')?.[1] ?? 0,
+    errors: counts ? (counted.find(([key]) => key === 'apply_error_count')?.[1] ?? 0) : undefined,
     conflicts: Object.fromEntries(
       counted.flatMap(([key, value]) =>
         key.startsWith('confl_') ? [[key.slice('confl_'.length), value]] : [],
@@ -84,19 +87,30 @@ interface Wanted {
 
 /**
  * Subscribe to a slot that is there, from where it stands: https://www.postgresql.org/docs/17/sql-createsubscription.html.
- * `origin = none` keeps what came from the receiver from coming back; with `disable_on_error` a crash of the sender
- * could disable it for good. Without its own slot it can be made in one transaction with the fact of it.
+ * Not with `disable_on_error`, by which a crash of the sender could disable it for good. Without its own slot it can be made in
+ * one transaction with the fact of it.
  */
-export async function createSubscription(client: ClientBase, node: string, wanted: Wanted): Promise<void> {
+export async function createSubscription(
+  client: ClientBase,
+  node: string,
+  wanted: Wanted,
+  sender: { readonly version: number; readonly publications: readonly string[] },
+): Promise<void> {
   const name = client.escapeIdentifier(wanted.name);
+  const version = await majorVersion(client);
+  const options = [
+    `slot_name = ${name}, create_slot = false, copy_data = false, enabled = true`,
+    `synchronous_commit = '${levelOf(wanted.waits)}'`,
+    ...(version >= 14 ? [`streaming = ${version >= 16 ? 'parallel' : 'on'}`] : []),
+    // A second bolt against rows that come back. Towards an older sender it is taken without a word, and does nothing.
+    ...(Math.min(version, sender.version) >= 16 ? ['origin = none'] : []),
+  ];
   await changing(client, async () => {
     // The password is in the text of the statement.
     await client.query(unlogged);
     await client.query(
-      `CREATE SUBSCRIPTION ${name} CONNECTION ${client.escapeLiteral(wanted.conninfo)} PUBLICATION ${name}
-         WITH (slot_name = ${name}, create_slot = false, copy_data = false, enabled = true, binary = false,
-               origin = none, streaming = parallel, disable_on_error = false,
-               synchronous_commit = '${levelOf(wanted.waits)}')`,
+      `CREATE SUBSCRIPTION ${name} CONNECTION ${client.escapeLiteral(wanted.conninfo)}
+         PUBLICATION ${sender.publications.join(', ')} WITH (${options.join(', ')})`,
     );
     await writeFact(client, subscribedFact(wanted.name), { node, timeline: await timelineOf(client) });
   });
@@ -146,6 +160,9 @@ const levelOf = (waits: boolean): string => (waits ? 'on' : 'off');
 /** `connection_failure`, `sqlclient_unable_to_establish_sqlconnection`, and a publisher that refuses. */
 const connectionCodes = ['08006', '08001', '08P01'];
 
+const isUncoded = (error: unknown): boolean =>
+  sqlState(error) === 'XX000' && messageOf(error).includes('could not connect to the publisher');
+
 async function changing(client: ClientBase, body: () => Promise<void>): Promise<void> {
   try {
     await transaction(client, async () => {
@@ -153,7 +170,15 @@ async function changing(client: ClientBase, body: () => Promise<void>): Promise<
       await body();
     });
   } catch (error) {
-    if (!connectionCodes.includes(sqlState(error))) throw error;
+    // Before 14 a sender that cannot be reached has no code of its own.
+    if (!connectionCodes.includes(sqlState(error)) && !isUncoded(error)) throw error;
+    if (messageOf(error).includes('"system"')) {
+      throw new RollgateError(
+        'SYSTEM_REFUSED',
+        `the receiving server cannot subscribe: its libpq is older than 16, and cannot trust what its system trusts: ${messageOf(error)}`,
+        'Name the file of the certificate authority as settings.tls.ca of the sending cluster, and put it under that path on the receiving servers.',
+      );
+    }
     throw new RollgateError(
       // Where there was no answer there may be one later; an answer stays the same.
       isRefusal(messageOf(error)) ? 'SYSTEM_REFUSED' : 'SYSTEM_UNREACHABLE',

@@ -18,7 +18,7 @@ import type { Sessions } from '../../server/sessions.js';
 import { dropFacts, hasBookkeeping, readFact, writeFact } from '../bookkeeping.js';
 import { findHeld, holdSnapshot, releaseHeld } from '../held-snapshot.js';
 import { type ExactCut, exactCut } from './exact-cut.js';
-import { cutLock, type Exported, openCutSession } from './locked-moment.js';
+import { cutLock, type Exported, openLockSession } from './locked-moment.js';
 import { readSnapshot } from './row-hash.js';
 
 /** The name under which the source holds the snapshot of the export. */
@@ -202,9 +202,7 @@ async function asOneAttempt<T>(
   ctx: EffectContext,
   body: () => Promise<T>,
 ): Promise<T> {
-  const { client, end } = await openCutSession(server, {
-    idle_session_timeout: `${Math.ceil(timeoutMs + afterwardsMs)}ms`,
-  });
+  const { client, end } = await openLockSession(server, timeoutMs + afterwardsMs);
   try {
     const lock = async (): Promise<boolean> =>
       (await scalar<boolean>(client, 'SELECT pg_try_advisory_lock($1, hashtext($2))', [

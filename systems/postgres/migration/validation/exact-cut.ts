@@ -4,11 +4,12 @@ import type { ClientBase } from 'pg';
 import type { Direction, EffectContext, Side } from '../../../../core/index.js';
 import { receiverOf, RollgateError, senderOf } from '../../../../core/index.js';
 import { waitUntil } from '../../../wait.js';
+import { forgetActivity } from '../../server/end-sessions.js';
 import { streamName } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
 import { finds, scalar } from '../../server/query.js';
 import type { OwnSession } from '../../server/sessions.js';
-import { markerTable } from '../bookkeeping.js';
+import { markersOf } from '../bookkeeping.js';
 import { readSlot } from '../stream/publication.js';
 import {
   beginSnapshot,
@@ -20,6 +21,7 @@ import {
   lockAndMark,
   type LockedMoment,
   openCutSession,
+  openLockSession,
 } from './locked-moment.js';
 import { publishedTables } from './row-hash.js';
 
@@ -76,7 +78,8 @@ export async function exactCut<T>(
       options,
       `${sender.node} has no slot ${stream}, as after a failover, from which the stream could go on; roll back and begin anew`,
     );
-  await receiver.on(ensureCutTrigger);
+  const markers = await sender.on((client) => markersOf(client, direction));
+  await receiver.on((client) => ensureCutTrigger(client, markers));
   const flows = await waitUntil(
     () => receiver.on((client) => isApplying(client, stream)),
     { timeoutMs, pollMs: 20 },
@@ -86,7 +89,7 @@ export async function exactCut<T>(
     throw refused(options, `the stream ${stream} does not flow: nothing is applied on ${receiver.node}`);
   const tables = await sender.on(async (client) => {
     // Of cuts before, also of those that were given up.
-    await client.query(`DELETE FROM ${markerTable} WHERE starts_with(name, $1)`, [markerPrefix]);
+    await client.query(`DELETE FROM ${markers} WHERE starts_with(name, $1)`, [markerPrefix]);
     return publishedTables(client, stream);
   });
   if (tables.length === 0) throw refused(options, `${stream} publishes no table on ${sender.node}`);
@@ -99,7 +102,7 @@ export async function exactCut<T>(
     if (writer) throw refused(options, describe(writer, sender.node));
     const attempt = await attemptCut(
       { sender, receiver },
-      { tables, maxWritePauseMs, lockTimeoutMs: Math.max(ordinaryMs, patienceMs), until },
+      { tables, markers, maxWritePauseMs, lockTimeoutMs: Math.max(ordinaryMs, patienceMs), until },
       ctx,
       (moment, stood, pauseMs) =>
         keep({
@@ -129,11 +132,17 @@ type Attempt<T> =
 
 async function attemptCut<T>(
   { sender, receiver }: { sender: Server; receiver: Server },
-  options: { tables: readonly string[]; maxWritePauseMs: number; lockTimeoutMs: number; until: number },
+  options: {
+    tables: readonly string[];
+    markers: string;
+    maxWritePauseMs: number;
+    lockTimeoutMs: number;
+    until: number;
+  },
   ctx: EffectContext,
   keep: (moment: LockedMoment, stood: Exported, pauseMs: number) => Promise<T>,
 ): Promise<Attempt<T>> {
-  const { tables, maxWritePauseMs, lockTimeoutMs, until } = options;
+  const { tables, markers, maxWritePauseMs, lockTimeoutMs, until } = options;
   const opened: OwnSession[] = [];
   const open = async (on: Server, bounds: Record<string, number>): Promise<OwnSession> => {
     const values = Object.fromEntries(
@@ -151,7 +160,8 @@ async function attemptCut<T>(
       transaction_timeout: maxWritePauseMs,
     };
     const snapshotBounds = { idle_in_transaction_session_timeout: 0, transaction_timeout: 0 };
-    const gate = await open(receiver, { idle_session_timeout: forgottenMs });
+    const gate = await openLockSession(receiver, forgottenMs);
+    opened.push(gate);
     const reader = await open(receiver, snapshotBounds);
     const exporter = await open(sender, snapshotBounds);
     const locker = await open(sender, lockBounds);
@@ -161,7 +171,7 @@ async function attemptCut<T>(
     await beginSnapshot(exporter);
 
     const began = performance.now();
-    const moment = await lockAndMark({ locker, exporter }, { tables, marker, lockTimeoutMs });
+    const moment = await lockAndMark({ locker, exporter }, { tables, markers, marker, lockTimeoutMs });
     const pauseMs = performance.now() - began;
     if (!moment) {
       return {
@@ -302,6 +312,7 @@ async function snapshotAtMarker(
     if (performance.now() >= until) return undefined;
     ctx.heartbeat({ waitsFor: 'marker' });
     await delay(2, undefined, { signal: ctx.signal });
+    await forgetActivity(gate.client);
   }
   const exported = await exportSnapshot(reader);
   const unlock = 'SELECT pg_advisory_unlock($1, hashtext($2))';

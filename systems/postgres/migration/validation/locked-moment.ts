@@ -3,7 +3,6 @@ import { bookkeeping, passGuard } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
 import { finds, sqlState } from '../../server/query.js';
 import { applicationName, keepalives, type OwnSession } from '../../server/sessions.js';
-import { markerTable } from '../bookkeeping.js';
 
 /** A snapshot that a session of ours has exported and still holds. */
 export interface Exported {
@@ -24,7 +23,12 @@ export interface LockedMoment extends Exported {
  */
 export async function lockAndMark(
   { locker, exporter }: { locker: OwnSession; exporter: OwnSession },
-  { tables, marker, lockTimeoutMs }: { tables: readonly string[]; marker: string; lockTimeoutMs: number },
+  {
+    tables,
+    markers,
+    marker,
+    lockTimeoutMs,
+  }: { tables: readonly string[]; markers: string; marker: string; lockTimeoutMs: number },
 ): Promise<LockedMoment | undefined> {
   const { client } = locker;
   try {
@@ -35,7 +39,7 @@ export async function lockAndMark(
     );
     const moment = await exportSnapshot(exporter);
     await client.query(
-      `INSERT INTO ${markerTable} (name, at) VALUES (${escapeLiteral(marker)}, clock_timestamp()); COMMIT`,
+      `INSERT INTO ${markers} (name, at) VALUES (${escapeLiteral(marker)}, clock_timestamp()); COMMIT`,
     );
     return moment;
   } catch (error) {
@@ -80,6 +84,24 @@ export const openCutSession = (
     settings: { ...keepalives, ...bounds },
   });
 
+/**
+ * A session for advisory locks, which the server ends when we have not used it for so long. It is in a transaction: for a session
+ * outside of one 13 has no such bound.
+ */
+export async function openLockSession(server: Server, idleMs: number): Promise<OwnSession> {
+  const session = await openCutSession(server, {
+    idle_in_transaction_session_timeout: `${Math.ceil(idleMs)}ms`,
+    transaction_timeout: '0',
+  });
+  try {
+    await session.client.query('BEGIN');
+    return session;
+  } catch (error) {
+    await session.end();
+    throw error;
+  }
+}
+
 /** First key of our advisory locks; the second one is `hashtext` of a marker's name. */
 export const cutLock = 1_919_708_263;
 
@@ -88,16 +110,16 @@ const body = `BEGIN PERFORM pg_advisory_xact_lock_shared(${cutLock}, hashtext(NE
 
 /**
  * On the receiver: whoever applies a marker waits while somebody holds the lock of its name, so that the receiver
- * stands exactly there. Markers that nobody waits for pass. Made if it is not there; for either direction.
+ * stands exactly there. Markers that nobody waits for pass. Made if it is not there.
  * It fires for the changes that replication applies and for nobody else:
  * https://www.postgresql.org/docs/17/sql-altertable.html#SQL-ALTERTABLE-DESC-DISABLE-ENABLE-TRIGGER
  */
-export async function ensureCutTrigger(client: ClientBase): Promise<void> {
+export async function ensureCutTrigger(client: ClientBase, markers: string): Promise<void> {
   const there = await finds(
     client,
     `SELECT FROM pg_trigger g JOIN pg_proc p ON p.oid = g.tgfoid
       WHERE g.tgrelid = to_regclass($1) AND g.tgname = $2 AND g.tgenabled = 'R' AND p.prosrc = $3`,
-    [markerTable, trigger, body],
+    [markers, trigger, body],
   );
   if (there) return;
   const routine = `${bookkeeping}.stand_at_marker`;
@@ -106,8 +128,9 @@ export async function ensureCutTrigger(client: ClientBase): Promise<void> {
     ${passGuard};
     SELECT pg_advisory_xact_lock(${cutLock}, 0);
     CREATE OR REPLACE FUNCTION ${routine}() RETURNS trigger LANGUAGE plpgsql AS ${escapeLiteral(body)};
-    CREATE OR REPLACE TRIGGER ${trigger} BEFORE INSERT ON ${markerTable}
+    DROP TRIGGER IF EXISTS ${trigger} ON ${markers};
+    CREATE TRIGGER ${trigger} BEFORE INSERT ON ${markers}
       FOR EACH ROW EXECUTE FUNCTION ${routine}();
-    ALTER TABLE ${markerTable} ENABLE REPLICA TRIGGER ${trigger};
+    ALTER TABLE ${markers} ENABLE REPLICA TRIGGER ${trigger};
     COMMIT`);
 }

@@ -121,10 +121,9 @@ describe('R-MIG-1: a copy of a live source at its export', () => {
       [
         ...['"odd, schema".us_high', '"odd, schema".us_low', 'public.account', 'public.child'],
         ...['public.entry', 'public.nothing', 'public.parent', 'public.part_eu', 'public.rich'],
-        'rollgate_migration.marker',
       ].sort(),
     );
-    expect(await it.tables()).toHaveLength(published.length - 1);
+    expect(await it.tables()).toHaveLength(published.length);
   });
 
   test('a pg_dump that is absent or too old is refused by name', async () => {

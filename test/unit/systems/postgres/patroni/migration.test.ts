@@ -18,7 +18,10 @@ const clusterOf = (name: string, manager?: 'patroni'): ClusterSpec =>
 const pair: Pair = { source: clusterOf('old'), destination: clusterOf('new', 'patroni') };
 
 const theirs = { name: 'theirs', type: 'logical' };
-const [forward, back] = ['rollgate_forward', 'rollgate_back'].map((name) => ({ name, type: 'logical' }));
+const ours = ['rollgate_forward', 'rollgate_back', 'rollgate_look'].map((name) => ({
+  name,
+  type: 'logical',
+}));
 
 /** `patroniIs`: the role of its sessions. `left`: what of a migration is on the servers. */
 function underPatroni({ settings = {}, patroniIs = 'postgres', left = [] as string[] } = {}) {
@@ -69,8 +72,8 @@ test('R-MIG-5: Patroni keeps our slots as long as they are there, and its own li
   const { shared, facet } = underPatroni({ settings: { ignore_slots: [theirs] } });
   await facet.prepare(pair, ctx);
   await facet.prepare(pair, ctx);
-  expect(shared['ignore_slots']).toEqual([theirs, forward, back]);
-  expect((await facet.inspect(pair, ctx)).residue.destination).toHaveLength(2);
+  expect(shared['ignore_slots']).toEqual([theirs, ...ours]);
+  expect((await facet.inspect(pair, ctx)).residue.destination).toHaveLength(3);
   await facet.discard(pair, ctx);
   expect(shared['ignore_slots']).toEqual([theirs]);
 });
@@ -86,7 +89,7 @@ test('R-MIG-5: a slot that could not be removed is kept from Patroni', async () 
   const { shared, facet } = underPatroni({ left: ['slot rollgate_back'] });
   await facet.prepare(pair, ctx);
   await expect(facet.discard(pair, ctx)).rejects.toThrow('a side is silent');
-  expect(shared['ignore_slots']).toEqual([forward, back]);
+  expect(shared['ignore_slots']).toEqual(ours);
 });
 
 test.each([

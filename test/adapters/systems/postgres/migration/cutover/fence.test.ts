@@ -12,7 +12,7 @@ import { serverOf } from '../../../../../../systems/postgres/server/primary.js';
 import { createSessions, type Sessions } from '../../../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../../../worker/secrets.js';
 import { brokenOff } from './broken-off.js';
-import { logIns, twoSides, type TwoSides, validated } from './two-sides.js';
+import { logIns, muteOn, twoSides, type TwoSides, validated } from './two-sides.js';
 
 let two: TwoSides;
 let before: Record<string, boolean>;
@@ -49,6 +49,10 @@ async function expectAsBefore(): Promise<void> {
   expect(
     await two.sql('destination', "SELECT name FROM rollgate_migration.fact WHERE name LIKE 'permit/%'"),
   ).toEqual([]);
+  expect(await two.sql('source', 'SELECT slot_name FROM pg_replication_slots')).toEqual([
+    { slot_name: 'rollgate_forward' },
+  ]);
+  expect(await muteOn(two, 'source')).toEqual([]);
   const app = await two.login('source', 'app');
   await app.query("INSERT INTO notes VALUES ((random() * 1e9)::int, 'as before')");
   await app.end();
@@ -193,7 +197,7 @@ describe('R-MIG-2: a fence lets nobody write any more', () => {
     const onStep = async (step: FenceStep): Promise<void> => {
       if (step !== 'gone') return;
       await new Promise<void>((locked) => {
-        blocked = stalled('rollgate_migration.marker', () => {
+        blocked = stalled('rollgate_migration.marker_forward', () => {
           locked();
           return new Promise<void>((resolve) => {
             release = resolve;
@@ -399,14 +403,11 @@ describe('R-SAFE-4: a cutover through a fence that does not hold', () => {
     const proof = await close();
     await two.sql('source', 'SELECT pg_current_xact_id()');
     await expect(
-      cutOver(two.sessions, two.pair, 'forward', proof, passed, { lookMs: 1 }),
+      cutOver(two.sessions, two.pair, 'forward', proof, passed, two.ctx, { lookMs: 1 }),
     ).rejects.toMatchObject({
       code: 'FENCE_VOID',
       message: expect.stringContaining('could not be seen within 1 ms') as string,
     });
-    expect(
-      await two.sql('source', "SELECT FROM pg_replication_slots WHERE slot_name LIKE 'rollgate_look%'"),
-    ).toEqual([]);
     await unfence();
   });
 
@@ -437,7 +438,7 @@ describe('R-SAFE-4: a cutover through a fence that does not hold', () => {
   it('R-SAGA-1: broken off before it opened, undone and called again: FENCE_VOID', async () => {
     const proof = await close();
     await brokenOff(two, 'verified', (onStep) =>
-      cutOver(two.sessions, two.pair, 'forward', proof, passed, { onStep }),
+      cutOver(two.sessions, two.pair, 'forward', proof, passed, two.ctx, { onStep }),
     );
     await unfence();
     await expect(tryOver(proof)).rejects.toMatchObject({ code: 'FENCE_VOID' });
@@ -450,7 +451,7 @@ describe('R-MIG-2: never are both sides open', () => {
   it('FENCE_VOID: an opening that is still under way when the fence is undone opens nothing', async () => {
     const proof = await close();
     await expect(
-      cutOver(two.sessions, two.pair, 'forward', proof, validated('forward'), {
+      cutOver(two.sessions, two.pair, 'forward', proof, validated('forward'), two.ctx, {
         onStep: async (step) => {
           if (step === 'verified') await unfence();
         },
@@ -471,10 +472,10 @@ describe('R-MIG-4: a cutover carries the sequences over and opens once', () => {
     // A transaction of the server's own, such as that of ANALYZE, is no write.
     await two.sql('source', 'SELECT pg_current_xact_id()');
     await brokenOff(two, 'verified', (onStep) =>
-      cutOver(two.sessions, two.pair, 'forward', proof, validated('forward'), { onStep }),
+      cutOver(two.sessions, two.pair, 'forward', proof, validated('forward'), two.ctx, { onStep }),
     );
     await brokenOff(two, 'opened', (onStep) =>
-      cutOver(two.sessions, two.pair, 'forward', proof, validated('forward'), { onStep }),
+      cutOver(two.sessions, two.pair, 'forward', proof, validated('forward'), two.ctx, { onStep }),
     );
     const opening = await two.change.cutOver(two.pair, 'forward', proof, validated('forward'), two.ctx);
     expect(opening).toMatchObject({ direction: 'forward', sequences: 5 });

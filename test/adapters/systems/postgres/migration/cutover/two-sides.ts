@@ -5,6 +5,7 @@ import {
   type Pair,
   passedFrom,
   type PassedValidation,
+  senderOf,
   type Side,
 } from '../../../../../../core/index.js';
 import { createSamplePair, type SamplePair } from '../../../../../../lab/postgres/sample-pair.js';
@@ -147,4 +148,21 @@ export const logIns = async (two: TwoSides, side: Side): Promise<Record<string, 
         "SELECT rolname AS name, rolcanlogin AS login FROM pg_roles WHERE rolname !~ '^pg_' AND rolname NOT IN ('rollgate', 'replicator')",
       )
     ).map((row) => [row.name, row.login]),
+  );
+
+/** The publications of a side that send nothing. */
+export const muteOn = async (two: TwoSides, side: Side): Promise<string[]> =>
+  (
+    await two.sql<{ name: string }>(
+      side,
+      'SELECT pubname AS name FROM pg_publication WHERE NOT (pubinsert OR pubupdate OR pubdelete OR pubtruncate)',
+    )
+  ).map((row) => row.name);
+
+/** Give the publication of a direction its operations, as only the opening of its sender does otherwise. */
+export const unmuteByHand = (two: TwoSides, direction: Direction): Promise<unknown> =>
+  two.sql(
+    senderOf(direction),
+    `SET rollgate.migration = 'on';
+     ALTER PUBLICATION rollgate_${direction} SET (publish = 'insert, update, delete, truncate')`,
   );

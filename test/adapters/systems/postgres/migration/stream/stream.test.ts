@@ -10,7 +10,7 @@ import { readResidue } from '../../../../../../systems/postgres/migration/closin
 import { boundKeptWal } from '../../../../../../systems/postgres/migration/stream/kept-wal.js';
 import { passGuard } from '../../../../../../systems/postgres/server/objects.js';
 import { primaryOf } from '../../../../../../systems/postgres/server/primary.js';
-import { twoSides, type TwoSides } from '../cutover/two-sides.js';
+import { twoSides, type TwoSides, unmuteByHand } from '../cutover/two-sides.js';
 
 let two: TwoSides;
 beforeAll(async () => {
@@ -67,6 +67,8 @@ describe('R-MIG-1: changes flow from the export on', () => {
     await two.stream.startStream(two.pair, 'back', { synchronous: true }, two.ctx);
     expect(await subscriptions('source')).toMatchObject([{ name: 'rollgate_back', level: 'off' }]);
     expect(await walWriter()).toEqual(['1ms', '0']);
+    // Neither is mute now: between servers of 16 and later origins are a second bolt.
+    await unmuteByHand(two, 'back');
     await add('source', 'there');
     await arrives('destination', 'there');
     // Whatever B had sent before this one has been applied on A when it is there.
@@ -184,7 +186,12 @@ describe('R-SAGA-1: a stream that fails or ends', () => {
 
     await host.start(node, sampleLaunch(node), two.ctx);
     await until('it answers', async () => (await two.sql('source', 'SELECT 1')).length === 1);
-    expect(await ofStreams('source')).toEqual(['publication rollgate_forward', 'slot rollgate_forward']);
+    expect(await ofStreams('source')).toEqual([
+      'publication rollgate_forward',
+      'publication rollgate_forward_look',
+      'publication rollgate_forward_marker',
+      'slot rollgate_forward',
+    ]);
     // Its slot has been read before: nobody knows how far the receiver had come.
     await expect(
       two.stream.startStream(two.pair, 'forward', { synchronous: false }, two.ctx),

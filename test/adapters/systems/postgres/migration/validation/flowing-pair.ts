@@ -123,7 +123,7 @@ export async function flowingPair(options: SamplePairOptions = {}): Promise<Flow
         `SELECT format('%I.%I', n.nspname, c.relname) AS name FROM pg_class c
            JOIN pg_namespace n ON n.oid = c.relnamespace
           WHERE c.relkind = 'r' AND n.nspname NOT IN ('pg_catalog', 'information_schema')
-            AND NOT (n.nspname = 'rollgate_migration' AND c.relname <> 'marker')`,
+            AND NOT (n.nspname = 'rollgate_migration' AND c.relname <> 'marker_${direction}')`,
       );
       await sql(sender, `CREATE PUBLICATION ${name} FOR TABLE ${tables.map((t) => t.name).join(', ')}`);
       await sql(

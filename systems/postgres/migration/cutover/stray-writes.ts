@@ -1,0 +1,149 @@
+import type { ClientBase } from 'pg';
+import { type Direction, messageOf, RollgateError } from '../../../../core/index.js';
+import { lookPublication, lookSlot, streamName } from '../../server/objects.js';
+import { columnOf, finds, scalar, sqlState, transaction } from '../../server/query.js';
+import { formerMarkerTable } from '../bookkeeping.js';
+import { isWriting } from '../stream/muting.js';
+import type { FenceFact } from './side-state.js';
+
+/*
+ * Whether anybody has written on a closed side. Its stream does not show that: a mute publication leaves such a write out, and the
+ * receiver confirms at once that it is past it. So the log is read by a slot that nobody moves, with a publication that is never
+ * mute. https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-REPLICATION
+ */
+
+/** https://www.postgresql.org/docs/17/errcodes-appendix.html */
+const queryCanceled = '57014';
+const limitExceeded = '53400';
+
+const dropLook = 'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = $1';
+
+/** Keep the log from where the stream stands now; before anybody waits, because a slot is written to disk. @throws SYSTEM_REFUSED */
+export async function keepForLook(client: ClientBase, node: string, direction: Direction): Promise<void> {
+  await client.query(dropLook, [lookSlot]);
+  try {
+    await client.query(
+      'SELECT pg_copy_logical_replication_slot(slot_name, $2, false) FROM pg_replication_slots WHERE slot_name = $1',
+      [streamName(direction), lookSlot],
+    );
+  } catch (error) {
+    if (sqlState(error) !== limitExceeded) throw error;
+    throw new RollgateError(
+      'SYSTEM_REFUSED',
+      `${node} has no room for the slot ${lookSlot}, which shows whether anybody writes past the fence: ${messageOf(error)}`,
+      'The side is open as before. Drop a slot that nobody needs, or raise max_replication_slots; then retry.',
+      { cause: error },
+    );
+  }
+}
+
+/** SQL: the id of this transaction if no earlier one is open any more, else NULL. See {@link FenceFact.last}. */
+export const idIfLast =
+  'CASE WHEN pg_snapshot_xmin(pg_current_snapshot()) = pg_current_xact_id() THEN pg_current_xact_id()::text END';
+
+/** Sessions that may commit rows at any moment, for a message. What the server itself does writes none of the user's. */
+export const openWriters = (client: ClientBase): Promise<string[]> =>
+  columnOf(
+    client,
+    `SELECT format('%s (pid %s)', coalesce(nullif(a.application_name, ''), a.backend_type), a.pid)
+       FROM pg_stat_activity a
+      WHERE ${isWriting} AND a.backend_type <> 'autovacuum worker' AND a.backend_type NOT LIKE 'logical replication %'
+      ORDER BY a.pid LIMIT 10`,
+  );
+
+export type Strays =
+  /** @param last as {@link FenceFact.last}, as far as this look has seen */
+  | { readonly kind: 'counted'; readonly changes: number; readonly last: string | null }
+  | { readonly kind: 'no-slot' }
+  | { readonly kind: 'too-slow' };
+
+/** Changes of the user's tables that were committed on the sender behind a position, whoever made them. */
+export async function strayWrites(
+  client: ClientBase,
+  direction: Direction,
+  fence: Pick<FenceFact, 'last' | 'marker'>,
+  { behind, lookMs }: { behind: string; lookMs: number },
+): Promise<Strays> {
+  // Usually no transaction has come since. Statistics of autovacuum are one too, so it counts what was written.
+  const none = 'SELECT pg_snapshot_xmax(pg_current_snapshot())::text::numeric = $1::numeric + 1';
+  const known = fence.last ?? null;
+  if ((await scalar<boolean | null>(client, none, [known])) === true)
+    return { kind: 'counted', changes: 0, last: known };
+  const former = fence.marker === undefined;
+  const slot = former ? streamName(direction) : lookSlot;
+  // Slots do not follow a failover.
+  if (!(await finds(client, 'SELECT FROM pg_replication_slots WHERE slot_name = $1', [slot])))
+    return { kind: 'no-slot' };
+  const last = await flush(client);
+  try {
+    const changes = await (former
+      ? countAsFormerly(client, direction, behind, lookMs)
+      : count(client, { slot, publication: lookPublication(direction) }, behind, lookMs));
+    return { kind: 'counted', changes, last };
+  } catch (error) {
+    if (sqlState(error) !== queryCanceled) throw error;
+    // The log is read from where the oldest transaction began that was open not long ago; this moves that on. Before 16 the server
+    // does it by itself only, every 15 s.
+    if (await finds(client, "SELECT WHERE to_regproc('pg_log_standby_snapshot') IS NOT NULL"))
+      await client.query('SELECT pg_log_standby_snapshot()');
+    return { kind: 'too-slow' };
+  }
+}
+
+/** A slot reads only what is on disk, and a commit need not wait for that. @returns as {@link FenceFact.last} */
+const flush = (client: ClientBase): Promise<string | null> =>
+  transaction(client, async () => {
+    await client.query('SET LOCAL synchronous_commit = local');
+    return (
+      (await scalar<string | null>(
+        client,
+        `SELECT ${idIfLast}, pg_logical_emit_message(true, 'rollgate', '')`,
+      )) ?? null
+    );
+  });
+
+/** For the letters of the messages: https://www.postgresql.org/docs/17/protocol-logicalrep-message-formats.html */
+const count = (
+  client: ClientBase,
+  { slot, publication, options = '' }: { slot: string; publication: string; options?: string },
+  behind: string,
+  lookMs: number,
+): Promise<number> =>
+  transaction(client, async () => {
+    // With the transaction it ends, so that nothing else has so little time.
+    await client.query(`SET LOCAL statement_timeout = ${lookMs}`);
+    const changes = await scalar<number>(
+      client,
+      `SELECT count(*)::int
+         FROM pg_logical_slot_peek_binary_changes($1, NULL, NULL,
+                'proto_version', '1', 'publication_names', $2 ${options}) AS change
+        WHERE change.lsn > $3::pg_lsn
+          AND (chr(get_byte(change.data, 0)) = 'T'
+               OR (chr(get_byte(change.data, 0)) IN ('I', 'U', 'D')
+                   AND ('x' || encode(substr(change.data, 2, 4), 'hex'))::bit(32)::int
+                       IS DISTINCT FROM to_regclass($4)::oid::int))`,
+      [slot, publication, behind, formerMarkerTable],
+    );
+    return changes ?? 0;
+  });
+
+/** Where nothing is ever mute, the stream's own slot shows it. That is copied because it is being read; the copy goes with its session. */
+async function countAsFormerly(
+  client: ClientBase,
+  direction: Direction,
+  behind: string,
+  lookMs: number,
+): Promise<number> {
+  const publication = streamName(direction);
+  const slot = `${lookSlot}_${direction}`;
+  await client.query("SELECT pg_copy_logical_replication_slot($1, $2, true, 'pgoutput')", [
+    publication,
+    slot,
+  ]);
+  try {
+    return await count(client, { slot, publication, options: ", 'origin', 'none'" }, behind, lookMs);
+  } finally {
+    // After an error the server has done that by itself.
+    await client.query(dropLook, [slot]);
+  }
+}
