@@ -25,12 +25,35 @@ export const ofMigrations: Codes = {
     help: 'Roll that run back. Where it is gone: `rollgate migrate discard`.',
   },
   PG_SOURCE_TOO_OLD: {
-    means: 'The source is older than PostgreSQL 16, which cannot tell changes by their origin.',
-    help: 'Bring it to 16 or later by `pg_upgrade` first.',
+    means: 'The source is older than PostgreSQL 13.',
+    help: 'Bring it to 13 or later by `pg_upgrade` first.',
+  },
+  PG_SOURCE_MINOR: {
+    means:
+      'The source is older than 13.21, 14.18, 15.13, 16.9 or 17.5. Before these, logical replication can lose changes without an error when a publication is made or altered.',
+    help: 'Bring it to its newest minor release by `rollgate upgrade`, or by a stage before this one in a pipeline; or accept it: rows that are lost show in the comparisons.',
+    accept: 'old-minor',
+  },
+  PG_APPLY_AS_SUPERUSER: {
+    means:
+      'After the cutover a source before 16 applies rows with the rights of a superuser, and its checks, generated columns or indexes run code of roles that are none.',
+    help: 'Read the functions in the message and accept it; or drop what uses them until the acceptance.',
+    accept: 'apply-as-superuser',
+  },
+  PG_FULL_IDENTITY_SCANS: {
+    means:
+      'A source before 16 has a table of more than 8 MiB with `REPLICA IDENTITY FULL`. After the cutover it reads through that table for each row that is updated or deleted, and commits wait for it.',
+    help: 'Give the table a key; or accept it where rows are only inserted, or seldom changed.',
+    accept: 'full-identity-scans',
+  },
+  PG_REMOVED_FEATURES: {
+    means:
+      'A source of 13 has postfix operators, or aggregates and operators that call functions of arrays with `anyarray`. Later versions cannot make them.',
+    help: 'Drop them, and make them anew after the acceptance: as functions, or with `anycompatiblearray`.',
   },
   PG_DESTINATION_OLDER: {
-    means: 'The destination runs an older version than the source.',
-    help: 'Use the version of the source or a later one; or exchange the two.',
+    means: 'The destination runs an older version than the source, or one before 16.',
+    help: 'Use the version of the source or a later one, at least 16; or exchange the two.',
   },
   PG_SAME_CLUSTER: {
     means:

@@ -5,7 +5,7 @@ import { hashOf } from '../plan/hash.js';
 import type { PlanFacts } from '../plan/input.js';
 import type { PipelinePlan, Plan } from '../plan/plan.js';
 import { isCommanded } from '../plan/understands.js';
-import { series } from '../plan/version-path.js';
+import { compareVersions, series } from '../plan/version-path.js';
 import type { RollingUpgradeSpec, StorageMigrationSpec, VersionSwitchSpec } from '../spec.js';
 import { known, type NodeView, type Observed, unknown, valueOf } from '../view.js';
 
@@ -107,7 +107,12 @@ function understoodAfter(
 }
 
 /** The software of the source is another one by then; its data is not. */
-const pairAfter = (version: string | undefined, seen: SeenPair): SeenPair =>
-  version === undefined || !seen.view
-    ? seen
-    : { ...seen, view: { ...seen.view, versions: { ...seen.view.versions, source: version } } };
+function pairAfter(version: string | undefined, seen: SeenPair): SeenPair {
+  const { view } = seen;
+  if (version === undefined || !view) return seen;
+  const obstacles = view.obstacles.filter(({ code }) => {
+    const from = view.goneFrom?.[code];
+    return from === undefined || compareVersions(version, from) < 0;
+  });
+  return { ...seen, view: { ...view, obstacles, versions: { ...view.versions, source: version } } };
+}

@@ -85,7 +85,7 @@ export const PostgresSettings = z.strictObject({
     .regex(/^\//, 'an absolute path')
     .optional()
     .describe(
-      "Path of pg_dump on the worker's host, for a storage migration; of the destination's version or the source's. Default: pg_dump on the PATH.",
+      "Path of pg_dump on the worker's host, for a storage migration; at least of 15 and of the source's version, at most of the destination's. Default: pg_dump on the PATH.",
     ),
 });
 export type PostgresSettings = z.infer<typeof PostgresSettings>;

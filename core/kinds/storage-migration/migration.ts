@@ -40,6 +40,8 @@ export interface MigrationView {
   readonly versions: Readonly<Record<Side, string>>;
   /** What forbids a migration, by name and with its remedy, on either side. */
   readonly obstacles: readonly Obstacle[];
+  /** By the code of an obstacle: the version of the source from which on it is none. */
+  readonly goneFrom?: Readonly<Record<string, string>>;
   readonly tables: readonly TableSize[];
   readonly sequences: number;
   /** What a reader of the plan should know, and what forbids nothing. */

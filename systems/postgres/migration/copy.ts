@@ -12,6 +12,7 @@ import { lesserOwner } from './copier.js';
 import { createCopyLanes, keepReceived } from './copy-lane.js';
 import { requireExport, restart } from './export.js';
 import { isSnapshotGone } from './held-snapshot.js';
+import { rowsIn } from './pages.js';
 
 /** Text in and text out must mean the same on both sides, whatever is set for role, database or server. */
 const asText = {
@@ -118,16 +119,12 @@ async function transfer(
   moved: { rows: number; bytes: number },
   ctx: EffectContext,
 ): Promise<Amount> {
-  const bounds = [
-    ...(range.from === whole ? [] : [`ctid >= '(${range.from},0)'::tid`]),
-    ...(range.below === undefined ? [] : [`ctid < '(${range.below},0)'::tid`]),
-  ];
-  const where = bounds.length === 0 ? '' : ` WHERE ${bounds.join(' AND ')}`;
+  const rows = await rowsIn(source, { ...range, table: of.name });
   // Without conversion: both databases have the same encoding.
   const options = `(FORMAT text, ENCODING ${source.escapeLiteral(of.encoding)})`;
   const columns = of.columns.join(', ');
   const out = source.query(
-    copyTo(`COPY (SELECT ${columns} FROM ONLY ${of.name}${where}) TO STDOUT ${options}`),
+    copyTo(`COPY (SELECT ${of.columns.map((c) => `t.${c}`).join(', ')} FROM ${rows}) TO STDOUT ${options}`),
   );
   const list = of.columns.length === 0 ? '' : ` (${columns})`;
   const sink = destination.query(copyFrom(`COPY ${into.name}${list} FROM STDIN ${options}`));

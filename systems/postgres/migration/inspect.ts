@@ -11,12 +11,13 @@ import { primaryIfThere } from '../server/primary.js';
 import type { Sessions } from '../server/sessions.js';
 import { isUserSchema } from './bookkeeping.js';
 import { residueOf } from './closing-down.js';
-import { codeQuestions } from './obstacles/code.js';
+import { applyQuestions, codeQuestions } from './obstacles/code.js';
 import { configurationQuestions } from './obstacles/configuration.js';
 import { localeQuestions, missingDatabase, otherDatabases } from './obstacles/databases.js';
 import { destinationQuestions } from './obstacles/destination.js';
 import { askAll, type Look, placeOf, type Question, rowsOf, withLook } from './obstacles/look.js';
 import { objectQuestions } from './obstacles/objects.js';
+import { goneFrom, oldSourceQuestions } from './obstacles/old-source.js';
 import {
   identityQuestion,
   lockQuestion,
@@ -58,6 +59,7 @@ export function createInspect(sessions: Sessions): Inspect {
         return {
           ...view,
           obstacles: [...obstacles, ...(await obstaclesOf(sessions, source, destination))],
+          goneFrom: goneFrom(source),
           notes: await notesOn(source, destination),
           tables,
           sequences,
@@ -105,6 +107,8 @@ async function obstaclesOf(sessions: Sessions, source: Look, destination: Look):
     streamQuestion(source, source),
     ...tableQuestions(source, destination),
     ...codeQuestions(source),
+    ...applyQuestions(source),
+    ...oldSourceQuestions(source, destination),
     ...objectQuestions(source),
     otherDatabases(sessions, source),
     ...localeQuestions(source, destination),

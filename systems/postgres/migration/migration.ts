@@ -36,7 +36,7 @@ import { createLocate } from './validation/locate.js';
 import { createHashRange } from './validation/row-hash.js';
 
 /**
- * PostgreSQL 16 and later to the same or a later major version, by logical replication and COPY of one database:
+ * PostgreSQL 13 and later to the same or a later major version from 16 on, by logical replication and COPY of one database:
  * https://www.postgresql.org/docs/18/logical-replication.html. Needs a superuser on both sides.
  */
 export function createMigration(sessions: Sessions, host?: (node: NodeSpec) => Host): MigrationFacet {

@@ -65,7 +65,8 @@ export async function dumpSchema(
   };
   const args = [
     ...['--schema-only', `--section=${section}`, `--snapshot=${snapshot}`, '--encoding=UTF8'],
-    `--lock-wait-timeout=${lockMs}`,
+    // The source quotes what it takes for a keyword, and the destination may know more of them.
+    ...['--quote-all-identifiers', `--lock-wait-timeout=${lockMs}`],
     ...['--no-publications', '--no-subscriptions', `--exclude-schema=${bookkeeping}`, '--no-password'],
   ];
   for (const end = performance.now() + patienceMs; ;) {
@@ -118,7 +119,10 @@ async function execute(
   }
 }
 
-/** It reads servers up to its own version, and what it writes is made for servers from its own version on. */
+/**
+ * It reads servers up to its own version, and what it writes is made for servers from its own version on. One before 15 does
+ * not know that a new schema public has another owner and other privileges since, and would leave these out.
+ */
 async function requireVersion(
   { source, destination }: Readonly<Record<Side, Server>>,
   program: string,
@@ -127,7 +131,7 @@ async function requireVersion(
 ): Promise<void> {
   const said = (await execute(program, ['--version'], env, ctx)).trim();
   const found = /\(PostgreSQL\) (\d+)/.exec(said)?.[1];
-  const least = await source.on(majorVersion);
+  const least = Math.max(15, await source.on(majorVersion));
   const most = await destination.on(majorVersion);
   if (found !== undefined && Number(found) >= least && Number(found) <= most) return;
   throw new RollgateError(

@@ -1,6 +1,8 @@
 import { type ClientBase, escapeIdentifier, escapeLiteral } from 'pg';
 import { messageOf, RollgateError } from '../../../core/index.js';
+import { majorVersion } from '../server/query.js';
 import { readFact, writeFact } from './bookkeeping.js';
+import { parameterAcl } from './definitions/definition.js';
 
 /** Fact on the destination: what its database was set to before, as statements that set it so again. */
 export const databaseFact = 'database-before';
@@ -81,8 +83,8 @@ interface ServerGrant {
 export async function readServerGrants(client: ClientBase): Promise<ServerGrant[]> {
   const { rows } = await client.query<ServerGrant>(
     `SELECT o.on, x.privilege_type AS privilege, g.rolname AS to, x.is_grantable AS grantable
-       FROM (SELECT 'PARAMETER ' || (SELECT string_agg(quote_ident(part), '.') FROM string_to_table(p.parname, '.') part) AS on,
-                    p.paracl AS acl, 10::oid AS owner FROM pg_parameter_acl p
+       FROM (SELECT 'PARAMETER ' || (SELECT string_agg(quote_ident(part), '.') FROM unnest(string_to_array(p.parname, '.')) part) AS on,
+                    p.paracl AS acl, 10::oid AS owner FROM ${parameterAcl(await majorVersion(client))} p
              UNION ALL
              SELECT 'TABLESPACE ' || quote_ident(t.spcname), t.spcacl, t.spcowner FROM pg_tablespace t
               WHERE t.oid IN (SELECT reltablespace FROM pg_class) AND t.spcname !~ '^pg_') o,

@@ -127,17 +127,17 @@ interface Membership {
   /** `null`: the superuser that the cluster was made with, whatever it is called. */
   readonly grantor: string | null;
   readonly admin: boolean;
-  /** `null` before 16: as the member's own INHERIT says. */
-  readonly inherit: boolean | null;
-  readonly set: boolean | null;
+  /** Before 16 as the member's own INHERIT says. */
+  readonly inherit: boolean;
+  readonly set: boolean;
 }
 
 /** https://www.postgresql.org/docs/17/catalog-pg-auth-members.html */
 async function readMemberships(client: ClientBase): Promise<Membership[]> {
   const { rows } = await client.query<Membership>(
     `SELECT r.rolname AS role, m.rolname AS member, CASE WHEN a.grantor <> 10 THEN g.rolname END AS grantor,
-            a.admin_option AS admin, (to_jsonb(a) ->> 'inherit_option')::boolean AS inherit,
-            (to_jsonb(a) ->> 'set_option')::boolean AS set
+            a.admin_option AS admin, coalesce((to_jsonb(a) ->> 'inherit_option')::boolean, m.rolinherit) AS inherit,
+            coalesce((to_jsonb(a) ->> 'set_option')::boolean, true) AS set
        FROM pg_auth_members a JOIN pg_roles r ON r.oid = a.roleid JOIN pg_roles m ON m.oid = a.member
        LEFT JOIN pg_roles g ON g.oid = a.grantor
       ORDER BY r.rolname COLLATE "C", m.rolname COLLATE "C", g.rolname COLLATE "C"`,
@@ -173,11 +173,7 @@ function membershipStatements(
 }
 
 function grant({ role, member, grantor, admin, inherit, set }: Membership): string {
-  const options = [
-    `ADMIN ${admin}`,
-    ...(inherit === null ? [] : [`INHERIT ${inherit}`]),
-    ...(set === null ? [] : [`SET ${set}`]),
-  ];
+  const options = [`ADMIN ${admin}`, `INHERIT ${inherit}`, `SET ${set}`];
   const by = grantor === null ? '' : ` GRANTED BY ${escapeIdentifier(grantor)}`;
   return `GRANT ${escapeIdentifier(role)} TO ${escapeIdentifier(member)} WITH ${options.join(', ')}${by}`;
 }

@@ -50,7 +50,9 @@ async function createSchema(sessions: Sessions, pair: Pair, ctx: EffectContext):
   await refuseCodeOfOthers(sessions, pair.source);
   await refuseOrphans(sessions, pair.source, ctx);
   const dump = async (section: DumpSection): Promise<SchemaStatement[]> =>
-    schemaStatements(await dumpSchema(sessions, { source, destination }, snapshot.id, section, ctx));
+    schemaStatements(await dumpSchema(sessions, { source, destination }, snapshot.id, section, ctx)).flatMap(
+      withoutColumnVersion,
+    );
   // Each new database has it, and a dump does not say where it was dropped.
   const hasPublic = await source.on((client) =>
     finds(client, "SELECT FROM pg_namespace WHERE nspname = 'public'"),
@@ -76,6 +78,17 @@ async function createSchema(sessions: Sessions, pair: Pair, ctx: EffectContext):
       await writeFact(client, postData, after.filter(isUsers));
     }),
   );
+}
+
+/**
+ * Since the minor releases of November 2026 a server keeps `pg_attver` among the options of each column, for itself. An
+ * earlier pg_dump takes it for the user's, and an earlier server refuses it. https://www.postgresql.org/docs/15/catalog-pg-attribute.html
+ */
+export function withoutColumnVersion(statement: SchemaStatement): SchemaStatement[] {
+  const [, head, list = ''] = /^(ALTER .* ALTER COLUMN .* SET) \(([^()"']*)\)$/s.exec(statement.sql) ?? [];
+  if (head === undefined) return [statement];
+  const kept = list.split(', ').filter((option) => !option.startsWith('pg_attver='));
+  return kept.length === 0 ? [] : [{ ...statement, sql: `${head} (${kept.join(', ')})` }];
 }
 
 /** Making such a check runs it for every row, by our rights: so it is made while there are no rows. */

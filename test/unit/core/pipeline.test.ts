@@ -40,6 +40,7 @@ function migration(obstacles: readonly Obstacle[] = []): SeenStage {
       pair,
       view: {
         versions: { source: '17.5', destination: '18.4' },
+        goneFrom: { OLD_MINOR: '17.9' },
         obstacles,
         tables: [],
         sequences: 0,
@@ -93,6 +94,13 @@ describe('R-MIG-7: the plan of a pipeline with a migration', () => {
     ]);
     expect(plan.pointOfNoReturn).toEqual({ stage: 'to-18', step: 'accept' });
     expect(describePipelinePlan(plan)).toContain('point of no return: accept of stage to-18');
+  });
+
+  it('is not refused for what the upgrade before it takes away', () => {
+    const stage = migration([{ code: 'OLD_MINOR', message: 'it runs 17.5', remedy: 'upgrade it' }]);
+    const after = (to: string) =>
+      planPipeline([...upgrades(input(), to), stage], digest).stages[1]?.plan.kind;
+    expect([after('17.8'), after('17.9'), after('17.10')]).toEqual(['refused', 'possible', 'possible']);
   });
 
   it('is refused for what forbids the migration, before the upgrade begins', () => {

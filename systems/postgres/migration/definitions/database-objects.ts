@@ -7,8 +7,11 @@ import {
   type Family,
   hidden,
   inSchema,
+  isPart,
   isUserObject,
   owner,
+  parameterAcl,
+  parsed,
   privileges,
   word,
   yesNo,
@@ -21,21 +24,30 @@ const ourStreams = ourPublications.map((n) => escapeLiteral(n)).join(', ');
 const identified = (
   catalog: string,
   found: Readonly<Record<string, string>>,
-  more: { acl?: string; where?: string } = {},
+  more: { acl?: string; where?: string; parsed?: string; identity?: string } = {},
 ): string => `
-  SELECT NULL AS parent, i.type || ' ' || i.identity AS object,
-         ${aspects({ comment: comment(catalog, 'o.oid'), ...found })} || ${more.acl ?? "'{}'"} AS aspects
+  SELECT NULL AS parent, i.type || ' ' || ${more.identity ?? 'i.identity'} AS object,
+         ${aspects({ comment: comment(catalog, 'o.oid'), ...found })} || ${more.acl ?? "'{}'"} AS aspects,
+         ${more.parsed ?? 'NULL::jsonb'} AS parsed
     FROM ${catalog} o, pg_identify_object('${catalog}'::regclass, o.oid, 0) i
    WHERE ${isUserObject(catalog, 'o.oid')} AND ${more.where ?? 'true'}`;
+
+/** SQL: that of a collation `o` which is not of the C library. Since 16 one of ICU is kept as a language tag. */
+const collationLocale = (major: number): string =>
+  `quote_literal(o.${major >= 17 ? 'colllocale' : major >= 15 ? 'colliculocale' : 'collcollate'})`;
 
 /** What is rarely made, each as far as its catalog has it: https://www.postgresql.org/docs/18/catalogs.html */
 export const others: Family = (majors) =>
   [
-    identified('pg_cast', {
-      function: 'nullif(o.castfunc, 0)::regprocedure',
-      context: word('o.castcontext', { e: 'explicit', a: 'assignment', i: 'implicit' }),
-      method: word('o.castmethod', { f: 'function', i: 'in and out', b: 'binary' }),
-    }),
+    identified(
+      'pg_cast',
+      {
+        function: 'nullif(o.castfunc, 0)::regprocedure',
+        context: word('o.castcontext', { e: 'explicit', a: 'assignment', i: 'implicit' }),
+        method: word('o.castmethod', { f: 'function', i: 'in and out', b: 'binary' }),
+      },
+      { where: `NOT ${isPart('pg_cast', 'o.oid')}` },
+    ),
     identified('pg_operator', {
       '': `concat_ws(' ', o.oprcode, nullif(o.oprcom, 0)::regoperator, nullif(o.oprnegate, 0)::regoperator, o.oprrest, o.oprjoin,
              o.oprcanmerge, o.oprcanhash)`,
@@ -52,10 +64,21 @@ export const others: Family = (majors) =>
         ORDER BY a.amprocnum, a.amproc::regprocedure::text) FROM pg_amproc a WHERE a.amprocfamily = o.oid`,
       owner: owner('o.opfowner'),
     }),
-    identified('pg_collation', {
-      '': `concat_ws(' ', o.collprovider, o.collisdeterministic, o.collcollate, o.collctype${majors.own >= 17 ? ', o.colllocale' : ', o.colliculocale'}, o.collicurules)`,
-      owner: owner('o.collowner'),
-    }),
+    identified(
+      'pg_collation',
+      {
+        '': `concat_ws(' ', o.collprovider, o.collisdeterministic, CASE o.collprovider WHEN 'c' THEN o.collcollate || ' ' || o.collctype
+             ELSE ${collationLocale(majors.own)} END${majors.own >= 16 ? ', o.collicurules' : ''})`,
+        owner: owner('o.collowner'),
+      },
+      {
+        parsed: parsed(
+          'locale',
+          "''",
+          `ARRAY[CASE o.collprovider WHEN 'i' THEN ${collationLocale(majors.own)} END]`,
+        ),
+      },
+    ),
     identified('pg_conversion', {
       '': "concat_ws(' ', o.conforencoding, o.contoencoding, o.conproc, o.condefault)",
       owner: owner('o.conowner'),
@@ -69,7 +92,12 @@ export const others: Family = (majors) =>
       },
       { acl: privileges(majors, { acl: 'o.lanacl', kind: 'l', owner: 'o.lanowner' }) },
     ),
-    identified('pg_transform', { '': "concat_ws(' ', o.trffromsql, o.trftosql)" }),
+    identified(
+      'pg_transform',
+      { '': "concat_ws(' ', o.trffromsql, o.trftosql)" },
+      // Older versions have one word more.
+      { identity: "replace(i.identity, ' on language ', ' language ')" },
+    ),
     identified('pg_am', { '': "concat_ws(' ', o.amtype, o.amhandler)" }),
     identified('pg_ts_config', {
       parser: 'SELECT p.prsname FROM pg_ts_parser p WHERE p.oid = o.cfgparser',
@@ -132,7 +160,11 @@ export const publications: Family = ({ own }) =>
   identified(
     'pg_publication',
     {
-      of: `CASE WHEN o.puballtables THEN 'all tables' ELSE concat_ws(', ',
+      of:
+        own < 15
+          ? `CASE WHEN o.puballtables THEN 'all tables' ELSE concat(
+        (SELECT string_agg(r.prrelid::regclass::text, ', ' ORDER BY r.prrelid::regclass::text) FROM pg_publication_rel r WHERE r.prpubid = o.oid)) END`
+          : `CASE WHEN o.puballtables THEN 'all tables' ELSE concat_ws(', ',
         (SELECT string_agg(concat_ws(' ', r.prrelid::regclass,
                '(' || (SELECT string_agg(quote_ident(a.attname), ', ' ORDER BY a.attnum) FROM pg_attribute a
                         WHERE a.attrelid = r.prrelid AND a.attnum = ANY (r.prattrs)) || ')',
@@ -181,6 +213,8 @@ export const defaultPrivileges: Family = (majors) => `
          ${privileges(majors, { acl: 'd.defaclacl', kind: undefined, owner: 'd.defaclrole' })} AS aspects
     FROM pg_default_acl d LEFT JOIN pg_namespace n ON n.oid = d.defaclnamespace`;
 
+const routineKind = "CASE p.prokind WHEN 'p' THEN 'PROCEDURE' ELSE 'FUNCTION' END";
+
 /** https://www.postgresql.org/docs/18/catalog-pg-proc.html and …/catalog-pg-aggregate.html */
 export const routines: Family = (majors) => `
   SELECT ${inSchema} AS parent,
@@ -196,9 +230,11 @@ export const routines: Family = (majors) => `
            owner: owner('p.proowner'),
            comment: comment('pg_proc', 'p.oid'),
          })}
-         || ${privileges(majors, { acl: 'p.proacl', kind: 'f', owner: 'p.proowner' })} AS aspects
+         || ${privileges(majors, { acl: 'p.proacl', kind: 'f', owner: 'p.proowner' })} AS aspects,
+         -- A body in standard SQL has no text of its own.
+         CASE WHEN p.prosrc = '' THEN ${parsed('routine', routineKind, `ARRAY[substr(pg_get_functiondef(p.oid), length(format('CREATE OR REPLACE %s %I.', ${routineKind}, n.nspname)) + 1)]`)} END AS parsed
     FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace
-   WHERE ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_proc', 'p.oid')}`;
+   WHERE ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_proc', 'p.oid')} AND NOT ${isPart('pg_proc', 'p.oid')}`;
 
 /** Composite types are relations; arrays and multiranges follow from their elements. */
 export const types: Family = (majors) => `
@@ -210,11 +246,11 @@ export const types: Family = (majors) => `
            default: 't.typdefault',
            collation: 'nullif(t.typcollation, 0)::regcollation',
            range: `SELECT concat_ws(' ', format_type(r.rngsubtype, NULL), o.opcname, nullif(r.rngcollation, 0)::regcollation,
-                            r.rngcanonical, r.rngsubdiff, format_type(r.rngmultitypid, NULL))
+                            r.rngcanonical, r.rngsubdiff${majors.lower >= 14 ? ', format_type(r.rngmultitypid, NULL)' : ''})
                      FROM pg_range r JOIN pg_opclass o ON o.oid = r.rngsubopc WHERE r.rngtypid = t.oid`,
            definition: `CASE t.typtype WHEN 'b' THEN concat_ws(' ', t.typlen, t.typbyval, t.typcategory, t.typispreferred,
              t.typdelim, format_type(nullif(t.typelem, 0), NULL), t.typinput, t.typoutput, t.typreceive, t.typsend, t.typmodin,
-             t.typmodout, t.typanalyze, t.typsubscript, t.typalign, t.typstorage) END`,
+             t.typmodout, t.typanalyze, ${majors.lower >= 14 ? 't.typsubscript, ' : ''}t.typalign, t.typstorage) END`,
            owner: owner('t.typowner'),
            comment: comment('pg_type', 't.oid'),
          })}
@@ -244,14 +280,17 @@ export const roles: Family = () => `
          })} AS aspects
     FROM pg_authid r WHERE r.rolname !~ '^pg_'`;
 
-/** https://www.postgresql.org/docs/18/catalog-pg-auth-members.html */
-export const memberships: Family = () => `
+/**
+ * Before 16 a member may always take the role, and inherits as its own attribute says.
+ * https://www.postgresql.org/docs/18/catalog-pg-auth-members.html
+ */
+export const memberships: Family = ({ own }) => `
   SELECT 'role ' || quote_ident(m.rolname) AS parent,
          'role ' || quote_ident(m.rolname) || ', member of ' || quote_ident(g.rolname) AS object,
          ${aspects({
            admin: yesNo('bool_or(a.admin_option)'),
-           inherit: yesNo('bool_or(a.inherit_option)'),
-           set: yesNo('bool_or(a.set_option)'),
+           inherit: yesNo(own >= 16 ? 'bool_or(a.inherit_option)' : 'bool_or(m.rolinherit)'),
+           set: yesNo(own >= 16 ? 'bool_or(a.set_option)' : 'true'),
          })} AS aspects
     FROM pg_auth_members a JOIN pg_authid m ON m.oid = a.member JOIN pg_authid g ON g.oid = a.roleid
    WHERE m.rolname !~ '^pg_' GROUP BY m.rolname, g.rolname`;
@@ -269,7 +308,7 @@ export const settings: Family = () => `
 export const serverGrants: Family = (majors) => `
   SELECT NULL AS parent, 'parameter ' || p.parname AS object,
          ${privileges(majors, { acl: 'p.paracl', kind: undefined, owner: '10::oid' })} AS aspects
-    FROM pg_parameter_acl p
+    FROM ${parameterAcl(majors.own)} p
    WHERE EXISTS (SELECT FROM aclexplode(p.paracl) x WHERE x.grantee <> 10)
   UNION ALL
   SELECT NULL, 'tablespace ' || quote_ident(t.spcname),

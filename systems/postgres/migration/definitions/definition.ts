@@ -8,7 +8,28 @@ export interface Definition {
   readonly object: string;
   /** What is said of it, by name; the name '' is its definition itself. `null`: none. */
   readonly aspects: Readonly<Record<string, string | null>>;
+  readonly parsed?: Parsed | null;
 }
+
+/** Parts of the aspects of a definition that the server has read, and writes in its own way. */
+export interface Parsed {
+  readonly kind: 'query' | 'expression' | 'routine' | 'rule' | 'locale';
+  /** What an expression takes its columns from, as after FROM; the relation of a rule; FUNCTION or PROCEDURE. */
+  readonly of: string;
+  readonly texts: readonly string[];
+}
+
+/** SQL: a {@link Parsed}. @param texts an array, in which NULL is none */
+export const parsed = (kind: Parsed['kind'], of: string, texts: string): string =>
+  `jsonb_build_object('kind', '${kind}', 'of', (${of})::text, 'texts', array_remove(${texts}, NULL))`;
+
+/** SQL: who may set which parameter. Before 15 nobody is granted that. */
+export const parameterAcl = (major: number): string =>
+  major >= 15 ? 'pg_parameter_acl' : '(SELECT NULL::text AS parname, NULL::aclitem[] AS paracl WHERE false)';
+
+/** SQL: whether the server has made it as a part of another object, as the functions and the cast of a range. */
+export const isPart = (catalog: string, oid: string): string =>
+  `EXISTS (SELECT FROM pg_depend x WHERE x.classid = '${catalog}'::regclass AND x.objid = ${oid} AND x.deptype = 'i')`;
 
 /** The versions of both sides, where a catalog of one has what the other's has not. */
 interface Majors {

@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer';
+import { isDeepStrictEqual } from 'node:util';
 import type { ClientBase } from 'pg';
-import type { MigrationFacet } from '../../../../core/index.js';
+import type { EffectContext, MigrationFacet } from '../../../../core/index.js';
 import { primaryOf, type Server } from '../../server/primary.js';
 import { columnOf, majorVersion } from '../../server/query.js';
 import { type Sessions, settingsOf } from '../../server/sessions.js';
@@ -36,6 +37,7 @@ import {
   statistics,
   triggers,
 } from './relations.js';
+import { keywords, respelled, unquoted } from './spelling.js';
 
 const families: readonly Family[] = [
   ...[schemas, relations, sequences, columns, constraints, indexes, triggers, rules, policies, statistics],
@@ -47,7 +49,7 @@ const families: readonly Family[] = [
  * Compare what is defined on both sides, by their catalogs: everything that `pg_dump` and `pg_dumpall` write, but not
  * rows, values of sequences and who may log in. Not compared either: security labels, large objects, subscriptions
  * and prepared transactions, which are refused, changed privileges on PostgreSQL's own objects and on parts of
- * extensions. Texts are PostgreSQL's own (`pg_get_…def`), which 17 and 18 write alike.
+ * extensions. Texts are PostgreSQL's own (`pg_get_…def`); `spelling.ts` says when two of them are the same.
  */
 export function createCompareDefinitions(sessions: Sessions): MigrationFacet['compareDefinitions'] {
   return async (pair, ctx) => {
@@ -65,7 +67,10 @@ export function createCompareDefinitions(sessions: Sessions): MigrationFacet['co
       settingsOf(pair.destination).user,
       ...(await destination.on(rewindRoles)),
     ];
-    return differences(await read(source), await read(destination), own);
+    const [here, there] = [await source.on(keywords), await destination.on(keywords)];
+    const unshared = [...here, ...there].filter((word) => here.includes(word) !== there.includes(word));
+    const [a, b] = [unquoted(await read(source), unshared), unquoted(await read(destination), unshared)];
+    return differences(await spelledAlike(destination, a, b, unshared, ctx), b, own);
   };
 }
 
@@ -73,15 +78,46 @@ export function createCompareDefinitions(sessions: Sessions): MigrationFacet['co
 const rewindRoles = (client: ClientBase): Promise<string[]> =>
   columnOf(client, `SELECT r.rolname::text FROM pg_roles r WHERE ${isForRewind}`);
 
-/** Of one moment, and with every setting pinned that shows in the text of a default or a view. */
+/** SQL: every setting that shows in the text of a default or a view. */
+const pinned = `
+  SET LOCAL search_path = ''; SET LOCAL quote_all_identifiers = off; SET LOCAL DateStyle = ISO;
+  SET LOCAL IntervalStyle = postgres; SET LOCAL TimeZone = 'UTC'; SET LOCAL extra_float_digits = 1;
+  SET LOCAL bytea_output = hex; SET LOCAL standard_conforming_strings = on`;
+
+/** The definitions of the source in the words of the destination, where they mean the same. Nothing stays there. */
+const spelledAlike = (
+  destination: Server,
+  ofSource: readonly Definition[],
+  ofDestination: readonly Definition[],
+  words: readonly string[],
+  ctx: EffectContext,
+): Promise<Definition[]> =>
+  destination.on(
+    async (client) => {
+      const there = byObject(ofDestination);
+      const found: Definition[] = [];
+      for (const own of ofSource) {
+        const other = there.get(own.object);
+        if (!other || isDeepStrictEqual(own.parsed?.texts, other.parsed?.texts)) {
+          found.push(own);
+          continue;
+        }
+        ctx.signal.throwIfAborted();
+        await client.query(`BEGIN READ WRITE; ${pinned}`);
+        found.push(await respelled(client, own, other, words));
+        await client.query('ROLLBACK');
+        ctx.heartbeat();
+      }
+      return found;
+    },
+    { statementTimeoutMs: 120_000 },
+  );
+
+/** Of one moment. */
 const definitionsOf = (server: Server, lower: number): Promise<Definition[]> =>
   server.on(
     async (client) => {
-      await client.query(`
-        BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;
-        SET LOCAL search_path = ''; SET LOCAL quote_all_identifiers = off; SET LOCAL DateStyle = ISO;
-        SET LOCAL IntervalStyle = postgres; SET LOCAL TimeZone = 'UTC'; SET LOCAL extra_float_digits = 1;
-        SET LOCAL bytea_output = hex; SET LOCAL standard_conforming_strings = on`);
+      await client.query(`BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; ${pinned}`);
       const own = await majorVersion(client);
       const found: Definition[] = [];
       for (const family of families) {

@@ -1,5 +1,15 @@
 import { isOfExtension, isUserSchema, relationName } from '../bookkeeping.js';
-import { aspects, comment, type Family, inSchema, owner, privileges, word, yesNo } from './definition.js';
+import {
+  aspects,
+  comment,
+  type Family,
+  inSchema,
+  owner,
+  parsed,
+  privileges,
+  word,
+  yesNo,
+} from './definition.js';
 
 /** SQL: what relation `c` in schema `n` is called. */
 const relationLabel = `${word('c.relkind', {
@@ -25,6 +35,15 @@ export const schemas: Family = (majors) => `
     FROM pg_namespace n WHERE ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_namespace', 'n.oid')}`;
 
 const options = (list: string): string => `(SELECT string_agg(o, ', ' ORDER BY o) FROM unnest(${list}) o)`;
+
+/** SQL: expressions over the columns of relation `c`. */
+const expressions = (texts: string): string => parsed('expression', relationName, texts);
+
+/** SQL: an array of the expressions of an index, and its condition. */
+const ofIndex = (oid: string): string => `ARRAY(
+  SELECT CASE WHEN n <= i.indnatts THEN pg_get_indexdef(i.indexrelid, n, false) ELSE pg_get_expr(i.indpred, i.indrelid) END
+    FROM pg_index i, generate_series(1, i.indnatts + 1) n
+   WHERE i.indexrelid = ${oid} AND coalesce(i.indkey[n - 1], 0) = 0 ORDER BY n)`;
 
 export const forcedRowSecurity = 'row security of the owner';
 
@@ -58,7 +77,9 @@ export const relations: Family = (majors) => `
          || CASE c.relkind
               WHEN 'S' THEN ${privileges(majors, { acl: 'c.relacl', kind: 's', owner: 'c.relowner' })}
               WHEN 'c' THEN '{}'
-              ELSE ${privileges(majors, { acl: 'c.relacl', kind: 'r', owner: 'c.relowner' })} END AS aspects
+              ELSE ${privileges(majors, { acl: 'c.relacl', kind: 'r', owner: 'c.relowner' })} END AS aspects,
+         CASE WHEN c.relkind IN ('v', 'm') THEN ${parsed('query', "''", 'ARRAY[pg_get_viewdef(c.oid)]')}
+              WHEN c.relkind = 'p' THEN ${expressions('ARRAY(SELECT pg_get_expr(partexprs, partrelid) FROM pg_partitioned_table WHERE partrelid = c.oid)')} END AS parsed
     FROM ${userRelations} WHERE c.relkind IN ('r', 'p', 'v', 'm', 'f', 'S', 'c')`;
 
 /** Parameters, not values: https://www.postgresql.org/docs/18/catalog-pg-sequence.html */
@@ -91,14 +112,18 @@ export const columns: Family = (majors) => `
            identity: `CASE a.attidentity WHEN 'a' THEN 'always' WHEN 'd' THEN 'by default' END`,
            collation: `CASE WHEN a.attcollation <> t.typcollation THEN a.attcollation::regcollation END`,
            storage: word('a.attstorage', { p: 'plain', e: 'external', m: 'main', x: 'extended' }),
-           compression: word('a.attcompression', { p: 'pglz', l: 'lz4' }),
+           compression: majors.own >= 14 ? word('a.attcompression', { p: 'pglz', l: 'lz4' }) : "''",
            statistics: 'nullif(a.attstattarget, -1)',
-           options: options('a.attoptions'),
+           // A server counts the versions of a column by itself.
+           options: options(
+             "ARRAY(SELECT x FROM unnest(a.attoptions) x WHERE NOT starts_with(x, 'pg_attver='))",
+           ),
            'foreign options': options('a.attfdwoptions'),
            comment: 'col_description(c.oid, a.attnum)',
          })}
          || CASE WHEN a.attacl IS NULL THEN '{}' ELSE
-              ${privileges(majors, { acl: 'a.attacl', kind: undefined, owner: 'c.relowner' })} END AS aspects
+              ${privileges(majors, { acl: 'a.attacl', kind: undefined, owner: 'c.relowner' })} END AS aspects,
+         ${expressions('ARRAY[pg_get_expr(d.adbin, d.adrelid)]')} AS parsed
     FROM ${userRelations} JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
     JOIN pg_type t ON t.oid = a.atttypid
     LEFT JOIN pg_attrdef d ON d.adrelid = c.oid AND d.adnum = a.attnum
@@ -122,12 +147,14 @@ export const constraints: Family = () => `
            '': 'pg_get_constraintdef(k.oid)',
            comment: comment('pg_constraint', 'k.oid'),
            ...indexFacts("CASE WHEN k.contype IN ('p', 'u', 'x') THEN k.conindid END"),
-         })} AS aspects
+         })} AS aspects,
+         ${expressions(`pg_get_expr(k.conbin, k.conrelid) || ${ofIndex("CASE k.contype WHEN 'x' THEN k.conindid END")}`)} AS parsed
     FROM ${userRelations} JOIN pg_constraint k ON k.conrelid = c.oid
    WHERE k.contype IN ('c', 'f', 'p', 'u', 'x') AND NOT (k.contype = 'f' AND k.conparentid <> 0)
   UNION ALL
   SELECT 'domain ' || t.oid::regtype, 'domain ' || t.oid::regtype || ', constraint ' || quote_ident(k.conname),
-         ${aspects({ '': 'pg_get_constraintdef(k.oid)', comment: comment('pg_constraint', 'k.oid') })}
+         ${aspects({ '': 'pg_get_constraintdef(k.oid)', comment: comment('pg_constraint', 'k.oid') })},
+         ${parsed('expression', "format('(SELECT NULL::%s AS value) v', format_type(t.typbasetype, t.typtypmod))", 'ARRAY[pg_get_expr(k.conbin, 0)]')}
     FROM pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace JOIN pg_constraint k ON k.contypid = t.oid
    WHERE k.contype = 'c' AND ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_type', 't.oid')}`;
 
@@ -138,7 +165,7 @@ export const indexes: Family = () => `
            '': 'pg_get_indexdef(x.oid)',
            comment: comment('pg_class', 'x.oid'),
            ...indexFacts('x.oid'),
-         })} AS aspects
+         })} AS aspects, ${expressions(ofIndex('x.oid'))} AS parsed
     FROM ${userRelations} JOIN pg_index g ON g.indrelid = c.oid JOIN pg_class x ON x.oid = g.indexrelid
    WHERE NOT EXISTS (SELECT FROM pg_constraint k WHERE k.conindid = x.oid AND k.contype IN ('p', 'u', 'x'))`;
 
@@ -149,7 +176,8 @@ export const triggers: Family = () => `
            '': 'pg_get_triggerdef(t.oid)',
            enabled: enabled('t.tgenabled'),
            comment: comment('pg_trigger', 't.oid'),
-         })} AS aspects
+         })} AS aspects,
+         ${parsed('expression', `format('%1$s old, %1$s new', ${relationName})`, "ARRAY[substring(pg_get_triggerdef(t.oid) FROM ' WHEN [(](.*)[)] EXECUTE FUNCTION ')]")} AS parsed
     FROM ${userRelations} JOIN pg_trigger t ON t.tgrelid = c.oid AND NOT t.tgisinternal AND t.tgparentid = 0`;
 
 export const rules: Family = () => `
@@ -158,7 +186,8 @@ export const rules: Family = () => `
            '': 'pg_get_ruledef(r.oid)',
            enabled: enabled('r.ev_enabled'),
            comment: comment('pg_rewrite', 'r.oid'),
-         })} AS aspects
+         })} AS aspects,
+         ${parsed('rule', relationName, "ARRAY[substr(pg_get_ruledef(r.oid), length('CREATE RULE ' || quote_ident(r.rulename)) + 1)]")} AS parsed
     FROM ${userRelations} JOIN pg_rewrite r ON r.ev_class = c.oid AND r.rulename <> '_RETURN'`;
 
 export const policies: Family = () => `
@@ -171,7 +200,8 @@ export const policies: Family = () => `
            using: 'pg_get_expr(p.polqual, p.polrelid)',
            check: 'pg_get_expr(p.polwithcheck, p.polrelid)',
            comment: comment('pg_policy', 'p.oid'),
-         })} AS aspects
+         })} AS aspects,
+         ${expressions('ARRAY[pg_get_expr(p.polqual, p.polrelid), pg_get_expr(p.polwithcheck, p.polrelid)]')} AS parsed
     FROM ${userRelations} JOIN pg_policy p ON p.polrelid = c.oid`;
 
 export const statistics: Family = () => `
@@ -181,6 +211,7 @@ export const statistics: Family = () => `
            owner: owner('s.stxowner'),
            target: 'nullif(s.stxstattarget, -1)',
            comment: comment('pg_statistic_ext', 's.oid'),
-         })} AS aspects
+         })} AS aspects,
+         ${parsed('expression', 's.stxrelid::regclass', "ARRAY[substring(pg_get_statisticsobjdef(s.oid) FROM ' ON (.*) FROM ')]")} AS parsed
     FROM pg_statistic_ext s JOIN pg_namespace n ON n.oid = s.stxnamespace
    WHERE ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_statistic_ext', 's.oid')}`;

@@ -6,7 +6,7 @@ import { isForRewind } from '../cutover/clients.js';
 import { replicatedTables } from '../stream/publication.js';
 import { newSuperusers } from '../superusers.js';
 import { publishedTables } from '../validation/row-hash.js';
-import { codeQuestions } from './code.js';
+import { applyQuestions, codeQuestions } from './code.js';
 import { configurationQuestions } from './configuration.js';
 import { localeQuestions, otherDatabases } from './databases.js';
 import type { Look, Question } from './look.js';
@@ -62,7 +62,11 @@ function questionsOf(
     ...serverQuestions(looks[side]),
     ...ofSender,
     ...(side === 'source'
-      ? [otherDatabases(sessions, source), ...localeQuestions(source, destination)]
+      ? [
+          otherDatabases(sessions, source),
+          ...localeQuestions(source, destination),
+          ...applyQuestions(source).map(pastTheGuard),
+        ]
       : [
           identityQuestion(source, destination),
           closedQuestion(destination),

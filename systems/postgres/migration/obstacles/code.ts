@@ -1,7 +1,7 @@
 import { type ClusterSpec, listed, RollgateError } from '../../../../core/index.js';
 import type { Sessions } from '../../server/sessions.js';
 import { isUserSchema, relationName, userTables } from '../bookkeeping.js';
-import { type Look, namesInTheWay, placeOf, type Question, rowsInTheWay, withLook } from './look.js';
+import { type Look, majorOf, namesInTheWay, placeOf, type Question, rowsInTheWay, withLook } from './look.js';
 import { triggerQuestion } from './objects.js';
 
 /*
@@ -12,7 +12,7 @@ import { triggerQuestion } from './objects.js';
 /** SQL: the columns `a` of the user's tables `c`. */
 export const userColumns = `${userTables} JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped`;
 
-/** SQL: the types `root` of columns, each with those that it is made of. */
+/** SQL: the types `root` of columns, each with those that it is made of. 13 has no multiranges. */
 export const typeParts = `WITH RECURSIVE parts(root, oid) AS (
    SELECT DISTINCT a.atttypid, a.atttypid FROM ${userColumns}
    UNION
@@ -21,7 +21,7 @@ export const typeParts = `WITH RECURSIVE parts(root, oid) AS (
      UNION ALL
      SELECT t.typelem WHERE t.typcategory = 'A'
      UNION ALL
-     SELECT r.rngsubtype FROM pg_range r WHERE t.oid IN (r.rngtypid, r.rngmultitypid)
+     SELECT r.rngsubtype FROM pg_range r WHERE t.typtype IN ('r', 'm') AND t.oid IN (r.rngtypid, (to_jsonb(r) ->> 'rngmultitypid')::oid)
      UNION ALL
      SELECT a.atttypid FROM pg_attribute a
       WHERE t.typtype = 'c' AND a.attrelid = t.typrelid AND a.attnum > 0 AND NOT a.attisdropped) d)`;
@@ -29,6 +29,7 @@ export const typeParts = `WITH RECURSIVE parts(root, oid) AS (
 /** SQL: where an expression calls function `f`; and where a column is among the arguments, so that it must wait for a row. */
 const calls = "':(?:op)?funcid ' || f.oid || ' '";
 const callsForRow = `${calls} || '[^{}()]*:args \\((?:\\{CONST [^{}]*\\} )*\\{(?:RELABELTYPE :arg \\{)?(?:VAR|COERCETODOMAINVALUE) '`;
+const countOf = (pattern: string): string => `(SELECT count(*) FROM regexp_matches(r.tree, ${pattern}, 'g'))`;
 
 /**
  * SQL: the functions `function` that a server runs when a row of the table `relation` is written, as far as catalogs
@@ -36,26 +37,29 @@ const callsForRow = `${calls} || '[^{}()]*:args \\((?:\\{CONST [^{}]*\\} )*\\{(?
  * and what the body of a function in SQL has. https://www.postgresql.org/docs/18/catalog-pg-depend.html
  */
 const called = `${typeParts},
-   runs(relation, classid, objid, tree) AS (
-     SELECT k.conrelid, 'pg_constraint'::regclass, k.oid, k.conbin::text FROM pg_constraint k WHERE k.contype = 'c'
+   runs(relation, classid, objid, objsubid, tree) AS (
+     SELECT k.conrelid, 'pg_constraint'::regclass, k.oid, 0, k.conbin::text FROM pg_constraint k WHERE k.contype = 'c'
      UNION ALL
-     SELECT a.attrelid, 'pg_constraint'::regclass, k.oid, k.conbin::text
+     SELECT a.attrelid, 'pg_constraint'::regclass, k.oid, 0, k.conbin::text
        FROM pg_attribute a JOIN parts p ON p.root = a.atttypid JOIN pg_constraint k ON k.contypid = p.oid WHERE a.attnum > 0
      UNION ALL
-     SELECT d.adrelid, 'pg_attrdef'::regclass, d.oid, d.adbin::text
-       FROM pg_attrdef d JOIN pg_attribute a ON a.attrelid = d.adrelid AND a.attnum = d.adnum WHERE a.attgenerated <> ''
+     -- Before 15 it is the column that depends on what its expression calls.
+     SELECT d.adrelid, o.*, d.adbin::text
+       FROM pg_attrdef d JOIN pg_attribute a ON a.attrelid = d.adrelid AND a.attnum = d.adnum,
+            LATERAL (VALUES ('pg_attrdef'::regclass, d.oid, 0), ('pg_class'::regclass, d.adrelid, d.adnum)) o
+      WHERE a.attgenerated <> ''
      UNION ALL
-     SELECT i.indrelid, 'pg_class'::regclass, i.indexrelid, concat(i.indexprs, i.indpred) FROM pg_index i
+     SELECT i.indrelid, 'pg_class'::regclass, i.indexrelid, 0, concat(i.indexprs, i.indpred) FROM pg_index i
      UNION ALL
-     SELECT s.stxrelid, 'pg_statistic_ext'::regclass, s.oid, s.stxexprs::text FROM pg_statistic_ext s
+     SELECT s.stxrelid, 'pg_statistic_ext'::regclass, s.oid, 0, to_jsonb(s) ->> 'stxexprs' FROM pg_statistic_ext s
      UNION ALL
-     SELECT c.oid, 'pg_class'::regclass, a.relid, p.partexprs::text
+     SELECT c.oid, 'pg_class'::regclass, a.relid, 0, p.partexprs::text
        FROM pg_class c CROSS JOIN pg_partition_ancestors(c.oid) a JOIN pg_partitioned_table p ON p.partrelid = a.relid
       WHERE c.relkind = 'p' OR c.relispartition),
    called(relation, function, early) AS (
-     SELECT r.relation, f.oid, bool_or(l.lanname = 'sql' OR coalesce(f.proargdefaults::text ~ 'funcid', false) OR regexp_count(r.tree, ${callsForRow}) < greatest(1, regexp_count(r.tree, ${calls})))
+     SELECT r.relation, f.oid, bool_or(l.lanname = 'sql' OR coalesce(f.proargdefaults::text ~ 'funcid', false) OR ${countOf(callsForRow)} < greatest(1, ${countOf(calls)}))
        FROM runs r
-       JOIN pg_depend d ON d.classid = r.classid AND d.objid = r.objid
+       JOIN pg_depend d ON d.classid = r.classid AND d.objid = r.objid AND d.objsubid = r.objsubid
        LEFT JOIN pg_operator op ON d.refclassid = 'pg_operator'::regclass AND op.oid = d.refobjid
        JOIN pg_proc f ON f.oid = CASE WHEN d.refclassid = 'pg_proc'::regclass THEN d.refobjid ELSE op.oprcode END
        JOIN pg_language l ON l.oid = f.prolang
@@ -125,18 +129,44 @@ export const refuseCodeOfOthers = (sessions: Sessions, source: ClusterSpec): Pro
     if (found) throw new RollgateError('SYSTEM_REFUSED', found.message, found.remedy);
   });
 
+/**
+ * Before 16 rows are applied by the rights of the subscription's owner, not of the table's. Nobody can add to this once the
+ * guard is set. https://www.postgresql.org/docs/15/logical-replication-security.html
+ */
+export const applyQuestions = (source: Look): Question[] =>
+  majorOf(source) >= 16
+    ? []
+    : [
+        rowsInTheWay<{ name: string; function: string }>(
+          source,
+          'whose functions it would run when it applies rows',
+          `${called} SELECT DISTINCT ${relationName} AS name, f.oid::regprocedure::text AS function
+             FROM ${userTables} JOIN pg_roles o ON o.oid = c.relowner AND NOT o.rolsuper
+             JOIN runs r ON r.relation = c.oid AND r.classid <> 'pg_statistic_ext'::regclass
+            CROSS JOIN regexp_matches(r.tree, ':(?:op)?funcid ([0-9]+)', 'g') m
+             JOIN pg_proc f ON f.oid = m[1]::oid JOIN pg_roles w ON w.oid = f.proowner
+            WHERE NOT w.rolsuper OR ${mayRunAnything} ORDER BY 1, 2`,
+          (first, found) => ({
+            code: 'PG_APPLY_AS_SUPERUSER',
+            message: `after the cutover ${placeOf(source)} applies rows by the rights of a superuser, as every version before 16 does, and checks, generated columns or indexes then run code of roles that are none: ${listed(found.map((f) => `${f.name} (${f.function})`))}`,
+            remedy: `Read ${first.function}, with what it calls and is given, and accept apply-as-superuser when you trust it; or drop what uses it until the acceptance.`,
+            acceptAs: 'apply-as-superuser',
+          }),
+        ),
+      ];
+
 /** SQL: a word that no schema stands before, and that is none. */
 const loneWord = `(?:^|[^.[:alnum:]_$"])([[:alpha:]_][[:alnum:]_$]*)(?![[:alnum:]_$]|\\s*\\.)`;
 
 /**
  * SQL: those functions whose text names something of the user's without its schema, and that do not say where to look for
- * it. Strings, comments and arguments do not count; what a text puts together while it runs is not seen.
+ * it. Strings, comments and arguments do not count, and a body in standard SQL has no text; what a text puts together while it runs is not seen.
  */
 const unqualified = `${called},
    texts AS (
      SELECT f.oid, f.proargnames, regexp_replace(f.prosrc, $r$'[^']*'|--[^\\n]*$r$, ' ', 'g') AS text
        FROM pg_proc f JOIN pg_language l ON l.oid = f.prolang
-      WHERE f.oid IN (SELECT function FROM called) AND l.lanname NOT IN ('internal', 'c') AND f.prosqlbody IS NULL
+      WHERE f.oid IN (SELECT function FROM called) AND l.lanname NOT IN ('internal', 'c')
         AND NOT EXISTS (SELECT FROM unnest(f.proconfig) s WHERE s LIKE 'search_path=%')),
    words AS (
      SELECT DISTINCT t.oid, lower(w[1]) AS word FROM texts t, regexp_matches(t.text, $r$${loneWord}$r$, 'g') w

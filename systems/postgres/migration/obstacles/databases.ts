@@ -122,13 +122,14 @@ interface DatabaseLocale {
 
 /** https://www.postgresql.org/docs/18/catalog-pg-database.html */
 async function localeOf(look: Look): Promise<DatabaseLocale> {
-  const locale = majorOf(look) >= 17 ? 'datlocale' : 'daticulocale';
+  // As a document: before 15 the C library orders every database, and later columns come and change their names.
   const [row] = await rowsOf<DatabaseLocale>(
     look,
     `SELECT datname AS database, pg_encoding_to_char(encoding) AS encoding,
-            CASE datlocprovider WHEN 'c' THEN 'libc' WHEN 'i' THEN 'icu' ELSE 'builtin' END AS provider,
-            datcollate AS collate, datctype AS ctype, ${locale} AS locale, daticurules AS rules
-       FROM pg_database WHERE datname = current_database()`,
+            CASE j ->> 'datlocprovider' WHEN 'i' THEN 'icu' WHEN 'b' THEN 'builtin' ELSE 'libc' END AS provider,
+            datcollate AS collate, datctype AS ctype, coalesce(j ->> 'datlocale', j ->> 'daticulocale') AS locale,
+            j ->> 'daticurules' AS rules
+       FROM pg_database d, to_jsonb(d) j WHERE datname = current_database()`,
   );
   if (!row) throw new Error('the database is not in pg_database');
   return row;
@@ -137,7 +138,11 @@ async function localeOf(look: Look): Promise<DatabaseLocale> {
 async function databaseLocale(source: Look, destination: Look): Promise<Obstacle[]> {
   const [a, b] = [await localeOf(source), await localeOf(destination)];
   const names = ['encoding', 'provider', 'collate', 'ctype', 'locale', 'rules'] as const;
-  const differing = names.filter((n) => a[n] !== b[n]);
+  // 15 keeps the locale of ICU as it was written, later versions make en-US of en_US.UTF-8.
+  const tag = ({ locale }: DatabaseLocale) => locale?.replace(/\..*/, '').replaceAll('_', '-').toLowerCase();
+  const differing = names.filter((n) =>
+    n === 'locale' && a.provider === 'icu' ? tag(a) !== tag(b) : a[n] !== b[n],
+  );
   if (differing.length === 0) return [];
   const seen = differing.map((n) => `${n} ${a[n] ?? 'none'} and ${b[n] ?? 'none'}`).join('; ');
   const options = [
@@ -165,6 +170,11 @@ interface CollationVersion {
   readonly actual: string | null;
 }
 
+/** SQL: before 15 no version is kept of a database's collation. It is that of the C library, as of each one of a language. */
+const libcVersion = `(SELECT pg_collation_actual_version(l.oid) FROM pg_collation l
+  WHERE l.collprovider = 'c' AND l.collcollate !~* '^(C|POSIX)([.]|$)' AND datcollate !~* '^(C|POSIX)([.]|$)'
+  ORDER BY l.collcollate = datcollate DESC, l.oid LIMIT 1)`;
+
 /**
  * The database's own collation, those of the user and those that columns or indexes have; all that an ICU library
  * brings would take long. https://www.postgresql.org/docs/18/sql-altercollation.html
@@ -174,11 +184,11 @@ const versionsOf = (look: Look): Promise<CollationVersion[]> =>
     look,
     `SELECT 'collation ' || l.oid::regcollation AS name, l.collversion AS recorded, pg_collation_actual_version(l.oid) AS actual
        FROM pg_collation l
-      WHERE l.oid IN (SELECT attcollation FROM pg_attribute a JOIN pg_class c ON c.oid = a.attrelid
+      WHERE l.collprovider IN ('c', 'i') AND l.oid IN (SELECT attcollation FROM pg_attribute a JOIN pg_class c ON c.oid = a.attrelid
                         JOIN pg_namespace n ON n.oid = c.relnamespace WHERE ${isUserSchema('n.nspname')}
                       UNION SELECT oid FROM pg_collation WHERE oid >= 16384)
      UNION ALL
-     SELECT 'database ' || quote_ident(datname), datcollversion, pg_database_collation_actual_version(oid)
+     SELECT 'database ' || quote_ident(datname), ${majorOf(look) >= 15 ? 'datcollversion, pg_database_collation_actual_version(oid)' : `NULL, ${libcVersion}`}
        FROM pg_database WHERE datname = current_database() ORDER BY 1`,
   );
 

@@ -4,7 +4,7 @@ import { scalar } from '../../server/query.js';
 import { settingsOf } from '../../server/sessions.js';
 import { ddlGuard, isOfExtension, isUserSchema, relationName } from '../bookkeeping.js';
 import { isForRewind } from '../cutover/clients.js';
-import { isUserObject } from '../definitions/definition.js';
+import { isUserObject, parameterAcl } from '../definitions/definition.js';
 import type { Look, Question } from './look.js';
 import { counted, majorOf, namesOf, obstaclesFrom, placeOf, rowsOf } from './look.js';
 
@@ -44,7 +44,7 @@ async function settings(source: Look, destination: Look): Promise<Obstacle[]> {
                               CASE WHEN s.setdatabase <> 0 THEN 'database ' || d.datname END) AS owner
        FROM pg_db_role_setting s LEFT JOIN pg_database d ON d.oid = s.setdatabase, unnest(s.setconfig) c
       WHERE s.setdatabase = 0 OR d.datname = current_database()
-     UNION ALL SELECT parname, 'those that may be set' FROM pg_parameter_acl ORDER BY 2, 1`,
+     UNION ALL SELECT parname, 'those that may be set' FROM ${parameterAcl(majorOf(source))} p ORDER BY 2, 1`,
   );
   const unknown = await namesOf(
     destination,
@@ -209,7 +209,7 @@ const readRoles = (look: Look, own: readonly string[]): Promise<RoleAttributes[]
               'SUPERUSER', rolsuper::text, 'INHERIT', rolinherit::text, 'CREATEROLE', rolcreaterole::text,
               'CREATEDB', rolcreatedb::text, 'LOGIN', rolcanlogin::text, 'REPLICATION', rolreplication::text,
               'BYPASSRLS', rolbypassrls::text, 'CONNECTION LIMIT', rolconnlimit::text,
-              'VALID UNTIL', coalesce(extract(epoch FROM rolvaliduntil)::text, 'infinity'),
+              'VALID UNTIL', coalesce(to_json(rolvaliduntil AT TIME ZONE 'UTC') #>> '{}', 'infinity'),
               'PASSWORD', CASE WHEN rolreplication OR ${isForRewind} THEN '' ELSE coalesce(rolpassword, '') END) AS attributes
        FROM pg_authid r WHERE rolname !~ '^pg_' AND rolname <> ALL ($1) ORDER BY 1`,
     [own],

@@ -32,7 +32,7 @@ const foreignKeys = `
     JOIN (SELECT x.oid, x.oprname, s.nspname FROM pg_operator x JOIN pg_namespace s ON s.oid = x.oprnamespace) o ON o.oid = pair.operator
    WHERE k.contype = 'f' AND k.convalidated AND k.conparentid = 0 AND ${isUserSchema('n.nspname')}
      AND (to_jsonb(k) ->> 'conperiod')::boolean IS NOT TRUE
-   GROUP BY k.oid, n.nspname, c.relname ORDER BY max(c.relpages), k.oid`;
+   GROUP BY k.oid, k.conname, k.conrelid, k.confrelid, n.nspname, c.relname ORDER BY max(c.relpages), k.oid`;
 
 /** How long is looked for orphans in all, ms. */
 const lookMs = 60_000;

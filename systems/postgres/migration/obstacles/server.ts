@@ -288,20 +288,17 @@ export function privileges(look: Look): Obstacle[] {
   ];
 }
 
-/**
- * Both sides subscribe to each other at the same time, and what one has received it must not send back: `origin = none`
- * is there since 16.
- */
-const oldest = 16;
+const oldest = 13;
+/** From it on rows can be copied and applied by the rights of their table's owner. */
+const oldestDestination = 16;
 
-/** https://www.postgresql.org/docs/18/sql-createsubscription.html#SQL-CREATESUBSCRIPTION-PARAMS-WITH-ORIGIN */
 export function versions(source: Look, destination: Look): Obstacle[] {
   const found: Obstacle[] = [];
   if (majorOf(source) < oldest) {
     found.push({
       code: 'PG_SOURCE_TOO_OLD',
       node: source.node,
-      message: `${placeOf(source)} runs ${source.version}, and changes can be sent both ways since ${oldest} (origin = none)`,
+      message: `${placeOf(source)} runs ${source.version}, and a migration needs ${oldest} or later`,
       remedy: `Bring the source to ${oldest} or later by pg_upgrade first.`,
     });
   }
@@ -311,6 +308,13 @@ export function versions(source: Look, destination: Look): Obstacle[] {
       node: destination.node,
       message: `${placeOf(destination)} runs ${destination.version}, which is older than ${source.version} of ${placeOf(source)}`,
       remedy: `Run the destination on ${source.version} or later; or exchange source and destination in the spec, if that was meant.`,
+    });
+  } else if (majorOf(destination) < oldestDestination) {
+    found.push({
+      code: 'PG_DESTINATION_OLDER',
+      node: destination.node,
+      message: `${placeOf(destination)} runs ${destination.version}, and rows are copied by the rights of their owners, which needs ${oldestDestination} or later`,
+      remedy: `Run the destination on ${oldestDestination} or later.`,
     });
   }
   return found;

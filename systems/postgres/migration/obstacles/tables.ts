@@ -203,7 +203,7 @@ const incomparable = (look: Look): Promise<Column[]> =>
           SELECT FROM pg_opclass o JOIN pg_am m ON m.oid = o.opcmethod
            WHERE o.opcdefault AND m.amname IN ('btree', 'hash') AND (
              o.opcintype IN (t.oid, CASE t.typtype WHEN 'e' THEN 'anyenum'::regtype WHEN 'r' THEN 'anyrange'::regtype
-                                         WHEN 'm' THEN 'anymultirange'::regtype END)
+                                         WHEN 'm' THEN to_regtype('anymultirange') END)
              OR EXISTS (SELECT FROM pg_cast x WHERE x.castsource = t.oid AND x.casttarget = o.opcintype
                            AND x.castmethod = 'b' AND x.castcontext = 'i'))))
      SELECT ${column} FROM ${userColumns}

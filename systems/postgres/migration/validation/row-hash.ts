@@ -5,7 +5,6 @@ import {
   type MigrationFacet,
   type RangeHash,
   RollgateError,
-  type TableRange,
   type TableSize,
 } from '../../../../core/index.js';
 import { bookkeeping } from '../../server/objects.js';
@@ -14,6 +13,7 @@ import { columnOf, finds, scalar } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { holdPrefix } from '../bookkeeping.js';
 import { isSnapshotGone } from '../held-snapshot.js';
+import { rowsIn } from '../pages.js';
 
 /** One column as it is hashed, shown and looked up. */
 export interface TableColumn {
@@ -65,7 +65,8 @@ export const asText = (column: TableColumn): string => {
  */
 export const rowHash = (columns: readonly TableColumn[]): string => {
   const values = columns.map((column) => (column.byText ? asText(column) : valueOf(column)));
-  return `hash_record_extended(ROW(record_send(ROW(${values.join(', ')}))), 0)`;
+  // 13 hashes no record. An array adds 31 to the hash of its one element: without it workers of all releases agree.
+  return `(hash_array_extended(ARRAY[record_send(ROW(${values.join(', ')}))], 0) - 31)`;
 };
 
 const valueOf = (column: TableColumn): string => `t.${escapeIdentifier(column.name)}`;
@@ -87,8 +88,6 @@ const pinned: Readonly<Record<string, string>> = {
   standard_conforming_strings: 'on',
   timezone: 'UTC',
   xmlbinary: 'base64',
-  // A reader that nobody waits for any more must not go on: it would hold up a TRUNCATE.
-  client_connection_check_interval: '1s',
   idle_in_transaction_session_timeout: '60s',
   lock_timeout: '0',
 };
@@ -142,11 +141,13 @@ async function begin(client: ClientBase, node: string, snapshot: string): Promis
   const settings = Object.entries(pinned).map(
     ([name, value]) => `SET LOCAL ${name} = ${escapeLiteral(value)};`,
   );
-  // The last one of these is there since 17.
+  // A reader that nobody waits for any more must not go on: it would hold up a TRUNCATE. 13 reads its range to the end.
   const results = (await client.query(
     `${settings.join(' ')}
      SELECT set_config('client_encoding', CASE current_setting('server_encoding')
                          WHEN 'SQL_ASCII' THEN 'SQL_ASCII' ELSE 'UTF8' END, true);
+     SELECT set_config('client_connection_check_interval', '1s', true)
+      WHERE current_setting('server_version_num')::int >= 140000;
      SELECT set_config('transaction_timeout', '0', true)
       WHERE current_setting('server_version_num')::int >= 170000;
      SELECT pg_backend_pid() AS pid, EXISTS (
@@ -203,23 +204,11 @@ export function createHashRange({ sessions }: { sessions: Sessions }): Migration
       const columns = await columnsOf(client, range.table);
       const { rows } = await client.query<{ rows: string; sum: string }>(
         `SELECT count(*)::text AS rows, coalesce(sum(${rowHash(columns)}), 0)::text AS sum
-           FROM ONLY ${range.table} AS t${condition(range)}`,
+           FROM ${await rowsIn(client, range)}`,
       );
       return { rows: Number(rows[0]?.rows), sum: rows[0]?.sum ?? '' };
     });
   };
-}
-
-/**
- * By the place of a row, which needs no key; the server reads no page outside of it (TID range scan, since 14).
- * Without a bound the whole table is read, which the server may do in parallel.
- */
-function condition({ from, below }: TableRange): string {
-  const bounds = [
-    ...(from > 0 ? [`t.ctid >= '(${from},0)'`] : []),
-    ...(below === undefined ? [] : [`t.ctid < '(${below},0)'`]),
-  ];
-  return bounds.length === 0 ? '' : ` WHERE ${bounds.join(' AND ')}`;
 }
 
 /**

@@ -1,13 +1,13 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createCompareDefinitions } from '../../../../../systems/postgres/migration/definitions/definitions.js';
 import { type CopyingPair, createCopyingPair } from './copying-pair.js';
-import { makeTablespace, richSchema } from './rich-schema.js';
+import { makeTablespace, respelledSchema, richSchema } from './rich-schema.js';
 
 let copying: CopyingPair;
 beforeAll(async () => {
   copying = await createCopyingPair();
   for (const side of ['source', 'destination'] as const) await copying.withClient(side, makeTablespace);
-  await copying.withClient('source', (client) => client.query(richSchema));
+  await copying.withClient('source', (client) => client.query(`${richSchema}; ${respelledSchema(17)}`));
   // A preflight refuses it.
   await copying.sql('source', 'DROP PUBLICATION mine');
 });

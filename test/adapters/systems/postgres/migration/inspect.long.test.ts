@@ -13,6 +13,8 @@ import { sampleContext, startAgain, until } from '../../../../../lab/postgres/sa
 import { createSamplePair, type SamplePair } from '../../../../../lab/postgres/sample-pair.js';
 import { createInspect } from '../../../../../systems/postgres/migration/inspect.js';
 import { refuseOrphans } from '../../../../../systems/postgres/migration/obstacles/foreign-keys.js';
+import { askAll, withLook } from '../../../../../systems/postgres/migration/obstacles/look.js';
+import { oldSourceQuestions } from '../../../../../systems/postgres/migration/obstacles/old-source.js';
 import { versions, walOfSource } from '../../../../../systems/postgres/migration/obstacles/server.js';
 import { primaryOf } from '../../../../../systems/postgres/server/primary.js';
 import { createSessions } from '../../../../../systems/postgres/server/sessions.js';
@@ -740,16 +742,40 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
     const of = (version: string, versionNumber: number, side: Side) =>
       ({ version, versionNumber, side, node: nodes[side] }) as Parameters<typeof versions>[0];
     const b = of('18.4', 180004, 'destination');
-    expect(versions(of('16.0', 160000, 'source'), b)).toEqual([]);
-    const [found] = versions(of('15.14', 150014, 'source'), b);
+    expect(versions(of('13.0', 130000, 'source'), b)).toEqual([]);
+    const [found] = versions(of('12.22', 120022, 'source'), b);
     expect(found).toMatchObject({ code: 'PG_SOURCE_TOO_OLD', node: 'pg-1' });
-    expect(found?.message).toContain('15.14');
+    expect(found?.message).toContain('12.22');
     expect(found?.remedy).toContain('pg_upgrade');
     expect(versions(of('17.10', 170010, 'source'), of('17.9', 170009, 'destination'))).toMatchObject([
       { code: 'PG_DESTINATION_OLDER' },
     ]);
     expect(versions(of('17.10', 170010, 'source'), of('17.10', 170010, 'destination'))).toEqual([]);
+    expect(versions(of('14.23', 140023, 'source'), of('15.18', 150018, 'destination'))).toMatchObject([
+      { code: 'PG_DESTINATION_OLDER', remedy: 'Run the destination on 16 or later.' },
+    ]);
   });
+
+  it.each([
+    [13, 21],
+    [14, 18],
+    [15, 13],
+    [16, 9],
+    [17, 5],
+  ])(
+    'PG_SOURCE_MINOR: before %i.%i, by what a server says with another version number',
+    async (major, least) => {
+      const at = (minor: number) =>
+        withLook(sessions, 'source', sample.pair.source, async (real) => {
+          const old = { ...real, version: `${major}.${minor}`, versionNumber: major * 10_000 + minor };
+          return askAll(old, oldSourceQuestions(old, real));
+        });
+      expect(await at(least)).toEqual([]);
+      const found = await at(least - 1);
+      expect(found).toMatchObject([{ code: 'PG_SOURCE_MINOR', acceptAs: 'old-minor' }]);
+      expect(found[0]?.remedy).toContain(`at least ${major}.${least}, while clients write: rollgate upgrade`);
+    },
+  );
 
   it('PG_SAME_CLUSTER: one cluster named twice', async () => {
     const view = await look({ source: sample.pair.source, destination: sample.pair.source });

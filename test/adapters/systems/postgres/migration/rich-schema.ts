@@ -7,7 +7,7 @@ export async function makeTablespace(client: ClientBase): Promise<void> {
 }
 
 /** Something of every kind, also what both versions store in different ways, such as NOT NULL. */
-export const richSchema = `
+export const richSchemaOf = (major: number): string => `
   CREATE ROLE app LOGIN; CREATE ROLE reader NOLOGIN; GRANT reader TO app; ALTER ROLE app SET work_mem = '8MB';
   ALTER DATABASE postgres SET statement_timeout = '1min';
   CREATE SCHEMA "Shop" AUTHORIZATION app; GRANT USAGE ON SCHEMA "Shop" TO reader;
@@ -18,7 +18,7 @@ export const richSchema = `
   CREATE DOMAIN public.positive AS int DEFAULT 1 NOT NULL CONSTRAINT above CHECK (VALUE > 0);
   CREATE COLLATION public.plain (provider = libc, locale = 'C');
   CREATE SEQUENCE public.numbers AS int INCREMENT 5 START 10 MAXVALUE 9000 CACHE 3 CYCLE;
-  CREATE FUNCTION public.twice(n int) RETURNS int LANGUAGE sql IMMUTABLE RETURN n * 2;
+  CREATE FUNCTION public.twice(n int) RETURNS int LANGUAGE sql IMMUTABLE ${major >= 14 ? 'RETURN n * 2' : "AS 'SELECT n * 2'"};
   CREATE FUNCTION public.touch() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.note := NEW.note || '!'; RETURN NEW; END $$;
   CREATE PROCEDURE public.nothing() LANGUAGE plpgsql AS $$ BEGIN NULL; END $$;
   CREATE FUNCTION public.on_ddl() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN NULL; END $$;
@@ -33,7 +33,7 @@ export const richSchema = `
   CREATE TABLE public.figures (a int, b int, double int GENERATED ALWAYS AS (public.twice(3)) STORED);
   CREATE INDEX orders_note ON public.orders (lower(note)) WHERE amount > 0;
   CREATE STATISTICS public.together (dependencies) ON customer, amount FROM public.orders;
-  ALTER TABLE public.orders ALTER note SET STATISTICS 500, ALTER note SET STORAGE external, ALTER note SET COMPRESSION pglz;
+  ALTER TABLE public.orders ALTER note SET STATISTICS 500, ALTER note SET STORAGE external${major >= 14 ? ', ALTER note SET COMPRESSION pglz' : ''};
   CREATE TRIGGER touching BEFORE UPDATE ON public.orders FOR EACH ROW WHEN (OLD.note IS DISTINCT FROM NEW.note) EXECUTE FUNCTION public.touch();
   CREATE VIEW public.open_orders WITH (security_barrier) AS SELECT o.id, c.name FROM public.orders o JOIN public.customers c ON c.id = o.customer
     WHERE o.state = 'fine' AND o.amount BETWEEN 1 AND 5 AND o.note LIKE 'a%' AND o.id IN (1, 2);
@@ -52,7 +52,7 @@ export const richSchema = `
   CREATE TABLE "Shop"."Odd name" ("a ""quoted"" column" int PRIMARY KEY);
   ALTER TABLE "Shop"."Odd name" OWNER TO app; GRANT SELECT, UPDATE ("a ""quoted"" column") ON "Shop"."Odd name" TO reader WITH GRANT OPTION;
   CREATE TABLE public.quick (id int PRIMARY KEY) TABLESPACE fast; GRANT CREATE ON TABLESPACE fast TO app WITH GRANT OPTION;
-  GRANT SET ON PARAMETER session_replication_role TO app; GRANT SET, ALTER SYSTEM ON PARAMETER work_mem, "my.Region" TO app;
+  ${major >= 15 ? 'GRANT SET ON PARAMETER session_replication_role TO app; GRANT SET, ALTER SYSTEM ON PARAMETER work_mem, "my.Region" TO app;' : ''}
   GRANT ALL ON public.orders TO app; GRANT SELECT ON public.numbers TO reader; REVOKE EXECUTE ON FUNCTION public.twice FROM PUBLIC;
   COMMENT ON TABLE public.orders IS 'what was bought'; COMMENT ON COLUMN public.orders.note IS 'free text'; COMMENT ON DATABASE postgres IS 'shop';
   CREATE TEXT SEARCH CONFIGURATION public.plain_english (COPY = pg_catalog.simple);
@@ -65,5 +65,35 @@ export const richSchema = `
   CREATE FUNCTION public.call_another() RETURNS language_handler LANGUAGE c AS '$libdir/plpgsql', 'plpgsql_call_handler';
   CREATE LANGUAGE another HANDLER public.call_another; CREATE ACCESS METHOD heap_too TYPE TABLE HANDLER heap_tableam_handler;
   CREATE TRANSFORM FOR int LANGUAGE sql (FROM SQL WITH FUNCTION prsd_lextype(internal), TO SQL WITH FUNCTION int4recv(internal));
-  CREATE PUBLICATION mine FOR TABLE public.customers (id, name) WHERE (id > 5), TABLE public.orders;
+  CREATE PUBLICATION mine FOR TABLE public.customers${major >= 15 ? ' (id, name) WHERE (id > 5)' : ''}, public.orders;
   CREATE FOREIGN DATA WRAPPER none; CREATE SERVER far FOREIGN DATA WRAPPER none OPTIONS (host 'far'); CREATE USER MAPPING FOR app SERVER far OPTIONS (password 'p');`;
+
+export const richSchema = richSchemaOf(17);
+
+/** What versions write in different ways, and what becomes another text when its text is read again. */
+export const respelledSchema = (major: number): string => `
+  CREATE DOMAIN public.letter AS varchar CHECK (VALUE IN ('a', 'b'));
+  CREATE TABLE public.words (id int PRIMARY KEY, json text, "system_user" text CHECK ("system_user" <> ''), at timestamptz, day date,
+    state varchar(9) CHECK (state IN ('a', 'b')), CHECK (id BETWEEN 1 AND 9 AND id <> 5),
+    known boolean GENERATED ALWAYS AS (state IN ('a', 'b')) STORED, year int DEFAULT EXTRACT(year FROM now()),
+    EXCLUDE USING btree (id WITH =) WHERE (state IN ('a', 'b')));
+  CREATE TABLE public.json_table (merge_action int PRIMARY KEY) PARTITION BY LIST (merge_action);
+  CREATE INDEX ON public.words (json, (state IN ('a', 'b')), EXTRACT(year FROM day)) INCLUDE (at) WHERE state IN ('a', 'b');
+  CREATE POLICY listed ON public.words USING (state IN ('a', 'b')) WITH CHECK (id IN (SELECT id FROM public.orders));
+  CREATE TRIGGER listed BEFORE UPDATE ON public.words FOR EACH ROW WHEN (NEW.state IN ('a', 'b')) EXECUTE FUNCTION public.touch();
+  CREATE VIEW public.one_table AS SELECT id, json, "system_user" FROM public.words WHERE id > 1;
+  CREATE VIEW public.syntax AS WITH w AS (SELECT * FROM public.words)
+    SELECT EXTRACT(epoch FROM at) AS e, at AT TIME ZONE 'UTC' AS utc, substring(json FROM 2 FOR 3), trim(both 'x' FROM json), position('a' IN json),
+           json SIMILAR TO 'a%' AS alike, CURRENT_DATE, CURRENT_USER, 'x' AS said, 1 + 1, json::json -> 'a' AS part,
+           rank() OVER (PARTITION BY state ORDER BY id) FROM w WHERE state IN ('a', 'b') ORDER BY id;
+  CREATE VIEW public.united AS SELECT id, 'a' AS kind FROM public.words UNION ALL SELECT id, 'b' FROM public.orders;
+  CREATE RULE through AS ON INSERT TO public.one_table DO INSTEAD
+    INSERT INTO public.words (id) SELECT id FROM public.orders WHERE note::varchar IN ('a', 'b') RETURNING id, json, "system_user";
+  ${
+    major < 14
+      ? ''
+      : `CREATE STATISTICS public.listed ON (state IN ('a', 'b')), id FROM public.words;
+         CREATE FUNCTION public.counted() RETURNS bigint LANGUAGE sql BEGIN ATOMIC SELECT count(id) FROM public.words; END;
+         CREATE PROCEDURE public.emptied(n int) LANGUAGE sql BEGIN ATOMIC DELETE FROM public.words WHERE id = n AND state IN ('a', 'b'); END;
+         CREATE TABLE public.spans (id int PRIMARY KEY, many public.span_multirange)`
+  }`;

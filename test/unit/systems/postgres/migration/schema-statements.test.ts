@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { schemaStatements } from '../../../../../systems/postgres/migration/schema.js';
+import { schemaStatements, withoutColumnVersion } from '../../../../../systems/postgres/migration/schema.js';
 
 const sqlOf = (dump: string): string[] => schemaStatements(dump).map((s) => s.sql);
 
@@ -81,4 +81,20 @@ CREATE EVENT TRIGGER e ON ddl_command_start EXECUTE FUNCTION public.f();
   ])('a dump that ends inside of a %s is refused', (_, dump) => {
     expect(() => schemaStatements(dump)).toThrow(SyntaxError);
   });
+});
+
+test('R-MIG-4: the version that a server keeps of a column is not carried, its other options are', () => {
+  const alter = 'ALTER TABLE ONLY "public"."t" ALTER COLUMN "id" SET';
+  const others = [`${alter} DEFAULT (1 + 1)`, `COMMENT ON TABLE t IS '${alter} (pg_attver=1)'`];
+  const dump = [
+    `${alter} (pg_attver=24463776)`,
+    `${alter} (pg_attver=1, n_distinct=-0.5)`,
+    ...others,
+    '',
+  ].join(';\n');
+  expect(
+    schemaStatements(dump)
+      .flatMap(withoutColumnVersion)
+      .map((s) => s.sql),
+  ).toEqual([`${alter} (n_distinct=-0.5)`, ...others]);
 });

@@ -168,6 +168,15 @@ describe('R-MIG-3: the hash of a row', () => {
     expect(destination).toEqual(source);
   });
 
+  test('is that of earlier releases, whose workers may hash other ranges of the same table', async () => {
+    const column = { name: 'id', type: 'integer', byText: false };
+    const other = await real.sql(
+      'source',
+      `SELECT FROM public.wide t WHERE ${rowHash([column])} <> hash_record_extended(ROW(record_send(ROW(t.id))), 0)`,
+    );
+    expect(other).toEqual([]);
+  });
+
   test('is another one for every two values that are not the same', async () => {
     // Without what makes rows different besides the value.
     const all = await hashes('source', ['id', 'made']);
