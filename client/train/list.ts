@@ -9,7 +9,6 @@ export interface TrainListing {
   readonly runId: string;
   readonly system: string;
   readonly to: string;
-  /** How many it had at its start. */
   readonly clusters: number;
   /** The last that it has said of itself. */
   readonly status: string;

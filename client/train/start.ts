@@ -1,6 +1,6 @@
 import { WorkflowExecutionAlreadyStartedError } from '@temporalio/client';
 import { RollgateError } from '../../core/index.js';
-import { trainAttribute, type TrainDocuments, trainIdOf, trainWorkflowType } from '../../core/train/state.js';
+import { type TrainDocuments, trainIdOf, trainWorkflowType } from '../../core/train/state.js';
 import { counted } from '../../core/train/words.js';
 import { packTrain } from '../../worker/train/packs.js';
 import type { Session } from '../session.js';
@@ -39,7 +39,6 @@ export async function startTrain(session: Session, documents: TrainDocuments): P
       ...{ workflowId, taskQueue: session.taskQueue, args: [documents] },
       ...{ workflowIdConflictPolicy: 'FAIL', workflowIdReusePolicy: 'ALLOW_DUPLICATE' },
       staticSummary: `train ${name}: ${counted(clusters.length, 'cluster')} of ${system} to ${to}`,
-      staticDetails: `Its runs are the workflows with the search attribute ${trainAttribute}. In a terminal: \`rollgate train status ${name}\``,
       memo: { to, system, clusters: clusters.length, status: 'running', startedAt: new Date().toISOString() },
     });
     return handle.firstExecutionRunId;

@@ -12,7 +12,13 @@ import {
 import { type ControlReply, statusQuery } from '../../core/run/control.js';
 import type { TrainControl, TrainControlInput } from '../../core/train/controls.js';
 import { objectionToTrain, recordRequest, takeControl, trainControls } from '../../core/train/controls.js';
-import { perPack, type Train, type TrainDocuments, type TrainState } from '../../core/train/state.js';
+import {
+  perPack,
+  type Train,
+  trainAttribute,
+  type TrainDocuments,
+  type TrainState,
+} from '../../core/train/state.js';
 import { viewOfTrain } from '../../core/train/view.js';
 import { now } from '../engine/failure.js';
 import { markdownOf } from '../engine/publish.js';
@@ -26,11 +32,15 @@ export function shown(state: TrainState): Train {
   return train;
 }
 
-/** @param trouble stands above it */
+/**
+ * All is in the current details: the static ones are lost at continue-as-new, where the SDK cannot set them.
+ * @param trouble stands above it
+ */
 export function showTrain(state: TrainState, trouble?: string): void {
   const above = trouble === undefined ? [] : [`**${trouble}**`];
+  const below = `Its runs are the workflows with the search attribute ${trainAttribute}. In a terminal: \`rollgate train status ${state.spec.name}\``;
   try {
-    setCurrentDetails([...above, ...viewOfTrain(state).map(markdownOf)].join('\n\n'));
+    setCurrentDetails([...above, ...viewOfTrain(state).map(markdownOf), below].join('\n\n'));
   } catch (error) {
     // A later release may have written the progress, and no picture is worth a train that stands still.
     setCurrentDetails([...above, `This worker cannot show the train: ${String(error)}`].join('\n\n'));

@@ -79,9 +79,6 @@ it(
     const sizes = histories.map((history) => payloadsIn(history).map((payload) => payload.length));
     const { packs } = packTrain(end.spec, clusters);
     const upgraded = Object.fromEntries(clusters.map(({ name }) => [name, runsOf('canary')[0]]));
-    const approved = Object.fromEntries(
-      clusters.map(({ name }) => [name, Object.values(end.wanted.approved)[0]]),
-    );
     const figures = {
       ...{ upgrades, runs: Object.values(end.progress.clusters).filter((c) => c.runId).length },
       tookMs: Date.parse(end.progress.endedAt ?? '') - cleared.canary,
@@ -89,7 +86,7 @@ it(
       // With every cluster's end, and the documents.
       stateBytes: JSON.stringify({ ...end, packs }).length,
       ifAllWereUpgradedBytes: JSON.stringify({
-        ...{ ...end, packs, wanted: { ...end.wanted, approved } },
+        ...{ ...end, packs },
         progress: { ...end.progress, clusters: upgraded },
       }).length,
       largestPayloadBytes: Math.max(...sizes.flat()),

@@ -65,6 +65,10 @@ describe('R-TRAIN-1: the workflow of a train lives for weeks', () => {
     await turnUntilNew(train, (i) => train.update({ deadline: `${2100 + i}-01-01` }));
     // No decision of this history has changed it.
     expect((await train.handle.describe()).memo).toMatchObject({ status: 'waiting', needsPerson: true });
+    const { currentDetails } = await train.handle.query<{ currentDetails: string }>(
+      '__temporal_workflow_metadata',
+    );
+    expect(currentDetails).toContain(`rollgate train status ${train.name}`);
     const step = good.holdStep();
     await train.handle.signal('approve');
     await step.reached;
