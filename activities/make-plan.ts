@@ -88,7 +88,10 @@ export async function makePipelinePlan(
     const { cluster } = stage;
     if ('migration' in stage) {
       const { migration, destination } = stage;
-      return { migration, seen: await seePair(deps, { source: cluster, destination }, ctx) };
+      return {
+        migration,
+        seen: await seePair(deps, { source: cluster, destination }, ctx, migration.copy.from),
+      };
     }
     const targets = upgrades.filter((u) => u.cluster === cluster.name).map((u) => u.to);
     const look = async () => {

@@ -4,20 +4,30 @@ import {
   type GateVerdict,
   type MigrationFacet,
   type Pair,
+  type PairTarget,
   RollgateError,
   type TableHash,
   type Verdict,
 } from '../core/index.js';
 import { withoutAccepted } from '../core/kinds/storage-migration/loss.js';
 import { planMigration } from '../core/kinds/storage-migration/plan.js';
+import type { StandbyStart } from '../core/ports/standby-start.js';
 import { withCalendars } from '../core/schedule/in-plans.js';
 import { awaitStall } from './await-stall.js';
 import { type ActivityDependencies, changing, looking, needed, toFailure } from './effect.js';
 import { seePair } from './plan-facts.js';
-import { fenceSide, takeClients } from './take-clients.js';
+import { inRouting } from './rehearsals.js';
+import { bothSides, fenceSide, takeClients } from './take-clients.js';
 
 const facetOf = (deps: ActivityDependencies, { source }: Pair): MigrationFacet =>
   needed(deps.system(source), 'migration');
+
+const standbyOf = (deps: ActivityDependencies, { source }: Pair): StandbyStart =>
+  needed(deps.system(source), 'standbyStart');
+
+/** For what a start from a standby does in another way. */
+const startOf = (deps: ActivityDependencies, { pair, start }: PairTarget): MigrationFacet | StandbyStart =>
+  start === 'standby' ? standbyOf(deps, pair) : facetOf(deps, pair);
 
 const verdict = (
   name: GateVerdict['name'],
@@ -32,7 +42,7 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
   looking(deps, {
     makeMigrationPlan: async ({ pair, migration }, ctx) =>
       withCalendars(
-        planMigration({ ...(await seePair(deps, pair, ctx)), migration }),
+        planMigration({ ...(await seePair(deps, pair, ctx, migration.copy.from)), migration }),
         [migration, pair.source, pair.destination],
         Date.now(),
       ),
@@ -81,14 +91,24 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
       });
     },
 
-    findObstacles: async ({ pair, direction, migration }, ctx) =>
-      withoutAccepted(await facetOf(deps, pair).obstacles(pair, direction, ctx), migration),
+    findObstacles: async (input, ctx) => {
+      const { pair, direction, start, migration } = input;
+      // The plan could not try the routers on a destination that was not there.
+      const routed = start === 'standby' && direction === 'forward' ? bothSides(deps, pair) : undefined;
+      const found = await startOf(deps, input).obstacles(pair, direction, ctx);
+      return withoutAccepted(
+        [...found, ...(routed ? await inRouting(deps, routed, ctx, true) : [])],
+        migration,
+      );
+    },
 
     awaitStall: ({ pair, direction, forMs }, ctx) =>
       awaitStall(() => facetOf(deps, pair).stream(pair, direction, ctx), forMs, ctx.signal),
 
     synchronousRequest: ({ pair, direction }, ctx) =>
       facetOf(deps, pair).synchronousRequest(pair, direction, ctx),
+
+    observeBackups: ({ pair }, ctx) => standbyOf(deps, pair).copied(pair, ctx),
 
     observeSides: ({ pair }, ctx) => facetOf(deps, pair).open(pair, ctx),
   });
@@ -98,7 +118,7 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
   const facet = (pair: Pair): MigrationFacet => facetOf(deps, pair);
   return {
     ...changing(deps, {
-      prepareMigration: ({ pair }, ctx) => facet(pair).prepare(pair, ctx),
+      prepareMigration: (input, ctx) => startOf(deps, input).prepare(input.pair, ctx),
       exportSource: ({ pair }, ctx) => facet(pair).exportAt(pair, ctx),
       createSchema: ({ pair }, ctx) => facet(pair).createSchema(pair, ctx),
       finishSchema: ({ pair }, ctx) => facet(pair).finishSchema(pair, ctx),
@@ -121,17 +141,26 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
         const survival = await facet(pair).openSurvivor(pair, ctx);
         return { ...survival, ...(await takeClients(deps, pair, survival.node, ctx)) };
       },
-      acceptMigration: ({ pair, without }, ctx) => facet(pair).accept(pair, { without }, ctx),
-      discardMigration: async ({ pair, patienceMs }, ctx) => {
-        const deadline = performance.now() + patienceMs - (ctx.spentMs ?? 0);
+      acceptMigration: (input, ctx) =>
+        startOf(deps, input).accept(input.pair, { without: input.without }, ctx),
+      discardMigration: async (input, ctx) => {
+        const deadline = performance.now() + input.patienceMs - (ctx.spentMs ?? 0);
         try {
-          await facet(pair).discard(pair, ctx);
+          await startOf(deps, input).discard(input.pair, ctx);
         } catch (error) {
           const silent = error instanceof RollgateError && error.code === 'SYSTEM_UNREACHABLE';
           const final = silent && performance.now() >= deadline;
           throw final ? toFailure(error, deps.secrets, { final }) : error;
         }
       },
+
+      followSource: ({ pair, maxRate }, ctx) => standbyOf(deps, pair).follow(pair, { maxRate }, ctx),
+      promoteStandby: ({ pair, node }, ctx) => standbyOf(deps, pair).promote(pair, node, ctx),
+      upgradeStandby: ({ pair, node, jobs }, ctx) => standbyOf(deps, pair).upgrade(pair, node, { jobs }, ctx),
+      startDestination: ({ pair, node }, ctx) => standbyOf(deps, pair).start(pair, node, ctx),
+      checkIndexes: ({ pair, of }, ctx) => standbyOf(deps, pair).checkIndexes(pair, of, ctx),
+      gatherStatistics: ({ pair }, ctx) => standbyOf(deps, pair).gatherStatistics(pair, ctx),
+      addReplicas: ({ pair, maxRate }, ctx) => standbyOf(deps, pair).addReplicas(pair, { maxRate }, ctx),
     }),
     // Several calls copy ranges at the same time. A late one finds its range done, in the same transaction.
     ...looking(deps, {

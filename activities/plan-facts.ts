@@ -29,6 +29,7 @@ import {
 } from '../core/index.js';
 import type { MigrationPlanInput } from '../core/kinds/storage-migration/plan.js';
 import type { PlanFacts } from '../core/plan/input.js';
+import type { StorageMigrationSpec } from '../core/spec.js';
 import { type ActivityDependencies, needed, sleep } from './effect.js';
 import { observed } from './observed.js';
 import { pinArtifacts } from './pin-artifacts.js';
@@ -177,13 +178,18 @@ export async function seePair(
   deps: ActivityDependencies,
   pair: Pair,
   ctx: EffectContext,
+  from: StorageMigrationSpec['copy']['from'] = 'rows',
 ): Promise<Omit<MigrationPlanInput, 'migration'>> {
   const { source, destination } = pair;
-  const facet = source.system === destination.system ? deps.system(source).migration : undefined;
-  const views = await Promise.all(
-    [source, destination].map((cluster) => deps.system(cluster).observe(cluster, ctx)),
+  const system = source.system === destination.system ? deps.system(source) : undefined;
+  const facet = from === 'rows' ? system?.migration : system?.standbyStart;
+  const running = from === 'rows' ? [source, destination] : [source];
+  const views = await Promise.all(running.map((cluster) => deps.system(cluster).observe(cluster, ctx)));
+  // A router cannot try nodes that do not run yet: it does before the cutover.
+  const routed = bothSides(
+    deps,
+    from === 'rows' ? pair : { source, destination: { ...destination, nodes: [] } },
   );
-  const routed = bothSides(deps, pair);
   return {
     pair,
     view: await facet?.inspect(pair, ctx),

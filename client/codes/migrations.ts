@@ -64,9 +64,20 @@ export const ofMigrations: Codes = {
     means: 'A side has no database of the name in `settings.database`.',
     help: '`CREATE DATABASE … TEMPLATE template0`; or correct the setting.',
   },
+  PG_STANDBY_START: {
+    means:
+      'A copy of the source would not be what the destination is said to be: its role, password or database differ, or no node may be its primary. Or the first superuser of the source, whom `pg_upgrade` needs, may not log in.',
+    help: 'Give both cluster files the same `settings.user`, `password` and `database`; let that role log in.',
+  },
+  PG_SAME_ARCHIVE: {
+    means:
+      'A node of the destination would archive its log by the same command as the source. Files of both have the same names.',
+    help: 'Give it an archive of its own; or accept it when the command leads to another one on its machine.',
+    acceptAs: 'same-archive',
+  },
   PG_DESTINATION_NOT_EMPTY: {
     means:
-      'The database of the destination holds something: tables, schemas, functions, types, extensions, publications, event triggers or large objects.',
+      'The database of the destination holds something: tables, schemas, functions, types, extensions, publications, event triggers or large objects. For a start from a standby: a node has data, or runs.',
     help: 'Use a new server, or drop it.',
   },
   PG_LOCALE: {

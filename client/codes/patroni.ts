@@ -52,7 +52,7 @@ export const ofPatroni: Codes = {
   PATRONI_MEMBER: { means: 'Patroni has a member that the cluster file lacks.', help: 'Add it.' },
   PATRONI_JOINER: {
     means:
-      'Patroni of a node that joins has another scope, name, store, address or data directory than is needed, or runs already; or `maxRate` is asked of it.',
+      'Patroni of a node that joins has another scope, name, store, address or data directory than is needed, or runs already; or `maxRate` is asked of it. For a start from a standby: it would not make a new cluster of a copy of the source.',
     help: 'Correct its configuration, and leave its unit stopped.',
     see: 'docs/systems/postgres-growth.md',
   },

@@ -19,6 +19,7 @@ import type { GrowthFacet } from './growth.js';
 import type { DataMode, Host, LaunchSpec } from './host.js';
 import type { MigrationFacet } from './migration.js';
 import type { ProbeFacet } from './probe.js';
+import type { StandbyStart } from './standby-start.js';
 import type { StorageFacet } from './storage.js';
 
 /** One data system, in facets: what it lacks, the planner refuses. */
@@ -87,6 +88,7 @@ export interface DataSystem {
   readonly membership?: MembershipFacet;
   readonly formation?: FormationFacet;
   readonly migration?: MigrationFacet;
+  readonly standbyStart?: StandbyStart;
   readonly growth?: GrowthFacet;
   readonly storage?: StorageFacet;
 }

@@ -6,6 +6,7 @@ import type {
   Cut,
   Direction,
   ExportCut,
+  IndexCheck,
   Mismatch,
   Opening,
   Pair,
@@ -22,6 +23,7 @@ import type { Backup, Member, SeedSnapshot, StandaloneView } from '../ports/data
 import type { DataMode, ModeRecord } from '../ports/host.js';
 import type { ProbePlace } from '../ports/probe.js';
 import type { RoutingState } from '../ports/router.js';
+import type { StandbyStart } from '../ports/standby-start.js';
 import type { Calendar } from '../schedule/calendar.js';
 import type {
   ClusterFormationSpec,
@@ -321,6 +323,8 @@ export const changingActivities = Object.keys({
 export interface PairTarget {
   readonly pair: Pair;
   readonly runId: string;
+  /** Absent: the rows are copied. */
+  readonly start?: 'standby';
 }
 
 /** The hash of a part of a table: sums of the same table and side are added up. */
@@ -359,6 +363,7 @@ export interface MigrationReadingActivities {
   /** Returns once a commit on the sender has waited for so long, with the reason as far as it is known. */
   awaitStall(input: PairTarget & { direction: Direction; forMs: number }): Promise<string>;
   synchronousRequest(input: PairTarget & { direction: Direction }): Promise<BorrowRequest>;
+  observeBackups(input: PairTarget): ReturnType<StandbyStart['copied']>;
   observeSides(input: PairTarget): Promise<Readonly<Record<Side, Observed<boolean>>>>;
 }
 
@@ -400,6 +405,15 @@ export interface MigrationChangingActivities {
   acceptMigration(input: PairTarget & { without?: 'source' }): Promise<void>;
   /** `patienceMs`: after so long a side that does not answer is waited for no more. */
   discardMigration(input: PairTarget & { patienceMs: number }): Promise<void>;
+
+  // See `StandbyStart`.
+  followSource(input: PairTarget & { maxRate?: number | undefined }): Promise<readonly NodeId[]>;
+  promoteStandby(input: PairTarget & { node: NodeId }): Promise<Position>;
+  upgradeStandby(input: PairTarget & { node: NodeId; jobs: number }): Promise<readonly string[]>;
+  startDestination(input: PairTarget & { node: NodeId }): Promise<void>;
+  checkIndexes(input: PairTarget & { of: 'keys' | 'others' }): Promise<IndexCheck>;
+  gatherStatistics(input: PairTarget): Promise<void>;
+  addReplicas(input: PairTarget & { maxRate?: number | undefined }): Promise<void>;
 }
 
 /** The names of all changing activities of a migration; the compiler checks them against the interface. */
@@ -419,4 +433,11 @@ export const changingMigrationActivities = Object.keys({
   openSurvivor: true,
   acceptMigration: true,
   discardMigration: true,
+  followSource: true,
+  promoteStandby: true,
+  upgradeStandby: true,
+  startDestination: true,
+  checkIndexes: true,
+  gatherStatistics: true,
+  addReplicas: true,
 } satisfies Record<keyof MigrationChangingActivities, true>) as (keyof MigrationChangingActivities)[];

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import type { Pair } from '../../core/kinds/storage-migration/migration.js';
 import type { SampleVersion } from './binaries.js';
 import { createSampleCluster } from './cluster.js';
+import { createEmptyDestination } from './empty-destination.js';
 import type { SampleCluster } from './sample-cluster.js';
 
 export type SourceVersion = Exclude<SampleVersion, '18.4'>;
@@ -11,6 +12,8 @@ export interface SamplePairOptions {
   readonly nodes?: number;
   /** Nodes of the destination, `new-1`, …; default 1. */
   readonly destinationNodes?: number;
+  /** `standby`: the nodes of the destination have no data, and do not run. */
+  readonly from?: 'rows' | 'standby';
   /** Below it the data directories of the destination are made; default: in the directories of its nodes. */
   readonly destinationData?: string;
   /** `null`: commits of the destination wait for none of its standbys; default: for `ANY 1`, where it has any. */
@@ -54,16 +57,25 @@ export async function createSamplePair(options: SamplePairOptions = {}): Promise
       // A single node has no standby that could confirm its commits.
       ...((nodes === 1 || synchronous === null) && { synchronous: null }),
     });
+  const first = side('source', 'pg', options.version ?? '17.10', options.nodes);
+  const empty = async () =>
+    createEmptyDestination(await first, {
+      name: name === undefined ? 'destination' : `${name}-18`,
+      nodes: options.destinationNodes ?? 1,
+      directory: directory && join(directory, 'destination'),
+    });
   const made = await Promise.allSettled([
-    side('source', 'pg', options.version ?? '17.10', options.nodes),
-    side(
-      'destination',
-      'new',
-      '18.4',
-      options.destinationNodes,
-      options.destinationSynchronous,
-      destinationData,
-    ),
+    first,
+    options.from === 'standby'
+      ? empty()
+      : side(
+          'destination',
+          'new',
+          '18.4',
+          options.destinationNodes,
+          options.destinationSynchronous,
+          destinationData,
+        ),
   ]);
   const running = made.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
   const destroy = async () => {

@@ -19,10 +19,15 @@ export async function withSpareNodes(
     const owner = await ownerOf(layout);
     if (owner) await chown(layout.directory, owner.uid, owner.gid);
   }
+  const settings = { ...cluster.settings, replication: await replicationOf(directory) };
+  await writeFile(join(directory, 'cluster.yaml'), clusterDocument({ ...cluster, settings, nodes }));
+  return openSampleCluster(directory);
+}
+
+/** `settings.replication` for the sample cluster in a directory. */
+export async function replicationOf(directory: string): Promise<{ user: string; password: string }> {
   const file = join(directory, 'replication-password');
   const line = await readFile(join(directory, 'replication.pgpass'), 'utf8');
   await writeFile(file, line.slice(line.lastIndexOf(':') + 1).trimEnd(), { mode: 0o600 });
-  const settings = { ...cluster.settings, replication: { user: replicationUser, password: `file:${file}` } };
-  await writeFile(join(directory, 'cluster.yaml'), clusterDocument({ ...cluster, settings, nodes }));
-  return openSampleCluster(directory);
+  return { user: replicationUser, password: `file:${file}` };
 }

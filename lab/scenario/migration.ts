@@ -48,6 +48,7 @@ export const runMigrationScenario = (scenario: MigrationScenario): Promise<Scena
             source: cluster.name,
             destination: destination.name,
             onFailure: 'wait',
+            ...(scenario.sample?.from && { copy: { from: scenario.sample.from } }),
             cutover: { approval: false },
             observe: { for: '1s', acceptance: false },
             probe: { writers: 4, interval: '50ms' },

@@ -82,6 +82,17 @@ export async function compareExport(run: MigrationRun): Promise<void> {
 /** Let the changes since the export flow. That is undone only together with the whole migration. */
 export async function dualWrite(run: MigrationRun): Promise<void> {
   const { target } = partsOf(run);
+  await startForward(run);
+  await awaitStream(run, 'forward');
+  // An open snapshot keeps a server from tidying up.
+  await actLong('releaseCut', 'let go of the export', { ...target, name: exportHold });
+  settle(run, snapshotId);
+  enter(run, 'validating-cutover');
+}
+
+/** Where the source has not kept its changes, the copy begins anew. */
+export async function startForward(run: MigrationRun): Promise<void> {
+  const { target } = partsOf(run);
   try {
     await actLong('startStream', 'start the stream forward', {
       ...target,
@@ -94,18 +105,13 @@ export async function dualWrite(run: MigrationRun): Promise<void> {
     }
     beginAnew(run, error);
   }
-  await awaitStream(run, 'forward');
-  // An open snapshot keeps a server from tidying up.
-  await actLong('releaseCut', 'let go of the export', { ...target, name: exportHold });
-  settle(run, snapshotId);
-  enter(run, 'validating-cutover');
 }
 
 /** The number of new exports after which an operator is asked. */
 const restarts = 3;
 
 /** Begin with the export again, if nothing that was copied can be used any more. */
-function beginAnew(run: MigrationRun, error: unknown): never {
+export function beginAnew(run: MigrationRun, error: unknown): never {
   const { code, message } = failureOf(error);
   if (code !== 'MIGRATION_RESTART') throw error;
   enter(run, 'exporting');

@@ -6,7 +6,7 @@ import type {
   MigrationRunState,
 } from '../../core/kinds/storage-migration/run.js';
 import type { MigrationPhase, MigrationState } from '../../core/kinds/storage-migration/state.js';
-import type { Activities } from '../../core/run/activities.js';
+import type { Activities, PairTarget } from '../../core/run/activities.js';
 import type { BorrowedSetting } from '../../core/run/ledger.js';
 import type { StorageMigrationSpec } from '../../core/spec.js';
 import { actLong } from '../engine/activities.js';
@@ -44,14 +44,22 @@ interface PartsOfMigration {
   readonly state: MigrationState;
   readonly pair: Pair;
   /** What every activity of a migration is given. */
-  readonly target: { readonly pair: Pair; readonly runId: string };
+  readonly target: PairTarget;
 }
 
 /** What nearly every step of a migration needs of its run. */
 export function partsOf({ state: { spec, migration, run } }: MigrationRun): PartsOfMigration {
-  const pair = { source: spec.cluster, destination: spec.destination };
-  return { spec: spec.migration, state: migration, pair, target: { pair, runId: run.id } };
+  const target = pairTarget(spec, run.id);
+  return { spec: spec.migration, state: migration, pair: target.pair, target };
 }
+
+export const pairTarget = (
+  { cluster, destination, migration }: MigrationRunSpec,
+  runId: string,
+): PairTarget => ({
+  ...{ pair: { source: cluster, destination }, runId },
+  ...(migration.copy.from === 'standby' && { start: 'standby' }),
+});
 
 /**
  * The tables of a side. They are not in the state of the run, which goes with every message about it.

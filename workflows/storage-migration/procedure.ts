@@ -16,7 +16,7 @@ import type { Procedure } from '../engine/run.js';
 import { compensate } from '../engine/saga.js';
 import { setWork } from '../engine/status.js';
 import { compareAtCut } from './compare.js';
-import { createMigrationRun, type MigrationRun, partsOf } from './migration-run.js';
+import { createMigrationRun, type MigrationRun, pairTarget, partsOf } from './migration-run.js';
 import { isHalfMoved } from './move-writes.js';
 import { undoInMigration } from './undo.js';
 import { whileCommitsPass } from './watch-sides.js';
@@ -163,12 +163,11 @@ export async function validateMigration(input: ValidationInput): Promise<Validat
  * have for good.
  * @returns which side lets clients in afterwards
  */
-export async function discardMigration({
-  cluster,
-  destination,
-}: MigrationInput): Promise<Readonly<Record<Side, Observed<boolean>>>> {
-  const target = { pair: { source: cluster, destination }, runId: workflowInfo().runId };
-  await actLong('discardMigration', `remove everything of the migration to ${destination.name}`, {
+export async function discardMigration(
+  input: MigrationInput,
+): Promise<Readonly<Record<Side, Observed<boolean>>>> {
+  const target = pairTarget(input, workflowInfo().runId);
+  await actLong('discardMigration', `remove everything of the migration to ${input.destination.name}`, {
     ...target,
     // An operator waits for the answer.
     patienceMs: 0,

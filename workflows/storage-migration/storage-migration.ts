@@ -31,6 +31,7 @@ import { bookkeeping, createMigrationRun, enter, newMigration, partsOf, streamId
 import { endStream, isHalfMoved, moveWrites, releaseFenceCut, settleCutover } from './move-writes.js';
 import { accept, awaitMoment, compareAtCutBack, compareAtFence, observeFor } from './observe.js';
 import { migrationProcedure } from './procedure.js';
+import { stepFromStandby } from './standby-start.js';
 import { discard, discardStep } from './undo.js';
 import { requireNothingLeftBehind, whileCommitsPass, whileLooking } from './watch-sides.js';
 
@@ -66,6 +67,11 @@ async function plan(run: MigrationRun, expected: string | undefined): Promise<vo
 function turnOnce(run: MigrationRun): Promise<Answer | 'complete'> {
   const { state } = partsOf(run);
   if (run.state.direction === 'back') return goOnBack(run);
+  const fromStandby = stepFromStandby(run);
+  if (fromStandby) {
+    const [id, title, body] = fromStandby;
+    return step(run, id, title, () => body(run));
+  }
   switch (state.phase) {
     case 'preflight':
       return step(run, 'prepare', 'Prepare', () => begin(run));

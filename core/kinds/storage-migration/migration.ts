@@ -81,6 +81,14 @@ export interface Cut {
   readonly at: string;
 }
 
+/** Indexes that a copy of files has brought along, and that its server may sort in another way. */
+export interface IndexCheck {
+  readonly checked: number;
+  /** How many of them were built anew, and the first of these. */
+  readonly rebuilt: number;
+  readonly some: readonly string[];
+}
+
 /** Rows of a range of one side, and the sum of their hashes: order-independent, duplicates count. */
 export interface RangeHash {
   readonly rows: number;

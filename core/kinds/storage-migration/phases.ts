@@ -8,7 +8,8 @@ const before: Readonly<Record<MigrationPhase, readonly MigrationPhase[]>> = {
   exporting: ['preflight', 'bootstrapping', 'validating-export', 'dual-writing'],
   bootstrapping: ['exporting'],
   'validating-export': ['bootstrapping'],
-  'dual-writing': ['validating-export'],
+  // A standby is compared while the changes flow: the source would keep all of them for hours otherwise.
+  'dual-writing': ['validating-export', 'bootstrapping'],
   // The comparison is made again when it has gone old or something stands in the way of the cutover.
   'validating-cutover': ['dual-writing', 'cut-back', 'awaiting-approval', 'cutting-over'],
   'awaiting-approval': ['validating-cutover'],
@@ -29,14 +30,19 @@ export function objectionToPhase(state: MigrationState, next: MigrationPhase): s
       return undefined;
     case 'validating-cutover':
       if (state.authority !== 'source') return 'the destination takes the writes';
+      if (state.standby && state.standby.reached !== 'compared') return 'the copy has not been compared';
       return state.phase === 'cut-back' ? objectionToCut(state, cutBackCut(state)) : undefined;
     case 'bootstrapping':
-      return state.export ? undefined : 'nothing has been exported';
+      return (state.export ?? state.standby) ? undefined : 'nothing has been exported';
     case 'validating-export':
       return state.copy?.endedAt !== undefined && state.copy.done === state.copy.ranges
         ? undefined
         : 'not every range has been copied';
     case 'dual-writing':
+      if (state.phase === 'bootstrapping')
+        return state.standby?.reached === 'upgraded'
+          ? undefined
+          : `${next} does not follow on ${state.phase}`;
       return objectionToCut(state, exportCut) ?? objectionToExport(state);
     case 'awaiting-approval':
     case 'cutting-over':

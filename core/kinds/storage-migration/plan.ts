@@ -8,6 +8,7 @@ import { duration } from '../../text.js';
 import type { Obstacle } from '../../view.js';
 import { reverseAsynchronous, withoutAccepted } from './loss.js';
 import type { MigrationView, Pair, Side } from './migration.js';
+import { type Draft, stepsFromStandby } from './standby-plan.js';
 import { comparisonStands } from './undo.js';
 
 export interface MigrationPlanInput {
@@ -116,42 +117,23 @@ function refusalsOf({ pair, migration, view, obstacles }: MigrationPlanInput): R
       remedy: `Remove them with rollgate migrate discard, once no run of ${source.name} needs them.`,
     });
   }
-  return [...refusals, ...unknownStepRefusals(migration.approvals.before, approvable)];
+  return [...refusals, ...unknownStepRefusals(migration.approvals.before, approvable(migration))];
 }
 
-const approvable = new Set([
-  'start',
-  'prepare',
-  'export',
-  'bootstrap',
-  'validate/export',
-  'dual-write',
-  'validate/cutover',
-  'cutover',
-  'observe',
-  'accept',
-]);
+const approvable = ({ copy }: StorageMigrationSpec): Set<string> =>
+  new Set([
+    ...['start', 'prepare', 'export', 'bootstrap'],
+    ...(copy.from === 'standby'
+      ? ['dual-write', 'indexes', 'validate/first', 'replicas']
+      : ['validate/export', 'dual-write']),
+    ...['validate/cutover', 'cutover', 'observe', 'accept'],
+  ]);
 
-type Draft = Omit<PlanStep, 'approval' | 'action'>;
-
-function stepsOf({ pair, migration, takesClients }: MigrationPlanInput): PlanStep[] {
-  const { cutover, observe, approvals, probe, copy, validation } = migration;
-  const [a, b] = [pair.source.name, pair.destination.name];
-  const pause = duration(cutover.maxWritePause);
-  const drafts: Draft[] = [
-    {
-      id: 'prepare',
-      title: 'Prepare',
-      reversibility: 'free',
-      gates: [],
-      effects: [
-        'creates scratch objects of its own on the source, for the write ledger',
-        probe.enabled
-          ? `starts the probe: ${probe.writers === 1 ? '1 writer' : `${probe.writers} writers`}, one write each every ${duration(probe.interval)}; it follows the writes to ${b} and back`
-          : 'starts no probe: nothing will be proven about the writes of clients',
-        'makes its own bookkeeping on both sides; changes of definitions (DDL) are refused on the source from here on',
-      ],
-    },
+/** The steps until B is whole and current, where rows are copied. */
+function stepsOfRows({ source, destination }: Pair, migration: StorageMigrationSpec): Draft[] {
+  const { copy, validation } = migration;
+  const [a, b] = [source.name, destination.name];
+  return [
     {
       id: 'export',
       title: `Export ${a} at a cut`,
@@ -186,6 +168,29 @@ function stepsOf({ pair, migration, takesClients }: MigrationPlanInput): PlanSte
       gates: gateNames({ stream: streamGates('forward', migration) }),
       effects: [`every change since the export is applied on ${b}, until it has caught up`],
     },
+  ];
+}
+
+function stepsOf({ pair, migration, takesClients }: MigrationPlanInput): PlanStep[] {
+  const { cutover, observe, approvals, probe, copy } = migration;
+  const isFromStandby = copy.from === 'standby';
+  const [a, b] = [pair.source.name, pair.destination.name];
+  const pause = duration(cutover.maxWritePause);
+  const drafts: Draft[] = [
+    {
+      id: 'prepare',
+      title: 'Prepare',
+      reversibility: 'free',
+      gates: [],
+      effects: [
+        'creates scratch objects of its own on the source, for the write ledger',
+        probe.enabled
+          ? `starts the probe: ${probe.writers === 1 ? '1 writer' : `${probe.writers} writers`}, one write each every ${duration(probe.interval)}; it follows the writes to ${b} and back`
+          : 'starts no probe: nothing will be proven about the writes of clients',
+        `makes its own bookkeeping on ${isFromStandby ? 'the source' : 'both sides'}; changes of definitions (DDL) are refused on the source from here on`,
+      ],
+    },
+    ...(isFromStandby ? stepsFromStandby(pair, migration) : stepsOfRows(pair, migration)),
     {
       id: 'validate/cutover',
       title: 'Compare both copies at one cut',
@@ -193,8 +198,12 @@ function stepsOf({ pair, migration, takesClients }: MigrationPlanInput): PlanSte
       gates: gateNames({ ...nothingLeftBehind, copies: 'copies-equal' }),
       effects: [
         'runs the preflight checks again, and compares every definition',
-        `makes a cut under load: writers wait up to ${pause}, usually some milliseconds`,
-        'compares every row at that cut',
+        ...(isFromStandby
+          ? [`compares every row again, if that was done more than ${duration(comparisonStands)} before`]
+          : [
+              `makes a cut under load: writers wait up to ${pause}, usually some milliseconds`,
+              'compares every row at that cut',
+            ]),
       ],
     },
     {

@@ -31,6 +31,8 @@ export function progressText(
   state: Pick<MigrationRunState, 'migration' | 'status'>,
   at: string,
 ): string | undefined {
+  const { backups } = state.migration;
+  if (backups) return `copy of files: ${size(backups.bytes)} of ${size(backups.totalBytes)}`;
   const current = underWay(state.migration);
   if (!current) return undefined;
   const { what, progress, then } = current;

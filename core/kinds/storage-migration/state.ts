@@ -1,4 +1,4 @@
-import type { Position } from '../../view.js';
+import type { NodeId, Position } from '../../view.js';
 import type { Cut, Direction, ExportCut, Side, SideFence, Validation } from './migration.js';
 
 export const migrationPhases = [
@@ -45,6 +45,16 @@ export interface Progress {
   endedAt?: string;
 }
 
+/** How far a destination is that is made of a standby of the source. */
+export interface FromStandby {
+  /** Whose standby becomes the primary of B. */
+  readonly node: NodeId;
+  /** Who goes on following A until B has been compared. */
+  readonly untouched?: NodeId | undefined;
+  reached: 'following' | 'upgraded' | 'flowing' | 'checked' | 'compared';
+  readonly indexes: { checked: number; rebuilt: number };
+}
+
 /** Where a migration is going. */
 export type Course =
   /** To the destination. */
@@ -67,6 +77,10 @@ export interface MigrationState {
   authority: Side;
   export?: ExportCut;
   copy?: Progress;
+  /** In place of both where B is made of a standby. */
+  standby?: FromStandby;
+  /** How far the copies of files are that are being taken. */
+  backups?: { readonly bytes: number; readonly totalBytes: number } | undefined;
   /** The comparison in progress, or the last one. */
   comparison?: Progress & { readonly cut: string };
   validations: Validation[];

@@ -18,8 +18,22 @@ export function detailsOf(state: MigrationRunState, at: string): ViewLine[] {
   return [
     line(`migration: ${migrationText(state.migration, names)}`),
     ...(progress === undefined ? [] : [line(progress, 'busy')]),
+    ...standbyLines(state.migration),
     ...state.migration.validations.flatMap(cutLines),
     ...state.migration.switches.map((s) => line(moveText(s, names))),
+  ];
+}
+
+/** Whoever approves the cutover is told what has become of the indexes. */
+function standbyLines({ standby }: MigrationState): ViewLine[] {
+  if (standby?.reached !== 'checked' && standby?.reached !== 'compared') return [];
+  const { checked, rebuilt } = standby.indexes;
+  return [
+    line(
+      checked === 0
+        ? 'indexes: none is sorted by another library than on the source'
+        : `indexes: ${checked} may be sorted by another library than on the source; ${checked - rebuilt} are in order, ${rebuilt} were built anew`,
+    ),
   ];
 }
 

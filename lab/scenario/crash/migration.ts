@@ -97,6 +97,23 @@ const crashes: Readonly<Record<string, MigrationEnd & { readonly scenario: Migra
     switches: 0,
     open: 'source',
   },
+  'migration-from-standby': {
+    title: 'a migration from 14 that makes its destination of a standby',
+    activities: [
+      ...(['prepareMigration', 'followSource', 'promoteStandby', 'upgradeStandby'] as const),
+      ...([
+        'startDestination',
+        'checkIndexes',
+        'gatherStatistics',
+        'addReplicas',
+        'acceptMigration',
+      ] as const),
+    ],
+    scenario: { sample: { from: 'standby', version: '14.23', destinationNodes: 2 } },
+    outcome: 'completed',
+    switches: 1,
+    open: 'destination',
+  },
   'migration-survivor': {
     title: 'a migration whose destination is lost for good while it takes the writes',
     activities: ['openSurvivor'],
@@ -213,7 +230,7 @@ async function look(sample: SampleCluster): Promise<Look> {
     );
     const ours = await client.query<{ name: string }>(
       `SELECT 'publication ' || pubname AS name FROM pg_publication
-       UNION ALL SELECT 'slot ' || slot_name FROM pg_replication_slots
+       UNION ALL SELECT 'slot ' || slot_name FROM pg_replication_slots WHERE slot_name <> 'new_2'
        UNION ALL SELECT 'subscription ' || subname FROM pg_subscription
        UNION ALL SELECT 'event trigger ' || evtname FROM pg_event_trigger
        UNION ALL SELECT 'schema ' || nspname FROM pg_namespace WHERE nspname LIKE 'rollgate%'

@@ -66,7 +66,7 @@ export const fileOn = async (member: Member, path: string): Promise<string> =>
   )) ?? '';
 
 /** A postgresql.conf that the command of a service names: https://manpages.debian.org/bookworm/postgresql-common/pg_ctlcluster.1.en.html */
-function fileNamedBy(next: NextStart | undefined): string | undefined {
+export function fileNamedBy(next: NextStart | undefined): string | undefined {
   const command = next?.command.join(' ') ?? '';
   const [, version, name = ''] = /pg_ctlcluster\b.*? (\d+)[-/ ](\S+) start/.exec(command) ?? [];
   return version === undefined
@@ -115,20 +115,27 @@ async function copied(primary: Member, auto: string): Promise<Settings> {
   return settings;
 }
 
-async function settingsAtRest(machine: Machine, bin: string, file: string, input: string): Promise<Settings> {
+/** @param input its postgresql.auto.conf */
+export async function settingsAtRest(
+  machine: Machine,
+  bin: string,
+  file: string,
+  input: string,
+  names: readonly string[] = asked,
+): Promise<Settings> {
   const said = await outputOf(machine, `read ${file}`, {
     script: atRest,
-    args: [`${bin}/postgres`, file, ...asked],
+    args: [`${bin}/postgres`, file, ...names],
     input,
   });
   const values = said.split('\n');
-  return Object.fromEntries(asked.map((name, at) => [name, values[at] ?? '']));
+  return Object.fromEntries(names.map((name, at) => [name, values[at] ?? '']));
 }
 
 const isAny = (address: string): boolean => ['*', '0.0.0.0', '::'].includes(address);
 
 /** What a node has in place of those settings of the primary that are about the primary itself. */
-function adapted({ id, spec }: Machine, { node, spec: theirs, settings }: Member): Settings {
+export function adapted({ id, spec }: Machine, { node, spec: theirs, settings }: Member): Settings {
   const [own, other] = [endpointOf(spec), endpointOf(theirs)];
   const addresses = entriesOf(settings['listen_addresses']);
   const kept = isLoopback(own.host) ? [] : addresses.filter(isLoopback);

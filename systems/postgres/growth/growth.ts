@@ -16,7 +16,7 @@ import { failing, type Machine, machineOf } from './machine.js';
 import { askMembers, askPrimary, type Member, type Members, streamingFrom, without } from './members.js';
 import { noProspect } from './needs.js';
 import { admitToRule, canBeKept, ruleOf, ruleWithout, withdrawFromRule } from './rule.js';
-import { dropSlot, keepsLog } from './slots.js';
+import { dropSlot, keepsLog, rateOption } from './slots.js';
 
 /** Replicas by a base backup: https://www.postgresql.org/docs/17/warm-standby.html#STANDBY-SERVER-SETUP */
 export function createGrowth(deps: GrowthDependencies): GrowthFacet {
@@ -160,7 +160,6 @@ async function copyPrimary(
     await primary.on((client) => ensureSlot(client, slot));
   }
   const { options: connection, env } = connectionFor(joiner.login, primary);
-  const { maxRate } = joining;
   const options = [
     `--dbname=${formatConninfo(connection)}`,
     // A backup that streams by a slot counts as a standby for `*`, and confirms nothing before a file of the log is full:
@@ -168,10 +167,7 @@ async function copyPrimary(
     ...(ruleOf(primary)?.names.includes('*')
       ? ['--wal-method=fetch']
       : ['--wal-method=stream', `--slot=${slot}`]),
-    // It takes from 32 kB to 1 GB a second.
-    ...(maxRate === undefined
-      ? []
-      : [`--max-rate=${Math.min(2 ** 20, Math.max(32, Math.floor(maxRate / 1024)))}k`]),
+    ...rateOption(joining.maxRate),
   ];
   try {
     await makeCopy(machine, { ...joiner, options, env, tablespaces: primary.tablespaces });

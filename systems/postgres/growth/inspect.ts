@@ -1,6 +1,5 @@
 import { type ClusterSpec, type EffectContext, nodeSpec, type Obstacle } from '../../../core/index.js';
 import type { GrowthProspect, WantedGrowth } from '../../../core/ports/growth.js';
-import { lasts } from '../../../machines/errand.js';
 import { counted } from '../server/standby-names.js';
 import { slotOf } from '../upgrade/carry-slots.js';
 import { firstUpstream } from '../upgrade/upstream.js';
@@ -16,14 +15,12 @@ import {
   obstacleOf,
   causedByJoiners,
   placeObstacles,
+  requireOutlasting,
   sizesOf,
   softwareObstacles,
   sourceObstacles,
 } from './needs.js';
 import { canBeKept, confirming, ruleOf, rulesOf } from './rule.js';
-
-const outlasts = `${lasts}
-flock -V && setsid -V && { lasts || ! echo 'set KillUserProcesses=no in its logind.conf' >&2; }`;
 
 export async function inspect(
   deps: GrowthDependencies,
@@ -120,7 +117,7 @@ async function joinerObstacles(
   { primary, replicas }: Members,
 ): Promise<Obstacle[]> {
   const { configuration, bin, own, conninfo, login } = joiner;
-  await outputOf(machine, 'run a copy that outlasts the worker', { script: outlasts, args: [] });
+  await requireOutlasting(machine);
   const replicator =
     conninfo.get('user') ?? (await outputOf(machine, 'name its user', { script: 'id -un', args: [] })).trim();
   const rules = { ...(await hostRulesOf(machine, primary, configuration, own)), replicator };

@@ -9,7 +9,7 @@ import { type Disks, lookAtDisks } from './directory.js';
 import type { Login } from './login.js';
 import { isBelow, type Machine } from './machine.js';
 import type { Members } from './members.js';
-import { findPrograms } from './needs.js';
+import { findPrograms, usualPlaces } from './needs.js';
 
 export interface GrowthDependencies extends ReplicaDependencies {
   readonly secrets: SecretResolver;
@@ -43,8 +43,7 @@ export async function lookAtJoiner(
   const installed = [
     ...(next?.command.slice(0, 1).map((word) => dirname(word)) ?? []),
     primary.bin,
-    `/usr/lib/postgresql/${major}/bin`,
-    `/usr/pgsql-${major}/bin`,
+    ...usualPlaces(major),
   ];
   const bin = await findPrograms(machine, primary, [
     ...(artifact === undefined ? [] : [`${artifact}/bin`]),

@@ -2,6 +2,7 @@ import { dirname, relative, resolve } from 'node:path';
 import { asObstacle } from '../../../core/as-obstacle.js';
 import { listed, type Obstacle } from '../../../core/index.js';
 import type { GrowthProspect, WantedGrowth } from '../../../core/ports/growth.js';
+import { lasts } from '../../../machines/errand.js';
 import { sqlState } from '../server/query.js';
 import { isManaged } from '../server/sessions.js';
 import type { Place } from './directory.js';
@@ -32,7 +33,7 @@ export const noProspect = (error: unknown): GrowthProspect => ({
 export async function sourceObstacles(
   primary: Member,
   machine: Machine,
-  { begun }: WantedGrowth,
+  { begun }: Pick<WantedGrowth, 'begun'>,
   slots: Readonly<Record<string, string>>,
 ): Promise<Obstacle[]> {
   const { node, settings } = primary;
@@ -147,18 +148,42 @@ export function placeObstacles(
   });
 }
 
-/** The first of `places` with the programs of the primary's major version; an empty one stands for the PATH. */
+/** Where Debian's and Red Hat's packages put the programs of a major version. */
+export const usualPlaces = (major: number): string[] => [
+  `/usr/lib/postgresql/${major}/bin`,
+  `/usr/pgsql-${major}/bin`,
+];
+
+/** The first of `places` with server, psql, pg_basebackup and `more` of a major version; an empty one stands for the PATH. */
+export async function programsIn(
+  machine: Machine,
+  major: number,
+  places: readonly string[],
+  more: readonly string[] = [],
+): Promise<string | undefined> {
+  const has = ['psql', 'pg_basebackup', ...more].map((name) => `[ -x "$bin/${name}" ]`).join(' && ');
+  const script = `major=$1; shift; for bin; do bin=\${bin:-$(dirname "$(command -v postgres)")}
+    ${has} && "$bin/postgres" --version | grep -q ") $major[^0-9]" && echo "$bin" && break; done; true`;
+  return linesOf(
+    await outputOf(machine, 'look for its programs', { script, args: [String(major), ...places] }),
+  )[0];
+}
+
+/** @throws SYSTEM_REFUSED */
+export async function requireOutlasting(machine: Machine): Promise<void> {
+  const script = `${lasts}
+flock -V && setsid -V && { lasts || ! echo 'set KillUserProcesses=no in its logind.conf' >&2; }`;
+  await outputOf(machine, 'run a copy that outlasts the worker', { script, args: [] });
+}
+
+/** The programs of the primary's major version. */
 export async function findPrograms(
   machine: Machine,
   primary: Member,
   places: readonly string[],
 ): Promise<string | Obstacle> {
-  const major = String(Math.floor(Number(primary.settings['server_version_num']) / 10_000));
-  const script = `major=$1; shift; for bin; do bin=\${bin:-$(dirname "$(command -v postgres)")}
-    [ -x "$bin/psql" ] && [ -x "$bin/pg_basebackup" ] && "$bin/postgres" --version | grep -q ") $major[^0-9]" && echo "$bin" && break; done; true`;
-  const [bin] = linesOf(
-    await outputOf(machine, 'look for its programs', { script, args: [major, ...places] }),
-  );
+  const major = Math.floor(Number(primary.settings['server_version_num']) / 10_000);
+  const bin = await programsIn(machine, major, places);
   return (
     bin ?? {
       ...{ code: 'PG_JOINER_SOFTWARE', node: machine.id },

@@ -6,6 +6,10 @@ import { finds } from '../server/query.js';
 /** The application_name of a base backup. Under that of its node it would count as a standby that confirms commits. */
 export const backupName = 'pg_basebackup';
 
+/** Of a base backup, which takes from 32 kB to 1 GB a second. @param maxRate bytes a second */
+export const rateOption = (maxRate: number | undefined): string[] =>
+  maxRate === undefined ? [] : [`--max-rate=${Math.min(2 ** 20, Math.max(32, Math.floor(maxRate / 1024)))}k`];
+
 const slot = "pg_replication_slots WHERE slot_name = $1 AND slot_type = 'physical'";
 
 export const keepsLog = (server: Server, name: string): Promise<boolean> =>

@@ -5,11 +5,7 @@ data=$(readlink -m "$1") && shift && cd / || exit
 work=$data.rollgate-growth
 # Somebody may have given the node data by hand since its configuration was kept.
 if [ -d "$work/own" ] && [ ! -e "$data/PG_VERSION" ]; then own=$work/own; else own=$data; fi
-# What people put into a data directory, below the present one; then what `find` is to do with it.
-configuration() {
-  find . -maxdepth 3 \( -path ./base -o -path ./global -o -path './pg_*' -type d \) -prune -o ! -type d \
-    \( -name '*.conf' -o -name '*.crt' -o -name '*.key' -o -name '*.pem' -o -name '*.crl' -o -name '*.keytab' -o -name '*pgpass*' \) "$@"
-}
+. ./own-files.sh
 discard() {
   rm -f "$work/whole" && touch "$work/staged" && sync "$work" && xargs -0 rm -rf "$work/copy" <"$work/staged" && rm "$work/staged"
 }

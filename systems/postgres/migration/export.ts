@@ -133,7 +133,7 @@ const pollMs = 250;
  * https://www.postgresql.org/docs/17/protocol-replication.html#PROTOCOL-REPLICATION-CREATE-REPLICATION-SLOT
  * @throws CUT_REFUSED naming the transactions that were in the way; SYSTEM_UNREACHABLE
  */
-async function withSlotSnapshot<T>(
+export async function withSlotSnapshot<T>(
   server: Server,
   slot: string,
   timeoutMs: number,

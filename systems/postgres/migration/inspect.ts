@@ -78,7 +78,7 @@ async function notesOn(source: Look, destination: Look): Promise<string[]> {
     : [`superusers of ${placeOf(destination)} that are none on ${placeOf(source)}: ${more.join(', ')}`];
 }
 
-const nothingMore = (obstacles: readonly Obstacle[]): MigrationView => ({
+export const nothingMore = (obstacles: readonly Obstacle[]): MigrationView => ({
   versions: { source: 'unknown', destination: 'unknown' },
   obstacles,
   tables: [],
@@ -88,7 +88,7 @@ const nothingMore = (obstacles: readonly Obstacle[]): MigrationView => ({
 });
 
 /** @throws SYSTEM_UNREACHABLE when the side does not answer, for any other reason than that its database is missing */
-async function databaseObstacle(
+export async function databaseObstacle(
   sessions: Sessions,
   side: Side,
   cluster: ClusterSpec,
@@ -100,19 +100,24 @@ async function databaseObstacle(
   return missing;
 }
 
+/** Whatever the copy begins from. Of the destination only its version counts here. */
+export const sourceQuestions = (sessions: Sessions, source: Look, destination: Look): Question[] => [
+  ...serverQuestions(source),
+  lockQuestion(source, source),
+  streamQuestion(source, source),
+  ...tableQuestions(source, destination),
+  ...codeQuestions(source),
+  ...applyQuestions(source),
+  ...oldSourceQuestions(source, destination),
+  ...objectQuestions(source),
+  otherDatabases(sessions, source),
+  ...synchronousQuestions(source),
+];
+
 async function obstaclesOf(sessions: Sessions, source: Look, destination: Look): Promise<Obstacle[]> {
-  const ofSource: Question[] = [
-    ...serverQuestions(source),
-    lockQuestion(source, source),
-    streamQuestion(source, source),
-    ...tableQuestions(source, destination),
-    ...codeQuestions(source),
-    ...applyQuestions(source),
-    ...oldSourceQuestions(source, destination),
-    ...objectQuestions(source),
-    otherDatabases(sessions, source),
+  const ofSource = [
+    ...sourceQuestions(sessions, source, destination),
     ...localeQuestions(source, destination),
-    ...synchronousQuestions(source),
   ];
   const ofDestination: Question[] = [
     identityQuestion(source, destination),
@@ -127,7 +132,7 @@ async function obstaclesOf(sessions: Sessions, source: Look, destination: Look):
 }
 
 /** What is to be copied. Sizes wait for locks, so not to know them is an answer of its own. */
-async function contentOf(
+export async function contentOf(
   look: Look,
 ): Promise<{ tables: TableSize[]; sequences: number; obstacles: Obstacle[] }> {
   let tables: TableSize[] = [];

@@ -8,20 +8,20 @@ import { loginObstacles } from '../growth/login.js';
 import { isBelow, type Machine, machineOf, outputOf, realPath, textOf, wordsOf } from '../growth/machine.js';
 import type { Member, Members } from '../growth/members.js';
 import { findPrograms, softwareObstacles } from '../growth/needs.js';
-import { runScript } from '../server/job.js';
+import type { Conninfo } from '../server/conninfo.js';
+import { runScript, type Script } from '../server/job.js';
 import { settingsOf } from '../server/sessions.js';
 
 /** One file, or those of a directory, of which later ones count: https://patroni.readthedocs.io/en/latest/patroni_configuration.html */
 const readFiles = `[ -d "$1" ] || exec cat "$1"
 for file in "$1"/*; do case $file in *.yml | *.yaml) cat "$file" && printf '\\0' || exit ;; esac; done`;
-const listMembers = 'ctl=$1ctl; shift; [ -x "$ctl" ] || ctl=patronictl; "$ctl" "$@" list --extended';
 
 const Section = z.record(z.string(), z.unknown());
 const valueAt = (document: unknown, path: string): unknown =>
   path.split('.').reduce((at, key) => Section.safeParse(at).data?.[key], document);
 
 /** What the unit of a node would give its Patroni. It holds passwords: never log or return it. */
-interface Given {
+export interface Given {
   readonly program: string;
   readonly file: string | undefined;
   readonly env: NextStart['env'];
@@ -30,7 +30,14 @@ interface Given {
   word(path: string): string | undefined;
 }
 
-async function givenTo(machine: Machine, { command, env }: NextStart): Promise<Given | undefined> {
+/** patronictl, as that Patroni would have it. */
+export const ctl = ({ program, file, env }: Given, ...words: readonly string[]): Script => ({
+  script: 'ctl=$1ctl; shift; [ -x "$ctl" ] || ctl=patronictl; "$ctl" "$@"',
+  args: [program, ...(file === undefined ? [] : ['-c', file]), ...words],
+  env,
+});
+
+export async function givenTo(machine: Machine, { command, env }: NextStart): Promise<Given | undefined> {
   const at = command.findIndex((word) => /(^|\/)patroni$/.test(word));
   const [program, file] = at < 0 ? [] : command.slice(at);
   if (program === undefined) return undefined;
@@ -102,14 +109,14 @@ export async function joinerObstacles(
   ];
 }
 
-async function strangeness(
+/** In what its Patroni is not the member that the cluster file names. */
+export async function misfits(
   cluster: ClusterSpec,
   machine: Machine,
   given: Given,
-  { scope, primary }: Joined,
+  scope: string,
 ): Promise<string[]> {
-  const { id, host, spec, dataDir, ctx } = machine;
-  const { program, file, env } = given;
+  const { id, spec, dataDir } = machine;
   const { addresses, port } = settingsOf(cluster).patroni;
   const directory = given.word('postgresql.data_dir');
   const address = given.word('postgresql.connect_address') ?? given.word('postgresql.listen');
@@ -126,12 +133,21 @@ async function strangeness(
       ? []
       : [['port of restapi.listen', given.word('restapi.listen')?.split(':').at(-1), String(port)] as const]),
   ];
-  const wrong = compared.flatMap(([name, seen, needed]) =>
+  return compared.flatMap(([name, seen, needed]) =>
     seen === needed ? [] : [`its ${name} is ${seen ?? 'not set'}, not ${needed}`],
   );
+}
+
+async function strangeness(
+  cluster: ClusterSpec,
+  machine: Machine,
+  given: Given,
+  { scope, primary }: Joined,
+): Promise<string[]> {
+  const { host, spec, ctx } = machine;
+  const wrong = await misfits(cluster, machine, given, scope);
   if (wrong.length > 0) return wrong;
-  const args = [program, ...(file === undefined ? [] : ['-c', file])];
-  const { code, stdout, stderr } = await runScript(host, spec, { script: listMembers, args, env }, ctx);
+  const { code, stdout, stderr } = await runScript(host, spec, ctl(given, 'list', '--extended'), ctx);
   // Lines before the last may quote the file.
   if (code !== 0)
     return [
@@ -153,6 +169,16 @@ const loginOptions = [
   'channel_binding',
 ];
 
+export function replicationLogin(given: Given): Conninfo {
+  const option = (name: string) => given.word(`postgresql.authentication.replication.${name}`);
+  const conninfo = new Map([['user', option('username') ?? '']]);
+  for (const name of loginOptions) {
+    const value = option(name);
+    if (value !== undefined) conninfo.set(name, value);
+  }
+  return conninfo;
+}
+
 async function serverObstacles(
   { sessions, host }: GrowthDependencies,
   cluster: ClusterSpec,
@@ -163,13 +189,8 @@ async function serverObstacles(
   const binDir = given.word('postgresql.bin_dir');
   const bin = await findPrograms(machine, primary, binDir ? [binDir] : (given.env['PATH'] ?? '').split(':'));
   if (typeof bin !== 'string') return [bin];
-  const option = (name: string) => given.word(`postgresql.authentication.replication.${name}`);
-  const replicator = option('username') ?? '';
-  const conninfo = new Map([['user', replicator]]);
-  for (const name of loginOptions) {
-    const value = option(name);
-    if (value !== undefined) conninfo.set(name, value);
-  }
+  const conninfo = replicationLogin(given);
+  const replicator = conninfo.get('user') ?? '';
   const rules = {
     ...(await hostRules(machine, primary, given, shared)),
     replicator,

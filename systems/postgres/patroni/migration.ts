@@ -16,30 +16,25 @@ import { isSynchronous, type SharedSettings } from './status.js';
 /** Obstacles of a node that is to be restarted, or of a primary that is to move. */
 const ofUpgrades: readonly string[] = ['PATRONI_ASYNCHRONOUS', 'PATRONI_PENDING_RESTART', 'PATRONI_WATCHDOG'];
 
+interface Dependencies {
+  readonly client: PatroniClient;
+  readonly sessions: Sessions;
+}
+
 /** A storage migration where Patroni manages a side, which then needs to know of our slots and to be let in by a fence. */
 export function migrationUnderPatroni(
   own: MigrationFacet,
-  { client, sessions }: { readonly client: PatroniClient; readonly sessions: Sessions },
+  { client, sessions }: Dependencies,
 ): MigrationFacet {
   const managed = (pair: Pair): readonly (readonly [Side, ClusterSpec])[] =>
     (['source', 'destination'] as const)
       .map((side) => [side, pair[side]] as const)
       .filter(([, c]) => isManaged(c));
 
-  const obstaclesOf = async (side: Side, cluster: ClusterSpec): Promise<Obstacle[]> => {
-    const facts = await readPatroni(client, cluster);
-    const { shared } = facts;
-    return [
-      ...patroniObstacles(facts).filter(
-        // The fence of the source asks its primary what every other member has.
-        (o) => !ofUpgrades.includes(o.code) && (o.code !== 'PATRONI_CASCADE' || side === 'source'),
-      ),
-      ...(await shutOut(sessions, cluster)),
-      ...(side === 'destination' && typeof shared !== 'string' ? synchronous(cluster, shared.settings) : []),
-    ];
-  };
   const together = async (pair: Pair, obstacles: readonly Obstacle[]): Promise<Obstacle[]> => {
-    const found = await Promise.all(managed(pair).map((side) => obstaclesOf(...side)));
+    const found = await Promise.all(
+      managed(pair).map((side) => sideObstacles({ client, sessions }, ...side)),
+    );
     const nodes = managed(pair).flatMap(([, { nodes: all }]) => all.map((n) => n.id));
     return [...obstacles.map((o) => inItsWords(o, nodes)), ...found.flat()];
   };
@@ -85,6 +80,23 @@ export function migrationUnderPatroni(
   };
 }
 
+export async function sideObstacles(
+  { client, sessions }: Dependencies,
+  side: Side,
+  cluster: ClusterSpec,
+): Promise<Obstacle[]> {
+  const facts = await readPatroni(client, cluster);
+  const { shared } = facts;
+  return [
+    ...patroniObstacles(facts).filter(
+      // The fence of the source asks its primary what every other member has.
+      (o) => !ofUpgrades.includes(o.code) && (o.code !== 'PATRONI_CASCADE' || side === 'source'),
+    ),
+    ...(await shutOut(sessions, cluster)),
+    ...(side === 'destination' && typeof shared !== 'string' ? synchronous(cluster, shared.settings) : []),
+  ];
+}
+
 /** Patroni has to log in as rollgate's role: a fence lets in no other. */
 async function shutOut(sessions: Sessions, cluster: ClusterSpec): Promise<Obstacle[]> {
   const { node, on } = await primaryOf(sessions, cluster);
@@ -110,7 +122,7 @@ async function shutOut(sessions: Sessions, cluster: ClusterSpec): Promise<Obstac
 }
 
 /** Patroni sets who confirms: https://patroni.readthedocs.io/en/latest/replication_modes.html#synchronous-mode */
-const synchronous = ({ name }: ClusterSpec, settings: SharedSettings): Obstacle[] =>
+export const synchronous = ({ name }: ClusterSpec, settings: SharedSettings): Obstacle[] =>
   isSynchronous(settings)
     ? [
         {
@@ -122,7 +134,7 @@ const synchronous = ({ name }: ClusterSpec, settings: SharedSettings): Obstacle[
       ]
     : [];
 
-const inItsWords = (obstacle: Obstacle, managed: readonly string[]): Obstacle =>
+export const inItsWords = (obstacle: Obstacle, managed: readonly string[]): Obstacle =>
   obstacle.node !== undefined && managed.includes(obstacle.node) && obstacle.remedy.includes('ALTER SYSTEM')
     ? { ...obstacle, remedy: `By patronictl edit-config, not as written here: ${obstacle.remedy}` }
     : obstacle;

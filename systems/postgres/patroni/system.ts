@@ -7,6 +7,7 @@ import type {
 } from '../../../core/index.js';
 import type { SystemDependencies } from '../../../core/ports/data-system.js';
 import type { GrowthFacet } from '../../../core/ports/growth.js';
+import { createStandbyStart } from '../migration/standby/standby-start.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
 import { createPatroniClient } from './client.js';
 import { readPatroni } from './facts.js';
@@ -14,6 +15,7 @@ import { growthUnderPatroni } from './growth.js';
 import { createMaintenance } from './maintenance.js';
 import { migrationUnderPatroni } from './migration.js';
 import { viewUnderPatroni } from './observe.js';
+import { patroniAsManager } from './standby-start.js';
 import { storageUnderPatroni } from './storage.js';
 import { createPatroniSwitchover } from './switchover.js';
 
@@ -49,6 +51,14 @@ export function withPatroni(
   const by = (cluster: ClusterSpec) => (isManaged(cluster) ? managed : own.switchover);
   const growth = growthUnderPatroni({ ...deps, sessions, launch, client });
   const grows = (cluster: ClusterSpec) => (isManaged(cluster) ? growth : own.growth);
+  const migration = migrationUnderPatroni(own.migration, { client, sessions });
+  const anyGrowth: GrowthFacet = {
+    inspect: (cluster, ...input) => grows(cluster).inspect(cluster, ...input),
+    retire: (cluster, ...input) => grows(cluster).retire(cluster, ...input),
+    fill: (cluster, ...input) => grows(cluster).fill(cluster, ...input),
+    start: (cluster, ...input) => grows(cluster).start(cluster, ...input),
+    admit: (cluster, ...input) => grows(cluster).admit(cluster, ...input),
+  };
   return {
     ...own,
     launch,
@@ -61,15 +71,13 @@ export function withPatroni(
     // Patroni starts the nodes that it manages as what they have to be.
     startAsReplica: (cluster, ...input) =>
       isManaged(cluster) ? Promise.resolve() : own.startAsReplica(cluster, ...input),
-    migration: migrationUnderPatroni(own.migration, { client, sessions }),
+    migration,
+    standbyStart: createStandbyStart({
+      ...{ ...deps, sessions, launch, migration, growth: anyGrowth },
+      manager: patroniAsManager({ client, sessions }),
+    }),
     storage: storageUnderPatroni({ client, sessions, host: deps.host }),
-    growth: {
-      inspect: (cluster, ...input) => grows(cluster).inspect(cluster, ...input),
-      retire: (cluster, ...input) => grows(cluster).retire(cluster, ...input),
-      fill: (cluster, ...input) => grows(cluster).fill(cluster, ...input),
-      start: (cluster, ...input) => grows(cluster).start(cluster, ...input),
-      admit: (cluster, ...input) => grows(cluster).admit(cluster, ...input),
-    },
+    growth: anyGrowth,
     switchover: {
       kind: 'fence',
       look: (cluster, ...input) => by(cluster).look(cluster, ...input),

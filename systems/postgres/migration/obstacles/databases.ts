@@ -38,16 +38,23 @@ export async function missingDatabase(
   return undefined;
 }
 
+const others = `SELECT datname FROM pg_database
+  WHERE datallowconn AND NOT datistemplate AND datname <> current_database() ORDER BY 1`;
+
+/** Those that stay behind, with something of the user's in them. */
+export async function usedDatabases(sessions: Sessions, look: Look): Promise<string[]> {
+  const used: string[] = [];
+  for (const name of await namesOf(look, others))
+    if (await hasUserObjects(sessions, look, name)) used.push(name);
+  return used;
+}
+
 /** Only one database is migrated; others would stay behind on a side that nobody can write to any more. */
 export function otherDatabases(sessions: Sessions, look: Look): Question {
   return {
     what: 'what is in its other databases',
     async ask() {
-      const names = await namesOf(
-        look,
-        `SELECT datname FROM pg_database
-          WHERE datallowconn AND NOT datistemplate AND datname <> current_database() ORDER BY 1`,
-      );
+      const names = await namesOf(look, others);
       const found: Obstacle[] = [];
       const used: string[] = [];
       for (const name of names) {

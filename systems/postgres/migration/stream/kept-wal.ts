@@ -11,8 +11,8 @@ import { openHolder, releaseHeld } from '../held-snapshot.js';
  */
 export type RoomForWal = (sender: Server, ctx: EffectContext) => Promise<number | undefined>;
 
-/** Fact on the sender: it has dropped the slot of that direction. */
-const droppedFact = (direction: Direction): string => `dropped/${direction}`;
+/** Fact on the sender: it has dropped the slot `rollgate_<name>`. */
+const droppedFact = (name: string): string => `dropped/${name}`;
 
 interface Dropped {
   /** Bytes. */
@@ -26,7 +26,7 @@ interface Dropped {
 const lookEvery = 2;
 
 /**
- * Have the sender itself drop the slot of a direction before its disk is full: a session of ours looks after it there and
+ * Have the sender itself drop the slot of a direction, or of a standby of ours, before its disk is full: a session of ours looks after it there and
  * goes on when every process of ours is gone, until the slot is. Idempotent; a server that was restarted is to be told again.
  * The slot that a fence has left behind is bounded alike.
  *
@@ -34,11 +34,15 @@ const lookEvery = 2;
  * more comes that must be kept. The configuration is read from its files, because a session that is busy does not
  * learn of a new one. https://www.postgresql.org/docs/18/logicaldecoding-explanation.html#LOGICALDECODING-REPLICATION-SLOTS
  */
-export async function boundKeptWal(sender: Server, direction: Direction, most: number): Promise<void> {
-  const slot = escapeLiteral(streamName(direction));
-  const holder = `wal-${direction}`;
+export async function boundKeptWal(
+  sender: Server,
+  name: Direction | `standby_${number}`,
+  most: number,
+): Promise<void> {
+  const slot = escapeLiteral(`rollgate_${name}`);
+  const holder = `wal-${name}`;
   await releaseHeld(sender, holder);
-  await sender.on((client) => dropFacts(client, [droppedFact(direction)]));
+  await sender.on((client) => dropFacts(client, [droppedFact(name)]));
   const { client, end } = await openHolder(sender, holder);
   const text = `DO $watch$
     DECLARE seen record;
@@ -61,7 +65,7 @@ export async function boundKeptWal(sender: Server, direction: Direction, most: n
               PERFORM pg_sleep(0.01);
             END LOOP;
             PERFORM pg_drop_replication_slot(${slot});
-            INSERT INTO ${factTable} (name, value) VALUES (${escapeLiteral(droppedFact(direction))},
+            INSERT INTO ${factTable} (name, value) VALUES (${escapeLiteral(droppedFact(name))},
               jsonb_build_object('kept', seen.kept, 'most', ${Math.floor(most)}, 'at', clock_timestamp()));
             RAISE LOG 'rollgate dropped the replication slot %, for which % bytes of WAL were kept', ${slot}, seen.kept;
           EXCEPTION WHEN object_in_use OR undefined_object THEN NULL;

@@ -1,0 +1,166 @@
+import { listed, type Obstacle, type Pair } from '../../../../core/index.js';
+import {
+  configurationObstacles,
+  configurationOf,
+  hostRulesOf,
+  settingsAtRest,
+} from '../../growth/configuration.js';
+import { lookAtDisks } from '../../growth/directory.js';
+import { hostRuleObstacles } from '../../growth/host-rules.js';
+import { loginObstacles } from '../../growth/login.js';
+import { isBelow, linesOf, machineOf, outputOf, wordsOf } from '../../growth/machine.js';
+import type { Member, Settings } from '../../growth/members.js';
+import {
+  obstacleOf,
+  placeObstacles,
+  requireOutlasting,
+  sizesOf,
+  softwareObstacles,
+} from '../../growth/needs.js';
+import { formatConninfo, parseConninfo } from '../../server/conninfo.js';
+import { runScript } from '../../server/job.js';
+import { columnOf } from '../../server/query.js';
+import { subscriptionConninfo } from '../stream/subscription.js';
+import { hostRulesOfSource } from './new-data.js';
+import type { Site, StandbyDependencies } from './site.js';
+
+/** Try on a machine of the destination what the run will need there. What could not be learned is an obstacle. */
+export async function machineObstacles(
+  deps: StandbyDependencies,
+  pair: Pair,
+  primary: Member,
+  site: Site,
+): Promise<Obstacle[]> {
+  const { machine, later, login } = site;
+  const { id, host, spec, ctx } = machine;
+  const { destination } = pair;
+  const source = machineOf(deps.host(primary.spec), primary.spec, ctx);
+  const tries = [
+    async () => {
+      await requireOutlasting(machine);
+      return (await host.obstacles?.(spec, deps.launch(destination, id), destination.artifacts, ctx)) ?? [];
+    },
+    async () =>
+      placeObstacles(
+        machine,
+        (await lookAtDisks(machine, primary.tablespaces)).places,
+        await sizesOf(primary),
+      ),
+    () => softwareObstacles(machine, source, primary, { bin: later, settings: primary.settings }),
+    () => extensionObstacles(primary, site),
+    () => loginObstacles(deps.sessions, machine, login, [primary]),
+    () => subscriberObstacles(deps, primary, site),
+    () => settingObstacles(pair, primary, site),
+  ];
+  const found: Obstacle[] = [];
+  for (const one of tries) found.push(...(await one().catch((error: unknown) => [obstacleOf(error, id)])));
+  return found;
+}
+
+/** Those of other databases `pg_upgrade --check` finds, as soon as there is a standby. */
+async function extensionObstacles(
+  primary: Member,
+  { machine, former, later, version }: Site,
+): Promise<Obstacle[]> {
+  const names = await primary.on((client) =>
+    columnOf<string>(client, 'SELECT extname::text FROM pg_extension ORDER BY 1'),
+  );
+  const script = `share=$("$1/pg_config" --sharedir) || exit; shift
+    for name; do [ -e "$share/extension/$name.control" ] || echo "$name"; done`;
+  const found: Obstacle[] = [];
+  for (const [bin, of] of [
+    [former, primary.settings['server_version'] ?? ''],
+    [later, version],
+  ] as const) {
+    const missing = linesOf(
+      await outputOf(machine, 'list its extensions', { script, args: [bin, ...names] }),
+    );
+    if (missing.length === 0) continue;
+    found.push({
+      ...{ code: 'PG_EXTENSION_MISSING', node: machine.id },
+      message: `the machine of ${machine.id} lacks extensions of the source for PostgreSQL ${parseInt(of, 10)}: ${listed(missing)}`,
+      remedy: 'Install their packages there, for both versions; or drop them on the source.',
+    });
+  }
+  return found;
+}
+
+/** Its server will log in on the source as rollgate does. */
+async function subscriberObstacles(
+  { sessions }: StandbyDependencies,
+  primary: Member,
+  { machine, later }: Site,
+): Promise<Obstacle[]> {
+  const { id, host, spec, ctx } = machine;
+  const options = new Map(parseConninfo(await subscriptionConninfo(sessions, primary.cluster, primary.node)));
+  const env = { PGPASSWORD: options.get('password') ?? '' };
+  options.delete('password');
+  const args = [`${later}/psql`, '-XwAt', '-c', 'SELECT', '-d', formatConninfo(options)];
+  const { code, stderr } = await runScript(host, spec, { script: '"$@"', args, env }, ctx);
+  if (code === 0) return [];
+  return [
+    {
+      ...{ code: 'REPLICATION_LOGIN', node: primary.node },
+      message: `${id} could not subscribe to ${primary.node}: its log-in as ${options.get('user') ?? ''} fails: ${wordsOf(stderr)}`,
+      remedy: `Let ${options.get('user') ?? ''} into the database ${options.get('dbname') ?? ''} from each machine of both clusters, in pg_hba.conf of each node; with settings.tls, its files lie under the same paths there.`,
+    },
+  ];
+}
+
+/** Whether its server would start, serve at its address, and let in whom it must. A manager's settings are its own to try. */
+async function settingObstacles({ destination }: Pair, primary: Member, site: Site): Promise<Obstacle[]> {
+  const { machine, later, login, ownFile, managed } = site;
+  const { id, host, spec, dataDir, ctx } = machine;
+  const replicator = login.conninfo.get('user') ?? '';
+  const { config_file: theirs = '', data_directory: theirData = '', ssl } = primary.settings;
+  if (managed) {
+    const rules =
+      managed.hostRules === undefined
+        ? { text: await hostRulesOfSource(primary), place: `pg_hba.conf of ${primary.node}, which is copied` }
+        : { text: managed.hostRules, place: `postgresql.pg_hba of Patroni on the machine of ${id}` };
+    return hostRuleObstacles(destination, primary, spec, { ...rules, replicator, hasTls: ssl === 'on' });
+  }
+  if (ownFile === undefined && !isBelow(theirData, theirs)) {
+    return [
+      {
+        ...{ code: 'PG_JOINER_SETTINGS', node: id },
+        message: `${id} would have no configuration: its service names none, and ${theirs} of ${primary.node} is not copied with the data`,
+        remedy: `Let the service of ${id} start its server with a config_file of its own, as those of pg_createcluster do.`,
+      },
+    ];
+  }
+  const found = { bin: later, own: dataDir, next: await host.nextStart?.(spec, ctx) };
+  const configuration = await configurationOf(machine, primary, found);
+  const rules = await hostRulesOf(machine, primary, configuration, dataDir);
+  const own = ownFile === undefined ? {} : await settingsAtRest(machine, later, ownFile, '', ownSettings);
+  return [
+    ...(await configurationObstacles(destination, machine, primary, configuration, found)),
+    ...(await hostRuleObstacles(destination, primary, spec, { ...rules, replicator })),
+    ...ownSettingObstacles(id, `${ownFile ?? ''} on the machine of ${id}`, own, primary),
+  ];
+}
+
+const ownSettings = ['synchronous_standby_names', 'archive_mode', 'archive_command'];
+
+/** Of settings that people have written for the destination, in `place`. */
+export function ownSettingObstacles(node: string, place: string, own: Settings, primary: Member): Obstacle[] {
+  const { synchronous_standby_names: rule = '', archive_mode: mode = 'off', archive_command: command } = own;
+  const found: Obstacle[] = [];
+  if (rule !== '') {
+    found.push({
+      ...{ code: 'PG_JOINER_SETTINGS', node },
+      message: `${node} would start with synchronous_standby_names = '${rule}', and its replicas are made last: no commit would end`,
+      remedy: `Take it out of ${place}: where the source's commits wait for a replica, the acceptance sets it.`,
+    });
+  }
+  const isTheirs =
+    primary.settings['archive_mode'] !== 'off' && command === primary.settings['archive_command'];
+  if (!['off', 'false'].includes(mode) && isTheirs) {
+    found.push({
+      ...{ code: 'PG_SAME_ARCHIVE', node, acceptAs: 'same-archive' },
+      message: `${node} would archive its log by the command of ${primary.node}; the files of two clusters have the same names, and would spoil that archive`,
+      remedy: `Give it an archive of its own in ${place}; or accept same-archive when that command leads to another one there.`,
+    });
+  }
+  return found;
+}

@@ -1,0 +1,66 @@
+import { RollgateError } from '../../../../core/index.js';
+import type { StandbyStart } from '../../../../core/ports/standby-start.js';
+import { noteBefore } from '../../growth/before.js';
+import { askPrimary, without } from '../../growth/members.js';
+import { ruleOf } from '../../growth/rule.js';
+import { machinesOf, type StandbyDependencies } from './site.js';
+import { endStandbySlots } from './slots.js';
+import { install } from './upgrade.js';
+import { wipe } from './wipe.js';
+import { notesOf, unmark } from './work.js';
+
+/** They are made as a growth makes them, one after the other. */
+export const createAddReplicas =
+  (deps: StandbyDependencies): StandbyStart['addReplicas'] =>
+  async (pair, { maxRate }, ctx) => {
+    const { growth, sessions } = deps;
+    const { destination } = pair;
+    const machines = machinesOf(deps, destination, ctx);
+    const noted = await Promise.all(
+      machines.map(async (machine) => ({ machine, ...(await notesOf(machine)) })),
+    );
+    const joining = noted.filter((n) => n.promoted === undefined);
+    await wipe(
+      deps,
+      pair,
+      joining.filter((n) => n.identity === undefined).map((n) => n.machine),
+    );
+    await endStandbySlots(deps, pair, ctx);
+
+    const { identity } = await askPrimary(sessions, destination);
+    for (const [at, { machine, identity: begun }] of joining.entries()) {
+      const { id: node } = machine;
+      const cluster = without(destination, ...joining.slice(at + 1).map((n) => n.machine.id));
+      const version = await install(deps, pair, machine);
+      if (begun === undefined) {
+        const members = without(cluster, node).nodes.map((n) => n.id);
+        const wanted = { members, add: [node], rebuild: [], begun: [], version, synchronous: false };
+        // What can be accepted by name has been asked of these machines for the plan.
+        const wrong = (await growth.inspect(cluster, wanted, ctx)).obstacles.find(
+          (o) => o.acceptAs === undefined,
+        );
+        if (wrong) throw new RollgateError('SYSTEM_REFUSED', wrong.message, `${wrong.remedy} Then retry.`);
+        await notesOf(machine, 'identity', identity);
+      }
+      const joiner = { node, maxRate, before: noteBefore({ added: [node], becomesSynchronous: false }) };
+      await growth.fill(cluster, joiner, ctx);
+      await growth.start(cluster, joiner, ctx);
+    }
+    const commits = ruleOf(await askPrimary(sessions, pair.source)) ? 'synchronous' : 'asynchronous';
+    for (const machine of machines) await notesOf(machine, 'whole', commits);
+  };
+
+/** Commits have waited for the source until now, which a rule of their own would not have allowed. */
+export const createAccept =
+  (deps: StandbyDependencies): StandbyStart['accept'] =>
+  async (pair, options, ctx) => {
+    const { destination } = pair;
+    await deps.migration.accept(pair, options, ctx);
+    const machines = machinesOf(deps, destination, ctx);
+    const notes = await Promise.all(machines.map((machine) => notesOf(machine)));
+    if (notes.every((n) => n.whole === 'synchronous')) {
+      const before = noteBefore({ added: [], becomesSynchronous: true });
+      for (const { id } of machines) await deps.growth.admit(destination, { node: id, before }, ctx);
+    }
+    for (const machine of machines) await unmark(machine);
+  };

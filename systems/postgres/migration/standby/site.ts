@@ -1,0 +1,145 @@
+import { dirname } from 'node:path';
+import type { ClusterSpec, EffectContext, MigrationFacet, Obstacle, Pair } from '../../../../core/index.js';
+import { listed, RollgateError } from '../../../../core/index.js';
+import { compareVersions } from '../../../../core/plan/version-path.js';
+import type { GrowthFacet } from '../../../../core/ports/growth.js';
+import { fileNamedBy } from '../../growth/configuration.js';
+import { joinerOf } from '../../growth/growth.js';
+import type { GrowthDependencies } from '../../growth/joiner.js';
+import type { Login } from '../../growth/login.js';
+import { isBelow, type Machine } from '../../growth/machine.js';
+import type { Member } from '../../growth/members.js';
+import { programsIn, usualPlaces } from '../../growth/needs.js';
+import type { Conninfo } from '../../server/conninfo.js';
+import { isManaged, settingsOf } from '../../server/sessions.js';
+
+/** What the manager of a node that has no data yet will do with it. It holds passwords: never log or return it. */
+export interface Managed {
+  /** Where it looks for the server's programs. */
+  readonly places: readonly string[];
+  /** Its log-in for replication. */
+  readonly conninfo: Conninfo;
+  /** The rules that it writes; `undefined`: it leaves the file as it is. */
+  readonly hostRules: string | undefined;
+  /** Whether it keeps the server's configuration outside of the data directory. */
+  readonly hasFilesElsewhere: boolean;
+}
+
+/** What a start from a standby needs of Patroni, where that manages a side. */
+export interface Manager {
+  /** @throws SYSTEM_REFUSED when the service of the node does not show that */
+  given(machine: Machine): Promise<Managed>;
+  /** Whether it would make a cluster of these nodes, of the data that it finds on one of them. */
+  obstacles(pair: Pair, primary: Member, machines: readonly Machine[]): Promise<Obstacle[]>;
+  /** With the remedy as it is under the manager. */
+  inItsWords(pair: Pair, obstacle: Obstacle): Obstacle;
+  /** Have it leave slots alone, or no more. */
+  spare(
+    cluster: ClusterSpec,
+    type: 'logical' | 'physical',
+    names: readonly string[],
+    wanted: boolean,
+  ): Promise<void>;
+  /** Have its store forget the cluster of that system identifier, none of whose members runs. Idempotent. */
+  forget(machine: Machine, identity: string): Promise<void>;
+}
+
+export interface StandbyDependencies extends GrowthDependencies {
+  readonly migration: MigrationFacet;
+  readonly growth: GrowthFacet;
+  readonly manager: Manager;
+}
+
+export const machinesOf = (deps: StandbyDependencies, cluster: ClusterSpec, ctx: EffectContext): Machine[] =>
+  cluster.nodes.map(({ id }) => joinerOf(deps, cluster, id, ctx));
+
+/** A machine of the destination, and what is found there. `inspect` tries what the effects use. */
+export interface Site {
+  readonly machine: Machine;
+  /** What its service runs. */
+  readonly version: string;
+  /** The directories of the programs of the source's version, and of that one. */
+  readonly former: string;
+  readonly later: string;
+  /** For replication, on the source. */
+  readonly login: Login;
+  /** Its own postgresql.conf outside of the data directory, where no manager writes that. */
+  readonly ownFile: string | undefined;
+  readonly managed: Managed | undefined;
+}
+
+/** What is installed for the node; a local one that has nothing yet gets the latest of its artifacts. */
+export async function versionOf(
+  cluster: ClusterSpec,
+  { host, spec, ctx }: Machine,
+): Promise<string | undefined> {
+  const declared = host.startsAsBefore ? [] : Object.keys(cluster.artifacts).sort(compareVersions);
+  return (await host.installed(spec, ctx)) ?? declared.at(-1);
+}
+
+export async function lookAtSite(
+  { secrets, manager }: StandbyDependencies,
+  { source, destination }: Pair,
+  primary: Member,
+  machine: Machine,
+): Promise<Site | Obstacle> {
+  const { id, host, spec, dataDir, ctx } = machine;
+  const lacking = (what: string, remedy: string): Obstacle => ({
+    ...{ code: 'PG_JOINER_SOFTWARE', node: id, remedy },
+    message: `the machine of ${id} lacks ${what}`,
+  });
+  const version = await versionOf(destination, machine);
+  if (version === undefined)
+    return lacking(
+      'the software that its host names',
+      `Install the new version there; for a local host, declare it in artifacts of ${destination.name}.`,
+    );
+  const next = await host.nextStart?.(spec, ctx);
+  const managed = isManaged(destination) ? await manager.given(machine) : undefined;
+  const declared = (major: number): string[] =>
+    [destination, source].flatMap(({ artifacts }) =>
+      Object.entries(artifacts).flatMap(([of, { path }]) =>
+        parseInt(of, 10) === major && path !== undefined ? [`${path}/bin`] : [],
+      ),
+    );
+  const [from, to] = [parseInt(primary.settings['server_version'] ?? '', 10), parseInt(version, 10)];
+  const places = {
+    former: [...declared(from), primary.bin, ...usualPlaces(from)],
+    later: managed?.places ?? [
+      ...declared(to),
+      ...(next?.command.slice(0, 1).map((word) => dirname(word)) ?? []),
+      ...usualPlaces(to),
+    ],
+  };
+  const former = await programsIn(machine, from, places.former, ['pg_controldata', 'pg_ctl']);
+  const later = await programsIn(machine, to, places.later, ['initdb', 'pg_upgrade']);
+  if (former === undefined || later === undefined) {
+    const [major, looked] = former === undefined ? [from, places.former] : [to, places.later];
+    return lacking(
+      `the programs of PostgreSQL ${major}; looked in: ${listed([...new Set(looked)])}`,
+      `Install server and client of ${from} and of ${to} there, each with the extensions of ${source.name}${managed ? `; bin_dir of its Patroni is that of ${to}` : ''}. ${from} needs no data directory, and no service.`,
+    );
+  }
+  const settings = settingsOf(destination);
+  const { user, password } = settings.replication ?? settings;
+  const own = {
+    user,
+    ...(password !== undefined && { password: await secrets.resolve(password) }),
+    // The worker's certificates are not on that machine.
+    ...(settingsOf(source).tls && { sslmode: 'require' }),
+  };
+  const conninfo = managed?.conninfo ?? new Map(Object.entries(own));
+  const named = managed ? undefined : fileNamedBy(next);
+  return {
+    ...{ machine, version, former, later, managed },
+    login: { bin: former, conninfo, env: next?.env ?? {} },
+    ownFile: named !== undefined && !isBelow(dataDir, named) ? named : undefined,
+  };
+}
+
+/** @throws SYSTEM_REFUSED with what the plan would have refused */
+export async function siteOf(...input: Parameters<typeof lookAtSite>): Promise<Site> {
+  const site = await lookAtSite(...input);
+  if ('code' in site) throw new RollgateError('SYSTEM_REFUSED', site.message, site.remedy);
+  return site;
+}

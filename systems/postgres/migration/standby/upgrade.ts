@@ -1,0 +1,207 @@
+import { escapeIdentifier, escapeLiteral } from 'pg';
+import { z } from 'zod';
+import type { EffectContext, Pair, Position } from '../../../../core/index.js';
+import { messageOf, RollgateError } from '../../../../core/index.js';
+import type { StandbyStart } from '../../../../core/ports/standby-start.js';
+import { program } from '../../../../machines/program.js';
+import { waitUntil } from '../../../wait.js';
+import { joinerOf } from '../../growth/growth.js';
+import { linesOf, type Machine } from '../../growth/machine.js';
+import { askPrimary, type Member } from '../../growth/members.js';
+import { bookkeeping, guardPass, ourPublications, ourSlots, streamName } from '../../server/objects.js';
+import { primaryIfThere, primaryOf } from '../../server/primary.js';
+import { transaction } from '../../server/query.js';
+import { isManaged, settingsOf } from '../../server/sessions.js';
+import { dropFacts, makeBookkeeping, readFact, writeFact } from '../bookkeeping.js';
+import { standbyRoles } from '../cutover/clients.js';
+import { loginsFact } from '../cutover/side-state.js';
+import { createDdlGuard } from '../ddl-guard.js';
+import { restart, withSlotSnapshot } from '../export.js';
+import { usedDatabases } from '../obstacles/databases.js';
+import { withLook } from '../obstacles/look.js';
+import { roomForWal } from '../obstacles/server.js';
+import { unforce } from '../row-security.js';
+import { boundKeptWal } from '../stream/kept-wal.js';
+import { dropSlot, makePublication, readSlot } from '../stream/publication.js';
+import { rememberSuperusers } from '../superusers.js';
+import { catchUp } from './follow.js';
+import { newDataOf, unknownSettings } from './new-data.js';
+import { siteOf, type StandbyDependencies, versionOf } from './site.js';
+import { dropSlots, slotFor } from './slots.js';
+import { notesOf, onCopy } from './work.js';
+
+const promote = program(import.meta.url, './promote.sh');
+const upgrade = program(import.meta.url, './upgrade.sh');
+
+/** Fact on the source: the position of its slot, at which a standby leaves it. */
+const leavesFact = 'standby-leaves-at';
+
+/** How long a slot waits for open write transactions, ms. */
+const slotMs = 60_000;
+
+export const createPromote =
+  (deps: StandbyDependencies): StandbyStart['promote'] =>
+  async (pair, node, ctx) => {
+    const { source, destination } = pair;
+    const machine = joinerOf(deps, destination, node, ctx);
+    const primary = await askPrimary(deps.sessions, source);
+    const { position: begun } = await notesOf(machine, 'attempted', 'yes');
+    if (begun === undefined) {
+      // It is stopped before there is a slot: who has replayed past that cannot go back.
+      await catchUp(deps, pair, await siteOf(deps, pair, primary, machine), 'stops');
+      await makeSlot(deps, pair, ctx);
+    }
+    const position = await leavesAt(deps, pair);
+    if (begun !== undefined && begun !== position.text) throw restart(primary.node);
+    const others = await withLook(deps.sessions, 'source', source, (look) =>
+      usedDatabases(deps.sessions, look),
+    );
+    await onCopy(machine, `promote its standby at ${position.text}`, promote, {
+      args: [position.text],
+      env: { FORGET: forgetting(settingsOf(source).database, others) },
+    });
+    await dropSlots(deps, source, [slotFor(destination, node)], ctx);
+    return position;
+  };
+
+/** The publication first: what was written before there was one cannot be decoded. */
+async function makeSlot(
+  { sessions, host }: StandbyDependencies,
+  { source }: Pair,
+  ctx: EffectContext,
+): Promise<void> {
+  const primary = await primaryOf(sessions, source);
+  const slot = streamName('forward');
+  await makePublication(sessions, source, 'forward', ctx);
+  await primary.on(async (client) => {
+    await dropFacts(client, [leavesFact]);
+    await dropSlot(client, slot, ctx);
+  });
+  // A recovery ends at the first record from its target on: the record of the position is one, also where nobody else writes.
+  await withSlotSnapshot(primary, slot, slotMs, ctx, ({ position }) =>
+    primary.on((client) => writeFact(client, leavesFact, position)),
+  );
+  const most = await roomForWal(host)(primary, ctx);
+  if (most !== undefined) await boundKeptWal(primary, 'forward', most);
+}
+
+/** @throws MIGRATION_RESTART when the source has not kept its changes from there on */
+async function leavesAt({ sessions }: StandbyDependencies, { source }: Pair): Promise<Position> {
+  const { node, on } = await primaryOf(sessions, source);
+  return on(async (client) => {
+    const position = await readFact<Position>(client, leavesFact);
+    const slot = await readSlot(client, streamName('forward'));
+    if (position && slot && !slot.lost) return position;
+    throw restart(node);
+  });
+}
+
+/**
+ * For psql on the copy: without what is ours, and without the databases that stay behind. Nobody keeps them current, and their
+ * clients would be let in with the cutover.
+ */
+const forgetting = (database: string, others: readonly string[]): string =>
+  [
+    ...others.flatMap((name) => [
+      `DROP DATABASE IF EXISTS ${escapeIdentifier(name)};`,
+      // Tools look for it.
+      ...(name === 'postgres' ? ['CREATE DATABASE postgres TEMPLATE template0;'] : []),
+    ]),
+    `\\connect -reuse-previous=on ${escapeIdentifier(`dbname='${database.replaceAll(/[\\']/g, '\\$&')}'`)}`,
+    `SET ${guardPass} = on;`,
+    `DROP PUBLICATION IF EXISTS ${ourPublications.join(', ')};`,
+    `DROP SCHEMA IF EXISTS ${bookkeeping} CASCADE;`,
+  ].join('\n');
+
+export const createUpgrade =
+  (deps: StandbyDependencies): StandbyStart['upgrade'] =>
+  async (pair, node, { jobs }, ctx) => {
+    const primary = await askPrimary(deps.sessions, pair.source);
+    const site = await siteOf(deps, pair, primary, joinerOf(deps, pair.destination, node, ctx));
+    const { args, env } = await newDataOf(primary, site);
+    const stay = await staying(primary, pair, site.login.conninfo.get('user'));
+    const others = `pg_roles WHERE rolcanlogin AND rolname NOT IN (${stay.map(escapeLiteral).join(', ')})`;
+    const said = await onCopy(site.machine, `upgrade its copy to ${site.version}`, upgrade, {
+      args,
+      env: {
+        ...{ ...env, JOBS: String(jobs) },
+        LOGINS: `SELECT coalesce(jsonb_agg(rolname), '[]') FROM ${others}`,
+        CLOSE: `BEGIN; SELECT format('ALTER ROLE %I NOLOGIN', rolname) FROM ${others} \\gexec\nCOMMIT;`,
+      },
+    });
+    return unknownSettings(node, site.version, linesOf(said));
+  };
+
+/** Who may log in on a destination that is closed: we, and whoever its replicas need. */
+async function staying(
+  primary: Member,
+  { destination }: Pair,
+  replicator: string | undefined,
+): Promise<string[]> {
+  const ofReplicas = await primary.on((client) => standbyRoles(client, destination));
+  return [settingsOf(destination).user, ...(replicator === undefined ? [] : [replicator]), ...ofReplicas];
+}
+
+/** A local node runs what rollgate has installed for it. */
+export async function install(
+  deps: StandbyDependencies,
+  { destination }: Pair,
+  machine: Machine,
+): Promise<string> {
+  const { id, host, spec, ctx } = machine;
+  const version = (await versionOf(destination, machine)) ?? '';
+  if ((await host.installed(spec, ctx)) === undefined)
+    await host.install(spec, version, destination.artifacts[version], deps.launch(destination, id), ctx);
+  return version;
+}
+
+/** Patroni starts a server as a standby, and promotes it in one of its next rounds. */
+const servesMs = 120_000;
+
+export const createStart =
+  (deps: StandbyDependencies): StandbyStart['start'] =>
+  async (pair, node, ctx) => {
+    const { sessions, manager } = deps;
+    const { destination } = pair;
+    const machine = joinerOf(deps, destination, node, ctx);
+    const { host, spec } = machine;
+    const { data, logins = '' } = await notesOf(machine);
+    if (data !== 'ours')
+      throw new RollgateError(
+        'MIGRATION_RESTART',
+        `the data that was made on ${node} is gone`,
+        'The copy begins anew.',
+      );
+    await install(deps, pair, machine);
+    const launch = deps.launch(destination, node);
+    let why = '';
+    const serves = async (): Promise<boolean> => {
+      const primary = await primaryIfThere(sessions, destination);
+      if (!(primary instanceof RollgateError)) return true;
+      await host.start(spec, launch, ctx);
+      why = await sessions
+        .on(destination, node, () => Promise.resolve('it takes no writes'))
+        .catch(messageOf);
+      return false;
+    };
+    if (!(await waitUntil(serves, { timeoutMs: servesMs, pollMs: 200 }, ctx))) {
+      throw new RollgateError(
+        'HOST_START_FAILED',
+        `${node} was started, and does not serve within ${servesMs / 1000} s: ${why}`,
+        `See the log of ${node}, remove the cause and retry, or roll back.`,
+      );
+    }
+    if (isManaged(destination)) await manager.spare(destination, 'logical', ourSlots, true);
+    await makeBookkeeping(sessions, destination);
+    await (
+      await primaryOf(sessions, destination)
+    ).on((client) =>
+      transaction(client, async () => {
+        if ((await readFact(client, loginsFact)) !== undefined) return;
+        await writeFact(client, loginsFact, z.array(z.string()).parse(JSON.parse(logins)));
+        await unforce(client);
+      }),
+    );
+    await rememberSuperusers(sessions, destination);
+    await createDdlGuard(sessions).set(destination, ctx);
+  };

@@ -1,0 +1,106 @@
+import { type Pair, RollgateError } from '../../../../core/index.js';
+import type { StandbyStart } from '../../../../core/ports/standby-start.js';
+import { program } from '../../../../machines/program.js';
+import { discardCopy, endBackups, endWork } from '../../growth/directory.js';
+import type { Machine } from '../../growth/machine.js';
+import { isUnreachable, primaryIfThere } from '../../server/primary.js';
+import { isManaged } from '../../server/sessions.js';
+import { hasBookkeeping } from '../bookkeeping.js';
+import { readResidue } from '../closing-down.js';
+import { readSideState } from '../cutover/side-state.js';
+import { machinesOf, type StandbyDependencies } from './site.js';
+import { endStandbySlots } from './slots.js';
+import { markOf, type Notes, notesOf, onCopy, unmark } from './work.js';
+
+const script = program(import.meta.url, './wipe.sh');
+
+const stopMs = 120_000;
+
+/**
+ * Leave these machines without copy and data, and still marked. Idempotent.
+ * @throws SYSTEM_REFUSED before anything is stopped, when one has data that this migration has not made
+ */
+export async function wipe(
+  deps: StandbyDependencies,
+  pair: Pair,
+  machines: readonly Machine[],
+): Promise<void> {
+  const { destination } = pair;
+  const noted = await Promise.all(
+    machines.map(async (machine) => ({ machine, ...(await notesOf(machine)) })),
+  );
+  for (const { machine, data, mark } of noted) {
+    if (data !== 'others' && mark === markOf(pair)) continue;
+    throw new RollgateError(
+      'SYSTEM_REFUSED',
+      `${machine.dataDir} of ${machine.id} holds what this migration has not made`,
+      'Nothing was removed. Find out what it is and move it away, then retry.',
+    );
+  }
+  // The primary last: a replica would take its place.
+  const served = noted
+    .filter((n) => n.identity !== undefined)
+    .sort((a, b) => Number(a.promoted !== undefined) - Number(b.promoted !== undefined));
+  for (const { machine } of served) {
+    const { id, host, spec, ctx } = machine;
+    await host.stop(
+      spec,
+      deps.launch(destination, id),
+      { timeoutMs: stopMs, pollMs: 100, wholly: true },
+      ctx,
+    );
+    await (isManaged(destination) ? endBackups(machine) : discardCopy(machine).then(() => endWork(machine)));
+  }
+  const last = served.at(-1);
+  if (last?.identity !== undefined && isManaged(destination))
+    await deps.manager.forget(last.machine, last.identity);
+  for (const { machine } of noted) await onCopy(machine, 'remove its copy', script, { args: [markOf(pair)] });
+}
+
+/** The machines that this migration has marked, and the first error of those that could not be asked. */
+async function marked(pair: Pair, machines: readonly Machine[]) {
+  const seen = await Promise.allSettled(
+    machines.map(async (machine) => ({ machine, ...(await notesOf(machine)) })),
+  );
+  const found: (Notes & { machine: Machine })[] = seen.flatMap((one) =>
+    one.status === 'fulfilled' && one.value.mark === markOf(pair) ? [one.value] : [],
+  );
+  return { found, failure: seen.find((one) => one.status === 'rejected') };
+}
+
+/**
+ * The source comes first, whatever has become of the machines. Data that may have taken writes is removed only after it was seen
+ * closed, beside a source that is open: otherwise it may be all there is of them.
+ */
+export const createDiscard =
+  (deps: StandbyDependencies): StandbyStart['discard'] =>
+  async (pair, ctx) => {
+    const { sessions, migration } = deps;
+    const { found, failure } = await marked(pair, machinesOf(deps, pair.destination, ctx));
+    let mayGo = found.every((n) => n.whole === undefined) || found.some((n) => n.condemned !== undefined);
+    if (!mayGo && (await isClosed(deps, pair))) {
+      await migration.unfence(pair, 'forward', ctx);
+      for (const { machine } of found) await notesOf(machine, 'condemned', 'yes');
+      mayGo = true;
+    }
+    if (!((await primaryIfThere(sessions, pair.source)) instanceof RollgateError))
+      await endStandbySlots(deps, pair, ctx);
+    await migration.discard(pair, ctx).catch(async (error: unknown) => {
+      // That a destination does not answer which is about to go is no matter.
+      if (!mayGo || !isUnreachable(error) || (await readResidue(sessions, pair.source)).length > 0)
+        throw error;
+    });
+    const machines = found.map((n) => n.machine);
+    // Otherwise it answers, and has been accepted.
+    if (mayGo) await wipe(deps, pair, machines);
+    for (const machine of machines) await unmark(machine);
+    if (failure) throw failure.reason;
+  };
+
+async function isClosed({ sessions }: StandbyDependencies, { destination }: Pair): Promise<boolean> {
+  const primary = await primaryIfThere(sessions, destination);
+  if (primary instanceof RollgateError) return false;
+  return primary.on(
+    async (client) => (await hasBookkeeping(client)) && !(await readSideState(client, 'destination')).open,
+  );
+}

@@ -1,0 +1,97 @@
+import { type Pair, RollgateError } from '../../../../core/index.js';
+import { program } from '../../../../machines/program.js';
+import { failedOn, linesOf, type Machine, outputOf, wordsOf } from '../../growth/machine.js';
+import { runJob } from '../../server/job.js';
+
+const work = program(import.meta.url, './work.sh');
+const look = program(import.meta.url, './look.sh');
+const claim = program(import.meta.url, './claim.sh');
+
+/** What a machine of the destination has noted beside its data directory. */
+export interface Notes {
+  /** Whose the data in that directory is. */
+  readonly data: 'none' | 'ours' | 'others';
+  /** The migration that has found the machine without data. */
+  readonly mark?: string;
+  /** It has a whole copy of the source. */
+  readonly copied?: string;
+  /** A standby was to be promoted there. It outlasts the copy. */
+  readonly attempted?: string;
+  /** Where that copy leaves the source: it is spent on one attempt from then on. */
+  readonly position?: string;
+  readonly promoted?: string;
+  /** The system identifier of the destination. */
+  readonly identity?: string;
+  /** JSON: the roles that were closed on the copy. */
+  readonly logins?: string;
+  /** The destination may have taken writes since. The value: how the source has committed. */
+  readonly whole?: 'synchronous' | 'asynchronous';
+  /** It was seen closed afterwards, and the source open for good. */
+  readonly condemned?: string;
+}
+
+export const markOf = ({ source, destination }: Pair): string => `${source.name} to ${destination.name}`;
+
+/** @param note is written first, if the machine is marked */
+export async function notesOf(
+  machine: Machine,
+  ...note: [] | [name: 'attempted' | 'identity' | 'whole' | 'condemned', value: string]
+): Promise<Notes> {
+  if (note.length > 0) await machine.host.claim(machine.spec, machine.ctx);
+  const said = await outputOf(machine, 'read its notes', { script: look, args: [machine.dataDir, ...note] });
+  const entries = linesOf(said).map((line) => /^(\S+) (.*)$/.exec(line)?.slice(1) ?? []);
+  return Object.fromEntries(entries) as Notes;
+}
+
+interface Claim {
+  readonly former: string;
+  readonly later: string;
+  readonly user: string;
+  readonly places: readonly string[];
+}
+
+/** @throws SYSTEM_REFUSED when it has data, or the mark of another migration */
+export async function markMachine(machine: Machine, pair: Pair, claimed: Claim): Promise<void> {
+  const { former, later, user, places } = claimed;
+  await machine.host.claim(machine.spec, machine.ctx);
+  const args = [machine.dataDir, markOf(pair), former, later, user, ...places];
+  await outputOf(machine, 'be taken for the destination', { script: claim, args });
+}
+
+/** Whatever is on the machine then is not ours any more. */
+export async function unmark(machine: Machine): Promise<void> {
+  await machine.host.claim(machine.spec, machine.ctx);
+  // The mark goes last, so that what is cut off is found again.
+  const script = `${work}\n[ ! -d "$work" ] || { find "$work" -mindepth 1 -maxdepth 1 ! -name mark -exec rm -rf {} + && rm -rf "$work"; }`;
+  await outputOf(machine, 'tidy up', { script, args: [machine.dataDir] });
+}
+
+/** The exit codes of `gives_up` in server.sh. */
+const [mayPass, spent] = [75, 76];
+
+/**
+ * Whatever works on the copy is a job in one place, so that it ends what worked on it before.
+ * @returns its output
+ * @throws MIGRATION_RESTART when the copy is of no more use; SYSTEM_UNREACHABLE when another try may do; SYSTEM_REFUSED
+ */
+export async function onCopy(
+  machine: Machine,
+  what: string,
+  script: string,
+  { args = [], env = {} }: { args?: readonly string[]; env?: Readonly<Record<string, string>> } = {},
+): Promise<string> {
+  const { id, host, spec, dataDir, ctx } = machine;
+  const asking = { script: `${work}\nprintf %s "$work/job"`, args: [dataDir] };
+  const directory = await outputOf(machine, `follow ${dataDir}`, asking);
+  const ended = await runJob(host, spec, { directory, script, args: [dataDir, ...args], env }, ctx);
+  if (ended.code === 0) return ended.stdout;
+  const seen = `the machine of ${id} could not ${what}: ${wordsOf(ended.stderr)}`;
+  if (ended.code === spent) throw new RollgateError('MIGRATION_RESTART', seen, 'The copy begins anew.');
+  // A shell gives 128 and more for a program that a signal has ended.
+  if (ended.code !== mayPass && ended.code < 128) throw failedOn(id, what, ended);
+  throw new RollgateError(
+    'SYSTEM_UNREACHABLE',
+    seen,
+    `See that the source runs and ${id} reaches it, and that its disk has room; the call is repeated by itself.`,
+  );
+}

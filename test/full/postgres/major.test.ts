@@ -1,0 +1,57 @@
+import { describe, expect, it } from 'vitest';
+import { failedWith, migrationIn, outcomeOf, type RunState, waitsFor } from '../../../core/index.js';
+import { sendShoppers, type Shoppers } from '../../../lab/postgres/shoppers.js';
+import { runMigrationScenario } from '../../../lab/scenario/migration.js';
+
+const versions = ['13.23', '14.23', '15.18', '16.14', '17.10'] as const;
+
+describe.each(['rows', 'standby'] as const)('R-MIG-1, R-PROOF-1: to 18, beginning with %s', (from) => {
+  it.each(versions)(
+    'from %s a shop moves over, back, over again and is accepted while its customers buy; both sides are equal each time',
+    async (version) => {
+      let shoppers: Shoppers | undefined;
+      let lost: readonly string[] | undefined;
+      const { state } = await runMigrationScenario({
+        sample: { version, from, nodes: 2, destinationNodes: 2 },
+        migration: { cutover: { approval: true }, observe: { for: '1s', acceptance: true } },
+        before: ({ cluster, pair: { source, destination } }) => {
+          const nodes = [source, destination].flatMap((side) =>
+            side.cluster.nodes.map((node) => side.connection(node.id)),
+          );
+          shoppers = sendShoppers(nodes, { count: 4, pauseMs: 20 });
+          return cluster;
+        },
+        during: async ({ until, handle }) => {
+          const waits = async (step: string): Promise<RunState> => {
+            const now = await until(`${step} waits`, (s) => waitsFor(s)?.step === step || !!failedWith(s));
+            expect(failedWith(now)).toBeUndefined();
+            return now;
+          };
+          const approve = async (step: string): Promise<void> => {
+            await handle.approve({ by: 'the test', planHash: (await waits(step)).plan?.hash, step });
+          };
+          await approve('cutover');
+          await waits('accept');
+          await handle.rollback({ by: 'the test' });
+          await approve('cutover/2');
+          await approve('accept');
+          await until('it has ended', (s) => s.status.kind === 'ended');
+          lost = await shoppers?.finish();
+        },
+      }).finally(() => shoppers?.leave());
+      const { switches = [], validations = [] } = migrationIn(state) ?? {};
+      const gapsMs = switches.map((s) => s.writeGapMs);
+      console.log(JSON.stringify({ version, from, confirmed: shoppers?.confirmed(), gapsMs }));
+      expect([outcomeOf(state), lost, state.writes?.lost]).toEqual(['completed', [], 0]);
+      expect(shoppers?.confirmed()).toBeGreaterThan(200);
+      expect(switches.map((s) => s.result)).toEqual(['done', 'done', 'done']);
+      // A row that came twice would be one too many: the comparison counts duplicates.
+      expect(validations.map((v) => [v.cut, v.mismatches])).toEqual(
+        [
+          ...(from === 'rows' ? ['at-export'] : []),
+          ...['before-cutover-1', 'cutover-1', 'cut-back-1', 'cutover-2'],
+        ].map((cut) => [cut, 0]),
+      );
+    },
+  );
+});

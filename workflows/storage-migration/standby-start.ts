@@ -1,0 +1,175 @@
+import { isCancellation, sleep } from '@temporalio/workflow';
+import { listed } from '../../core/errors.js';
+import type { IndexCheck } from '../../core/kinds/storage-migration/migration.js';
+import { cutoverCut } from '../../core/kinds/storage-migration/phases.js';
+import type { FromStandby } from '../../core/kinds/storage-migration/state.js';
+import { actLong, glance } from '../engine/activities.js';
+import { beside } from '../engine/beside.js';
+import { failStep, failureOf, now } from '../engine/failure.js';
+import { publish } from '../engine/publish.js';
+import { addEvent } from '../engine/record.js';
+import { interruptible } from '../engine/run.js';
+import { borrow } from '../engine/saga.js';
+import { awaitWindow } from '../engine/windows.js';
+import { awaitStream, compareAtCut } from './compare.js';
+import { beginAnew, startForward } from './copy.js';
+import { enter, type MigrationRun, partsOf, streamOf } from './migration-run.js';
+import { requireReplicas } from './move-writes.js';
+
+type Step = readonly [id: string, title: string, body: (run: MigrationRun) => Promise<void>];
+
+/** What comes next until B is whole, where it is made of a standby of A; `undefined`: what comes in every migration. */
+export function stepFromStandby(run: MigrationRun): Step | undefined {
+  const { spec, state } = partsOf(run);
+  if (spec.copy.from !== 'standby') return undefined;
+  if (state.phase === 'exporting') return ['export', 'Make standbys of the source', follow];
+  if (state.phase === 'bootstrapping') return ['bootstrap', 'Upgrade a standby', upgrade];
+  if (state.phase !== 'dual-writing') return undefined;
+  switch (standbyOf(run).reached) {
+    case 'following':
+    case 'upgraded':
+      return ['dual-write', 'Let the changes flow', dualWrite];
+    case 'flowing':
+      return ['indexes', 'Check the indexes', checkIndexes];
+    case 'checked':
+      return ['validate/first', 'Compare both copies for the first time', compare];
+    case 'compared':
+      return ['replicas', 'Make the replicas of the destination', addReplicas];
+  }
+}
+
+function standbyOf(run: MigrationRun): FromStandby {
+  const { standby } = partsOf(run).state;
+  if (!standby) failStep('INTERNAL', 'no standby has been made', 'Report this.');
+  return standby;
+}
+
+async function follow(run: MigrationRun): Promise<void> {
+  const { spec, state, pair, target } = partsOf(run);
+  borrow(run, streamOf('forward'));
+  const [node, untouched] = await whileCopying(run, () =>
+    actLong('followSource', `make standbys of ${pair.source.name}`, {
+      ...target,
+      maxRate: spec.copy.maxRate,
+    }),
+  );
+  if (node === undefined) failStep('INTERNAL', 'no node follows the source', 'Report this.');
+  state.standby = { node, untouched, reached: 'following', indexes: { checked: 0, rebuilt: 0 } };
+  addEvent(
+    run,
+    'migration',
+    `${node} follows ${pair.source.name}; ${untouched === undefined ? 'no standby is in reserve' : `so does ${untouched}, which stays untouched`}`,
+  );
+  enter(run, 'bootstrapping');
+}
+
+/** A keeps its changes from the promotion until they flow, so nothing is done in between that can be done later. */
+async function upgrade(run: MigrationRun): Promise<void> {
+  const { spec, target } = partsOf(run);
+  const standby = standbyOf(run);
+  const on = { ...target, node: standby.node };
+  try {
+    await interruptible(run, async () => {
+      const position = await actLong('promoteStandby', `promote ${on.node} at the position of a slot`, on);
+      addEvent(run, 'migration', `${on.node} has left the source at ${position.text}`);
+      const notes = await actLong('upgradeStandby', `upgrade the files of ${on.node}`, {
+        ...on,
+        jobs: spec.copy.streams,
+      });
+      for (const note of notes) addEvent(run, 'migration', note);
+      await actLong('startDestination', `start ${on.node}, closed to clients`, on);
+      count(run, await actLong('checkIndexes', 'check the indexes of keys', { ...target, of: 'keys' }));
+    });
+  } catch (error) {
+    beginAnew(run, error);
+  }
+  standby.reached = 'upgraded';
+  enter(run, 'dual-writing');
+}
+
+/** Each later step begins with this: B may have been stopped, and A may have failed over, while a person was waited for. */
+async function requireFlowing(run: MigrationRun): Promise<void> {
+  const { node } = standbyOf(run);
+  await actLong('startDestination', `see that ${node} runs`, { ...partsOf(run).target, node });
+  await startForward(run);
+}
+
+async function dualWrite(run: MigrationRun): Promise<void> {
+  await requireFlowing(run);
+  await interruptible(run, () => actLong('gatherStatistics', 'gather statistics', partsOf(run).target));
+  standbyOf(run).reached = 'flowing';
+}
+
+async function checkIndexes(run: MigrationRun): Promise<void> {
+  const { target } = partsOf(run);
+  await requireFlowing(run);
+  const others = () => actLong('checkIndexes', 'check all other indexes', { ...target, of: 'others' });
+  count(run, await interruptible(run, others));
+  standbyOf(run).reached = 'checked';
+}
+
+function count(run: MigrationRun, { checked, rebuilt, some }: IndexCheck): void {
+  const { indexes } = standbyOf(run);
+  indexes.checked += checked;
+  indexes.rebuilt += rebuilt;
+  if (rebuilt > 0) addEvent(run, 'migration', `${rebuilt} indexes were built anew: ${listed(some)}`);
+}
+
+/** Unless the replicas take so long that it has gone old, it is the comparison that allows the cutover as well. */
+async function compare(run: MigrationRun): Promise<void> {
+  const { state, pair } = partsOf(run);
+  await requireFlowing(run);
+  await awaitStream(run, 'forward');
+  await awaitWindow(run);
+  try {
+    await compareAtCut(run, cutoverCut(state), 'forward');
+  } catch (error) {
+    const { code, message } = failureOf(error);
+    if (code !== 'COPIES_DIFFER') throw error;
+    const { node, untouched } = standbyOf(run);
+    enter(run, 'exporting');
+    failStep(
+      code,
+      message,
+      `The rows are in the report, and ${node} is kept as it is: find out who wrote there. A retry removes that copy and begins anew ${untouched === undefined ? `with another one of ${pair.source.name}` : `from the standby on ${untouched}`}.`,
+    );
+  }
+  standbyOf(run).reached = 'compared';
+}
+
+async function addReplicas(run: MigrationRun): Promise<void> {
+  const { spec, pair, target } = partsOf(run);
+  await requireFlowing(run);
+  await whileCopying(run, () =>
+    actLong('addReplicas', `make the replicas of ${pair.destination.name}`, {
+      ...target,
+      maxRate: spec.copy.maxRate,
+    }),
+  );
+  await requireReplicas(run, 'forward');
+  enter(run, 'validating-cutover');
+}
+
+/** A rollback need not wait for a copy. */
+const whileCopying = <T>(run: MigrationRun, copy: () => Promise<T>): Promise<T> =>
+  beside(
+    () => showProgress(run),
+    () => interruptible(run, copy),
+  );
+
+/** Each pause is a fiftieth of the time passed at least, to keep the history short. */
+async function showProgress(run: MigrationRun): Promise<void> {
+  const { state, target } = partsOf(run);
+  const began = Date.parse(now());
+  for (;;) {
+    try {
+      await sleep(Math.max(10_000, (Date.parse(now()) - began) / 50));
+      state.backups = await glance('observeBackups', 'see how far the copies are', target);
+    } catch (error) {
+      // A side that does not answer is the copy's to report; here nothing old is shown for it.
+      state.backups = undefined;
+      if (isCancellation(error)) return;
+    }
+    publish(run.state);
+  }
+}
