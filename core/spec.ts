@@ -12,10 +12,11 @@ export type SettingsSchema = ZodType;
 const unitMs = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 const unitBytes = { B: 1, KiB: 1024, MiB: 1024 ** 2, GiB: 1024 ** 3 } as const;
 
+/** What a bare number lacks here is its unit, not quotes. */
+const withUnit = (pattern: RegExp, need: string) => z.string(need).regex(pattern, need);
+
 /** `500ms`, `30s`, `5m`, `2h`, `1d` → milliseconds. */
-export const Duration = z
-  .string()
-  .regex(/^\d+(\.\d+)?(ms|s|m|h|d)$/, 'a duration such as 500ms, 30s, 5m, 2h or 1d')
+export const Duration = withUnit(/^\d+(\.\d+)?(ms|s|m|h|d)$/, 'a duration such as 500ms, 30s, 5m, 2h or 1d')
   .transform((text) => {
     const match = /^([\d.]+)(ms|s|m|h|d)$/.exec(text);
     if (!match) throw new TypeError(`not a duration: ${text}`);
@@ -24,14 +25,14 @@ export const Duration = z
   .refine((ms) => ms <= 366 * unitMs.d, 'at most 366d');
 
 /** `0B`, `64KiB`, `16MiB`, `1GiB` → the number of bytes. */
-export const Size = z
-  .string()
-  .regex(/^\d+(\.\d+)?(B|KiB|MiB|GiB)$/, 'a size such as 0B, 64KiB, 16MiB or 1GiB')
-  .transform((text) => {
-    const match = /^([\d.]+)(B|KiB|MiB|GiB)$/.exec(text);
-    if (!match) throw new TypeError(`not a size: ${text}`);
-    return Math.round(Number(match[1]) * unitBytes[match[2] as keyof typeof unitBytes]);
-  });
+export const Size = withUnit(
+  /^\d+(\.\d+)?(B|KiB|MiB|GiB)$/,
+  'a size such as 0B, 64KiB, 16MiB or 1GiB',
+).transform((text) => {
+  const match = /^([\d.]+)(B|KiB|MiB|GiB)$/.exec(text);
+  if (!match) throw new TypeError(`not a size: ${text}`);
+  return Math.round(Number(match[1]) * unitBytes[match[2] as keyof typeof unitBytes]);
+});
 
 /** A name that is safe in workflow ids, file names and SQL identifiers made from it. */
 export const Name = z
@@ -129,6 +130,8 @@ export const ArtifactSpec = z
   });
 
 function isTimeZone(timeZone: string): boolean {
+  // Node takes some abbreviations, and not for what people mean: BST is Dhaka, AST is Alaska, EST has no summer time.
+  if (/^(?!UTC|GMT)[a-z]{3}$/i.test(timeZone)) return false;
   try {
     // An offset, which newer releases of Node take too, is an hour wrong for half of the year.
     return /^[A-Za-z]/.test(new Intl.DateTimeFormat('en', { timeZone }).resolvedOptions().timeZone);
@@ -139,11 +142,14 @@ function isTimeZone(timeZone: string): boolean {
 
 export const TimeZone = z
   .string()
-  .refine(isTimeZone, 'a time zone such as Europe/Berlin, America/New_York or UTC');
+  .refine(isTimeZone, 'a time zone by its place, such as Europe/Berlin or America/New_York, or UTC');
 
 const WallTime = z
   .string()
-  .regex(/^(([01]\d|2[0-3]):[0-5]\d(:[0-5]\d)?|24:00)$/, 'a time of day in quotes, such as "10:00"');
+  .regex(
+    /^(([01]\d|2[0-3]):[0-5]\d(:[0-5]\d)?|24:00)$/,
+    'a time of day with two digits each, such as "09:00"',
+  );
 
 const isDay = (day: string): boolean => {
   const time = Date.parse(day);

@@ -134,7 +134,10 @@ function unquoted(document: SourceDocument, path: Path, value: number | boolean,
 function needOf(issue: Issue): string {
   switch (issue.code) {
     case 'invalid_type':
-      return typeWords[issue.expected] ?? issue.expected;
+      // A schema may say itself what it needs: "a duration such as …".
+      return /^a \w+ such as /.test(issue.message)
+        ? issue.message
+        : (typeWords[issue.expected] ?? issue.expected);
     case 'invalid_value':
       return issue.values.length === 1
         ? `"${String(issue.values[0])}"`

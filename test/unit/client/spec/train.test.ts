@@ -75,6 +75,22 @@ describe('R-SPEC-2: the document ReleaseTrain', () => {
     expect(problems(eightLines, [])).toEqual([expect.stringMatching(/no Cluster document.*-f clusters\//)]);
   });
 
+  test('a number without its unit is not sent for quotes', () => {
+    expect(problems(`${eightLines.replace('24h', '24')}  upgrade: { maxLag: 64 }\n`, five)).toEqual([
+      expect.stringMatching(/soak: found the number 24; .* → write a duration such as/),
+      expect.stringMatching(/maxLag: found the number 64; .* → write a size such as/),
+    ]);
+  });
+
+  test('an hour of one digit, and abbreviations of time zones: Node takes BST for Dhaka', () => {
+    const of = (from: string, zone: string) =>
+      problems(`${eightLines}  ${windows(from, '12:00').replace('UTC', zone)}\n`, five);
+    expect(of('9:00', 'UTC')).toEqual([expect.stringContaining('"09:00"')]);
+    for (const zone of ['BST', 'ist', 'EST', 'CEST'])
+      expect(of('09:00', zone)).toEqual([expect.stringContaining('needs a time zone by its place')]);
+    for (const zone of ['UTC', 'GMT', 'Japan', 'Europe/London']) expect(of('09:00', zone)).toEqual([]);
+  });
+
   test('windows of train and cluster that never meet', () => {
     const train = `${eightLines}  ${windows('10:00', '12:00')}\n`;
     const withOwn = (from: string) => [clusterText('staging', {}, windows(from, '14:00')), ...five.slice(1)];
