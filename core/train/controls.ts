@@ -154,10 +154,19 @@ export function takeControl(
       return 'no run starts any more; the train ends when those in progress have ended, or wait for a person';
     case 'update': {
       const { spec, fleet, packs } = input.documents ?? train;
+      // A file that was forgotten takes its cluster out of the train, which then completes without it.
+      const changes =
+        namesOnlyIn(train.fleet, fleet, 'no longer in the train') + namesOnlyIn(fleet, train.fleet, 'new');
       Object.assign(train, { spec, fleet, packs });
-      return `${counted(fleet.clusters.length, 'cluster')} in ${counted(spec.waves.length, 'wave')}; runs in progress get the windows and freezes`;
+      return `${counted(fleet.clusters.length, 'cluster')} in ${counted(spec.waves.length, 'wave')}${changes}; runs in progress get the windows and freezes`;
     }
   }
+}
+
+function namesOnlyIn(one: Train['fleet'], other: Train['fleet'], words: string): string {
+  const others = new Set(other.clusters.map((c) => c.name));
+  const names = one.clusters.map((c) => c.name).filter((name) => !others.has(name));
+  return names.length === 0 ? '' : `; ${words}: ${some(names)}`;
 }
 
 const onceResumed = (train: Train): string =>

@@ -179,6 +179,14 @@ describe('an update', () => {
     expect(train.settle()).toEqual(['start new']);
   });
 
+  it('R-TRAIN-1: names the clusters that leave the train, and those that join it', () => {
+    const train = inSecondWave();
+    train.update({}, ['a', 'b', 'c', 'new']);
+    expect(train.state.requests.at(-1)?.what).toContain('3 waves; no longer in the train: d; new: new; runs');
+    train.update({}, ['a', 'b', 'c', 'new']);
+    expect(train.state.requests.at(-1)?.what).toContain('3 waves; runs');
+  });
+
   it('R-TRAIN-1: is refused, as all else but pause and resume, once the train is aborted', () => {
     const train = inSecondWave();
     train.ask('abort');
