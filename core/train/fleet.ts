@@ -34,16 +34,32 @@ function wavesOf({ only, waves }: ReleaseTrainSpec, given: readonly ClusterSpec[
   return { chosen, taken };
 }
 
+/** What the clusters have in place of the labels that were asked for: a typing error shows beside it. */
+function labelsOf(clusters: readonly ClusterSpec[], asked: readonly string[]): string {
+  const all = clusters.flatMap(({ labels = {} }) => Object.entries(labels));
+  const alike = all.filter(([name]) => asked.includes(name));
+  const areKnown = asked.every((name) => alike.some(([other]) => other === name));
+  const told = areKnown ? alike.map(([name, value]) => `${name}: ${value}`) : all.map(([name]) => name);
+  return told.length === 0
+    ? 'no cluster has a label'
+    : `the clusters have the labels ${some([...new Set(told)].sort(), 9)}`;
+}
+
 /** Nothing is left out silently: a mistyped label would else take production into the first wave that is left. */
 export function fleetProblems(spec: ReleaseTrainSpec, given: readonly ClusterSpec[]): FleetProblem[] {
   const { chosen, taken } = wavesOf(spec, given);
+  const { only } = spec;
   const found: FleetProblem[] = [];
   const add = (path: FleetProblem['path'], message: string, remedy: string) =>
     void found.push({ path, message, remedy });
   if (given.length === 0)
     add([], 'no Cluster document is given', 'Name their files or their folder: -f clusters/');
   else if (chosen.length === 0)
-    add(['only'], `none of the ${given.length} clusters that are given fits`, 'Correct system and labels.');
+    add(
+      ['only'],
+      `none of the ${given.length} clusters that are given fits${only.labels ? `; ${labelsOf(given, Object.keys(only.labels))}` : ''}`,
+      'Correct system and labels.',
+    );
   if (chosen.length === 0) return found;
   const systems = [...new Set(chosen.map((c) => c.system))];
   if (systems.length > 1)
@@ -76,12 +92,20 @@ export function fleetProblems(spec: ReleaseTrainSpec, given: readonly ClusterSpe
         add([...at, 'clusters'], `${name} ${why}`, 'Give its file, or correct the name.');
       }
     }
-    if (clusters.length === 0 && wave.clusters !== 'others' && !namesIn(wave))
-      add(
-        [...at, 'clusters'],
-        `the wave ${wave.name} takes no cluster`,
-        'Correct its labels, or those in metadata.labels of the clusters.',
-      );
+    if (clusters.length === 0 && wave.clusters !== 'others' && !namesIn(wave)) {
+      const before = taken.filter((t) => t.clusters.some((c) => fits(c, wave))).map((t) => t.wave.name);
+      const [why, remedy] =
+        before.length > 0
+          ? [
+              `those that fit are taken before, by ${some(before)}`,
+              'The first wave that fits takes a cluster: put this one earlier, or let the earlier ones take less.',
+            ]
+          : [
+              labelsOf(chosen, Object.keys(wave.clusters)),
+              'Correct its labels, or those in metadata.labels of the clusters.',
+            ];
+      add([...at, 'clusters'], `the wave ${wave.name} takes no cluster: ${why}`, remedy);
+    }
     for (const label of wave.apart) {
       const without = clusters.filter((c) => own(c.labels ?? {}, label) === undefined).map((c) => c.name);
       if (without.length > 0)

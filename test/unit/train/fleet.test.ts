@@ -34,7 +34,12 @@ describe('a fleet', () => {
 
   it.each([
     [{}, [], '', /no Cluster document/],
-    [{ only: { labels: { env: 'test' } } }, given, 'only', /none of the 3 clusters/],
+    [
+      { only: { labels: { env: 'test' } } },
+      given,
+      'only',
+      /none of the 3 clusters.* env: production, env: staging$/,
+    ],
     [{}, [...given, cluster('d', { system: 'etcd' })], 'only', /of postgres and etcd/],
     [{ waves: [{ clusters: { env: 'staging' } }] }, given, 'waves', /no wave takes a, c/],
     [
@@ -56,7 +61,30 @@ describe('a fleet', () => {
       'waves.0.clusters',
       /a is left out by only/,
     ],
-    [{ waves: [{ clusters: { env: 'stagging' } }, others] }, given, 'waves.0.clusters', /takes no cluster/],
+    [
+      { waves: [{ clusters: { env: 'stagging' } }, others] },
+      given,
+      'waves.0.clusters',
+      /takes no cluster: .* labels env: production, env: staging$/,
+    ],
+    [
+      { waves: [{ clusters: { enw: 'staging' } }, others] },
+      given,
+      'waves.0.clusters',
+      /takes no cluster: .* labels env, product$/,
+    ],
+    [
+      { waves: [{ clusters: { env: 'staging' } }, others] },
+      [cluster('c')],
+      'waves.0.clusters',
+      /no cluster has a label/,
+    ],
+    [
+      { waves: [others, { clusters: { env: 'staging' } }] },
+      given,
+      'waves.1.clusters',
+      /taken before, by wave-1$/,
+    ],
     [{ waves: [{ ...others, apart: ['product'] }] }, given, 'waves.0.apart', /product is missing in b, c/],
     [
       { waves: [{ ...others, apart: ['constructor'] }] },
@@ -74,7 +102,11 @@ describe('a fleet', () => {
   ])('R-TRAIN-1: nothing is left out silently: %j', (written, clusters, path, message) => {
     const found = fleetProblems(specOf(written), clusters);
     expect(found.map((p) => ({ ...p, path: p.path.join('.') }))).toMatchObject([
-      { path, message, remedy: /\w/ },
+      {
+        path,
+        message: expect.stringMatching(message) as string,
+        remedy: expect.stringMatching(/\w/) as string,
+      },
     ]);
   });
 });
