@@ -117,8 +117,7 @@ async function look(run: Run): Promise<CalendarLook> {
  */
 async function waitOut(run: Run, first: Closed, mayLeave: boolean): Promise<void> {
   const { state } = run;
-  const wait = waitOf(state, first);
-  const title = state.steps.at(-1)?.title ?? wait.step;
+  const title = state.steps.at(-1)?.title ?? state.step ?? '';
   state.proceeding = undefined;
   run.hasWaited = true;
   const isOver = (): boolean => run.interrupt !== undefined || state.proceeding !== undefined || isHeld(run);
@@ -126,7 +125,8 @@ async function waitOut(run: Run, first: Closed, mayLeave: boolean): Promise<void
   try {
     for (let seen: CalendarLook = first; seen.kind === 'closed'; seen = await look(run)) {
       const told = state.calendars;
-      const window = awaited(wait, title, seen);
+      const wait = waitOf(state, seen);
+      const window = awaited({ ...wait, from: waitingSince(state, wait) }, title, seen);
       const opensAt = seen.opens?.at ?? Infinity;
       if (isAtStart(run) || opensAt - Date.now() > longWaitMs) await rest(run);
       if (state.restingSince !== undefined) wait.rested = true;
@@ -149,15 +149,20 @@ async function waitOut(run: Run, first: Closed, mayLeave: boolean): Promise<void
   }
 }
 
+/** A wait for another reason, as after a `reschedule`, is another one: the report says why of each. */
 function waitOf(state: RunState, { why }: Closed): WindowWait {
   const { waits = [], step = '' } = state;
   const last = waits.at(-1);
-  if (last?.step === step && last.to === undefined) return last;
+  if (last?.step === step && last.why === why && last.to === undefined) return last;
   endWait(state);
   const wait = { step, why, from: now() };
   state.waits = [...waits, wait].slice(-mostWaits);
   return wait;
 }
+
+/** The step has waited without a break since then, for whichever reasons. */
+const waitingSince = ({ waits = [] }: RunState, { step, from }: WindowWait): string =>
+  waits.reduceRight((since, wait) => (wait.step === step && wait.to === since ? wait.from : since), from);
 
 function endWait({ waits }: RunState): void {
   const last = waits?.at(-1);

@@ -76,6 +76,16 @@ describe.concurrent('R-TRAIN-2: a step that disturbs clients begins only in a wi
     expect(renderHtml(summary, over)).toMatch(said);
   });
 
+  it('the report gives each part of a wait the reason that held then', async () => {
+    const run = await harness.start(new Model(), closed);
+    await waiting(run, 'replace/b');
+    await reschedule(run, { freezes: [{ from: '2020-01-01', to: wall(turn), reason: 'audit' }] });
+    await run.until('the other freeze', (s) => windowAwaited(s)?.why.includes('audit') === true);
+    await reopened(run);
+    const text = renderText(Summary.parse(summarize(await run.result())));
+    expect(text.match(/(?<=replace\/b waited .*)"[a-z ]+"/g)).toEqual(['"year end"', '"audit"']);
+  });
+
   it('the window is asked for after the approval', async () => {
     const model = new Model();
     const run = await harness.start(model, { ...open, approvals: { before: ['switchover'] } });
