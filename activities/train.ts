@@ -62,7 +62,8 @@ async function watch(
 }
 
 /** What lists and metrics know of a train without asking it. */
-const memoOf = ({ fleet }: Train, { progress: { status, waits } }: TrainDecision) => ({
+const memoOf = ({ id, fleet }: Train, { progress: { status, waits } }: TrainDecision) => ({
+  id,
   status,
   clusters: fleet.clusters.length,
   needsPerson: waits.some(({ kind }) => kind === 'approval' || kind === 'person'),

@@ -137,9 +137,11 @@ export async function sendControl(
 async function requireOpen(session: Session, run: Steered, action: string): Promise<void> {
   const latest = await describeLatest(session, run);
   if (isOpen(latest)) return;
+  // For Temporal one that was aborted, or has gone back, has failed too.
+  const how = latest.status.name === 'FAILED' ? `${run.status} says how` : latest.status.name.toLowerCase();
   throw new RollgateError(
     'CONTROL_REFUSED',
-    `${action} refused: ${run.noun} ${run.runId} of ${run.workflowId} is over (${latest.status.name.toLowerCase()})`,
+    `${action} refused: ${run.noun} ${run.runId} of ${run.workflowId} is over (${how})`,
     `${run.list} shows which ${run.noun}s are in progress.`,
   );
 }

@@ -85,7 +85,7 @@ const notFound = (about: string, cause: unknown): RollgateError =>
   new RollgateError(
     'RUN_NOT_FOUND',
     `there is no run ${about}`,
-    'rollgate list shows the runs of this namespace.',
+    'rollgate list shows the runs of this namespace, rollgate train list its trains.',
     { cause },
   );
 

@@ -30,7 +30,8 @@ export async function listTrains({ client }: Session, limit: number): Promise<Tr
       const text = (key: string): string => (typeof memo[key] === 'string' ? memo[key] : '');
       trains.push({
         ...{ name: workflowId.slice(trainIdOf('').length), workflowId },
-        runId: (raw.firstRunId ?? '') || found.runId,
+        // Not every server lists the first execution of a workflow that has continued as new.
+        runId: text('id') || (raw.firstRunId ?? '') || found.runId,
         ...{ system: text('system'), to: text('to'), clusters: Number(memo['clusters'] ?? 0) },
         ...{ status: text('status'), workflow: found.status.name.toLowerCase() },
         // Its history begins anew every day.

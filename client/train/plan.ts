@@ -122,6 +122,13 @@ const iso = (time = Infinity): string | undefined =>
 
 const busy: Verdict = { verdict: 'busy', from: [], refusals: [], risks: [], approvals: [] };
 
+/** The plan of a cluster does not know that it is of a train, which has neither `--accept` nor `spec.accept`. */
+const forTrain = (remedy: string): string =>
+  remedy.replaceAll(
+    /--accept (\S+), or in spec\.accept of your file/g,
+    'upgrade: { accept: [$1] } in the spec of the train',
+  );
+
 async function verdictOf(
   planner: Planner,
   cluster: ClusterSpec,
@@ -134,7 +141,7 @@ async function verdictOf(
     return {
       verdict: kind,
       ...termsIn(plan),
-      refusals: refusals.map(({ code, message, remedy }) => ({ code, message, remedy })),
+      refusals: refusals.map(({ code, message, remedy }) => ({ code, message, remedy: forTrain(remedy) })),
       approvals: steps.filter((step) => step.approval).map((step) => step.id),
     };
   } catch (error) {

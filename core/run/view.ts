@@ -69,7 +69,10 @@ export function pauseTexts(state: RunState): string[] {
   if (pauses.length === 0 || state.status.kind === 'ended') return [];
   const whose = pauses.map(whosePause).join(' and by ');
   if (state.status.kind === 'paused')
-    return [`paused by ${whose}; to go on:`, `  rollgate resume ${clusterOfRun(state)}`];
+    return [
+      `paused by ${whose}; ${isPausedBy(state, undefined) ? 'to go on' : 'it goes on when that is resumed. To let this run alone go on'}:`,
+      `  rollgate resume ${clusterOfRun(state)}`,
+    ];
   return isGoingBack(state) && !isPausedBy(state, undefined)
     ? [`the pause by ${whose} does not hold a rollback`]
     : [`a pause takes effect at the next safe point, asked for by ${whose}`];
@@ -344,7 +347,9 @@ function leftOver(state: RunState): ViewLine[] {
       .filter((b) => !rests || b.kind !== 'probe')
       .map((b) =>
         line(
-          `${over ? 'STILL BORROWED' : 'borrowed'} ${b.id}; give back: ${b.giveBack}`,
+          over
+            ? `STILL BORROWED ${b.id}; give back: ${b.giveBack}`
+            : `borrowed ${b.id}; the run gives it back itself (by hand: ${b.giveBack})`,
           over ? 'bad' : 'plain',
         ),
       ),

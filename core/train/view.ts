@@ -49,7 +49,10 @@ export function viewOfTrain(train: Train, { all = false }: { readonly all?: bool
       tones[progress.status],
     ),
   ];
-  const notable = clusters.filter((c) => urgencyOf(c) > 0).sort((a, b) => urgencyOf(b) - urgencyOf(a));
+  const isLeft = (c: ShownCluster): boolean => progress.endedAt !== undefined && !isOnTarget(c);
+  const notable = clusters
+    .filter((c) => urgencyOf(c) > 0 || isLeft(c))
+    .sort((a, b) => urgencyOf(b) - urgencyOf(a));
   const listed = all ? clusters : notable.slice(0, shownClusters);
   const hidden = notable.length - listed.length;
   const blocks: ViewBlock[] = [
@@ -89,6 +92,13 @@ export function viewOfTrain(train: Train, { all = false }: { readonly all?: bool
         hidden > 0
           ? [line(`and ${hidden} more:`, 'quiet'), line(`  rollgate train status ${spec.name} --all`)]
           : [],
+    },
+    {
+      kind: 'lines',
+      // A cluster that is refused may have had no run, whose status would tell it.
+      lines: clusters.some((c) => c.status === 'refused')
+        ? [line('What to do about each refusal, with the files of the train:'), line('  rollgate plan -f …')]
+        : [],
     },
     { kind: 'lines', lines: [...proof(train), ...outlook(train)] },
   ];
@@ -194,6 +204,9 @@ export function waitLines({ kind, text, commands = [] }: TrainWait): ViewLine[] 
   return [
     line(`${own(waitWords, kind) ?? 'Waits'}: ${clipped(text, 1300)}`, tone),
     ...commands.map((command) => line(`  ${command}`)),
+    ...(kind === 'window'
+      ? [line('  it goes on by itself; for other hours: rollgate train update -f …', 'quiet')]
+      : []),
   ];
 }
 

@@ -40,7 +40,11 @@ export function rescheduleCommand(cli: Cli): Command {
         const own = documentOf(state.spec).name;
         const document = documents?.get(own);
         if (!document)
-          run.log(`the files hold no ${state.kind} "${own}": the run keeps its own windows and freezes`);
+          run.log(
+            handle.train === undefined
+              ? `the files hold no ${state.kind} "${own}": the run keeps its own windows and freezes`
+              : `the run keeps the windows and freezes of the train ${handle.train}: rollgate train update -f … changes those`,
+          );
         const calendars = {
           run: calendarOf(document ?? ownCalendars(state).run),
           cluster: calendarOf(cluster),

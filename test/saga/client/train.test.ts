@@ -61,6 +61,10 @@ describe('R-SAGA-6: a release train by the client', () => {
 
     const ended = await train.wait();
     expect(ended).toMatchObject({ spec: { deadline: '2099-01-01' }, progress: { status: 'completed' } });
+    const { memo } = await new Client({ connection: stage.connection }).workflow
+      .getHandle(train.workflowId)
+      .describe();
+    expect(memo).toMatchObject({ id: train.runId });
     expect(await (await client.getTrain(train.workflowId)).status()).toEqual(ended);
     await expect(train.pause()).rejects.toMatchObject({ code: 'CONTROL_REFUSED' });
     expect((await client.planTrain(specs())).kind).toBe('done');
@@ -83,6 +87,7 @@ describe('R-SAGA-6: a release train by the client', () => {
     const skipped = await client.startTrain(specs());
     await skipped.skip({ cluster: stage.cluster.name, reason: 'next month' });
     expect((await skipped.wait()).progress.status).toBe('incomplete');
+    await expect(skipped.pause()).rejects.toThrow(`is over (rollgate train status ${skipped.name} says how)`);
 
     const terminated = await client.startTrain(specs());
     await until(terminated.status, (t) => t.progress.approval !== undefined);

@@ -45,6 +45,15 @@ describe.concurrent('R-TRAIN-2: pauses that have an owner', () => {
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
+  it('the status of a run that only an owner has paused says that a resume of the run overrules it', async () => {
+    const run = await pausedBy(new Model(), train);
+    expect(markdown(await run.status())).toContain(
+      'it goes on when that is resumed. To let this run alone go on',
+    );
+    await run.update('resume', train);
+    expect(outcomeOf(await run.result())).toBe('completed');
+  });
+
   it("a person's resume lifts all, and says whose they were", async () => {
     const run = await pausedBy(new Model(), train, { owner: 'train autumn' }, ann);
     await expect(run.update('pause', { by: 'bob' })).rejects.toThrow();

@@ -5,6 +5,7 @@ import { afterAll, describe, expect, it, vi } from 'vitest';
 import type { RollgateClient, Train, TrainHandle } from '../../../client/index.js';
 import { planTrain } from '../../../client/train/plan.js';
 import { type Plan, RollgateError } from '../../../core/index.js';
+import { orAccept } from '../../../core/plan/input.js';
 import { rollgate } from '../../support/client/rollgate.js';
 import { specFile } from '../../support/client/spec-file.js';
 import { clusterText, fiveClusters, trainExample } from '../../support/client/train-files.js';
@@ -60,7 +61,10 @@ describe('R-PLAN-1: the plan of a train', () => {
   const planOf = (kind: Plan['kind']): Plan =>
     ({
       ...{ kind, nodes: [{ from: kind === 'done' ? '17.10' : '17.5', to: '17.10' }], windows: [], steps: [] },
-      refusals: kind === 'refused' ? [{ code: 'NO_QUORUM', message: 'one of two', remedy: 'Start it.' }] : [],
+      refusals:
+        kind === 'refused'
+          ? [{ code: 'NO_QUORUM', message: 'one of two', remedy: orAccept('Start it.', 'alone') }]
+          : [],
     }) as unknown as Plan;
   const planning = (
     verdicts: Record<string, Plan['kind'] | 'busy' | RollgateError>,
@@ -105,7 +109,7 @@ describe('R-PLAN-1: the plan of a train', () => {
     const { code, stdout } = await rollgate(['plan', ...files()], { client });
     expect(code).toBe(1);
     expect(stdout).toContain(
-      'orders, users: NO_QUORUM: one of two\n  remedy: Start it.\nsearch: SECRET_UNRESOLVED',
+      'orders, users: NO_QUORUM: one of two\n  remedy: Start it. Or accept it by upgrade: { accept: [alone] } in the spec of the train.\nsearch: SECRET_UNRESOLVED',
     );
   });
 
@@ -148,7 +152,7 @@ describe('R-SAGA-6: the commands of a train', () => {
     [
       'closed',
       0,
-      /Waiting in wave 1 of 3 \(canary\) · 0 of 6 .*maintenance window.*Tue 2027-01-12 10:00 Europe\/Berlin/s,
+      /Waiting in wave 1 of 3 \(canary\) · 0 of 6 .*maintenance window.*Tue 2027-01-12 10:00 Europe\/Berlin\n.*rollgate train update/s,
     ],
     ['halted', 0, /Halted in wave 2 of 3.*rollgate train retry postgres-17.10 db-2\n/s],
     [
@@ -169,6 +173,19 @@ describe('R-SAGA-6: the commands of a train', () => {
       (await rollgate(['train', 'status', name, ...more], fakeTrain(trains.halted))).stdout.match(/^db-\d/gm);
     expect(await rows()).toEqual(['db-2']);
     expect(await rows('--all')).toHaveLength(6);
+  });
+
+  it('status names the clusters that a train has not reached at its end, and where the remedy of a refusal is', async () => {
+    const shown = async (progress: Partial<Train['progress']>) => {
+      const train = { ...trains.asking, progress: { ...trains.asking.progress, ...progress } };
+      return (await rollgate(['train', 'status', name], fakeTrain(train))).stdout;
+    };
+    const aborted = await shown({ status: 'aborted', endedAt: trains.completed.progress.endedAt, waits: [] });
+    expect(aborted.match(/^db-\d(?= +rest +not begun)/gm)).toEqual(['db-3', 'db-4', 'db-5']);
+    expect(aborted).not.toContain('rollgate plan');
+    expect(await shown({ clusters: { 'db-3': { status: 'refused', why: 'NO_QUORUM' } } })).toContain(
+      'rollgate plan',
+    );
   });
 
   it('watch tells each event once and what answers a wait, outlasts its worker, and ends with the train', async () => {

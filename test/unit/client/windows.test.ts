@@ -46,4 +46,10 @@ describe('R-TRAIN-2: the commands for windows', () => {
     expect(other.told.map((t) => t.input.calendars)).toEqual([{ run: { windows: [window] }, cluster }]);
     expect(other.stderr).toContain('the run keeps its own windows and freezes');
   });
+
+  it('reschedule of the run of a train names the command that changes the windows of the train', async () => {
+    const client = { get: () => Promise.resolve({ ...fakeRun([rolling()], []), train: 'spring' }) };
+    const { stderr } = await rollgate(['reschedule', 'orders', '-f', files('another')], { client });
+    expect(stderr).toContain('of the train spring: rollgate train update');
+  });
 });
