@@ -73,7 +73,7 @@ export const ofMigrations: Codes = {
     means:
       'A node of the destination would archive its log by the same command as the source. Files of both have the same names.',
     help: 'Give it an archive of its own; or accept it when the command leads to another one on its machine.',
-    acceptAs: 'same-archive',
+    accept: 'same-archive',
   },
   PG_DESTINATION_NOT_EMPTY: {
     means:
