@@ -1,0 +1,202 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { type Direction, nodeSpec } from '../../../core/index.js';
+import { until } from '../../../lab/postgres/sample-cluster.js';
+import type { SourceVersion } from '../../../lab/postgres/sample-pair.js';
+import { layoutOf } from '../../../platforms/local/layout.js';
+import { writeOwned } from '../../../lab/postgres/first-node.js';
+import { ownerOf } from '../../../platforms/local/run-as.js';
+import { readResidue } from '../../../systems/postgres/migration/closing-down.js';
+import { cutOver } from '../../../systems/postgres/migration/cutover/cut-over.js';
+import { createMigration } from '../../../systems/postgres/migration/migration.js';
+import { boundKeptWal } from '../../../systems/postgres/migration/stream/kept-wal.js';
+import {
+  createSubscription,
+  subscriptionConninfo,
+} from '../../../systems/postgres/migration/stream/subscription.js';
+import { primaryOf } from '../../../systems/postgres/server/primary.js';
+import { brokenOff } from '../../adapters/systems/postgres/migration/cutover/broken-off.js';
+import {
+  logIns,
+  twoSides,
+  type TwoSides,
+  validated,
+} from '../../adapters/systems/postgres/migration/cutover/two-sides.js';
+import { drained, switchUnderLoad } from '../../adapters/systems/postgres/migration/cutover/under-load.js';
+import { makeCertificates } from '../../support/etcd/tls.js';
+
+const limits = { maxWritePauseMs: 15_000, timeoutMs: 60_000 };
+const asynchronous = { synchronous: false };
+
+async function withStream(version: SourceVersion, body: (two: TwoSides) => Promise<void>): Promise<void> {
+  const two = await twoSides({ version });
+  try {
+    await two.exported();
+    await two.stream.startStream(two.pair, 'forward', asynchronous, two.ctx);
+    await body(two);
+    for (const side of ['source', 'destination'] as const)
+      expect(await readResidue(two.sessions, two.pair[side])).toEqual([]);
+  } finally {
+    await two.destroy();
+  }
+}
+
+async function expectEqualAtCut({ sessions, pair, ctx }: TwoSides, direction: Direction): Promise<void> {
+  const facet = createMigration(sessions);
+  const cut = await facet.cut(pair, { name: direction, direction, ...limits }, ctx);
+  for (const { table } of await facet.tables(pair, 'source', direction, ctx)) {
+    const here = await facet.hashRange(pair, cut, 'source', { table, from: 0 }, ctx);
+    expect(here).not.toHaveProperty('void');
+    expect(await facet.hashRange(pair, cut, 'destination', { table, from: 0 }, ctx)).toEqual(here);
+  }
+  await facet.releaseCut(pair, cut, ctx);
+}
+
+/** More than a sender holds in memory: where it can, it sends that before the commit. */
+async function writeMuch(two: TwoSides, direction: Direction): Promise<void> {
+  const side = direction === 'forward' ? 'source' : 'destination';
+  await two.sql(side, "INSERT INTO events SELECT repeat('x', 100) FROM generate_series(1, 5000)");
+}
+
+describe.each(['13.23', '14.23', '15.18', '16.14'] as const)('from %s to 18', (version) => {
+  it('R-MIG-2: cutover, cut-back and cutover under load, each twice, then the acceptance', () =>
+    withStream(version, async (two) => {
+      const { pair, ctx } = two;
+      for (const side of ['source', 'destination'] as const) {
+        await two.sql(side, "ALTER SYSTEM SET logical_decoding_work_mem = '64kB'");
+        await two.sql(side, 'SELECT pg_reload_conf()');
+      }
+      await two.stream.startStream(pair, 'back', asynchronous, ctx);
+      await writeMuch(two, 'forward');
+      const gaps = await switchUnderLoad(two, ['forward', 'back', 'forward', 'back']);
+      await expectEqualAtCut(two, 'forward');
+      gaps.push(...(await switchUnderLoad(two, ['forward'])));
+      console.log(`write gaps from ${version}: ${gaps.join(', ')} ms`);
+      await writeMuch(two, 'back');
+      await expectEqualAtCut(two, 'back');
+      expect(await two.sql('source', 'SELECT count(*)::int AS n FROM events')).toEqual([{ n: 10_000 }]);
+      expect(await two.sql('destination', 'SELECT subname FROM pg_subscription')).toEqual([]);
+
+      await two.sql('source', "INSERT INTO notes VALUES (1, 'in the way')");
+      await two.sql('source', "ALTER SYSTEM SET wal_retrieve_retry_interval = '1s'");
+      await two.sql('source', 'SELECT pg_reload_conf()');
+      await two.sql('destination', "INSERT INTO notes VALUES (1, 'right')");
+      await until('what cannot be applied is told', async () =>
+        /pg-1 (could|does) not apply rollgate_back/.test(
+          (await two.stream.stream(pair, 'back', ctx)).error ?? '',
+        ),
+      );
+      await createMigration(two.sessions).accept(pair, {}, ctx);
+    }));
+
+  it('R-MIG-2: what the destination has confirmed is on the source, and a cut-back passes while commits wait for it', () =>
+    withStream(version, async (two) => {
+      const { stream, change, pair, ctx } = two;
+      const waitFor = async (names: string): Promise<void> => {
+        await two.sql('destination', `ALTER SYSTEM SET synchronous_standby_names = '${names}'`);
+        await two.sql('destination', 'SELECT pg_reload_conf()');
+      };
+      const move = async (direction: Direction) =>
+        change.cutOver(
+          pair,
+          direction,
+          await change.fence(pair, direction, limits, ctx),
+          validated(direction),
+          ctx,
+        );
+      await stream.startStream(pair, 'back', { synchronous: true }, ctx);
+      await waitFor('rollgate_back');
+      await until(
+        'commits wait for the source',
+        async () =>
+          (await two.sql('destination', "SELECT FROM pg_stat_replication WHERE sync_state = 'sync'"))
+            .length === 1,
+      );
+      await move('forward');
+      await stream.stopStream(pair, 'forward', ctx);
+      for (let id = 1; id <= 20; id++) {
+        await two.sql('destination', 'INSERT INTO notes VALUES ($1)', [id]);
+        expect(await two.sql('source', 'SELECT id FROM notes WHERE id = $1', [id])).toEqual([{ id }]);
+      }
+      await stream.startStream(pair, 'forward', asynchronous, ctx);
+      await move('back');
+      await waitFor('');
+      await createMigration(two.sessions).discard(pair, ctx);
+    }));
+
+  it('R-MIG-5: the guard holds, a write that the muting hides is found, and a mute source is discarded', () =>
+    withStream(version, async (two) => {
+      const { pair, ctx } = two;
+      const before = await logIns(two, 'source');
+      const owner = await two.login('source', 'owner');
+      await expect(owner.query('ALTER TABLE notes ADD more int')).rejects.toMatchObject({ code: '55000' });
+      await owner.query(
+        'CREATE TEMPORARY TABLE mine (id int); ALTER TABLE mine ADD more int; DROP TABLE mine',
+      );
+      await owner.end();
+      expect(await two.sql('destination', 'SELECT suborigin FROM pg_subscription')).toEqual([
+        { suborigin: version === '16.14' ? 'none' : 'any' },
+      ]);
+
+      const proof = await two.change.fence(pair, 'forward', limits, ctx);
+      const open = (options = {}) =>
+        cutOver(two.sessions, pair, 'forward', proof, validated('forward'), ctx, options);
+      await brokenOff(two, 'verified', (onStep) => open({ onStep }));
+      await two.sql('source', "INSERT INTO events VALUES ('hidden')");
+      await drained(two, 'forward');
+      await expect(open()).rejects.toMatchObject({
+        code: 'FENCE_VOID',
+        message: expect.stringContaining('1 changes were written') as string,
+      });
+      await createMigration(two.sessions).discard(pair, ctx);
+      expect(await logIns(two, 'source')).toEqual(before);
+    }));
+
+  it('R-MIG-5: the source drops both its slots by itself before its disk is full, also one that is being read', () =>
+    withStream(version, async (two) => {
+      const { pair, ctx } = two;
+      await two.change.fence(pair, 'forward', limits, ctx);
+      const slots = async () => (await two.sql('source', 'SELECT FROM pg_replication_slots')).length;
+      expect(await slots()).toBe(2);
+      await boundKeptWal(await primaryOf(two.sessions, pair.source), 'forward', 1);
+      await until('they are dropped', async () => (await slots()) === 0);
+      await createMigration(two.sessions).discard(pair, ctx);
+    }));
+});
+
+it('SYSTEM_REFUSED: 13 says why it cannot subscribe, though its errors have no code', () =>
+  withStream('13.23', async (two) => {
+    const { sample, sessions, pair, ctx } = two;
+    const { server } = await makeCertificates(join(sample.destination.directory, 'certificates'));
+    const key = `${server.key}.own`;
+    await writeOwned(
+      key,
+      await readFile(server.key),
+      await ownerOf(layoutOf(nodeSpec(pair.destination, 'new-1'))),
+    );
+    for (const setting of [`ssl_cert_file = '${server.cert}'`, `ssl_key_file = '${key}'`, 'ssl = on'])
+      await two.sql('destination', `ALTER SYSTEM SET ${setting}`);
+    await two.sql('destination', 'SELECT pg_reload_conf()');
+    await until(
+      'it speaks TLS',
+      async () => (await two.sql<{ ssl: string }>('destination', 'SHOW ssl'))[0]?.ssl === 'on',
+    );
+    const subscribe = async (settings: object) => {
+      const cluster = { ...pair.destination, settings: { ...pair.destination.settings, ...settings } };
+      const wanted = {
+        name: 'rollgate_back',
+        conninfo: await subscriptionConninfo(sessions, cluster, 'new-1'),
+        waits: false,
+      };
+      await sessions.on(pair.source, 'pg-1', (client) =>
+        createSubscription(client, 'pg-1', wanted, { version: 18, publications: ['rollgate_back'] }),
+      );
+    };
+    await expect(subscribe({ user: 'nobody' })).rejects.toMatchObject({ code: 'SYSTEM_REFUSED' });
+    await expect(subscribe({ tls: { rejectUnauthorized: true } })).rejects.toMatchObject({
+      code: 'SYSTEM_REFUSED',
+      remedy: expect.stringContaining('settings.tls.ca') as string,
+    });
+    await createMigration(sessions).discard(pair, ctx);
+  }));
