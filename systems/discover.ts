@@ -4,6 +4,8 @@ import { discoverEtcd } from './etcd/discover.js';
 import { discoverPatroni, isPatroni } from './postgres/patroni/discover.js';
 import { connectionIn, discoverPostgres } from './postgres/discover.js';
 
+export { discoverMajor, type NewMachine } from './postgres/discover-major.js';
+
 interface DiscoverOptions {
   /** For PostgreSQL also a connection string as libpq takes it. */
   readonly url: URL | string;

@@ -1,7 +1,9 @@
-import type { ArtifactSpec, EffectContext } from '../core/index.js';
+import type { ArtifactSpec, EffectContext, SecretResolver } from '../core/index.js';
+import type { FoundCluster } from '../core/ports/discovery.js';
 import { type FoundHost, lookAtMachine } from '../platforms/installed/discover.js';
+import { hostForMajor } from '../platforms/installed/next-major.js';
 import { type FoundRouter, routersBeside } from '../platforms/routing/discover.js';
-import { discoverSystem, passwordIn } from '../systems/discover.js';
+import { discoverMajor, discoverSystem, type NewMachine, passwordIn } from '../systems/discover.js';
 import { createSecretResolver } from './secrets.js';
 
 export interface DiscoverOptions {
@@ -41,24 +43,112 @@ const loopback = ['localhost', '127.0.0.1', '[::1]'];
 
 /** A running cluster by the word of its nodes and a look at their machines. Changes nothing, and needs no Temporal. */
 export async function discoverCluster(options: DiscoverOptions): Promise<Discovered> {
-  const { url, tls, login, sshConfig: config, signal } = options;
+  const { url, tls } = options;
+  return onItsMachines(await discoverSystem({ url, tls, secrets: secretsOf(url) }), options);
+}
+
+/** Both clusters of a major version upgrade, the `spec` of its StorageMigration, and what somebody has to decide about it. */
+export interface DiscoveredUpgrade {
+  readonly name: string;
+  readonly source: Discovered;
+  readonly destination: Discovered;
+  readonly spec: Readonly<Record<string, unknown>>;
+  readonly decide: readonly string[];
+}
+
+/** A running PostgreSQL, and what it is to become on other machines. Changes nothing, and needs no Temporal. */
+export async function discoverUpgrade(
+  options: Omit<DiscoverOptions, 'to'> & { readonly major: number; readonly machines: readonly NewMachine[] },
+): Promise<DiscoveredUpgrade> {
+  const { url, tls, major } = options;
+  const secrets = secretsOf(url);
+  const found = await discoverMajor(await discoverSystem({ url, tls, secrets }), options, secrets);
+  const source = await onItsMachines(found.source, options);
+  // A name has at most 63 characters.
+  const named = (end: string): string => `${source.name.slice(0, 63 - end.length)}${end}`;
+  const [name, second] = [named(`-to-${major}`), named(`-${major}`)];
+  const sides = { source: source.name, destination: second };
+  if (found.from === 'rows') {
+    const destination = await onItsMachines(
+      { ...found.destination, name: second },
+      { ...options, name: second },
+    );
+    return {
+      name,
+      source,
+      destination: withTwinsNamed(destination, source),
+      spec: sides,
+      decide: found.decide,
+    };
+  }
+  const like = Math.max(
+    0,
+    found.source.nodes.findIndex((node) => node.version !== undefined),
+  );
+  const model = source.spec.nodes[like];
+  const from = parseInt(found.source.nodes[like]?.version ?? '', 10);
+  const { system, settings, nodes } = found.destination;
+  const hostAt = (address: string) => hostForMajor(model?.host ?? {}, reachOf(address, options), from, major);
+  return {
+    ...{ name, source },
+    destination: {
+      name: second,
+      spec: {
+        system,
+        settings,
+        nodes: nodes.map(({ id, address }) => ({ id, address, host: hostAt(address) })),
+        artifacts: {},
+      },
+      decide: nodes.map((node) => node.decide),
+      between: { clients: [], routers: [] },
+    },
+    // A replica of terabytes does not catch up within the usual minutes.
+    spec: { ...sides, copy: { from: 'standby' }, timeouts: { gate: '2h' } },
+    decide: [
+      `no server of ${major} answers on the new machines, so rollgate makes ${second} there. Their service, package and dataDir are written like those of ${model?.id ?? source.name}, with ${major} for ${from}: correct what is otherwise. Each needs both versions installed, its service stopped, and no data`,
+      ...found.decide,
+    ],
+  };
+}
+
+/** Two clusters that were set up in the same way may well call their nodes the same. */
+function withTwinsNamed(destination: Discovered, source: Discovered): Discovered {
+  const decide = destination.spec.nodes.map(({ id }, i) => [
+    ...(destination.decide[i] ?? []),
+    ...(source.spec.nodes.some((node) => node.id === id)
+      ? [`${source.name} has a node ${id} too: give this one another name, on its server and here`]
+      : []),
+  ]);
+  return { ...destination, decide };
+}
+
+function reachOf(
+  address: string,
+  { login, sshConfig: config }: DiscoverOptions,
+): Parameters<typeof lookAtMachine>[0] {
+  const host = address.slice(0, address.lastIndexOf(':'));
+  if (loopback.includes(host)) return { kind: 'local' };
+  const destination = login === undefined ? host : `${login}@${host}`;
+  return { kind: 'ssh', destination, ...(config !== undefined && { config }) };
+}
+
+function secretsOf(url: URL | string): SecretResolver {
   const password = passwordIn(url);
-  const secrets = createSecretResolver({
+  return createSecretResolver({
     ...process.env,
     ...(password !== '' && { PGPASSWORD: password, ETCD_PASSWORD: password }),
   });
+}
+
+async function onItsMachines(found: FoundCluster, options: DiscoverOptions): Promise<Discovered> {
+  const { signal } = options;
   const ctx: EffectContext = { signal, heartbeat: () => undefined, runId: 'discover' };
-  const found = await discoverSystem({ url, tls, secrets });
   const artifacts: Record<string, ArtifactSpec> = {};
   const nodes = [];
   const decide: string[][] = [];
   const beside: Awaited<ReturnType<typeof routersBeside>>[number][] = [];
   for (const node of found.nodes) {
-    const host = node.address.slice(0, node.address.lastIndexOf(':'));
-    const destination = login === undefined ? host : `${login}@${host}`;
-    const at = loopback.includes(host)
-      ? ({ kind: 'local' } as const)
-      : ({ kind: 'ssh', destination, ...(config !== undefined && { config }) } as const);
+    const at = reachOf(node.address, options);
     const look = async (): Promise<FoundHost> => {
       const seen = await lookAtMachine(at, { ...node, to: options.to }, ctx);
       beside.push(...(await routersBeside(at, node.id, ctx)));

@@ -23,7 +23,7 @@ import { workerIdentity } from './version.js';
 import { wire } from './wiring.js';
 
 export { testAdapter, type Tried } from './adapter-test/index.js';
-export { type Discovered, discoverCluster } from './discover.js';
+export { type Discovered, type DiscoveredUpgrade, discoverCluster, discoverUpgrade } from './discover.js';
 
 export interface WorkerOptions {
   /** Default `rollgate`. */

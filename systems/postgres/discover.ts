@@ -52,7 +52,18 @@ const portable = 5432;
 export async function discoverPostgres(text: string, secrets: SecretResolver): Promise<FoundCluster> {
   const conninfo = connectionIn(text);
   const sessions = createSessions(secrets);
-  const first = await firstAnswer(sessions, conninfo);
+  return clusterAt(sessions, await firstAnswer(sessions, conninfo));
+}
+
+/** A server that has let us in. */
+interface Answer {
+  readonly address: string;
+  readonly said: Said;
+  readonly settings: Record<string, unknown>;
+}
+
+/** @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED */
+export async function clusterAt(sessions: Sessions, first: Answer): Promise<FoundCluster> {
   const { settings } = first;
   let { address, said } = first;
   if (said.inRecovery) {
@@ -122,10 +133,7 @@ interface Replica {
 }
 
 /** @throws what the last of them has said */
-async function firstAnswer(
-  sessions: Sessions,
-  conninfo: Conninfo,
-): Promise<{ readonly address: string; readonly said: Said; readonly settings: Record<string, unknown> }> {
+async function firstAnswer(sessions: Sessions, conninfo: Conninfo): Promise<Answer> {
   let last: unknown;
   for (const { host, hostaddr, port } of targetsOf(conninfo)) {
     // A directory is that of a socket, which only programs of this machine see.
@@ -296,7 +304,7 @@ function parsed<T>(read: () => T): T | undefined {
 }
 
 /** `10.0.0.5:5432` → `pg-10-0-0-5`, `db-1.example:5432` → `db-1` */
-const nameFrom = (address: string): string => {
+export const nameFrom = (address: string): string => {
   const host = address.slice(0, address.lastIndexOf(':'));
   const name = /^[\d.:[\]a-f]+$/i.test(host)
     ? `pg-${host.replace(/[^0-9a-f]+/gi, '-')}`

@@ -2,8 +2,8 @@ import { resolve } from 'node:path';
 import { Command } from 'commander';
 import { Document, isMap, isSeq } from 'yaml';
 import { apiVersion, listed, RollgateError } from '../../../core/index.js';
-import { Name } from '../../../core/spec.js';
-import type { Discovered } from '../../../worker/index.js';
+import { Name, NodeName } from '../../../core/spec.js';
+import type { Discovered, DiscoveredUpgrade } from '../../../worker/index.js';
 import type { Cli } from '../cli.js';
 import { exitCodes } from '../print-error.js';
 
@@ -12,6 +12,7 @@ interface DiscoverOptions {
   readonly login?: string;
   readonly sshConfig?: string;
   readonly to?: string;
+  readonly major?: string;
   readonly ca?: string;
   readonly cert?: string;
   readonly key?: string;
@@ -29,7 +30,11 @@ export function discoverCommand(cli: Cli): Command {
     .option('--name <name>', 'of the cluster; default: what it calls itself')
     .option(
       '--to <version>',
-      'where it is to go: what that needs is in the file, and in what host-access prints',
+      'where it is to go: what that needs is in the file, and in what host-access prints. With --major the new machines instead: host,host,… or name=host:port,…',
+    )
+    .option(
+      '--major <version>',
+      'of PostgreSQL, such as 18: the file has this cluster, the new one and the major version upgrade between them',
     )
     .option('--login <user>', 'who logs in on the machines by ssh; default: whom ssh takes')
     .option('--ssh-config <file>', 'another configuration of ssh than the usual one; an absolute path')
@@ -38,7 +43,7 @@ export function discoverCommand(cli: Cli): Command {
     .option('--key <file>', 'for https: its key')
     .action(
       cli.action(async (run, words: readonly string[], options: DiscoverOptions) => {
-        const { name, login, sshConfig, to, ca, cert, key } = options;
+        const { name, login, sshConfig, to, major, ca, cert, key } = options;
         // Workers run in a directory of their own.
         const tls = Object.fromEntries(
           Object.entries({ ca, cert, key }).flatMap(([what, file]) =>
@@ -46,13 +51,25 @@ export function discoverCommand(cli: Cli): Command {
           ),
         );
         // Loaded here alone, as for the command `worker`.
-        const { discoverCluster } = await import('../../../worker/index.js');
-        const found = await discoverCluster({
-          ...{ url: addressIn(words), tls, login, sshConfig, to, signal: run.context.signal },
+        const { discoverCluster, discoverUpgrade } = await import('../../../worker/index.js');
+        const asked = {
+          ...{ url: addressIn(words), tls, login, sshConfig, signal: run.context.signal },
           name: name === undefined ? undefined : checkName(name),
-        });
-        run.data(found, clusterFile(found).trimEnd());
-        const open = found.decide.flat().length + (isAsked(found) ? 1 : 0);
+        };
+        let open: number;
+        if (major === undefined) {
+          const found = await discoverCluster({ ...asked, to: checkVersion(to) });
+          run.data(found, clusterFile(found).trimEnd());
+          open = questionsIn(found);
+        } else {
+          const found = await discoverUpgrade({
+            ...asked,
+            major: checkMajor(major),
+            machines: machinesIn(to),
+          });
+          run.data(found, upgradeFile(found).trimEnd());
+          open = questionsIn(found.source) + questionsIn(found.destination) + found.decide.length;
+        }
         if (open > 0)
           run.log(`${open} thing${open === 1 ? '' : 's'} to decide: see the comments in the file`);
         return exitCodes.done;
@@ -83,18 +100,73 @@ function checkName(text: string): string {
   );
 }
 
-/** With a comment wherever somebody has to decide. */
-export function clusterFile(found: Discovered): string {
+function checkVersion(to: string | undefined): string | undefined {
+  if (to?.includes(',') !== true) return to;
+  throw new RollgateError(
+    'USAGE',
+    `"${to}" is no version`,
+    'Machines are named together with --major, such as --major 18.',
+  );
+}
+
+function checkMajor(text: string): number {
+  if (/^[1-9]\d$/.test(text)) return Number(text);
+  throw new RollgateError(
+    'USAGE',
+    `"${text}" is no major version`,
+    'Use its number alone, such as --major 18.',
+  );
+}
+
+const machine = /^(?:([^=]+)=)?([a-z0-9](?:[\w.-]*[a-z0-9])?|\[[0-9a-f:]+\])(?::([1-9]\d{0,4}))?$/i;
+
+function machinesIn(
+  to: string | undefined,
+): { id: string | undefined; host: string; port: number | undefined }[] {
+  const remedy =
+    'Name the machines of the new cluster: --to db-4,db-5,db-6; each may have a name and a port, as in new-1=10.0.1.4:5433.';
+  if (to === undefined) throw new RollgateError('USAGE', '--major needs --to', remedy);
+  return to.split(',').map((text) => {
+    const [, id, host, port] = machine.exec(text.trim()) ?? [];
+    // A version is what --to takes without --major.
+    if (
+      host === undefined ||
+      /^\d+(\.\d+){0,2}$/.test(host) ||
+      Number(port) > 65_535 ||
+      !NodeName.optional().safeParse(id).success
+    )
+      throw new RollgateError('USAGE', `"${text}" is no machine`, remedy);
+    return { id, host, port: port === undefined ? undefined : Number(port) };
+  });
+}
+
+const questionsIn = (found: Discovered): number => found.decide.flat().length + (isAsked(found) ? 1 : 0);
+
+/** What servers have said may have several lines. */
+const asComment = (notes: readonly string[]): string =>
+  notes.map((note) => ` decide: ${note.replace(/[\s\p{Cc}]+/gu, ' ')}`).join('\n');
+
+/** Both clusters and the upgrade between them. */
+function upgradeFile({ name, source, destination, spec, decide }: DiscoveredUpgrade): string {
+  const document = new Document({ apiVersion, kind: 'StorageMigration', metadata: { name }, spec });
+  if (decide.length > 0) document.commentBefore = asComment(decide);
+  return [clusterFile(source, null), clusterFile(destination, null), document.toString(layout)].join('---\n');
+}
+
+/**
+ * With a comment wherever somebody has to decide.
+ * @param ifSingle what is said of a cluster that has one node
+ */
+export function clusterFile(found: Discovered, ifSingle: string | null = ofSingleNode): string {
   const { name, spec, decide } = found;
   const document = new Document({ apiVersion, kind: 'Cluster', metadata: { name }, spec });
   const nodes = document.getIn(['spec', 'nodes']);
   if (isSeq(nodes)) {
     nodes.items.forEach((node, i) => {
       const notes = decide[i] ?? [];
-      if (isMap(node) && notes.length > 0)
-        node.commentBefore = notes.map((note) => ` decide: ${note}`).join('\n');
+      if (isMap(node) && notes.length > 0) node.commentBefore = asComment(notes);
     });
-    if (nodes.items.length === 1) nodes.comment = ofSingleNode;
+    if (nodes.items.length === 1) nodes.comment = ifSingle;
   }
   if (isAsked(found)) document.comment = routingQuestion(found);
   return document.toString(layout);

@@ -74,6 +74,20 @@ describe('the cluster file of a running cluster', () => {
     expect(clusterFile({ ...found, between: { ...between, isGuess: true } })).toContain('may not be read');
   });
 
+  it.each([
+    [['--major', '18'], '--major needs --to'],
+    [['--major', '18.4', '--to', 'db-4'], '"18.4" is no major version'],
+    [['--major', '18', '--to', '18.4'], '"18.4" is no machine'],
+    [['--major', '18', '--to', 'db-4,,db-5'], '"" is no machine'],
+    [['--major', '18', '--to', 'db-4:70000'], '"db-4:70000" is no machine'],
+    [['--major', '18', '--to', 'a b=db-4'], '"a b=db-4" is no machine'],
+    [['--to', 'db-4,db-5'], 'together with --major'],
+  ])('%j is refused before anybody is asked', async (options, said) => {
+    const { code, stderr } = await rollgate(['discover', 'postgres://postgres@db-1.invalid', ...options]);
+    expect(code).toBe(2);
+    expect(stderr).toContain(said);
+  });
+
   it.each([['nonsense'], ['etcd']])('%s is no address of a cluster', async (address) => {
     const { code, stderr } = await rollgate(['discover', address]);
     expect(code).toBe(2);

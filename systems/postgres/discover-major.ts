@@ -1,0 +1,244 @@
+import { type ClusterSpec, listed, messageOf, RollgateError, type SecretResolver } from '../../core/index.js';
+import type { FoundCluster } from '../../core/ports/discovery.js';
+import { NodeSpec } from '../../core/spec.js';
+import { ask, clusterAt, nameFrom } from './discover.js';
+import { discoverPatroni, isPatroni } from './patroni/discover.js';
+import { senders } from './server/objects.js';
+import { columnOf } from './server/query.js';
+import { createSessions, type Sessions } from './server/sessions.js';
+import { PostgresSettings } from './settings.js';
+
+/** A machine that somebody has named for the destination of a major upgrade. */
+export interface NewMachine {
+  readonly id?: string | undefined;
+  /** Of IPv6 in brackets. */
+  readonly host: string;
+  /** Default: that of the source. */
+  readonly port?: number | undefined;
+}
+
+export interface FoundMajor {
+  /** With the database that is to be carried. */
+  readonly source: FoundCluster;
+  readonly destination: Omit<FoundCluster, 'name'>;
+  /** `rows`: the destination runs already. */
+  readonly from: 'rows' | 'standby';
+  readonly decide: readonly string[];
+}
+
+/**
+ * The two sides of a major upgrade of a cluster that was found. Changes nothing.
+ * @throws USAGE; SYSTEM_REFUSED when a server on one of the machines does not tell its version
+ */
+export async function discoverMajor(
+  found: FoundCluster,
+  { major, machines }: { readonly major: number; readonly machines: readonly NewMachine[] },
+  secrets: SecretResolver,
+): Promise<FoundMajor> {
+  const sessions = createSessions(secrets);
+  const known = requireEarlier(found, major);
+  const nodes = newNodes(found, machines, portOf(known.address));
+  const { databases, replicators } = await usageOf(sessions, found.settings, known.address);
+  const given = found.settings['database'];
+  const database = typeof given === 'string' ? given : (databases[0] ?? 'postgres');
+  const others = databases.filter((name) => name !== database && name !== 'postgres');
+  const decide =
+    others.length === 0
+      ? []
+      : [
+          `settings.database of both clusters is the one that is carried, ${database}; the source also has ${listed(others)}`,
+        ];
+  const source = { ...found, settings: { ...found.settings, database } };
+
+  // The database of the source may still have to be made there.
+  const login = { ...found.settings, database: 'postgres' };
+  const versions = await Promise.all(nodes.map(({ address }) => versionAt(sessions, login, address)));
+  const running = nodes.find((_, i) => parseInt(versions[i] ?? '', 10) === major);
+  if (running) {
+    const there = await runningAt(sessions, login, running.address, secrets);
+    const unseen = nodes.filter(
+      (n, i) => versions[i] === undefined || !isAmong(there, n.address, n === running),
+    );
+    return {
+      ...{ source, from: 'rows' },
+      destination: { ...there, settings: { ...there.settings, database } },
+      decide: [
+        ...decide,
+        ...unseen.map(
+          ({ address }) =>
+            `${address} was not found among the nodes of the cluster at ${running.address}, and is left out`,
+        ),
+      ],
+    };
+  }
+
+  const { manager, user, patroni } = PostgresSettings.parse(found.settings);
+  const [replicator] = manager === undefined ? replicators.filter((name) => name !== user) : [];
+  const api = Object.values(patroni.addresses)[0];
+  const settings = {
+    ...source.settings,
+    ...(replicator !== undefined && {
+      replication: { user: replicator, password: 'env:REPLICATOR_PASSWORD' },
+    }),
+    ...(api !== undefined && { patroni: atPort(found.settings['patroni'], portOf(api)) }),
+  };
+  if (replicator !== undefined) {
+    decide.push(
+      `the new machines log in as ${replicator}, like the replicas of the source: workers need REPLICATOR_PASSWORD in their environment; take settings.replication.password away where the machines have it, or need none`,
+    );
+  }
+  const planned = nodes.map((node, i) => ({
+    ...node,
+    process: { program: 'postgres', file: 'postmaster.pid' },
+    decide: [
+      ...(versions[i] === undefined
+        ? []
+        : [`PostgreSQL ${versions[i]} answers there: stop it, or give this node another port`]),
+      ...(manager !== undefined && machines[i]?.id === undefined
+        ? [
+            'its id has to be the name in the configuration of its Patroni: correct it, or give it as --to name=host',
+          ]
+        : []),
+    ],
+  }));
+  return { source, destination: { system: 'postgres', settings, nodes: planned }, from: 'standby', decide };
+}
+
+const portOf = (address: string): number => Number(address.slice(address.lastIndexOf(':') + 1));
+const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(':'));
+
+/** Nodes know each other by addresses where somebody has typed names: then it is not known, and nothing is said. */
+const isAmong = ({ nodes }: FoundCluster, address: string, isAsked: boolean): boolean =>
+  isAsked || nodes.some((n) => n.address === address) || (nodes.length > 1 && /^[a-z]/i.test(address));
+
+/** The addresses of the source's members are not those of the new ones. */
+const atPort = (patroni: unknown, port: number): object => ({
+  ...Object.fromEntries(Object.entries(patroni ?? {}).filter(([key]) => key !== 'addresses')),
+  port,
+});
+
+/** @returns a node that has answered */
+function requireEarlier({ name, system, nodes }: FoundCluster, major: number): { readonly address: string } {
+  if (system !== 'postgres') {
+    throw new RollgateError(
+      'USAGE',
+      `--major is for PostgreSQL, and ${name} is ${system}`,
+      'Name its version by --to alone.',
+    );
+  }
+  const known = nodes.find((node) => node.version !== undefined);
+  if (known?.version === undefined) {
+    throw new RollgateError(
+      'SYSTEM_UNREACHABLE',
+      `no server of ${name} tells its version: ${nodes[0]?.decide[0] ?? 'it has no node'}`,
+      'Let the superuser connect from here, and run this again.',
+    );
+  }
+  if (parseInt(known.version, 10) < major) return known;
+  throw new RollgateError(
+    'USAGE',
+    `${name} runs ${known.version}, and ${major} is no later major version`,
+    'Name a later one; for a minor release leave --major out, and name the release by --to.',
+  );
+}
+
+function newNodes(
+  source: FoundCluster,
+  machines: readonly NewMachine[],
+  usual: number,
+): { id: string; address: string }[] {
+  const nodes: { id: string; address: string }[] = [];
+  for (const { id, host, port = usual } of machines) {
+    const address = `${host}:${port}`;
+    const taken = [...source.nodes, ...nodes];
+    const twin = taken.find((node) => node.address === address || node.id === id);
+    if (twin) {
+      throw new RollgateError(
+        'USAGE',
+        `${twin.address === address ? address : twin.id} is ${nodes.includes(twin) ? 'named twice' : `a node of ${source.name}`}`,
+        'Each node of the destination needs a name and an address of its own: --to name=host:port,…',
+      );
+    }
+    let free = id ?? nameFrom(address);
+    for (let n = 2; taken.some((node) => node.id === free); n++) free = `${nameFrom(address)}-${n}`;
+    nodes.push({ id: free, address });
+  }
+  return nodes;
+}
+
+/**
+ * Its databases, the largest first, and the roles that its standbys stream as. Every server has `postgres`, which may be a
+ * little larger than a new one although it is empty.
+ */
+function usageOf(sessions: Sessions, settings: FoundCluster['settings'], address: string) {
+  const node = NodeSpec.parse({ id: 'node', address, host: { kind: 'unknown' } });
+  const cluster: ClusterSpec = {
+    ...{ name: 'discovered', system: 'postgres', settings, nodes: [node], artifacts: {} },
+    routing: { kind: 'none' },
+  };
+  return sessions.on(
+    cluster,
+    node.id,
+    async (client) => ({
+      databases: await columnOf<string>(
+        client,
+        `SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate
+          ORDER BY pg_database_size(oid) / CASE datname WHEN 'postgres' THEN 2 ELSE 1 END DESC, datname`,
+      ),
+      replicators: await columnOf<string>(
+        client,
+        `SELECT usename FROM ${senders} LEFT JOIN pg_replication_slots ON active_pid = pid
+          WHERE slot_type IS DISTINCT FROM 'logical' GROUP BY 1 ORDER BY count(*) DESC, 1`,
+      ),
+    }),
+    { statementTimeoutMs: 60_000 },
+  );
+}
+
+/** What the system and the client say where no server listens, or none is reached. */
+const silence = /ECONNREFUSED|EHOSTUNREACH|ENETUNREACH|ETIMEDOUT|timeout/;
+
+/** `undefined`: nobody answers there. */
+async function versionAt(
+  sessions: Sessions,
+  login: FoundCluster['settings'],
+  address: string,
+): Promise<string | undefined> {
+  try {
+    return (await ask(sessions, login, address)).version;
+  } catch (error) {
+    if (silence.test(messageOf(error))) return undefined;
+    throw new RollgateError(
+      'SYSTEM_REFUSED',
+      `it is not known whether a server of the new version runs at ${address}: ${messageOf(error)}`,
+      "Correct the address. If that is the new cluster, let the source's superuser in there, with the same password; if rollgate is to make the cluster, stop that server.",
+      { cause: error },
+    );
+  }
+}
+
+/** By its Patroni where the source has one, and one answers at the same port. */
+async function runningAt(
+  sessions: Sessions,
+  login: FoundCluster['settings'],
+  address: string,
+  secrets: SecretResolver,
+): Promise<FoundCluster> {
+  const { manager, patroni } = PostgresSettings.parse(login);
+  if (manager !== undefined) {
+    const [api] = Object.values(patroni.addresses);
+    const port = api === undefined ? patroni.port : portOf(api);
+    const url = new URL(`${patroni.tls ? 'https' : 'http'}://${hostOf(address)}:${port}`);
+    const { ca, cert, key } = patroni.tls ?? {};
+    const tls = {
+      ...(ca !== undefined && { ca }),
+      ...(cert !== undefined && { cert }),
+      ...(key !== undefined && { key }),
+    };
+    if (await isPatroni(url, tls, secrets)) return discoverPatroni(url, tls, secrets);
+  }
+  const settings = Object.fromEntries(
+    Object.entries(login).filter(([key]) => key !== 'manager' && key !== 'patroni'),
+  );
+  return clusterAt(sessions, { address, settings, said: await ask(sessions, settings, address) });
+}

@@ -1,0 +1,128 @@
+import { Client } from 'pg';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { parseAllDocuments, stringify } from 'yaml';
+import { checkMigration, parseSpecs } from '../../../../client/spec/index.js';
+import type { Side } from '../../../../core/index.js';
+import { freePort } from '../../../../lab/free-port.js';
+import { sampleContext } from '../../../../lab/postgres/sample-cluster.js';
+import { createSamplePair, type SamplePair } from '../../../../lab/postgres/sample-pair.js';
+import { discoverMajor } from '../../../../systems/postgres/discover-major.js';
+import { discoverPostgres } from '../../../../systems/postgres/discover.js';
+import { createInspect } from '../../../../systems/postgres/migration/inspect.js';
+import { createSessions } from '../../../../systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../worker/secrets.js';
+import { rollgate } from '../../../support/client/rollgate.js';
+
+let sample: SamplePair;
+const login = (side: Side, database?: string) =>
+  sample[side].connection(side === 'source' ? 'pg-1' : 'new-1', database);
+const at = (side: Side): string => `127.0.0.1:${login(side).port}`;
+const address = (): string => `postgres://rollgate:${login('source').password}@${at('source')}`;
+const secrets = () => createSecretResolver({ PGPASSWORD: login('source').password });
+
+async function run(side: Side, statement: string, database?: string): Promise<void> {
+  const client = new Client(login(side, database));
+  await client.connect();
+  await client.query(statement).finally(() => client.end());
+}
+
+const discover = (to: string, major = '18') =>
+  rollgate(['discover', address(), '--name', 'orders', '--major', major, '--to', to]);
+
+/** As `plan -f` reads it, with what has to be decided about nodes on one machine that no unit runs. */
+async function written(to: string) {
+  const { code, stdout: text, stderr } = await discover(to);
+  expect(code, stderr).toBe(0);
+  expect(text).not.toContain(login('source').password);
+  const lacking = {
+    service: { kind: 'systemd', unit: 'db' },
+    package: { kind: 'apt', name: 'db' },
+  };
+  const documents = parseAllDocuments(text).map((document) => {
+    const plain = document.toJS() as { spec: { nodes?: { id: string; host: object }[] } };
+    // The replica of a sample listens at a port that nobody can tell.
+    plain.spec.nodes &&= plain.spec.nodes
+      .filter(({ id }) => id !== 'pg-2')
+      .map((node) => ({ ...node, host: { ...lacking, ...node.host, dataDir: `/data/${node.id}` } }));
+    return stringify(plain);
+  });
+  return { text, ...checkMigration(parseSpecs([{ file: 'orders.yaml', text: documents.join('---\n') }])) };
+}
+
+beforeAll(async () => {
+  sample = await createSamplePair({ version: '14.23', nodes: 2 });
+  for (const side of ['source', 'destination'] as const) await run(side, 'CREATE DATABASE shop');
+  await run('source', 'CREATE DATABASE another');
+  await run(
+    'source',
+    'CREATE TABLE sold AS SELECT generate_series(1, 20000) AS id; ALTER TABLE sold ADD PRIMARY KEY (id)',
+    'shop',
+  );
+});
+afterAll(() => sample.destroy());
+
+it('R-SPEC-1: machines on which nobody answers get a start from a standby', async () => {
+  const ports = [await freePort(), await freePort()];
+  const { text, cluster, destination, migration } = await written(
+    `first=127.0.0.1:${ports[0]},localhost:${ports[1]}`,
+  );
+  expect(migration).toMatchObject({ name: 'orders-to-18', source: 'orders', copy: { from: 'standby' } });
+  expect(cluster.settings).toEqual({ user: 'rollgate', password: 'env:PGPASSWORD', database: 'shop' });
+  expect(destination).toMatchObject({
+    name: 'orders-18',
+    settings: { ...cluster.settings, replication: { user: 'replicator' } },
+    nodes: [
+      { id: 'first', address: `127.0.0.1:${ports[0]}`, host: { kind: 'installed' } },
+      { id: 'localhost', address: `localhost:${ports[1]}` },
+    ],
+  });
+  expect(text).toMatch(/# decide: .* carried, shop; the source also has another\n/);
+});
+
+it('R-SPEC-1: under Patroni the new members have its port and login, and their names are asked for', async () => {
+  const found = await discoverPostgres(address(), secrets());
+  const own = { login: { user: 'patroni', password: 'env:API' } };
+  const patroni = { ...own, addresses: { 'pg-1': '127.0.0.1:8009' } };
+  const machines = [
+    { id: 'named', host: '127.0.0.1', port: await freePort() },
+    { host: '127.0.0.1', port: await freePort() },
+  ];
+  const managed = { ...found, settings: { ...found.settings, manager: 'patroni', patroni } };
+  const { destination } = await discoverMajor(managed, { major: 18, machines }, secrets());
+  expect(destination.settings).toEqual({
+    ...managed.settings,
+    database: 'shop',
+    patroni: { ...own, port: 8009 },
+  });
+  expect(destination.nodes.map((n) => n.decide)).toEqual([[], [expect.stringContaining('--to name=host')]]);
+});
+
+it('R-SPEC-1: no later version, a node of the source, and a server that lets nobody in are refused', async () => {
+  for (const [to, major, said] of [
+    [at('destination'), '14', 'runs 14.23, and 14 is no later major version'],
+    [at('source'), '18', `${at('source')} is a node of`],
+    [`${at('destination')},${at('destination')}`, '18', 'is named twice'],
+    [at('destination'), '18', 'password authentication failed'],
+  ] as const) {
+    const { code, stdout, stderr } = await discover(to, major);
+    expect({ failed: code !== 0, stdout }).toEqual({ failed: true, stdout: '' });
+    expect(stderr).toContain(said);
+  }
+});
+
+it('R-SPEC-1: a server of the new version that runs gets the rows, and nothing is in the way', async () => {
+  await run('destination', `ALTER ROLE rollgate PASSWORD '${login('source').password}'`);
+  const silent = `127.0.0.1:${await freePort()}`;
+  const { text, cluster, destination, migration } = await written(`${silent},${at('destination')}`);
+  expect(migration.copy.from).toBeUndefined();
+  expect(destination.nodes.map((n) => n.address)).toEqual([at('destination')]);
+  expect(text).toContain(`# decide: ${silent} was not found among the nodes`);
+  const view = await createInspect(createSessions(secrets()))(
+    { source: cluster, destination },
+    sampleContext,
+  );
+  expect(view).toMatchObject({ obstacles: [], tables: [{ table: '"public"."sold"' }] });
+  expect((await discover(at('destination'), '17')).stdout).toMatch(
+    /PostgreSQL 18.4 answers there[^]*from: standby/,
+  );
+});
