@@ -1,8 +1,11 @@
-import { RollgateError } from '../../../../core/index.js';
+import { type ClusterSpec, RollgateError } from '../../../../core/index.js';
 import type { StandbyStart } from '../../../../core/ports/standby-start.js';
+import { waitUntil } from '../../../wait.js';
 import { noteBefore } from '../../growth/before.js';
+import type { Machine } from '../../growth/machine.js';
 import { askPrimary, without } from '../../growth/members.js';
 import { ruleOf } from '../../growth/rule.js';
+import { isUnreachable } from '../../server/primary.js';
 import { machinesOf, type StandbyDependencies } from './site.js';
 import { endStandbySlots } from './slots.js';
 import { install } from './upgrade.js';
@@ -45,10 +48,31 @@ export const createAddReplicas =
       const joiner = { node, maxRate, before: noteBefore({ added: [node], becomesSynchronous: false }) };
       await growth.fill(cluster, joiner, ctx);
       await growth.start(cluster, joiner, ctx);
+      await untilItAnswers(deps, destination, machine);
     }
     const commits = ruleOf(await askPrimary(sessions, pair.source)) ? 'synchronous' : 'asynchronous';
     for (const machine of machines) await notesOf(machine, 'whole', commits);
   };
+
+/** The next one is tried against every member, and a replica lets nobody in before it has replayed the log of its backup. */
+async function untilItAnswers(
+  { sessions, launch }: StandbyDependencies,
+  cluster: ClusterSpec,
+  { id, host, spec, ctx }: Machine,
+): Promise<void> {
+  const ask = () => sessions.on(cluster, id, (client) => client.query('SELECT'));
+  const isThrough = (): Promise<boolean> =>
+    ask().then(
+      () => true,
+      async (error: unknown) => {
+        if (!isUnreachable(error)) throw error;
+        return (await host.status(spec, launch(cluster, id), ctx)).kind !== 'running';
+      },
+    );
+  // After that the call is repeated, and goes on here.
+  await waitUntil(isThrough, { timeoutMs: 600_000, pollMs: 200 }, ctx);
+  await ask();
+}
 
 /** Commits have waited for the source until now, which a rule of their own would not have allowed. */
 export const createAccept =
