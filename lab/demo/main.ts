@@ -5,6 +5,7 @@ import { playEtcd } from './etcd.js';
 import { playFormation } from './formation.js';
 import { playGrow } from './grow.js';
 import { playMachines } from './machines.js';
+import { playMajor } from './major.js';
 import { playMigration } from './migration.js';
 import { playOwnService } from './own-service.js';
 import { playPatroni } from './patroni.js';
@@ -19,12 +20,17 @@ import { playValkey } from './valkey.js';
  * standalone becomes a cluster, `-- migration` how PostgreSQL 17 becomes 18 on other storage,
  * `-- own-service` a service that a team has written itself, `-- machines` an upgrade over ssh, by apt, under systemd,
  * `-- patroni` one that an application behind PgBouncer does not notice, `-- grow` how a single PostgreSQL gets its replicas,
- * `-- valkey` a cluster of three shards, `-- train` a release train of six clusters.
+ * `-- valkey` a cluster of three shards, `-- train` a release train of six clusters, `-- major` how 14 under
+ * Patroni becomes 18 on new machines, with `--size` of data.
  * `--keep` leaves everything running; `--fail` shows PostgreSQL's target not starting.
  */
 const { values: flags, positionals } = parseArgs({
   allowPositionals: true,
-  options: { keep: { type: 'boolean', default: false }, fail: { type: 'boolean', default: false } },
+  options: {
+    keep: { type: 'boolean', default: false },
+    fail: { type: 'boolean', default: false },
+    size: { type: 'string', default: '2GiB' },
+  },
 });
 
 const plays: Readonly<Record<string, { cluster: string; play: (stage: DemoStage) => Promise<boolean> }>> = {
@@ -32,6 +38,7 @@ const plays: Readonly<Record<string, { cluster: string; play: (stage: DemoStage)
   etcd: { cluster: 'config', play: playEtcd },
   formation: { cluster: 'config', play: playFormation },
   migration: { cluster: 'orders', play: playMigration },
+  major: { cluster: 'orders', play: (stage) => playMajor(stage, flags) },
   machines: { cluster: 'orders', play: playMachines },
   grow: { cluster: 'orders', play: playGrow },
   patroni: { cluster: 'orders', play: playPatroni },
@@ -45,7 +52,10 @@ const chosen = plays[name];
 if (!chosen || positionals.length > 1) {
   console.error(`there is no demo "${positionals.join(' ')}"; there are: ${Object.keys(plays).join(', ')}`);
   process.exitCode = 2;
-} else if (['machines', 'patroni', 'grow'].includes(name) && process.env['LAB_SSH_CONFIG'] === undefined) {
+} else if (
+  ['machines', 'patroni', 'grow', 'major'].includes(name) &&
+  process.env['LAB_SSH_CONFIG'] === undefined
+) {
   process.exitCode = await besideMachines('dist/lab/demo/main.js', process.argv.slice(2));
 } else {
   const interrupt = new AbortController();

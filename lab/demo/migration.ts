@@ -1,11 +1,9 @@
 import { join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
-import type { RunHandle } from '../../client/index.js';
-import { waitsFor, type RunState } from '../../core/index.js';
 import { StorageMigrationSpec } from '../../core/spec.js';
 import type { PlannedFault } from '../faults.js';
 import { makeMigrationSample } from '../scenario/migration.js';
 import { sendShoppers } from '../postgres/shoppers.js';
+import { cutBackOnce } from './cut-back.js';
 import { say } from './print.js';
 import type { DemoStage } from './stage.js';
 
@@ -52,25 +50,12 @@ export async function playMigration(stage: DemoStage): Promise<boolean> {
   const good = await stage.follow(handle, {
     expected: 'completed',
     kills: kills.length,
-    instead: cutBackOnce,
+    // With the time of observation this is a minute.
+    instead: cutBackOnce(40_000),
   });
   const lost = await customers.finish();
   console.log(
     `  the shop has confirmed ${customers.confirmed()} purchases and invoices, ${lost.length} are lost`,
   );
   return good && lost.length === 0;
-}
-
-/** With the time of observation this is a minute. */
-const longer = 40_000;
-
-/** The first time that the acceptance is asked for, everything is taken back instead. */
-async function cutBackOnce(handle: RunHandle, state: RunState): Promise<boolean> {
-  if (state.kind !== 'StorageMigration' || waitsFor(state)?.step !== 'accept') return false;
-  if (state.migration.switches.filter((s) => s.result === 'done').length !== 1) return false;
-  console.log(`  … ${state.spec.migration.destination} is written to for ${longer / 1000} s more`);
-  await delay(longer);
-  console.log(`  → the demo goes back instead: rollgate rollback ${handle.cluster}`);
-  await handle.rollback({ by: 'the demo', reason: 'to show that nothing is lost while rolling back' });
-  return true;
 }

@@ -17,6 +17,9 @@ export function sshConfig(): string {
   return path;
 }
 
+/** Where the `/srv/disk` of each lies. */
+export const realDisk = (): string => dirname(dirname(sshConfig()));
+
 /** Run a script there as root. @returns what it wrote. @throws Error with its last words */
 export async function onMachine(number: number, script: string): Promise<string> {
   const child = spawn('ssh', ['-F', sshConfig(), machineName(number), 'bash -es'], { stdio: 'pipe' });
@@ -49,6 +52,9 @@ export async function boot(number: number): Promise<void> {
   await lab('on', String(number));
   await lab('wait_on', String(number));
 }
+
+/** It is gone with all its files: the next one of that number is a new machine. */
+export const scrap = (number: number) => lab('scrap', String(number));
 
 /** Let the user `rollgate` log in there, with these rights and no others: a file for sudo. */
 export const letIn = (rights: string): string => `

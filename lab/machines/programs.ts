@@ -1,5 +1,5 @@
 import { prepareEtcd, prepareGoTool, usualEtcdVersions } from '../etcd/binaries.js';
-import { preparePostgres, sampleVersions } from '../postgres/binaries.js';
+import { majorOfSample, preparePostgres, samplePgDump } from '../postgres/binaries.js';
 import { findTemporal } from '../temporal-binary.js';
 
 /*
@@ -9,9 +9,11 @@ import { findTemporal } from '../temporal-binary.js';
 const progress = (line: string): void => console.error(line);
 await findTemporal(progress);
 await prepareGoTool('linearizability', progress);
-for (const version of sampleVersions) {
-  if (!version.startsWith('17.')) continue;
-  console.log('postgres', version, (await preparePostgres(version, '/usr/lib/postgresql/17')).directory);
+await samplePgDump();
+// The first one is installed on every machine.
+for (const version of ['17.5', '17.10', '14.23', '18.4'] as const) {
+  const { directory } = await preparePostgres(version, `/usr/lib/postgresql/${majorOfSample(version)}`);
+  console.log('postgres', version, directory);
 }
 for (const version of usualEtcdVersions)
   console.log('etcd', version, (await prepareEtcd(version, progress)).directory);

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # with-machines.sh N COMMAND: COMMAND beside N Debian machines with systemd, sshd, apt and PostgreSQL 17.5 as a package
-# (17.10 lies in their repository), and Patroni, HAProxy and PgBouncer, which do not run. Needs Linux and root; what is
+# (14, 17.10 and 18 lie in their repository), and Patroni, HAProxy and PgBouncer, which do not run. Needs Linux and root; what is
 # missing of Debian's packages it installs, saying so.
 # 69: machines cannot run here, and it says why.
 set -euo pipefail
@@ -36,7 +36,7 @@ while read -r system version artifact; do
     [ -e "$LAB/repo/etcd-server_$version-1.deb" ] || "$here/mkdeb-etcd.sh" "$artifact" "$version" "$LAB/repo"
     continue
   fi
-  deb=$LAB/repo/postgresql-17_$version-1.lab12+2.deb
+  deb=$LAB/repo/postgresql-${version%%.*}_$version-1.lab12+2.deb
   [ -e "$deb" ] || "$here/mkdeb.sh" "$artifact" "$version" "$LAB/repo"
   debs+=("$deb")
 done <<<"$programs"

@@ -3,13 +3,15 @@ import { ClusterSpec, type NodeId } from '../../core/index.js';
 import { sudoers } from '../../platforms/installed/access.js';
 import { InstalledHostSettings } from '../../platforms/installed/settings.js';
 import { createEtcdMachines } from '../machines/etcd-cluster.js';
-import { letIn, machineAddress, machineName, onMachine, sshConfig } from '../machines/machine.js';
+import { letIn, machineAddress, machineName, onMachine } from '../machines/machine.js';
+import { installMajor, packagedNode, removeMajor, runSql } from '../machines/majors.js';
 import { machineOf, packageOf, unit as plainUnit, etc as plainEtc } from '../machines/postgres-cluster.js';
 import { until } from '../postgres/sample-cluster.js';
 import type { Sample } from '../scenario/run.js';
 import { heldClients, routerMachine, routing, setUpRouters } from './routers.js';
 
-export const dataDir = '/var/lib/postgresql/17/patroni';
+export const dataDirOf = (major: number): string => `/var/lib/postgresql/${major}/patroni`;
+export const dataDir = dataDirOf(17);
 export const unit = 'patroni';
 const ids = ['n1', 'n2', 'n3'] as const;
 
@@ -40,6 +42,10 @@ export interface PatroniClusterOptions {
   readonly synchronous?: boolean;
   /** Only the Patroni of n1 is started. */
   readonly single?: boolean;
+  /** Of PostgreSQL; default 17. 14 has its data on the real disk. */
+  readonly major?: 14 | 17;
+  /** SQL for the database `app`, before there are replicas: they are made sooner than they would replay it. */
+  readonly content?: string;
 }
 
 export async function createPatroniCluster({
@@ -47,14 +53,16 @@ export async function createPatroniCluster({
   directory,
   synchronous = true,
   single = false,
+  major = 17,
+  content,
 }: PatroniClusterOptions): Promise<PatroniCluster> {
   await Promise.all(ids.map((id) => onMachine(machineOf(id), `systemctl stop ${unit} ${plainUnit}`)));
   const etcd = await createEtcdMachines({ name, directory, by: 'packages' });
-  const cluster = specOf(name);
+  const cluster = specOf(name, major);
   await Promise.all(
     cluster.nodes.map(({ id, host }) => {
       const rights = sudoers('rollgate', InstalledHostSettings.parse(host), cluster.artifacts);
-      return onMachine(machineOf(id), `${pristine(id, name, synchronous)}\n${letIn(rights)}`);
+      return onMachine(machineOf(id), `${pristine(id, name, synchronous, major)}\n${letIn(rights)}`);
     }),
   );
   const sample: PatroniCluster = {
@@ -81,7 +89,10 @@ export async function createPatroniCluster({
     async destroy() {
       await Promise.all(
         ids.map((id) =>
-          onMachine(machineOf(id), `systemctl disable -q --now ${unit}; rm -rf ${dataDir} ${dataDir}.*`),
+          onMachine(
+            machineOf(id),
+            `systemctl disable -q --now ${unit}; ${major === 17 ? `rm -rf ${dataDir} ${dataDir}.*` : removeMajor(major)}`,
+          ),
         ),
       );
       await etcd.destroy();
@@ -93,7 +104,8 @@ export async function createPatroniCluster({
     const [first] = await sample.members();
     return first?.role === 'leader' && first.state === 'running';
   });
-  if (!single) await Promise.all([2, 3].map((n) => onMachine(n, `systemctl start ${unit}`)));
+  const startReplicas = () => Promise.all([2, 3].map((n) => onMachine(n, `systemctl start ${unit}`)));
+  if (!single && content === undefined) await startReplicas();
   const primary = await sample.connect('n1');
   try {
     await primary.query('CREATE ROLE app LOGIN');
@@ -101,6 +113,8 @@ export async function createPatroniCluster({
   } finally {
     await primary.end();
   }
+  if (content !== undefined) await runSql(1, 'app', content);
+  if (!single && content !== undefined) await startReplicas();
   await setUpRouters(ids.map((id) => ({ id, address: machineAddress(machineOf(id)) })));
   if (!single) await untilWhole(sample, synchronous);
   return sample;
@@ -196,14 +210,15 @@ export async function askPatroni(node: NodeId, path: string, patch?: object): Pr
 }
 
 /** PostgreSQL in its older release and without data; what else would take the ports does not run. */
-const pristine = (id: NodeId, scope: string, synchronous: boolean): string => `
+const pristine = (id: NodeId, scope: string, synchronous: boolean, major: number): string => `
   systemctl stop pg-role.socket ${plainUnit} 2>/dev/null || true
   echo manual > ${plainEtc}/start.conf
   dpkg -s postgresql-17 | grep -q 'Version: 17.5' ||
     apt-get install -y --allow-downgrades postgresql-17=${packageOf('17.5')} >/dev/null 2>&1
-  rm -rf ${dataDir} ${dataDir}.*; systemctl reset-failed ${unit} 2>/dev/null || true; systemctl enable -q ${unit}
+  ${major === 17 ? '' : installMajor(major)}
+  rm -rf ${dataDirOf(major)} ${dataDirOf(major)}.*; systemctl reset-failed ${unit} 2>/dev/null || true; systemctl enable -q ${unit}
   cat > /etc/patroni/config.yml <<'X'
-${configuration({ id, machine: machineOf(id), scope, synchronous, ...usual })}X
+${configuration({ id, machine: machineOf(id), scope, synchronous, ...usualFor(major) })}X
   apt-get update >/dev/null 2>&1`;
 
 interface Member {
@@ -218,7 +233,8 @@ interface Member {
   readonly api: number;
 }
 
-const usual = { binDir: '/usr/lib/postgresql/17/bin', dataDir, port: 5432, api: 8008 } as const;
+export const usualFor = (major: number) =>
+  ({ binDir: `/usr/lib/postgresql/${major}/bin`, dataDir: dataDirOf(major), port: 5432, api: 8008 }) as const;
 
 /**
  * As Patroni's documentation has it, and with a log that a storage migration can read, all else by default:
@@ -267,28 +283,18 @@ postgresql:
   - host replication replicator 10.78.0.0/24 scram-sha-256
 `;
 
-function specOf(name: string): ClusterSpec {
+function specOf(name: string, major: number): ClusterSpec {
   const { pgbouncer, haproxy } = routing();
   return ClusterSpec.parse({
     ...{ name, system: 'postgres' },
     settings: { user: 'postgres', manager: 'patroni', patroni: { port: 8008 } },
     routing: [pgbouncer, haproxy],
     artifacts: Object.fromEntries(
-      ['17.5', '17.10'].map((version) => [version, { packages: { 'postgresql-17': packageOf(version) } }]),
+      (major === 17 ? ['17.5', '17.10'] : []).map((version) => [
+        version,
+        { packages: { 'postgresql-17': packageOf(version) } },
+      ]),
     ),
-    nodes: ids.map((id) => ({
-      id,
-      address: `${machineAddress(machineOf(id))}:5432`,
-      host: {
-        ...{ kind: 'installed', dataDir, user: 'postgres' },
-        machine: {
-          kind: 'ssh',
-          destination: `rollgate@${machineName(machineOf(id))}`,
-          config: sshConfig(),
-        },
-        service: { kind: 'systemd', unit },
-        package: { kind: 'apt', name: 'postgresql-17' },
-      },
-    })),
+    nodes: ids.map((id) => packagedNode(id, { major, unit, dataDir: dataDirOf(major) })),
   });
 }

@@ -31,17 +31,12 @@ export async function heldClients(): Promise<string[]> {
   return said.split('\n').filter(Boolean);
 }
 
-/**
- * PgBouncer before HAProxy, as many run them: HAProxy asks Patroni who is what, by the checks of its documentation
- * (https://patroni.readthedocs.io/en/latest/, "HAProxy"); two processes of PgBouncer share a port, for one uses one core only
- * (https://www.pgbouncer.org/config.html#so_reuseport). All of Debian's files that can stay stay.
- */
-export async function setUpRouters(nodes: readonly { id: string; address: string }[]): Promise<void> {
-  if (!isUp(routerMachine)) await boot(routerMachine);
-  const servers = nodes
-    .map(({ id, address }) => `  server ${id} ${address}:5432 maxconn 100 check port 8008\n`)
-    .join('');
-  const listen = (name: string, port: number, check: string): string => `
+interface Server {
+  readonly id: string;
+  readonly address: string;
+}
+
+const listen = (name: string, port: number, check: string, servers: readonly Server[]): string => `
 listen ${name}
   bind *:${port}
   mode tcp
@@ -53,14 +48,22 @@ listen ${name}
   option httpchk OPTIONS ${check}
   http-check expect status 200
   default-server inter 3s fall 3 rise 2 on-marked-down shutdown-sessions
-${servers}`;
+${servers.map(({ id, address }) => `  server ${id} ${address}:5432 maxconn 100 check port 8008\n`).join('')}`;
+
+/**
+ * PgBouncer before HAProxy, as many run them: HAProxy asks Patroni who is what, by the checks of its documentation
+ * (https://patroni.readthedocs.io/en/latest/, "HAProxy"); two processes of PgBouncer share a port, for one uses one core only
+ * (https://www.pgbouncer.org/config.html#so_reuseport). All of Debian's files that can stay stay.
+ */
+export async function setUpRouters(nodes: readonly Server[]): Promise<void> {
+  if (!isUp(routerMachine)) await boot(routerMachine);
   await onMachine(
     routerMachine,
     `
   systemctl stop haproxy 'pgbouncer@*'
   cd /etc/haproxy; [ -e haproxy.cfg.debian ] || cp haproxy.cfg haproxy.cfg.debian
   { grep -v -e 'option.*httplog' -e '^[[:space:]]*mode[[:space:]]*http' haproxy.cfg.debian; cat <<'X'
-${listen('primary', 5000, '/primary')}${listen('replicas', 5001, '/replica')}X
+${listen('primary', 5000, '/primary', nodes)}${listen('replicas', 5001, '/replica', nodes)}X
   } > haproxy.cfg
   cat > /etc/pgbouncer/databases.ini <<'X'
 app = host=127.0.0.1 port=5000 dbname=app
@@ -85,7 +88,7 @@ default_pool_size = 20
 server_login_retry = 1
 X
   done
-  printf '"%s" ""\\n' app postgres rollgate > /etc/pgbouncer/userlist.txt
+  printf '"%s" ""\\n' app shop_app tenant_north postgres rollgate > /etc/pgbouncer/userlist.txt
   chown postgres: /etc/pgbouncer/*
   cat > /etc/systemd/system/pgbouncer@.service <<'X'
 [Unit]
@@ -106,4 +109,27 @@ X
   usermod -aG haproxy rollgate
   systemctl enable -q --now haproxy pgbouncer@1 pgbouncer@2`,
   );
+}
+
+/**
+ * What a team does before a major upgrade: the new cluster gets a port of its own at HAProxy, and readers go to the primary until the
+ * acceptance, since the replicas of a side that is closed let nobody in.
+ * @returns `routing` of both cluster files
+ */
+export async function routeBoth(source: readonly Server[], destination: readonly Server[]) {
+  await onMachine(
+    routerMachine,
+    `cat >> /etc/haproxy/haproxy.cfg <<'X'
+${listen('primary-new', 5002, '/primary', destination)}X
+  sed -i s/port=5001/port=5000/ /etc/pgbouncer/databases.ini
+  systemctl reload haproxy pgbouncer@1 pgbouncer@2`,
+  );
+  const at =
+    (port: number) =>
+    ({ id }: Server) =>
+      [id, `127.0.0.1:${port}`] as const;
+  return {
+    ...{ ...routing().pgbouncer, writes: ['app', 'app_ro'], reads: [] },
+    nodes: Object.fromEntries([...source.map(at(5000)), ...destination.map(at(5002))]),
+  };
 }

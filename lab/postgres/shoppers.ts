@@ -1,11 +1,14 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Client, type ClientConfig } from 'pg';
+import { messageOf } from '../../core/index.js';
 
 /** Clients of the {@link shop}, as an application has them: on whichever node takes the writes. */
 export interface Shoppers {
   /** How many of their transactions have been confirmed so far. */
   confirmed(): number;
+  /** What they were told instead of an answer, in a session that they had. */
+  errors(): readonly string[];
   /** Let them go. */
   leave(): Promise<void>;
   /** Let them go, and see whether everything that was confirmed is there and whole. @returns what is not */
@@ -27,6 +30,7 @@ export function sendShoppers(
 ): Shoppers {
   const orders: string[] = [];
   const invoices: string[] = [];
+  const errors: string[] = [];
   let over = false;
   const goOn = (): boolean => !over;
   const one = async (number: number): Promise<void> => {
@@ -44,8 +48,9 @@ export function sendShoppers(
           else orders.push(await order(client));
           if (pauseMs > 0) await delay(pauseMs);
         }
-      } catch {
+      } catch (error) {
         // Whatever it was, nothing of it was confirmed.
+        errors.push(messageOf(error));
       } finally {
         await client.end().catch(() => undefined);
       }
@@ -58,6 +63,7 @@ export function sendShoppers(
   };
   return {
     confirmed: () => orders.length + invoices.length,
+    errors: () => errors,
     leave,
     async finish() {
       await leave();

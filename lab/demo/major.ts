@@ -1,0 +1,98 @@
+import { statfs } from 'node:fs/promises';
+import { join } from 'node:path';
+import { stringify } from 'yaml';
+import { RollgateError } from '../../core/index.js';
+import { Size, StorageMigrationSpec } from '../../core/spec.js';
+import { realDisk } from '../machines/machine.js';
+import { runSql } from '../machines/majors.js';
+import { describeAccount, few, sendClients } from '../patroni/clients.js';
+import { createPatroniPair } from '../patroni/major-pair.js';
+import { pooler } from '../patroni/routers.js';
+import { shop } from '../postgres/shop.js';
+import { sendShoppers } from '../postgres/shoppers.js';
+import { cutBackOnce } from './cut-back.js';
+import { printPromises, say } from './print.js';
+import type { DemoStage } from './stage.js';
+
+const GiB = 2 ** 30;
+
+/** Each of six nodes has all the data, and up to `max_wal_size` of log. */
+async function bytesThatFit(size: string): Promise<number> {
+  const { bavail, bsize } = await statfs(realDisk());
+  const most = (bavail * bsize) / 2 / 6 - GiB;
+  const bytes = Size.safeParse(size).data;
+  if (bytes !== undefined && bytes <= most) return bytes;
+  throw new RollgateError(
+    'SPEC_INVALID',
+    bytes === undefined
+      ? `--size ${size} is no size such as 500MiB or 2GiB`
+      : `six copies of ${size} would take more than half of what is free in ${realDisk()}`,
+    `Give --size ${Math.max(0, Math.floor(most / 2 ** 20))}MiB at most.`,
+  );
+}
+
+/** Most of its bytes are letters, four to a page: orders would take ten times as long to write. */
+const shopOf = (bytes: number): string => `${shop(Math.round(bytes / 10_000))}
+  CREATE TABLE shop.letter (id bigint PRIMARY KEY, body text NOT NULL);
+  ALTER TABLE shop.letter OWNER TO shop_owner;
+  INSERT INTO shop.letter SELECT i, repeat(md5(i::text), 60) FROM generate_series(1, ${Math.round(bytes / 2110)}) i;
+  ANALYZE shop.letter;`;
+
+/**
+ * PostgreSQL 14 under Patroni becomes 18 on new machines, of which rollgate makes the cluster; the writes move, come back, move again,
+ * and the new cluster is accepted. The application, behind PgBouncer and HAProxy, notices waits.
+ */
+export async function playMajor(stage: DemoStage, { size }: { readonly size: string }): Promise<boolean> {
+  const { client, work } = stage;
+  const content = shopOf(await bytesThatFit(size));
+  say(
+    `Three Debian machines: PostgreSQL 14 under Patroni, with a shop of ${size}; HAProxy and PgBouncer before them`,
+  );
+  const sample = await createPatroniPair({
+    directory: join(work, 'cluster'),
+    name: 'orders',
+    newNodes: 3,
+    content,
+  });
+  stage.later(() => sample.destroy());
+  const { cluster, destination } = sample;
+  for (const { name, role, state } of await sample.members()) console.log(`  ${name}  ${role}, ${state}`);
+  console.log(`  the shop has ${await runSql(1, 'app', "SELECT pg_size_pretty(pg_database_size('app'))")}`);
+  say(
+    'Three new machines: 14 and 18 are installed, their Patroni has a scope of its own and does not run, no data',
+  );
+  for (const { id, address } of destination.nodes) console.log(`  ${id}  ${address}`);
+  say(
+    'HAProxy has a port for each cluster, and readers go to the primary until the acceptance. In both cluster files:',
+  );
+  console.log(stringify({ routing: cluster.routing }).trimEnd().replace(/^/gm, '  '));
+  stage.plan([]);
+
+  const migration = StorageMigrationSpec.parse({
+    ...{ name: 'orders-to-18', source: cluster.name, destination: destination.name },
+    copy: { from: 'standby' },
+    observe: { for: '5s' },
+    probe: { writers: 2, interval: '20ms' },
+  });
+  const input = { cluster, destination, migration };
+  const plan = await stage.show(() => client.planMigration(input));
+  say('Run: behind PgBouncer four clients write, four read, and four customers buy in the shop');
+  const clients = await sendClients(few);
+  stage.later(() => clients.leave());
+  const customers = sendShoppers([{ ...pooler, database: 'app' }], { count: 4, pauseMs: 100 });
+  stage.later(() => customers.leave());
+  const handle = await client.startMigration({ ...input, expectPlan: plan.hash });
+  const good = await stage.follow(handle, { expected: 'completed', kills: 0, instead: cutBackOnce(5000) });
+
+  const [account, lost] = [await clients.finish(), await customers.finish()];
+  const errors = [...Object.keys(account.errors), ...customers.errors()];
+  for (const error of new Set(errors)) console.log(`  ${error}`);
+  const served = printPromises([
+    [Object.keys(account.errors).length + account.lost === 0, `the application: ${describeAccount(account)}`],
+    [
+      customers.errors().length + lost.length === 0 && customers.confirmed() > 0,
+      `the shop: ${customers.errors().length} errors, ${lost.length} lost; ${customers.confirmed()} purchases and invoices`,
+    ],
+  ]);
+  return good && served;
+}

@@ -1,0 +1,64 @@
+import { ClusterSpec } from '../../core/index.js';
+import { machineAddress } from '../machines/machine.js';
+import type { MajorPair } from '../machines/major-pair.js';
+import { bootNewMachines, newIds, packagedNode, scrapMachines } from '../machines/majors.js';
+import { machineOf } from '../machines/postgres-cluster.js';
+import { samplePgDump } from '../postgres/binaries.js';
+import {
+  configuration,
+  createPatroniCluster,
+  dataDirOf,
+  type PatroniCluster,
+  unit,
+  usualFor,
+} from './cluster.js';
+import { routeBoth } from './routers.js';
+
+export type PatroniPair = PatroniCluster & MajorPair;
+
+/**
+ * Three nodes on 14 under Patroni, behind HAProxy and PgBouncer, and new machines from n5 on: their Patroni is configured for 18, in
+ * the same store under a scope of its own, and has never run.
+ * @param content SQL for the database `app`
+ */
+export async function createPatroniPair({
+  name,
+  directory,
+  newNodes,
+  content,
+}: {
+  readonly name: string;
+  readonly directory: string;
+  readonly newNodes: number;
+  readonly content: string;
+}): Promise<PatroniPair> {
+  const scope = `${name}-18`;
+  const settings = {
+    ...{ user: 'postgres', database: 'app', pgDump: await samplePgDump() },
+    ...{ manager: 'patroni', patroni: { port: 8008 } },
+  };
+  const destination = ClusterSpec.parse({
+    ...{ name: scope, system: 'postgres', settings },
+    nodes: newIds(newNodes).map((id) => packagedNode(id, { major: 18, unit, dataDir: dataDirOf(18) })),
+  });
+  const [source] = await Promise.all([
+    createPatroniCluster({ name, directory, major: 14, content }),
+    bootNewMachines(
+      destination,
+      (id) => `cat > /etc/patroni/config.yml <<'X'
+${configuration({ id, machine: machineOf(id), scope, synchronous: false, ...usualFor(18) })}X`,
+    ),
+  ]);
+  const serversOf = ({ nodes }: ClusterSpec) =>
+    nodes.map(({ id }) => ({ id, address: machineAddress(machineOf(id)) }));
+  const routing = await routeBoth(serversOf(source.cluster), serversOf(destination));
+  return {
+    ...source,
+    cluster: { ...source.cluster, settings, routing },
+    destination: { ...destination, routing },
+    async destroy() {
+      await scrapMachines(destination);
+      await source.destroy();
+    },
+  };
+}

@@ -1,0 +1,126 @@
+import { expect, it } from 'vitest';
+import { isOver, migrationIn, outcomeOf, type RunState } from '../../../core/index.js';
+import { boot, cutPower, onMachine } from '../../../lab/machines/machine.js';
+import { runSql } from '../../../lab/machines/majors.js';
+import { askPatroni, dataDirOf, untilWhole } from '../../../lab/patroni/cluster.js';
+import { until } from '../../../lab/postgres/sample-cluster.js';
+import { approve, asked, expectAccepted, inputOf, reach, upgradeUnderPatroni } from '../major.js';
+import { expectUntroubled } from '../routers.js';
+import { toldOf } from '../upgrade.js';
+
+const config = '/etc/patroni/config.yml';
+const data = dataDirOf(18);
+
+const ofOurs = `
+  SELECT slot_name::text FROM pg_replication_slots WHERE slot_name LIKE 'rollgate%' UNION ALL
+  SELECT pubname::text FROM pg_publication UNION ALL SELECT subname::text FROM pg_subscription UNION ALL
+  SELECT evtname::text FROM pg_event_trigger UNION ALL
+  SELECT nspname::text FROM pg_namespace WHERE nspname LIKE 'rollgate%' UNION ALL
+  SELECT rolname::text FROM pg_roles WHERE rolname LIKE 'rollgate%'`;
+
+const wrongFiles = (scope: string) =>
+  [
+    [`s/^scope: .*/scope: ${scope}/`, `its store has a cluster ${scope} already`],
+    ['/wal_level/d', 'has not wal_level: logical'],
+    ['s/username: postgres/username: admin/', 'its superuser is admin, not postgres'],
+  ] as const;
+
+it('R-MIG-5: a wrong file of Patroni is refused; a rollback before the cutover leaves nothing, and a second run succeeds', async () => {
+  const onNew = (script: string) => Promise.all([5, 6].map((machine) => onMachine(machine, script)));
+  let isFirst = true;
+  await upgradeUnderPatroni((clients) => ({
+    first: async (client, sample) => {
+      for (const [edit, told] of isFirst ? wrongFiles(sample.cluster.name) : []) {
+        await onNew(`sed -i.right '${edit}' ${config}`);
+        const { refusals } = await client.planMigration(inputOf(sample));
+        expect(refusals).toMatchObject(
+          ['n5', 'n6'].map((node) => ({
+            code: 'PATRONI_JOINER',
+            message: expect.stringMatching(`Patroni of ${node} .*${told}`) as unknown,
+          })),
+        );
+        await onNew(`mv ${config}.right ${config}`);
+      }
+      isFirst = false;
+    },
+    during: async (context) => {
+      await asked(context, 'cutover');
+      await context.handle.rollback({ by: 'the test', reason: 'not today' });
+      await reach(context, 'it has ended', isOver);
+      const state = await context.handle.result();
+      expect([outcomeOf(state), state.leftUndone], toldOf(state)).toEqual(['rolled-back', []]);
+
+      expect(await onNew(`find ${data}* -mindepth 1; pgrep -lx 'patroni|postgres' || true`)).toEqual([
+        '',
+        '',
+      ]);
+      expect(await onMachine(5, `patronictl -c ${config} list`)).toContain('(uninitialized)');
+      expect(await askPatroni('n1', 'config')).not.toHaveProperty('ignore_slots');
+      expect(await runSql(1, 'app', ofOurs)).toBe('');
+
+      await context.startAgain();
+      await approve(context, 'cutover', 'accept');
+    },
+    after: async ({ sample }, { state }) => {
+      await expectAccepted(sample.destination, state);
+      await expectUntroubled(clients(), toldOf(state));
+    },
+  }));
+});
+
+const hasLeft = (node: string) => (state: RunState) =>
+  state.timeline.some((event) => event.text.startsWith(`${node} has left the source`));
+
+it('R-MIG-1: when the source fails over after the promotion, the run begins anew from the untouched standby', async () => {
+  await upgradeUnderPatroni((clients) => ({
+    during: async (context) => {
+      const { sample } = context;
+      // The shortest that Patroni takes.
+      await askPatroni('n1', 'config', { ttl: 20, loop_wait: 5, retry_timeout: 5 });
+      await reach(context, 'n5 is promoted', hasLeft('n5'));
+      const file = await runSql(1, 'app', "SELECT pg_relation_filepath('shop.customer')");
+      const copied = await onMachine(6, `stat -c '%i %W' ${data}.rollgate-major/old/${file}`);
+      await cutPower(1);
+      try {
+        await until('another one leads', async () =>
+          (await sample.members()).some(
+            (m) => m.name !== 'n1' && m.role === 'leader' && m.state === 'running',
+          ),
+        );
+      } finally {
+        await boot(1);
+      }
+      await untilWhole(sample);
+      await asked(context, 'cutover');
+      // pg_upgrade links the files: it is still that of the first backup.
+      expect(await onMachine(6, `stat -c '%i %W' ${data}/${file}`)).toBe(copied);
+      await approve(context, 'cutover', 'accept');
+    },
+    after: async ({ sample }, { state }) => {
+      await expectAccepted(sample.destination, state, 'n6');
+      expect((await clients().finish()).lost).toBe(0);
+      for (const machine of [1, 2, 3])
+        expect(await runSql(machine, 'app', 'SELECT slot_name FROM pg_replication_slots')).not.toContain(
+          'rollgate',
+        );
+    },
+  }));
+});
+
+it('R-MIG-1: the machine of the new leader loses its power during pg_upgrade, and the run goes on with the same copy', async () => {
+  await upgradeUnderPatroni((clients) => ({
+    during: async (context) => {
+      await reach(context, 'n5 is promoted', hasLeft('n5'));
+      await onMachine(5, "timeout 200 sh -c 'until pgrep -x pg_restore; do sleep 0.02; done'");
+      await cutPower(5);
+      await boot(5);
+      expect(await onMachine(5, `ls ${data}.rollgate-major`)).not.toContain('upgraded');
+      await approve(context, 'cutover', 'accept');
+    },
+    after: async ({ sample }, { state }) => {
+      await expectAccepted(sample.destination, state);
+      expect(migrationIn(state)?.phases.filter(({ phase }) => phase === 'exporting')).toHaveLength(1);
+      await expectUntroubled(clients(), toldOf(state));
+    },
+  }));
+});

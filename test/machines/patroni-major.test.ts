@@ -1,0 +1,26 @@
+import { expect, it } from 'vitest';
+import { onMachine } from '../../lab/machines/machine.js';
+import { askPatroni } from '../../lab/patroni/cluster.js';
+import { approve, expectAccepted, upgradeUnderPatroni } from './major.js';
+import { expectUntroubled } from './routers.js';
+import { toldOf } from './upgrade.js';
+
+it('R-MIG-1, R-ROUTE-2: 14 under Patroni becomes 18 on machines without data, and clients see no error', async () => {
+  await upgradeUnderPatroni((clients) => ({
+    during: (context) => approve(context, 'cutover', 'accept'),
+    after: async ({ sample }, { state }) => {
+      await expectAccepted(sample.destination, state);
+      await expectUntroubled(clients(), toldOf(state));
+      expect(await askPatroni('n5', 'cluster')).toMatchObject({
+        members: [
+          { name: 'n5', role: 'leader' },
+          { name: 'n6', role: 'replica' },
+        ],
+      });
+      for (const node of ['n1', 'n5'])
+        expect(await askPatroni(node, 'config')).not.toHaveProperty('ignore_slots');
+      for (const machine of [5, 6])
+        expect(await onMachine(machine, 'ls /var/lib/postgresql/18')).not.toContain('rollgate-major');
+    },
+  }));
+});
