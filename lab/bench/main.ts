@@ -2,19 +2,21 @@ import { RollgateError } from '../../core/index.js';
 import { besideMachines } from '../machines/machine.js';
 import { benchMachines } from './machines.js';
 import { benchMigration } from './migration/bench.js';
+import { benchStarts } from './migration/starts.js';
 import { benchPatroni } from './patroni.js';
 import { benchPlan } from './plan.js';
 import { benchUpgrade } from './upgrade.js';
 
 /**
  * `npm run bench` measures a switchover and a roll of PostgreSQL against a plain script; `npm run bench -- migration` a
- * storage migration against plain COPY, plain scans and data-diff;
+ * storage migration against plain COPY, plain scans and data-diff; `-- major` its start from a standby against its copy of rows;
  * `-- plan` a plan against that of an earlier release; `-- machines` a switchover over ssh and systemd; `-- patroni` what an application notices of a switchover and an upgrade
  * under Patroni, behind HAProxy and PgBouncer.
  */
 const benches: Readonly<Record<string, (signal: AbortSignal) => Promise<void>>> = {
   upgrade: benchUpgrade,
   migration: benchMigration,
+  major: benchStarts,
   plan: benchPlan,
   machines: benchMachines,
   patroni: benchPatroni,

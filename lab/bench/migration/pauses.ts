@@ -67,7 +67,7 @@ export async function measurePauses(
 /** A writer that finds its new side late is in it as well. */
 const afterOpeningMs = 500;
 
-function gapsOf(state: RunState, direction: 'forward' | 'back', times: readonly number[]): number[] {
+export function gapsOf(state: RunState, direction: 'forward' | 'back', times: readonly number[]): number[] {
   const moved = migrationIn(state)?.switches.filter((s) => s.direction === direction && s.result === 'done');
   return (moved ?? []).map(({ startedAt, openedAt }) =>
     longestGap(times, Date.parse(startedAt), Date.parse(openedAt ?? startedAt) + afterOpeningMs),
@@ -75,7 +75,11 @@ function gapsOf(state: RunState, direction: 'forward' | 'back', times: readonly 
 }
 
 /** When writes of any client were acknowledged, in order, ms since 1970: from the journals of the probe of a run. */
-async function acknowledgedAt(artifacts: string, runId: string, writers: number): Promise<readonly number[]> {
+export async function acknowledgedAt(
+  artifacts: string,
+  runId: string,
+  writers: number,
+): Promise<readonly number[]> {
   const layout = probeLayout(artifacts, runId);
   const times: number[] = [];
   for (let writer = 0; writer < writers; writer++) {
@@ -116,7 +120,7 @@ export interface BenchRun {
 
 export async function startRun(
   { client, signal, begun }: BenchStage,
-  { cluster, destination }: BenchPair,
+  { cluster, destination }: Pick<BenchPair, 'cluster' | 'destination'>,
   fields: Record<string, unknown>,
 ): Promise<BenchRun> {
   const migration = StorageMigrationSpec.parse({

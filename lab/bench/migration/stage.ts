@@ -94,7 +94,7 @@ async function withPair<T>(
       source: pair.source.connection(pair.source.cluster.nodes[0]?.id ?? ''),
       destination: pair.destination.connection(pair.destination.cluster.nodes[0]?.id ?? ''),
     };
-    const bytes = await filled(sides, fill, signal);
+    const bytes = await filled(sides.source, fill, signal);
     return await use({
       cluster: withTool(pair.source.cluster),
       destination: withTool(pair.destination.cluster),
@@ -106,7 +106,8 @@ async function withPair<T>(
   }
 }
 
-async function filled({ source }: Sides, fill: Fill, signal: AbortSignal): Promise<number> {
+/** @returns the bytes of the tables */
+export async function filled(source: ClientConfig, fill: Fill, signal: AbortSignal): Promise<number> {
   const run = (sql: string) => session(source, signal, (client) => client.query(sql));
   for (const step of fill) await Promise.all([step].flat().map(run));
   // As a table is that has been there for a while: what is known of its rows is written down in them.

@@ -38,7 +38,7 @@ export const createFollow =
     for (const site of sites) await markMachine(site.machine, pair, { ...site, ...claimed });
 
     const noted = await Promise.all(sites.map(async (site) => ({ site, ...(await notesOf(site.machine)) })));
-    const spent = noted.filter((n) => n.position !== undefined || n.data !== 'none');
+    const spent = noted.filter((n) => (n.position ?? n.identity) !== undefined || n.data !== 'none');
     const left = noted.filter((n) => n.copied !== undefined && !spent.includes(n));
     const hasFailed = noted.some((n) => n.attempted !== undefined);
     if (spent.length > 0) await deps.migration.stopStream(pair, 'forward', ctx);
@@ -84,6 +84,7 @@ async function makeStandby(
     ...rateOption(maxRate),
   ];
   const isOfBefore = (await notesOf(machine)).copied !== undefined;
+  const life = await lifeOf(deps, pair);
   try {
     await keepLog(deps, pair, primary, machine);
     await onCopy(machine, 'take a base backup', copy, { args, env });
@@ -95,7 +96,7 @@ async function makeStandby(
       if (isOfBefore) return makeStandby(deps, pair, primary, site, maxRate);
     } else if (code !== 'SYSTEM_REFUSED') throw error;
     // A backup ends when its server does; then it is taken again, of whichever node is the primary by then.
-    const isTheSame = await servesStill(deps, primary);
+    const isTheSame = life !== undefined && life === (await lifeOf(deps, pair));
     // Otherwise the run waits for a person, and the slot would fill the disk of the source meanwhile.
     await dropSlots(deps, pair.source, [slot], machine.ctx);
     const { message, remedy } = error as RollgateError;
@@ -105,13 +106,12 @@ async function makeStandby(
   }
 }
 
-async function servesStill({ sessions }: StandbyDependencies, primary: Member): Promise<boolean> {
-  const now = await primaryIfThere(sessions, primary.cluster);
-  if (now instanceof RollgateError || now.node !== primary.node) return false;
-  // A server that has recovered from a crash is the same process, and its checkpointer another one.
-  const since =
-    "SELECT extract(epoch FROM now() - backend_start)::float8 FROM pg_stat_activity WHERE backend_type = 'checkpointer'";
-  return ((await now.on((client) => scalar<number>(client, since))) ?? 0) > 60;
+/** Which server is the primary, since when; `undefined`: none. After a crash its process is the same, and its checkpointer not. */
+async function lifeOf({ sessions }: StandbyDependencies, { source }: Pair): Promise<string | undefined> {
+  const primary = await primaryIfThere(sessions, source);
+  if (primary instanceof RollgateError) return undefined;
+  const since = "SELECT $1 || backend_start FROM pg_stat_activity WHERE backend_type = 'checkpointer'";
+  return primary.on((client) => scalar<string>(client, since, [primary.node]));
 }
 
 /** A standby needs these as high as its primary has them: https://www.postgresql.org/docs/18/hot-standby.html#HOT-STANDBY-ADMIN */

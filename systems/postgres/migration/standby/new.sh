@@ -21,12 +21,12 @@ leave_out() { find "$new" -maxdepth 3 -type f -name '*.conf' ! -name 'pg_hba.con
 # Give it the configuration of the source, without what is `$LEFT_OUT`, with `$ADDED` and the rules `$HOST_RULES`. `$FILES`: whether
 # postgresql.conf is `carried`, becomes the `base` of Patroni's, or lies `elsewhere`. Prints the settings that the new version has not.
 configure() {
-  cp -a --remove-destination "$work/carried/." "$new" && chmod 700 "$new" && cd "$new" && touch postgresql.auto.conf || exit
+  cd "$new" && : >postgresql.auto.conf && cp -a --remove-destination "$work/carried/." . && chmod 700 . || exit
   [ "$FILES" != base ] || [ ! -e postgresql.base.conf ] || mv postgresql.base.conf postgresql.conf || exit
   [ "$FILES" != elsewhere ] || : >postgresql.conf
   leave_out "$LEFT_OUT" && printf '%s' "$ADDED" >>postgresql.auto.conf && printf '%s' "$HOST_RULES" >pg_hba.conf || exit
   "$later/postgres" -C port -D "$new" --lc_messages=C 2>&1 | sed -n 's/.*unrecognized configuration parameter "\([A-Za-z0-9_]*\)".*/\1/p' | sort -u |
     while read -r name; do leave_out "$name" && echo "$name"; done
   "$later/postgres" -C port -D "$new" >/dev/null || exit
-  [ "$FILES" != elsewhere ] || rm postgresql.conf pg_hba.conf pg_ident.conf
+  [ "$FILES" != elsewhere ] || rm -f postgresql.conf pg_hba.conf pg_ident.conf
 }

@@ -7,4 +7,4 @@ halt "$old" QUIT; halt "$new" QUIT
 # By one rename it is no data any more.
 is_empty "$data" || { rm -rf "$work/gone" && mv -T "$data" "$work/gone" && mkdir -m 700 "$data"; } || exit
 rm -f "$work/copied" && sync "$work" && rm -rf "$work/gone" "$old" "$new" "$work/carried" && clear_places '*' || exit
-cd "$work" && rm -f position promoted upgraded identity logins unknown password && sync "$work"
+cd "$work" && rm -f position promoted upgraded identity logins unknown whole password && sync "$work"

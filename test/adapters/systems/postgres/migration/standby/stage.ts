@@ -1,0 +1,100 @@
+import { Client } from 'pg';
+import { needed } from '../../../../../../activities/effect.js';
+import type { EffectContext, Host, MigrationFacet, Pair } from '../../../../../../core/index.js';
+import { nodeSpec } from '../../../../../../core/index.js';
+import type { StandbyStart } from '../../../../../../core/ports/standby-start.js';
+import { createSampleCluster, type SampleClusterOptions } from '../../../../../../lab/postgres/cluster.js';
+import { createEmptyDestination, workOf } from '../../../../../../lab/postgres/empty-destination.js';
+import { type SampleCluster, until } from '../../../../../../lab/postgres/sample-cluster.js';
+import { createLocalHost } from '../../../../../../platforms/local/host.js';
+import { layoutOf } from '../../../../../../platforms/local/layout.js';
+import { createPostgresSystem } from '../../../../../../systems/postgres/system.js';
+import { createSecretResolver } from '../../../../../../worker/secrets.js';
+
+export const ctx: EffectContext = {
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'run-under-test',
+};
+
+/** A real source of one node, `pg-1`, and nodes without data. */
+export interface Stage {
+  readonly pair: Pair;
+  readonly source: SampleCluster;
+  readonly destination: SampleCluster;
+  readonly standby: StandbyStart;
+  readonly migration: MigrationFacet;
+  /** The same on machines that run our programs with these words in place of others. */
+  altered(words: Readonly<Record<string, string>>): StandbyStart;
+  /** A session that ends with the stage. */
+  connect(node: string, database?: string): Promise<Client>;
+  /** Each value of the last statement's rows. */
+  ask(node: string, statements: string): Promise<unknown[]>;
+  /** Upgrade and start a standby that has been promoted. @returns the notes of that */
+  serve(node: string): Promise<readonly string[]>;
+  /** Until the destination has applied what the source has now. */
+  flow(): Promise<void>;
+  dataOf(node: string): string;
+  workOf(node: string): string;
+  dispose(): Promise<void>;
+}
+
+export async function createStage(options: SampleClusterOptions, nodes: number): Promise<Stage> {
+  const source = await createSampleCluster({
+    nodes: 1,
+    synchronous: null,
+    logical: true,
+    artifacts: [],
+    ...options,
+  });
+  const destination = await createEmptyDestination(source, { name: 'destination', nodes });
+  const pair = { source: source.cluster, destination: destination.cluster };
+  const host = createLocalHost({ startGraceMs: 20 });
+  const systemOn = (on: Host) => createPostgresSystem({ host: () => on, secrets: createSecretResolver() });
+  const [standby, migration] = [needed(systemOn(host), 'standbyStart'), needed(systemOn(host), 'migration')];
+  await systemOn(host).scratch?.create(pair.source, ctx);
+  const clients: Client[] = [];
+  const connect = async (node: string, database?: string): Promise<Client> => {
+    const client = new Client({
+      ...(node.startsWith('new') ? destination : source).connection(node, database),
+      options: '-c search_path=public',
+    });
+    client.on('error', () => undefined);
+    await client.connect();
+    clients.push(client);
+    return client;
+  };
+  return {
+    ...{ pair, source, destination, standby, migration, connect },
+    altered(words) {
+      const change = (text: string): string =>
+        Object.entries(words).reduce((changed, [from, to]) => changed.replaceAll(from, to), text);
+      const runTool: Host['runTool'] = (node, tool, at) =>
+        host.runTool(node, { ...tool, args: tool.args.map(change) }, at);
+      return needed(systemOn({ ...host, runTool }), 'standbyStart');
+    },
+    async ask(node, statements) {
+      const client = await connect(node);
+      const results = await client.query({ text: statements, rowMode: 'array' }).finally(() => client.end());
+      return [results].flat().at(-1)?.rows.flat() ?? [];
+    },
+    async serve(node) {
+      const notes = await standby.upgrade(pair, node, { jobs: 2 }, ctx);
+      await standby.start(pair, node, ctx);
+      return notes;
+    },
+    async flow() {
+      await migration.startStream(pair, 'forward', { synchronous: false }, ctx);
+      await until('the stream has caught up', async () => {
+        const { lag } = await migration.stream(pair, 'forward', ctx);
+        return lag.kind === 'known' && lag.value === 0;
+      });
+    },
+    dataOf: (node) => layoutOf(nodeSpec(pair.destination, node)).dataDir,
+    workOf: (node) => workOf(nodeSpec(pair.destination, node)),
+    async dispose() {
+      await Promise.all(clients.map((client) => client.end()));
+      await Promise.all([destination.destroy(), source.destroy()]);
+    },
+  };
+}

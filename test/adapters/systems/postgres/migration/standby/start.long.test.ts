@@ -1,0 +1,202 @@
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { type ClusterSpec, nodeSpec } from '../../../../../../core/index.js';
+import { startAgain, until } from '../../../../../../lab/postgres/sample-cluster.js';
+import { layoutOf } from '../../../../../../platforms/local/layout.js';
+import { createStage, ctx, type Stage } from './stage.js';
+
+/** A face of Unicode 16. The ICU of our 17.5 does not know it and sorts it last, that of 18 sorts it before the letters. */
+const face = "U&'\\+01FAE9'";
+
+let stage: Stage;
+beforeAll(async () => {
+  stage = await createStage({ version: '17.5' }, 3);
+  const { dataDir } = layoutOf(nodeSpec(stage.pair.source, 'pg-1'));
+  appendFileSync(`${dataDir}/postgresql.conf`, "work_mem = 5MB\narchive_command = 'true'\n");
+  await stage.ask('pg-1', "ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (a, b)'");
+  await stage.ask('pg-1', 'ALTER SYSTEM SET synchronous_commit = local');
+  await stage.ask('pg-1', 'CREATE DATABASE other');
+  await stage.ask(
+    'pg-1',
+    `CREATE ROLE app LOGIN; CREATE ROLE admin LOGIN SUPERUSER;
+     CREATE TABLE word (text text COLLATE "und-x-icu" PRIMARY KEY, plain text COLLATE "und-x-icu", other text COLLATE "und-x-icu", no int);
+     INSERT INTO word SELECT w, i, w, i FROM generate_series(1, 2000) i, concat(CASE WHEN i % 10 = 0 THEN ${face} END, md5(i::text)) w;
+     CREATE INDEX word_plain ON word (plain); CREATE INDEX word_other ON word (other); CREATE INDEX word_no ON word (no);
+     CREATE INDEX word_range ON word USING brin (other)`,
+  );
+  await stage.ask('pg-1', 'SELECT pg_reload_conf()');
+});
+afterAll(() => stage.dispose());
+
+const refusals = async (destination: Partial<ClusterSpec> = {}): Promise<string[]> => {
+  const pair = { ...stage.pair, destination: { ...stage.pair.destination, ...destination } };
+  return (await stage.standby.inspect(pair, ctx)).obstacles.map(
+    (o) => `${o.code} ${o.node ?? ''}: ${o.message}`,
+  );
+};
+const line = (pattern: RegExp): string => expect.stringMatching(pattern) as string;
+
+describe('R-MIG-8: the plan of a start from a standby', () => {
+  it('is possible on machines that have both versions and nothing else, and leaves them so', async () => {
+    const view = await stage.standby.inspect(stage.pair, ctx);
+    expect(view).toMatchObject({ obstacles: [], versions: { source: '17.5', destination: '18.4' } });
+    expect(existsSync(stage.workOf('new-1'))).toBe(false);
+  });
+
+  it('refuses a node with data, one that answers, other log-ins, and a machine without the new version', async () => {
+    const { settings, nodes } = stage.pair.destination;
+    mkdirSync(stage.dataOf('new-2'));
+    writeFileSync(`${stage.dataOf('new-2')}/theirs`, '');
+    expect(await refusals()).toEqual([line(/^PG_DESTINATION_NOT_EMPTY new-2: .* holds data/)]);
+    rmSync(stage.dataOf('new-2'), { recursive: true });
+    const { address } = nodeSpec(stage.pair.source, 'pg-1');
+    expect(await refusals({ nodes: nodes.slice(0, 1).map((n) => ({ ...n, address })) })).toEqual([
+      line(/^PG_DESTINATION_NOT_EMPTY new-1: a server answers/),
+    ]);
+    const one = nodes.slice(0, 1);
+    expect(await refusals({ nodes: one, artifacts: {} })).toEqual([line(/^PG_JOINER_SOFTWARE new-1/)]);
+    expect(await refusals({ nodes: one, settings: { ...settings, database: 'other' } })).toEqual([
+      line(/^PG_STANDBY_START pg-1: .* its database is other, not postgres/),
+    ]);
+    expect(await refusals({ nodes: one, settings: { ...settings, replication: undefined } })).toContainEqual(
+      line(/^REPLICATION_LOGIN pg-1: new-1 could not follow/),
+    );
+  });
+
+  it('asks about partitions by ranges of text, which no new index mends', async () => {
+    await stage.ask(
+      'pg-1',
+      'CREATE TABLE parted (a text COLLATE "und-x-icu" PRIMARY KEY) PARTITION BY RANGE (a)',
+    );
+    expect(await refusals({ nodes: stage.pair.destination.nodes.slice(0, 1) })).toEqual([
+      line(/^PG_COLLATION_VERSION .*public.parted/),
+    ]);
+    await stage.ask('pg-1', 'DROP TABLE parted');
+  });
+});
+
+describe('R-MIG-8: a destination that is made of a standby of a source at rest', () => {
+  it('is not begun with where pg_upgrade would refuse it', async () => {
+    const { standby, pair } = stage;
+    const other = await stage.connect('pg-1', 'other');
+    await other.query('CREATE TABLE holds (what regproc)');
+    await standby.prepare(pair, ctx);
+    await expect(standby.follow(pair, {}, ctx)).rejects.toThrow(
+      /could not upgrade to 18.4: .*public\.holds\.what/,
+    );
+    await other.query('ALTER TABLE holds ALTER what TYPE text');
+    await other.end();
+    expect(await standby.follow(pair, {}, ctx)).toEqual(['new-1', 'new-2']);
+    // A later plan finds it.
+    expect((await standby.inspect(pair, ctx)).residue.destination).toHaveLength(3);
+  });
+
+  it('is closed, has the configuration of the source without its archive and standbys, and none of the databases that stay behind', async () => {
+    const { standby, pair } = stage;
+    const position = await standby.promote(pair, 'new-1', ctx);
+    expect(await standby.promote(pair, 'new-1', ctx)).toEqual(position);
+    // Cut off when the files are linked and nothing says so yet.
+    const cutOff = stage.altered({ 'note upgraded yes': 'exit 137' });
+    await expect(cutOff.upgrade(pair, 'new-1', { jobs: 1 }, ctx)).rejects.toMatchObject({
+      code: 'SYSTEM_UNREACHABLE',
+    });
+    expect(await stage.serve('new-1')).toEqual([]);
+    const settings = ['server_version', 'work_mem', 'cluster_name', 'synchronous_standby_names'];
+    expect(
+      await stage.ask('new-1', `SELECT current_setting(unnest('{${settings.join()}}'::text[]))`),
+    ).toEqual(['18.4', '5MB', 'new-1', '']);
+    expect(readFileSync(`${stage.dataOf('new-1')}/postgresql.conf`, 'utf8')).toContain(
+      "# archive_command = 'true'",
+    );
+    expect(await stage.ask('new-1', 'SELECT rolname FROM pg_roles WHERE rolcanlogin ORDER BY 1')).toEqual([
+      'replicator',
+      'rollgate',
+    ]);
+    expect(await stage.ask('new-1', 'SELECT datname FROM pg_database WHERE NOT datistemplate')).toEqual([
+      'postgres',
+    ]);
+    await expect(stage.ask('new-1', 'CREATE TABLE more ()')).rejects.toThrow(/is refused until/);
+  });
+
+  it('has the indexes built anew that its ICU sorts in another way, those of keys before the stream needs them', async () => {
+    const { standby, pair } = stage;
+    const found = (column: string) =>
+      stage.ask(
+        'new-1',
+        `SET enable_seqscan = off; SET enable_hashjoin = off; SET enable_mergejoin = off; SET enable_bitmapscan = off;
+        SELECT count(*)::int FROM (SELECT ${column} AS w FROM word WHERE no > 0 OFFSET 0) x WHERE EXISTS (SELECT FROM word WHERE ${column} = x.w OFFSET 0)`,
+      );
+    // What is wrong without it.
+    expect(await found('text')).not.toEqual([2000]);
+    expect(await standby.checkIndexes(pair, 'keys', ctx)).toEqual({
+      checked: 1,
+      rebuilt: 1,
+      some: ['public.word_pkey'],
+    });
+    expect(await found('text')).toEqual([2000]);
+    await stage.ask('pg-1', `UPDATE word SET no = no + 5000 WHERE text LIKE ${face} || '%'`);
+    await stage.flow();
+    expect(await stage.ask('new-1', 'SELECT count(*)::int FROM word WHERE no > 5000')).toEqual([200]);
+    const others = { checked: 3, rebuilt: 2, some: ['public.word_other', 'public.word_range'] };
+    expect(await standby.checkIndexes(pair, 'others', ctx)).toEqual(others);
+    expect(await standby.checkIndexes(pair, 'others', ctx)).toEqual(others);
+    expect(await found('other')).toEqual([2000]);
+    expect(await stage.migration.compareDefinitions(pair, ctx)).toEqual([]);
+  });
+
+  it('gets its replicas in place of the untouched standby', async () => {
+    const { standby, pair } = stage;
+    await standby.addReplicas(pair, {}, ctx);
+    await until(
+      'both stream',
+      async () =>
+        (await stage.ask('new-1', "SELECT 1 FROM pg_stat_replication WHERE state = 'streaming'")).length ===
+        2,
+    );
+    expect(readdirSync(stage.workOf('new-2'))).not.toContain('old');
+    expect(await stage.ask('pg-1', 'SELECT slot_name FROM pg_replication_slots')).toEqual([
+      'rollgate_forward',
+    ]);
+    expect((await standby.obstacles(pair, 'forward', ctx)).map((o) => o.code)).toEqual([
+      'PG_OTHER_DATABASES',
+    ]);
+  });
+
+  it('is not removed while it cannot say whether it has taken writes, nor is data that somebody else has put there', async () => {
+    const { standby, pair, destination } = stage;
+    await destination.stop();
+    await expect(standby.discard(pair, ctx)).rejects.toMatchObject({ code: 'SYSTEM_UNREACHABLE' });
+    expect(await stage.ask('pg-1', 'SELECT slot_name FROM pg_replication_slots')).toEqual([]);
+    await startAgain(destination, 'new-1');
+    await until(
+      'it answers',
+      async () => (await stage.ask('new-1', 'SELECT count(*)::int FROM word'))[0] === 2000,
+    );
+
+    const control = `${stage.dataOf('new-3')}/global/pg_control`;
+    renameSync(control, `${control}.ours`);
+    writeFileSync(
+      control,
+      readFileSync(`${layoutOf(nodeSpec(pair.source, 'pg-1')).dataDir}/global/pg_control`),
+    );
+    await expect(standby.discard(pair, ctx)).rejects.toThrow(
+      /of new-3 holds what this migration has not made/,
+    );
+    expect(await stage.ask('new-1', 'SELECT count(*)::int FROM word')).toEqual([2000]);
+    renameSync(`${control}.ours`, control);
+
+    await standby.discard(pair, ctx);
+    for (const { id } of pair.destination.nodes)
+      expect([readdirSync(stage.dataOf(id)), existsSync(stage.workOf(id))]).toEqual([[], false]);
+    expect((await standby.inspect(pair, ctx)).residue).toEqual({ source: [], destination: [] });
+  });
+});
