@@ -36,7 +36,13 @@ const rooms = {
 };
 
 /** The same inside PostgreSQL: what an upgrade and a storage migration both need lies below both. */
-const postgres = { server: [], upgrade: ['server'], migration: ['server'], pgbouncer: ['server'] };
+const postgres = {
+  server: [],
+  upgrade: ['server'],
+  migration: ['server'],
+  pgbouncer: ['server'],
+  standby: ['server', 'upgrade', 'growth', 'migration'],
+};
 
 const arrow = ([room, allowed]) => ({
   target: `./${room}`,

@@ -7,8 +7,8 @@ import type {
 } from '../../../core/index.js';
 import type { SystemDependencies } from '../../../core/ports/data-system.js';
 import type { GrowthFacet } from '../../../core/ports/growth.js';
-import { createStandbyStart } from '../migration/standby/standby-start.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
+import { createStandbyStart } from '../standby/standby-start.js';
 import { createPatroniClient } from './client.js';
 import { readPatroni } from './facts.js';
 import { growthUnderPatroni } from './growth.js';

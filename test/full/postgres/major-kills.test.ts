@@ -25,7 +25,7 @@ const inTheMiddle: Readonly<Record<string, readonly [node: string, path: string]
 };
 
 /** Kill somebody in each step. Where the run asks for a person, it is given what it asks for. */
-async function killInEachStep(context: Context, kill: () => Promise<void>): Promise<void> {
+async function killInEachStep(context: Context, kill: () => Promise<void> | void): Promise<void> {
   const { destination } = context.sample;
   for (const activity of activities) {
     const [node, path] = inTheMiddle[activity] ?? [];
@@ -113,7 +113,9 @@ const toRetry = expect.stringMatching(/retry|try again|repeated/i) as string;
 describe('R-MIG-8, R-SAGA-1: in each step of a start from a standby', { timeout: 1_800_000 }, () => {
   it('the worker is killed: the run goes on by itself, and clients of the source notice nothing', async () => {
     const disturb = (context: Context) =>
-      killInEachStep(context, () => Promise.resolve(context.worker.kill()));
+      killInEachStep(context, () => {
+        context.worker.kill();
+      });
     expect(await disturbed(disturb, { sourceStays: true })).toEqual([]);
   });
 

@@ -33,7 +33,7 @@ function run(
   args: readonly string[] = [],
   more: Readonly<Record<string, string>> = {},
 ): string {
-  const script = program(import.meta.url, `../../../../systems/postgres/migration/standby/${name}.sh`);
+  const script = program(import.meta.url, `../../../../systems/postgres/standby/${name}.sh`);
   const env = { ...given, ...more, desk: desk.directory, PATH: `${at('bin')}:${process.env['PATH'] ?? ''}` };
   const { status, stdout, stderr } = spawnSync('sh', ['-c', script, 'sh', at('data'), ...args], {
     env,

@@ -1,17 +1,24 @@
-import type { EffectContext, MigrationView, Obstacle, Pair } from '../../../../core/index.js';
-import { listed, messageOf } from '../../../../core/index.js';
-import type { StandbyStart } from '../../../../core/ports/standby-start.js';
-import { machineOf } from '../../growth/machine.js';
-import { askPrimary, type Member } from '../../growth/members.js';
-import { obstacleOf, sourceObstacles } from '../../growth/needs.js';
-import { ruleOf } from '../../growth/rule.js';
-import { answeringNodes, isUnreachable } from '../../server/primary.js';
-import { scalar } from '../../server/query.js';
-import { settingsOf } from '../../server/sessions.js';
-import { residueOf } from '../closing-down.js';
-import { contentOf, databaseObstacle, nothingMore, sourceQuestions } from '../inspect.js';
-import { askAll, type Look, namesInTheWay, placeOf, type Question, withLook } from '../obstacles/look.js';
-import { privileges, roomForWal, versions, walOfSource } from '../obstacles/server.js';
+import type { EffectContext, MigrationView, Obstacle, Pair } from '../../../core/index.js';
+import { listed, messageOf } from '../../../core/index.js';
+import type { StandbyStart } from '../../../core/ports/standby-start.js';
+import { machineOf } from '../growth/machine.js';
+import { askPrimary, type Member } from '../growth/members.js';
+import { obstacleOf, sourceObstacles } from '../growth/needs.js';
+import { ruleOf } from '../growth/rule.js';
+import { residueOf } from '../migration/closing-down.js';
+import { contentOf, databaseObstacle, nothingMore, sourceQuestions } from '../migration/inspect.js';
+import {
+  askAll,
+  type Look,
+  namesInTheWay,
+  placeOf,
+  type Question,
+  withLook,
+} from '../migration/obstacles/look.js';
+import { privileges, roomForWal, versions, walOfSource } from '../migration/obstacles/server.js';
+import { answeringNodes, isUnreachable } from '../server/primary.js';
+import { scalar } from '../server/query.js';
+import { settingsOf } from '../server/sessions.js';
 import { firstChoice } from './follow.js';
 import { machineObstacles } from './machine-needs.js';
 import { originOf } from './new-data.js';

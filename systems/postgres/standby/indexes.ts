@@ -1,12 +1,12 @@
 import { type Client, type ClientBase, escapeIdentifier } from 'pg';
-import { messageOf, RollgateError } from '../../../../core/index.js';
-import type { StandbyStart } from '../../../../core/ports/standby-start.js';
-import { bookkeeping, guardPass } from '../../server/objects.js';
-import { primaryOf } from '../../server/primary.js';
-import { finds, majorVersion, scalar, sqlState, transaction } from '../../server/query.js';
-import type { Sessions } from '../../server/sessions.js';
-import { isUserSchema, readFact, writeFact } from '../bookkeeping.js';
-import { longSession } from '../long-session.js';
+import { messageOf, RollgateError } from '../../../core/index.js';
+import type { StandbyStart } from '../../../core/ports/standby-start.js';
+import { isUserSchema, readFact, writeFact } from '../migration/bookkeeping.js';
+import { longSession } from '../migration/long-session.js';
+import { bookkeeping, guardPass } from '../server/objects.js';
+import { primaryOf } from '../server/primary.js';
+import { finds, majorVersion, scalar, sqlState, transaction } from '../server/query.js';
+import type { Sessions } from '../server/sessions.js';
 
 /** The name of the collation that stands for the database's own. */
 const ofDatabase = '"default"';

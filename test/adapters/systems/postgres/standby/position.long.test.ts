@@ -1,10 +1,10 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { nodeSpec } from '../../../../../../core/index.js';
-import type { StandbyStart } from '../../../../../../core/ports/standby-start.js';
-import { until } from '../../../../../../lab/postgres/sample-cluster.js';
-import { layoutOf } from '../../../../../../platforms/local/layout.js';
+import { nodeSpec } from '../../../../../core/index.js';
+import type { StandbyStart } from '../../../../../core/ports/standby-start.js';
+import { until } from '../../../../../lab/postgres/sample-cluster.js';
+import { layoutOf } from '../../../../../platforms/local/layout.js';
 import { createStage, ctx, type Stage } from './stage.js';
 
 let stage: Stage;

@@ -1,8 +1,8 @@
-import { listed, RollgateError } from '../../../../core/index.js';
-import { adapted, fileOn } from '../../growth/configuration.js';
-import type { Member } from '../../growth/members.js';
-import { endpointOf } from '../../server/conninfo.js';
-import { writeSetting } from '../../upgrade/auto-conf.js';
+import { listed, RollgateError } from '../../../core/index.js';
+import { adapted, fileOn } from '../growth/configuration.js';
+import type { Member } from '../growth/members.js';
+import { endpointOf } from '../server/conninfo.js';
+import { writeSetting } from '../upgrade/auto-conf.js';
 import type { Site } from './site.js';
 
 /** What initdb has made the source with, as far as pg_upgrade wants both alike. */

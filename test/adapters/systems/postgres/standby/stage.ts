@@ -1,15 +1,15 @@
 import { Client } from 'pg';
-import { needed } from '../../../../../../activities/effect.js';
-import type { EffectContext, Host, MigrationFacet, Pair } from '../../../../../../core/index.js';
-import { nodeSpec } from '../../../../../../core/index.js';
-import type { StandbyStart } from '../../../../../../core/ports/standby-start.js';
-import { createSampleCluster, type SampleClusterOptions } from '../../../../../../lab/postgres/cluster.js';
-import { createEmptyDestination, workOf } from '../../../../../../lab/postgres/empty-destination.js';
-import { type SampleCluster, until } from '../../../../../../lab/postgres/sample-cluster.js';
-import { createLocalHost } from '../../../../../../platforms/local/host.js';
-import { layoutOf } from '../../../../../../platforms/local/layout.js';
-import { createPostgresSystem } from '../../../../../../systems/postgres/system.js';
-import { createSecretResolver } from '../../../../../../worker/secrets.js';
+import { needed } from '../../../../../activities/effect.js';
+import type { EffectContext, Host, MigrationFacet, Pair } from '../../../../../core/index.js';
+import { nodeSpec } from '../../../../../core/index.js';
+import type { StandbyStart } from '../../../../../core/ports/standby-start.js';
+import { createSampleCluster, type SampleClusterOptions } from '../../../../../lab/postgres/cluster.js';
+import { createEmptyDestination, workOf } from '../../../../../lab/postgres/empty-destination.js';
+import { type SampleCluster, until } from '../../../../../lab/postgres/sample-cluster.js';
+import { createLocalHost } from '../../../../../platforms/local/host.js';
+import { layoutOf } from '../../../../../platforms/local/layout.js';
+import { createPostgresSystem } from '../../../../../systems/postgres/system.js';
+import { createSecretResolver } from '../../../../../worker/secrets.js';
 
 export const ctx: EffectContext = {
   signal: new AbortController().signal,
@@ -52,7 +52,7 @@ export async function createStage(options: SampleClusterOptions, nodes: number):
   const host = createLocalHost({ startGraceMs: 20 });
   const systemOn = (on: Host) => createPostgresSystem({ host: () => on, secrets: createSecretResolver() });
   const [standby, migration] = [needed(systemOn(host), 'standbyStart'), needed(systemOn(host), 'migration')];
-  await systemOn(host).scratch?.create(pair.source, ctx);
+  await systemOn(host).scratch.create(pair.source, ctx);
   const clients: Client[] = [];
   const connect = async (node: string, database?: string): Promise<Client> => {
     const client = new Client({
@@ -75,7 +75,9 @@ export async function createStage(options: SampleClusterOptions, nodes: number):
     },
     async ask(node, statements) {
       const client = await connect(node);
-      const results = await client.query({ text: statements, rowMode: 'array' }).finally(() => client.end());
+      const results = await client
+        .query<unknown[]>({ text: statements, rowMode: 'array' })
+        .finally(() => client.end());
       return [results].flat().at(-1)?.rows.flat() ?? [];
     },
     async serve(node) {

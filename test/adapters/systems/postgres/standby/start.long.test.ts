@@ -9,9 +9,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type ClusterSpec, nodeSpec } from '../../../../../../core/index.js';
-import { startAgain, until } from '../../../../../../lab/postgres/sample-cluster.js';
-import { layoutOf } from '../../../../../../platforms/local/layout.js';
+import { type ClusterSpec, nodeSpec } from '../../../../../core/index.js';
+import { startAgain, until } from '../../../../../lab/postgres/sample-cluster.js';
+import { layoutOf } from '../../../../../platforms/local/layout.js';
 import { createStage, ctx, type Stage } from './stage.js';
 
 /** A face of Unicode 16. The ICU of our 17.5 does not know it and sorts it last, that of 18 sorts it before the letters. */

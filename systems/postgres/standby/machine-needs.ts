@@ -1,26 +1,26 @@
-import { listed, type Obstacle, type Pair } from '../../../../core/index.js';
+import { listed, type Obstacle, type Pair } from '../../../core/index.js';
 import {
   configurationObstacles,
   configurationOf,
   hostRulesOf,
   settingsAtRest,
-} from '../../growth/configuration.js';
-import { lookAtDisks } from '../../growth/directory.js';
-import { hostRuleObstacles } from '../../growth/host-rules.js';
-import { loginObstacles } from '../../growth/login.js';
-import { isBelow, linesOf, machineOf, outputOf, wordsOf } from '../../growth/machine.js';
-import type { Member, Settings } from '../../growth/members.js';
+} from '../growth/configuration.js';
+import { lookAtDisks } from '../growth/directory.js';
+import { hostRuleObstacles } from '../growth/host-rules.js';
+import { loginObstacles } from '../growth/login.js';
+import { isBelow, linesOf, machineOf, outputOf, wordsOf } from '../growth/machine.js';
+import type { Member, Settings } from '../growth/members.js';
 import {
   obstacleOf,
   placeObstacles,
   requireOutlasting,
   sizesOf,
   softwareObstacles,
-} from '../../growth/needs.js';
-import { formatConninfo, parseConninfo } from '../../server/conninfo.js';
-import { runScript } from '../../server/job.js';
-import { columnOf } from '../../server/query.js';
-import { subscriptionConninfo } from '../stream/subscription.js';
+} from '../growth/needs.js';
+import { subscriptionConninfo } from '../migration/stream/subscription.js';
+import { formatConninfo, parseConninfo } from '../server/conninfo.js';
+import { runScript } from '../server/job.js';
+import { columnOf } from '../server/query.js';
 import { hostRulesOfSource } from './new-data.js';
 import type { Site, StandbyDependencies } from './site.js';
 

@@ -1,12 +1,12 @@
-import type { ClusterSpec, EffectContext, NodeId, Pair } from '../../../../core/index.js';
-import type { Machine } from '../../growth/machine.js';
-import { keepsLog } from '../../growth/slots.js';
-import { isUnreachable, type Server, serverOf } from '../../server/primary.js';
-import { isManaged } from '../../server/sessions.js';
-import { ensureSlot } from '../../upgrade/carry-slots.js';
-import { roomForWal } from '../obstacles/server.js';
-import { boundKeptWal } from '../stream/kept-wal.js';
-import { dropSlot } from '../stream/publication.js';
+import type { ClusterSpec, EffectContext, NodeId, Pair } from '../../../core/index.js';
+import type { Machine } from '../growth/machine.js';
+import { keepsLog } from '../growth/slots.js';
+import { roomForWal } from '../migration/obstacles/server.js';
+import { boundKeptWal } from '../migration/stream/kept-wal.js';
+import { dropSlot } from '../migration/stream/publication.js';
+import { isUnreachable, type Server, serverOf } from '../server/primary.js';
+import { isManaged } from '../server/sessions.js';
+import { ensureSlot } from '../upgrade/carry-slots.js';
 import type { StandbyDependencies } from './site.js';
 
 /** The physical slot on the source of a node of the destination, and the application_name of its standby. */

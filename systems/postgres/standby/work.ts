@@ -1,7 +1,7 @@
-import { type Pair, RollgateError } from '../../../../core/index.js';
-import { program } from '../../../../machines/program.js';
-import { failedOn, linesOf, type Machine, outputOf, wordsOf } from '../../growth/machine.js';
-import { runJob } from '../../server/job.js';
+import { type Pair, RollgateError } from '../../../core/index.js';
+import { program } from '../../../machines/program.js';
+import { failedOn, linesOf, type Machine, outputOf, wordsOf } from '../growth/machine.js';
+import { runJob } from '../server/job.js';
 
 const work = program(import.meta.url, './work.sh');
 const look = program(import.meta.url, './look.sh');

@@ -10,7 +10,7 @@ if [ -z "$(noted upgraded)" ]; then
 fi
 if [ -z "$(noted identity)" ]; then
   halt "$new"; serve "$later" "$new"; await true
-  [ -n "$(noted logins)" ] || { logins=$(ask -c "$LOGINS") && note logins "$logins"; } || exit 75
+  [ -n "$(noted logins)" ] || { roles=$(ask -c "$LOGINS") && note logins "$roles"; } || exit 75
   printf '%s\n' "$CLOSE" | ask >/dev/null || exit 75
   halt "$new"; note identity "$(control "$later" "$new" 'Database system identifier')"
 fi

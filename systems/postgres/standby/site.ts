@@ -1,17 +1,17 @@
 import { dirname } from 'node:path';
-import type { ClusterSpec, EffectContext, MigrationFacet, Obstacle, Pair } from '../../../../core/index.js';
-import { listed, RollgateError } from '../../../../core/index.js';
-import { compareVersions } from '../../../../core/plan/version-path.js';
-import type { GrowthFacet } from '../../../../core/ports/growth.js';
-import { fileNamedBy } from '../../growth/configuration.js';
-import { joinerOf } from '../../growth/growth.js';
-import type { GrowthDependencies } from '../../growth/joiner.js';
-import type { Login } from '../../growth/login.js';
-import { isBelow, type Machine } from '../../growth/machine.js';
-import type { Member } from '../../growth/members.js';
-import { programsIn, usualPlaces } from '../../growth/needs.js';
-import type { Conninfo } from '../../server/conninfo.js';
-import { isManaged, settingsOf } from '../../server/sessions.js';
+import type { ClusterSpec, EffectContext, MigrationFacet, Obstacle, Pair } from '../../../core/index.js';
+import { listed, RollgateError } from '../../../core/index.js';
+import { compareVersions } from '../../../core/plan/version-path.js';
+import type { GrowthFacet } from '../../../core/ports/growth.js';
+import { fileNamedBy } from '../growth/configuration.js';
+import { joinerOf } from '../growth/growth.js';
+import type { GrowthDependencies } from '../growth/joiner.js';
+import type { Login } from '../growth/login.js';
+import { isBelow, type Machine } from '../growth/machine.js';
+import type { Member } from '../growth/members.js';
+import { programsIn, usualPlaces } from '../growth/needs.js';
+import type { Conninfo } from '../server/conninfo.js';
+import { isManaged, settingsOf } from '../server/sessions.js';
 
 /** What the manager of a node that has no data yet will do with it. It holds passwords: never log or return it. */
 export interface Managed {
