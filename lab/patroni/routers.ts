@@ -1,4 +1,5 @@
 import { boot, isUp, letIn, machineAddress, machineName, onMachine, sshConfig } from '../machines/machine.js';
+import { until } from '../postgres/sample-cluster.js';
 
 /** The machine of the routers, beside the three of the nodes. */
 export const routerMachine = 4;
@@ -122,8 +123,13 @@ export async function routeBoth(source: readonly Server[], destination: readonly
     `cat >> /etc/haproxy/haproxy.cfg <<'X'
 ${listen('primary-new', 5002, '/primary', destination)}X
   sed -i s/port=5001/port=5000/ /etc/pgbouncer/databases.ini
-  systemctl reload haproxy pgbouncer@1 pgbouncer@2`,
+  systemctl restart haproxy; systemctl reload pgbouncer@1 pgbouncer@2`,
   );
+  // At first it takes every server for right.
+  await until('HAProxy leads to one primary', async () => {
+    const states = "echo 'show stat' | socat - /run/haproxy/admin.sock | cut -d , -f 1,2,18";
+    return (await onMachine(routerMachine, states)).match(/^primary(-new)?,n\d,UP/gm)?.length === 1;
+  });
   const at =
     (port: number) =>
     ({ id }: Server) =>
