@@ -165,7 +165,7 @@ function lost(node: string, snapshot: string, cause?: unknown): RollgateError {
   return new RollgateError(
     'CUT_LOST',
     `the snapshot ${snapshot} is held no more on ${node}`,
-    'Make a new cut and compare there; what was compared at this one says nothing of it.',
+    'Retry: a new cut is made and compared, because what was compared at this one says nothing of it.',
     { cause },
   );
 }
