@@ -52,8 +52,8 @@ export const ofMigrations: Codes = {
     help: 'Drop them, and make them anew after the acceptance: as functions, or with `anycompatiblearray`.',
   },
   PG_DESTINATION_OLDER: {
-    means: 'The destination runs an older version than the source, or one before 16.',
-    help: 'Use the version of the source or a later one, at least 16; or exchange the two.',
+    means: 'The destination runs an older version than the source, or one before 16. For a start from a standby: a minor release from before that of the source, which cannot read its columns.',
+    help: 'Use the version of the source or a later one, at least 16, in its newest minor release; or exchange the two.',
   },
   PG_SAME_CLUSTER: {
     means:

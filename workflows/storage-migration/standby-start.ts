@@ -65,18 +65,14 @@ async function follow(run: MigrationRun): Promise<void> {
 
 /** A keeps its changes from the promotion until they flow, so nothing is done in between that can be done later. */
 async function upgrade(run: MigrationRun): Promise<void> {
-  const { spec, target } = partsOf(run);
+  const { target } = partsOf(run);
   const standby = standbyOf(run);
   const on = { ...target, node: standby.node };
   try {
     await interruptible(run, async () => {
       const position = await actLong('promoteStandby', `promote ${on.node} at the position of a slot`, on);
       addEvent(run, 'migration', `${on.node} has left the source at ${position.text}`);
-      const notes = await actLong('upgradeStandby', `upgrade the files of ${on.node}`, {
-        ...on,
-        jobs: spec.copy.streams,
-      });
-      for (const note of notes) addEvent(run, 'migration', note);
+      await upgradeFiles(run);
       await actLong('startDestination', `start ${on.node}, closed to clients`, on);
       count(run, await actLong('checkIndexes', 'check the indexes of keys', { ...target, of: 'keys' }));
     });
@@ -85,6 +81,35 @@ async function upgrade(run: MigrationRun): Promise<void> {
   }
   standby.reached = 'upgraded';
   enter(run, 'dual-writing');
+}
+
+/** What is mended on the machine helps this copy; what is mended on A only one that follows it still. */
+async function upgradeFiles(run: MigrationRun): Promise<void> {
+  const { spec, target } = partsOf(run);
+  const standby = standbyOf(run);
+  const { node } = standby;
+  try {
+    const input = { ...target, node, jobs: spec.copy.streams };
+    for (const note of await actLong('upgradeStandby', `upgrade the files of ${node}`, input))
+      addEvent(run, 'migration', note);
+  } catch (error) {
+    const { code, message } = failureOf(error);
+    if (code !== 'SYSTEM_REFUSED') throw error;
+    if (standby.wasRefused) failStep('MIGRATION_RESTART', message, 'Remove the cause, then retry.');
+    standby.wasRefused = true;
+    failStep(
+      code,
+      message,
+      `Remove the cause, on that machine or on the source, then retry. Where this copy is refused again, the run begins anew ${nextAttempt(run)}.`,
+    );
+  }
+}
+
+function nextAttempt(run: MigrationRun): string {
+  const { untouched } = standbyOf(run);
+  return untouched === undefined
+    ? `with another copy of ${partsOf(run).pair.source.name}`
+    : `from the standby on ${untouched}`;
 }
 
 /** Each later step begins with this: B may have been stopped, and A may have failed over, while a person was waited for. */
@@ -117,7 +142,7 @@ function count(run: MigrationRun, { checked, rebuilt, some }: IndexCheck): void 
 
 /** Unless the replicas take so long that it has gone old, it is the comparison that allows the cutover as well. */
 async function compare(run: MigrationRun): Promise<void> {
-  const { state, pair } = partsOf(run);
+  const { state } = partsOf(run);
   await requireFlowing(run);
   await awaitStream(run, 'forward');
   await awaitWindow(run);
@@ -126,12 +151,12 @@ async function compare(run: MigrationRun): Promise<void> {
   } catch (error) {
     const { code, message } = failureOf(error);
     if (code !== 'COPIES_DIFFER') throw error;
-    const { node, untouched } = standbyOf(run);
+    const { node } = standbyOf(run);
     enter(run, 'exporting');
     failStep(
       code,
       message,
-      `The rows are in the report, and ${node} is kept as it is: find out who wrote there. A retry removes that copy and begins anew ${untouched === undefined ? `with another one of ${pair.source.name}` : `from the standby on ${untouched}`}.`,
+      `The rows are in the report, and ${node} is kept as it is: find out who wrote there. A retry removes that copy and begins anew ${nextAttempt(run)}.`,
     );
   }
   standbyOf(run).reached = 'compared';

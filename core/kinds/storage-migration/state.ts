@@ -52,6 +52,8 @@ export interface FromStandby {
   /** Who goes on following A until B has been compared. */
   readonly untouched?: NodeId | undefined;
   reached: 'following' | 'upgraded' | 'flowing' | 'checked' | 'compared';
+  /** The upgrade of its files has failed once. */
+  wasRefused?: true;
   readonly indexes: { checked: number; rebuilt: number };
 }
 

@@ -15,6 +15,7 @@ import {
   type Question,
   withLook,
 } from '../migration/obstacles/look.js';
+import { goneFrom } from '../migration/obstacles/old-source.js';
 import { privileges, roomForWal, versions, walOfSource } from '../migration/obstacles/server.js';
 import { answeringNodes, isUnreachable } from '../server/primary.js';
 import { scalar } from '../server/query.js';
@@ -78,7 +79,7 @@ async function inspect(
   ];
   const machines = sites.map((s) => s.machine);
   return {
-    ...{ ...view, tables, sequences },
+    ...{ ...view, tables, sequences, goneFrom: goneFrom(source) },
     obstacles: [
       ...obstacles,
       ...(await askAll(source, questions)),

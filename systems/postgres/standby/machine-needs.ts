@@ -8,7 +8,7 @@ import {
 import { lookAtDisks } from '../growth/directory.js';
 import { hostRuleObstacles } from '../growth/host-rules.js';
 import { loginObstacles } from '../growth/login.js';
-import { isBelow, linesOf, machineOf, outputOf, wordsOf } from '../growth/machine.js';
+import { failing, isBelow, linesOf, machineOf, outputOf, wordsOf } from '../growth/machine.js';
 import type { Member, Settings } from '../growth/members.js';
 import {
   obstacleOf,
@@ -20,7 +20,7 @@ import {
 import { subscriptionConninfo } from '../migration/stream/subscription.js';
 import { formatConninfo, parseConninfo } from '../server/conninfo.js';
 import { runScript } from '../server/job.js';
-import { columnOf } from '../server/query.js';
+import { columnOf, finds } from '../server/query.js';
 import { hostRulesOfSource } from './new-data.js';
 import type { Site, StandbyDependencies } from './site.js';
 
@@ -48,6 +48,7 @@ export async function machineObstacles(
       ),
     () => softwareObstacles(machine, source, primary, { bin: later, settings: primary.settings }),
     () => extensionObstacles(primary, site),
+    () => releaseObstacles(primary, site),
     () => loginObstacles(deps.sessions, machine, login, [primary]),
     () => subscriberObstacles(deps, primary, site),
     () => settingObstacles(pair, primary, site),
@@ -83,6 +84,23 @@ async function extensionObstacles(
     });
   }
   return found;
+}
+
+/**
+ * The latest minor releases keep `pg_attver` among the options of each column. pg_upgrade of an earlier one passes its check, and fails at
+ * that option after the promotion. Which release knows it, its program tells.
+ */
+async function releaseObstacles(primary: Member, { machine, later, version }: Site): Promise<Obstacle[]> {
+  const hasIt = "SELECT FROM pg_attribute, unnest(attoptions) o WHERE starts_with(o, 'pg_attver=') LIMIT 1";
+  if (!(await primary.on((client) => finds(client, hasIt)))) return [];
+  if ((await failing(machine, 'grep -q pg_attver "$each"', [`${later}/postgres`])).length === 0) return [];
+  return [
+    {
+      ...{ code: 'PG_DESTINATION_OLDER', node: machine.id },
+      message: `${version} on the machine of ${machine.id} is an older release than ${primary.settings['server_version'] ?? ''} of the source, whose columns have an option that it does not know (pg_attver)`,
+      remedy: `Install the newest minor release of ${parseInt(version, 10)} there.`,
+    },
+  ];
 }
 
 /** Its server will log in on the source as rollgate does. */

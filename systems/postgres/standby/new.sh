@@ -13,7 +13,7 @@ initialise() {
 upgrade() {
   (cd "$work" && "$later/pg_upgrade" -b "$former" -B "$later" -d "$old" -D "$new" -U "$owner" -s "$socket" -p 5432 -P 5433 --link "$@" >upgrade.log 2>&1 8>&-) && return
   # It names files with what it has found.
-  { grep -v -e ' ok$' -e '^$' -e '^--' "$work/upgrade.log" | tail -n 12; find "$new" -path '*/pg_upgrade_output.d/*.txt' -exec head -n 10 {} +; } >&2
+  { grep -v -e ' ok$' -e '^$' -e '^--' "$work/upgrade.log" | tail -n 12; find "$new" -path '*/pg_upgrade_output.d/*' \( -name '*.txt' -exec head -n 10 {} + -o -name '*dump_*.log' -exec grep -h -m 1 ERROR: {} + \); } >&2
   fail "(see $work/upgrade.log)"
 }
 # Comment the settings `$1` out in each file of the new data.

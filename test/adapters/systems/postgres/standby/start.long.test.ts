@@ -72,6 +72,20 @@ describe('R-MIG-8: the plan of a start from a standby', () => {
     );
   });
 
+  it('refuses a minor release that does not know what the source keeps of its columns', async () => {
+    const set = (options: string) =>
+      stage.ask(
+        'pg-1',
+        `UPDATE pg_attribute SET attoptions = ${options} WHERE attrelid = 'word'::regclass AND attnum = 1`,
+      );
+    // As 15.20 writes it.
+    await set("'{pg_attver=22158952}'");
+    expect(await refusals({ nodes: stage.pair.destination.nodes.slice(0, 1) })).toEqual([
+      line(/^PG_DESTINATION_OLDER new-1/),
+    ]);
+    await set('NULL');
+  });
+
   it('asks about partitions by ranges of text, which no new index mends', async () => {
     await stage.ask(
       'pg-1',

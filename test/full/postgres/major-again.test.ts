@@ -1,0 +1,92 @@
+import { existsSync, readdirSync } from 'node:fs';
+import { Client } from 'pg';
+import { describe, expect, it } from 'vitest';
+import { failedWith, migrationIn, nodeSpec, outcomeOf, waitsFor } from '../../../core/index.js';
+import { workOf } from '../../../lab/postgres/empty-destination.js';
+import { type SampleCluster, until } from '../../../lab/postgres/sample-cluster.js';
+import { runMigrationScenario } from '../../../lab/scenario/migration.js';
+import { layoutOf } from '../../../platforms/local/layout.js';
+
+async function ask(sample: SampleCluster, node: string, statement: string): Promise<unknown[]> {
+  const client = new Client(sample.connection(node));
+  await client.connect();
+  return (await client.query<object>(statement).finally(() => client.end())).rows;
+}
+
+const by = 'the test';
+const sample = { version: '14.23', from: 'standby', destinationNodes: 2 } as const;
+
+describe('R-MIG-8: an attempt that fails', () => {
+  it('at pg_upgrade begins anew from the untouched standby, which has what was mended; at the comparison with new copies', async () => {
+    const { state } = await runMigrationScenario({
+      sample,
+      migration: { approvals: { before: ['bootstrap', 'validate/first'] } },
+      during: async (context) => {
+        const { handle } = context;
+        const { source, destination } = context.sample.pair;
+        const approve = async (step: string, before: () => Promise<unknown>): Promise<void> => {
+          const { plan } = await context.until(`${step} waits`, (s) => waitsFor(s)?.step === step);
+          await before();
+          await handle.approve({ by, step, planHash: plan?.hash });
+        };
+        const blocked = async () =>
+          failedWith(await context.until('it is blocked', (s) => s.status.kind === 'blocked'));
+        // No check of pg_upgrade looks at that, and the new server refuses it.
+        const option = (value: string) => () =>
+          ask(
+            source,
+            'pg-1',
+            `UPDATE pg_attribute SET attoptions = ${value} WHERE attrelid = 'shop.log'::regclass AND attnum = 1`,
+          );
+        await approve('bootstrap', option("'{unheard_of=1}'"));
+        expect(await blocked()).toMatchObject({
+          message: expect.stringContaining('unrecognized parameter "unheard_of"') as string,
+          remedy: expect.stringContaining('from the standby on new-2') as string,
+        });
+        await option('NULL')();
+        await handle.retry({ by });
+
+        await approve('validate/first', () =>
+          ask(destination, 'new-2', "UPDATE shop.customer SET name = 'another' WHERE id = 1"),
+        );
+        expect(await blocked()).toMatchObject({
+          code: 'COPIES_DIFFER',
+          remedy: expect.stringContaining('with another copy') as string,
+        });
+        await handle.retry({ by });
+      },
+    });
+    expect([outcomeOf(state), state.writes?.lost]).toEqual(['completed', 0]);
+    expect(migrationIn(state)?.standby).toMatchObject({ node: 'new-1', untouched: 'new-2' });
+    expect(migrationIn(state)?.validations.map((v) => v.mismatches)).toEqual([1, 0, 0]);
+  });
+
+  it('is taken back in the middle of a slow copy, of which the status tells', async () => {
+    const { state } = await runMigrationScenario({
+      sample,
+      migration: { copy: { from: 'standby', maxRate: '256KiB' } },
+      during: async (context) => {
+        await context.until(
+          'it tells how far the copies are',
+          (s) => (migrationIn(s)?.backups?.bytes ?? 0) > 0,
+        );
+        await context.handle.rollback({ by });
+      },
+      after: async ({ sample: { pair, destination } }) => {
+        for (const node of destination.nodes) {
+          const { dataDir } = layoutOf(nodeSpec(destination, node.id));
+          expect([existsSync(workOf(node)), existsSync(dataDir) ? readdirSync(dataDir) : []]).toEqual([
+            false,
+            [],
+          ]);
+        }
+        const left = 'SELECT FROM pg_replication_slots UNION ALL SELECT FROM pg_stat_replication';
+        await until(
+          'the source keeps and sends nothing',
+          async () => (await ask(pair.source, 'pg-1', left)).length === 0,
+        );
+      },
+    });
+    expect([outcomeOf(state), state.leftUndone]).toEqual(['rolled-back', []]);
+  });
+});
