@@ -51,7 +51,7 @@ export const openWriters = (client: ClientBase): Promise<string[]> =>
       ORDER BY a.pid LIMIT 10`,
   );
 
-export type Strays =
+type Strays =
   /** @param last as {@link FenceFact.last}, as far as this look has seen */
   | { readonly kind: 'counted'; readonly changes: number; readonly last: string | null }
   | { readonly kind: 'no-slot' }

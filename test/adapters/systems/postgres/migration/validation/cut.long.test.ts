@@ -340,7 +340,7 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
         (
           await real.sql(
             'source',
-            "SELECT FROM pg_stat_activity WHERE query LIKE '%hash_record_extended%' AND pid <> pg_backend_pid() AND state = 'active'",
+            "SELECT FROM pg_stat_activity WHERE query LIKE '%record_send%' AND pid <> pg_backend_pid() AND state = 'active'",
           )
         ).length;
       const outcome = failureOf(reading);
