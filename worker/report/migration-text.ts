@@ -1,4 +1,5 @@
 import { receiverOf, senderOf, type Validation } from '../../core/index.js';
+import { indexesText } from '../../core/kinds/storage-migration/view.js';
 import {
   formatAmount,
   formatBytes,
@@ -17,7 +18,7 @@ type Migration = NonNullable<Summary['migration']>;
 /** Where a migration stands, and each phase with what it took. */
 export function migrationLines({ migration, run, asOf }: Summary): string[] {
   if (!migration) return [];
-  const { phase, authority, copy } = migration;
+  const { phase, authority, copy, standby } = migration;
   const spans = phaseSpans(migration, run.endedAt ?? asOf);
   const lost = formatLossWindow(migration);
   const width = Math.max(...spans.map((s) => s.phase.length));
@@ -25,6 +26,8 @@ export function migrationLines({ migration, run, asOf }: Summary): string[] {
     `phase ${phase}, ${migration[authority]} (${authority}) takes the writes`,
     ...(lost === undefined ? [] : [lost]),
     ...(copy ? [copyLine(copy)] : []),
+    ...(standby ? [`made of the standby on ${standby.node}`] : []),
+    ...(standby?.indexes ? [`indexes: ${indexesText(standby.indexes)}`] : []),
     ...spans.map(({ phase: name, from, to }) => {
       const took = to === undefined ? '' : formatMs(msBetween(from, to));
       return `  ${formatClock(from)}  ${name.padEnd(width)}  ${took}`.trimEnd();

@@ -11,6 +11,7 @@ import {
   type Validation,
   type WriteLedger,
 } from '../../core/index.js';
+import { checkedIndexes } from '../../core/kinds/storage-migration/state.js';
 import { betweenSteps, msBetween } from './format.js';
 import type { Summary } from './summary-schema.js';
 
@@ -135,6 +136,7 @@ export function migrationOf(state: RunState, asOf: string): Migration | undefine
     destination: spec.migration.destination,
     phases: migration.phases,
     copy: copyOf(migration),
+    standby: migration.standby && { node: migration.standby.node, indexes: checkedIndexes(migration) },
     cuts: migration.validations.map(cutOf),
     switches: migration.switches.map((s) => moveOf(s, state, asOf)),
     lossWindow: lossWindowOf(state),

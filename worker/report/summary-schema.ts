@@ -154,6 +154,18 @@ const Migration = z.strictObject({
     })
     .optional()
     .describe('The first copy of the rows; absent: not begun.'),
+  standby: z
+    .strictObject({
+      node: z.string().describe('Whose standby of the source became the primary of the destination.'),
+      indexes: z
+        .strictObject({ checked: Count, rebuilt: Count })
+        .optional()
+        .describe(
+          'Those that another library may sort, and how many were built anew; absent: not checked yet.',
+        ),
+    })
+    .optional()
+    .describe('In place of copy, with copy.from standby.'),
   cuts: z.array(Cut).describe('Every comparison, in order.'),
   switches: z.array(Move),
   lossWindow: LossWindow.optional().describe(

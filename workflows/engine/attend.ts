@@ -48,7 +48,8 @@ export async function attend(
       isOurs && procedure.settle ? beside(() => watchRoles(run), wait) : wait();
     const inTime = await (procedure.meanwhile?.(run, watched) ?? watched());
     if (!hasMoved() || isOver()) return !inTime;
-    if (known !== undefined) addEvent(run, 'step', `the nodes have changed meanwhile: ${run.roles ?? ''}`);
+    // The run's own steps since its last wait may have moved them, too.
+    if (known !== undefined) addEvent(run, 'step', `who leads and who follows now: ${run.roles ?? ''}`);
     if (!(await writesFirst(run))) {
       run.roles = undefined;
       show();

@@ -114,3 +114,9 @@ export const silentSide = ({ course }: Pick<MigrationState, 'course'>): Side | u
 /** Whether nothing of the migration is to stay, once the source takes the writes. */
 export const isToDiscard = ({ course }: Pick<MigrationState, 'course'>): boolean =>
   (course.kind === 'back' || course.kind === 'alone') && course.discard;
+
+/** What has become of the indexes of a destination that is made of a standby; `undefined`: not all are checked yet. */
+export const checkedIndexes = ({
+  standby,
+}: Pick<MigrationState, 'standby'>): FromStandby['indexes'] | undefined =>
+  standby?.reached === 'checked' || standby?.reached === 'compared' ? standby.indexes : undefined;

@@ -3,7 +3,7 @@ import type { StorageMigrationSpec } from '../../spec.js';
 import { type Mismatch, receiverOf, senderOf, type Validation } from './migration.js';
 import { progressText } from './progress.js';
 import type { MigrationRunState } from './run.js';
-import type { MigrationState, SideSwitch } from './state.js';
+import { checkedIndexes, type FromStandby, type MigrationState, type SideSwitch } from './state.js';
 
 type Names = Pick<StorageMigrationSpec, 'source' | 'destination'>;
 
@@ -14,28 +14,21 @@ export const migrationText = ({ phase, authority }: MigrationState, names: Names
 /** Where a storage migration stands, what is in progress, and what was compared and moved. */
 export function detailsOf(state: MigrationRunState, at: string): ViewLine[] {
   const names = state.spec.migration;
+  const indexes = checkedIndexes(state.migration);
   const progress = state.status.kind === 'ended' ? undefined : progressText(state, at);
   return [
     line(`migration: ${migrationText(state.migration, names)}`),
     ...(progress === undefined ? [] : [line(progress, 'busy')]),
-    ...standbyLines(state.migration),
+    ...(indexes ? [line(`indexes: ${indexesText(indexes)}`)] : []),
     ...state.migration.validations.flatMap(cutLines),
     ...state.migration.switches.map((s) => line(moveText(s, names))),
   ];
 }
 
-/** Whoever approves the cutover is told what has become of the indexes. */
-function standbyLines({ standby }: MigrationState): ViewLine[] {
-  if (standby?.reached !== 'checked' && standby?.reached !== 'compared') return [];
-  const { checked, rebuilt } = standby.indexes;
-  return [
-    line(
-      checked === 0
-        ? 'indexes: none is sorted by another library than on the source'
-        : `indexes: ${checked} may be sorted by another library than on the source; ${checked - rebuilt} are in order, ${rebuilt} were built anew`,
-    ),
-  ];
-}
+export const indexesText = ({ checked, rebuilt }: FromStandby['indexes']): string =>
+  checked === 0
+    ? 'none is sorted by another library than on the source'
+    : `${checked} may be sorted by another library than on the source: ${checked - rebuilt} in order, ${rebuilt} built anew`;
 
 /** Rows shown of a cut; the report has every one that was located. */
 const shownRows = 5;

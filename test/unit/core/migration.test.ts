@@ -23,6 +23,7 @@ import {
   workOf,
 } from '../../../core/kinds/storage-migration/ranges.js';
 import {
+  type FromStandby,
   type MigrationPhase,
   migrationPhases,
   type MigrationState,
@@ -162,6 +163,17 @@ describe('R-MIG-1: a phase is entered only when the one before was accepted', ()
     expect(after(validation('cut-back-1'), validation('before-cutover-2', 3))).toContain('differ at the cut');
     expect(after(validation('cut-back-2'))).toContain('have not been compared');
   });
+});
+
+it('R-MIG-8: a standby flows once it is upgraded, and no cutover is prepared before it has been compared', () => {
+  const from = (phase: MigrationPhase, reached: FromStandby['reached']): MigrationState => ({
+    ...shown(phase),
+    standby: { node: 'n', reached, indexes: { checked: 0, rebuilt: 0 } },
+  });
+  expect(objectionToPhase(from('bootstrapping', 'following'), 'dual-writing')).toBeDefined();
+  expect(objectionToPhase(from('bootstrapping', 'upgraded'), 'dual-writing')).toBeUndefined();
+  expect(objectionToPhase(from('dual-writing', 'checked'), 'validating-cutover')).toBeDefined();
+  expect(objectionToPhase(from('dual-writing', 'compared'), 'validating-cutover')).toBeUndefined();
 });
 
 describe('R-MIG-3: what a comparison says', () => {
@@ -420,6 +432,22 @@ describe('R-PLAN: the plan of a migration', () => {
     ]);
     expect(plan.target).toBe('b (18.4)');
     expect(plan.windows).toEqual([]);
+  });
+
+  it('R-MIG-8: from a standby has other steps up to the cutover, and says when none is in reserve', () => {
+    const from = (approvals: readonly string[]) =>
+      planMigration(
+        input({ migration: spec({ copy: { from: 'standby' }, approvals: { before: approvals } }) }),
+      );
+    const { steps } = from(['replicas']);
+    expect(steps.map((s) => s.id).slice(1, 8)).toEqual([
+      ...['export', 'bootstrap', 'dual-write', 'indexes'],
+      ...['validate/first', 'replicas', 'validate/cutover'],
+    ]);
+    expect(steps.filter((s) => s.approval).map((s) => s.id)).toEqual(['replicas', 'cutover', 'accept']);
+    expect(steps[2]?.effects.join()).toContain('no standby is in reserve');
+    expect(from(['validate/export']).kind).toBe('refused');
+    expect(() => spec({ copy: { maxRate: '1MiB' } })).toThrow('needs from: standby');
   });
 
   it('asks where the spec says so', () => {

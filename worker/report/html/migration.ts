@@ -1,3 +1,4 @@
+import { indexesText } from '../../../core/kinds/storage-migration/view.js';
 import { formatAmount, formatBytes, formatClock, formatCount, formatMs, msBetween } from '../format.js';
 import {
   differenceWords,
@@ -17,14 +18,15 @@ type Migration = NonNullable<Summary['migration']>;
 /** Where a storage migration stands, what was compared, what each move of the writes cost, and what differs. */
 export function migrationSection({ migration, run, asOf }: Summary): Markup | undefined {
   if (!migration) return undefined;
-  const { phase, authority, source, destination, copy, cuts, switches } = migration;
+  const { phase, authority, source, destination, copy, standby, cuts, switches } = migration;
   const spans = phaseSpans(migration, run.endedAt ?? asOf);
   const lost = formatLossWindow(migration);
   return html`<section>
       <h2>Migration</h2>
       <dl class="facts">
         ${fact('phase', phase)} ${fact('takes the writes', `${migration[authority]} (${authority})`)}
-        ${fact('source', source)} ${fact('destination', destination)}${copy && fact('copied', copied(copy))}
+        ${fact('source', source)}
+        ${fact('destination', destination)}${copy && fact('copied', copied(copy))}${standby && fact('made of', `the standby on ${standby.node}`)}${standby?.indexes && fact('indexes', indexesText(standby.indexes))}
       </dl>
       ${lost !== undefined && html`<p><b>Loss:</b> ${lost}.</p>`}
       ${table(

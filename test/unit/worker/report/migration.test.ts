@@ -23,6 +23,17 @@ const withMigration = (run: MigrationRunState, changes: Partial<MigrationState>)
 });
 
 describe('R-MIG-1, R-PROOF-1: summary.json of a storage migration', () => {
+  test('R-MIG-8: a start from a standby tells of its indexes once all are checked', () => {
+    const from = (reached: 'flowing' | 'checked') =>
+      withMigration(migratedRun(), {
+        standby: { node: 'db-4', reached, indexes: { checked: 5, rebuilt: 2 } },
+      });
+    expect(migrationOf(from('flowing')).standby).toEqual({ node: 'db-4' });
+    expect(textOf(from('flowing'))).not.toContain('indexes:');
+    for (const text of [textOf(from('checked')), htmlOf(from('checked'))])
+      expect(text).toMatch(/the standby on db-4[^]*5 may be sorted .*: 3 in order, 2 built anew/);
+  });
+
   test('where it stands, and every phase', () => {
     const run = migratedRun();
     expect(summarize(run)).toMatchObject({
