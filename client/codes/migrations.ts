@@ -34,6 +34,11 @@ export const ofMigrations: Codes = {
     help: 'Bring it to its newest minor release by `rollgate upgrade`, or by a stage before this one in a pipeline; or accept it: rows that are lost show in the comparisons.',
     accept: 'old-minor',
   },
+  PG_TLS_AUTHORITY: {
+    means:
+      "The destination's certificate is to be verified by the system's authorities. The libpq of a source before 16 may not know them.",
+    help: 'Name the file as `settings.tls.ca` of the destination.',
+  },
   PG_APPLY_AS_SUPERUSER: {
     means:
       'After the cutover a source before 16 applies rows with the rights of a superuser, and its checks, generated columns or indexes run code of roles that are none.',
@@ -52,7 +57,8 @@ export const ofMigrations: Codes = {
     help: 'Drop them, and make them anew after the acceptance: as functions, or with `anycompatiblearray`.',
   },
   PG_DESTINATION_OLDER: {
-    means: 'The destination runs an older version than the source, or one before 16. For a start from a standby: a minor release from before that of the source, which cannot read its columns.',
+    means:
+      'The destination runs an older version than the source, or one before 16. For a start from a standby: a minor release from before that of the source, which cannot read its columns.',
     help: 'Use the version of the source or a later one, at least 16, in its newest minor release; or exchange the two.',
   },
   PG_SAME_CLUSTER: {

@@ -1,4 +1,5 @@
 import { listed } from '../../../../core/index.js';
+import { settingsOf } from '../../server/sessions.js';
 import { isOfExtension, relationName, userTables } from '../bookkeeping.js';
 import type { Look, Question } from './look.js';
 import { counted, majorOf, namesInTheWay, obstaclesFrom, placeOf } from './look.js';
@@ -15,7 +16,7 @@ const largeBytes = 8 * 1024 ** 2;
 /** What an old source does worse. For the plan alone: nothing of it may hold a migration that has begun. */
 export const oldSourceQuestions = (source: Look, destination: Look): Question[] => [
   minorQuestion(source),
-  ...(majorOf(source) < 16 ? [scansQuestion(source)] : []),
+  ...(majorOf(source) < 16 ? [scansQuestion(source), authorityQuestion(source, destination)] : []),
   ...(majorOf(source) < 14 ? [removedQuestion(source, destination)] : []),
 ];
 
@@ -35,6 +36,25 @@ const minorQuestion = (look: Look): Question => ({
         message: `${placeOf(look)} runs ${look.version}; before ${version} logical replication can lose changes without an error when a publication is made or altered`,
         remedy: `Bring every node to the newest ${majorOf(look)}, at least ${version}, while clients write: rollgate upgrade <its cluster file> --to <that version>; or accept old-minor: rows that are lost show in the comparisons.`,
         acceptAs: 'old-minor',
+      })),
+    );
+  },
+});
+
+/**
+ * The source subscribes to the destination at the cutover, when no file can be changed any more. `sslrootcert=system` is there since 16:
+ * https://www.postgresql.org/docs/16/libpq-connect.html#LIBPQ-CONNECT-SSLROOTCERT
+ */
+const authorityQuestion = (source: Look, { cluster }: Look): Question => ({
+  what: 'whom it can trust',
+  ask() {
+    const { tls } = settingsOf(cluster);
+    const unnamed = tls?.rejectUnauthorized === true && tls.ca === undefined ? [cluster.name] : [];
+    return Promise.resolve(
+      obstaclesFrom(source, unnamed, (name) => ({
+        code: 'PG_TLS_AUTHORITY',
+        message: `${placeOf(source)} has to verify the certificate of ${name} for the way back, and ${majorOf(source)} may not be able to trust what its system trusts`,
+        remedy: `Name the authority as settings.tls.ca of ${name}, such as /etc/ssl/certs/ca-certificates.crt; that file lies under the same path on the workers and on the nodes of the source.`,
       })),
     );
   },
