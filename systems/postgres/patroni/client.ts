@@ -83,9 +83,17 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
   return {
     async get(cluster, node, path, schema) {
       // The status says whether the node has a role that a load balancer asks for, not whether the answer is good.
-      const { text } = await ask(cluster, node, path);
+      const { status, text } = await ask(cluster, node, path);
       const parsed = schema.safeParse(jsonIn(text));
       if (parsed.success) return parsed.data;
+      // The leader of a new cluster writes them a round after its server takes writes (do_GET_config in patroni/api.py).
+      if (path === '/config' && status === 502) {
+        throw new RollgateError(
+          'SYSTEM_UNREACHABLE',
+          `Patroni of ${node} finds no settings of its cluster in the store`,
+          'Its leader writes them there in its next round; if that does not happen, see its log.',
+        );
+      }
       throw new RollgateError(
         'FORMAT_UNKNOWN',
         `what answers at ${addressOf(cluster, node)}${path} is no Patroni that this release knows`,

@@ -21,7 +21,7 @@ import { boundKeptWal } from '../migration/stream/kept-wal.js';
 import { dropSlot, makePublication, readSlot } from '../migration/stream/publication.js';
 import { rememberSuperusers } from '../migration/superusers.js';
 import { bookkeeping, guardPass, ourPublications, ourSlots, streamName } from '../server/objects.js';
-import { primaryIfThere, primaryOf } from '../server/primary.js';
+import { isUnreachable, primaryIfThere, primaryOf } from '../server/primary.js';
 import { transaction } from '../server/query.js';
 import { isManaged, settingsOf } from '../server/sessions.js';
 import { catchUp } from './follow.js';
@@ -175,9 +175,19 @@ export const createStart =
     await install(deps, pair, machine);
     const launch = deps.launch(destination, node);
     let why = '';
+    // Patroni has its settings in the store a round later than its server takes writes.
+    const sparesOurSlots = (): Promise<boolean> =>
+      manager.spare(destination, 'logical', ourSlots, true).then(
+        () => true,
+        (error: unknown) => {
+          if (!isUnreachable(error)) throw error;
+          why = messageOf(error);
+          return false;
+        },
+      );
     const serves = async (): Promise<boolean> => {
       const primary = await primaryIfThere(sessions, destination);
-      if (!(primary instanceof RollgateError)) return true;
+      if (!(primary instanceof RollgateError)) return !isManaged(destination) || sparesOurSlots();
       await host.start(spec, launch, ctx);
       why = await sessions
         .on(destination, node, () => Promise.resolve('it takes no writes'))
@@ -191,7 +201,6 @@ export const createStart =
         `See the log of ${node}, remove the cause and retry, or roll back.`,
       );
     }
-    if (isManaged(destination)) await manager.spare(destination, 'logical', ourSlots, true);
     await makeBookkeeping(sessions, destination);
     await (
       await primaryOf(sessions, destination)

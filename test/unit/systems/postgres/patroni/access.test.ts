@@ -2,6 +2,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import type { Host } from '../../../../../core/index.js';
 import { tryAccess } from '../../../../../systems/postgres/patroni/access.js';
 import { createPatroniClient } from '../../../../../systems/postgres/patroni/client.js';
+import { SharedSettings } from '../../../../../systems/postgres/patroni/status.js';
 import { answersOf } from './answers.js';
 import { type RestApi, restApi } from './rest-api.js';
 
@@ -79,4 +80,12 @@ describe('R-PLAN-2: what a switchover asks of Patroni is tried at the plan', () 
     expect(await found({ state: { cluster: { pause: true } } })).toEqual([]);
     expect(api?.changes).toEqual([]);
   });
+});
+
+it('a Patroni whose store has no settings yet is asked again, and not taken for another program', async () => {
+  api = await restApi({ get: (node) => (node === 'p1' ? 502 : 404) });
+  const { cluster } = api;
+  const settingsOf = (node: string) => client.get(cluster, node, '/config', SharedSettings);
+  await expect(settingsOf('p1')).rejects.toMatchObject({ code: 'SYSTEM_UNREACHABLE' });
+  await expect(settingsOf('p2')).rejects.toMatchObject({ code: 'FORMAT_UNKNOWN' });
 });

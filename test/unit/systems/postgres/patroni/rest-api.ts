@@ -13,7 +13,7 @@ export interface RestApi {
 }
 
 interface Answers {
-  /** By node and path. */
+  /** By node and path; a number is a status without an answer. */
   readonly get: (node: string, path: string) => unknown;
   /** To a change: status and text. */
   readonly change?: (authorization: string | undefined) => readonly [number, string];
@@ -32,7 +32,11 @@ export async function restApi({ get, change, tls, settings }: Answers): Promise<
       request.on('data', (part) => (body += String(part)));
       request.on('end', () => {
         const { method = '', url = '' } = request;
-        if (method === 'GET') return void response.end(JSON.stringify(get(node, url)));
+        if (method === 'GET') {
+          const answer = get(node, url);
+          if (typeof answer === 'number') return void response.writeHead(answer).end();
+          return void response.end(JSON.stringify(answer));
+        }
         changes.push(`${method} ${url} ${body}`);
         const [status, text] = change?.(request.headers.authorization) ?? [200, '{}'];
         response.writeHead(status).end(text);
