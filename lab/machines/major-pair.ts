@@ -1,3 +1,4 @@
+import { dirname } from 'node:path';
 import { ClusterSpec, type NodeId } from '../../core/index.js';
 import { samplePgDump } from '../postgres/binaries.js';
 import { until } from '../postgres/sample-cluster.js';
@@ -21,7 +22,7 @@ export interface MajorPair extends Sample {
 }
 
 /** Of the tablespace `archive`, on every machine. */
-export const tablespace = '/srv/disk/archive';
+export const tablespace = '/srv/disk/spaces/archive';
 
 const unitOf = (major: number): string => `postgresql@${major}-main`;
 const dataOf = (major: number): string => `/var/lib/postgresql/${major}/main`;
@@ -31,7 +32,7 @@ const createCluster = (major: number): string => `
   LC_ALL=C.UTF-8 pg_createcluster ${major} main --port 5432 >/dev/null
   printf '%s\\n' "listen_addresses = '*'" 'wal_level = logical' > /etc/postgresql/${major}/main/conf.d/lab.conf
   echo 'host all,replication all 10.78.0.0/24 scram-sha-256' >> /etc/postgresql/${major}/main/pg_hba.conf
-  install -d -o postgres -g postgres -m 700 ${tablespace}; systemctl daemon-reload`;
+  install -d -o postgres -g postgres -m 700 ${dirname(tablespace)} ${tablespace}; systemctl daemon-reload`;
 
 /** The environment of a worker for it. */
 export const passwords = { LAB_PASSWORD: 'su:per', LAB_REPLICATOR_PASSWORD: 'sec:ret' } as const;
