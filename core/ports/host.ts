@@ -117,6 +117,8 @@ export interface NextStart {
   readonly env: Readonly<Record<string, string>>;
   /** Files with more of its environment, which may not be read; without `changedAt` it is not seen when they were changed. */
   readonly unread: readonly { readonly path: string; readonly changedAt?: string }[];
+  /** It is started whenever its machine is. */
+  readonly isAtBoot?: true;
 }
 
 /** One program that runs to its end on the node's host. Argument vectors only, never a shell. */

@@ -1,10 +1,11 @@
 import { statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
-import { RollgateError } from '../../core/index.js';
+import { RollgateError, waitsFor } from '../../core/index.js';
 import { Size, StorageMigrationSpec } from '../../core/spec.js';
-import { realDisk } from '../machines/machine.js';
+import { onMachine, realDisk } from '../machines/machine.js';
 import { runSql } from '../machines/majors.js';
+import { machineOf } from '../machines/postgres-cluster.js';
 import { describeAccount, few, sendClients } from '../patroni/clients.js';
 import { createPatroniPair } from '../patroni/major-pair.js';
 import { pooler } from '../patroni/routers.js';
@@ -82,7 +83,18 @@ export async function playMajor(stage: DemoStage, { size }: { readonly size: str
   const customers = sendShoppers([{ ...pooler, database: 'app' }], { count: 4, pauseMs: 100 });
   stage.later(() => customers.leave());
   const handle = await client.startMigration({ ...input, expectPlan: plan.hash });
-  const good = await stage.follow(handle, { expected: 'completed', kills: 0, instead: cutBackOnce(5000) });
+  const goBack = cutBackOnce(5000);
+  const instead: typeof goBack = async (...input) => {
+    // As the plan has asked.
+    if (waitsFor(input[1])?.step === 'cutover') {
+      console.log('  → the demo lets Patroni start with the new machines: systemctl enable patroni');
+      await Promise.all(
+        destination.nodes.map(({ id }) => onMachine(machineOf(id), 'systemctl enable -q patroni')),
+      );
+    }
+    return goBack(...input);
+  };
+  const good = await stage.follow(handle, { expected: 'completed', kills: 0, instead });
 
   const [account, lost] = [await clients.finish(), await customers.finish()];
   const errors = [...Object.keys(account.errors), ...customers.errors()];

@@ -20,7 +20,8 @@ export async function nextStart(machine: Machine, ctx: EffectContext): Promise<N
     else unread.push({ path, ...(changed && { changedAt: new Date(Number(changed) * 1000).toISOString() }) });
   }
   const command = /^ExecStart=\{ path=.*? ; argv\[\]=(.*?) ; ignore_errors=/m.exec(shown)?.[1] ?? '';
-  return { command: expanded(command, env), env, unread };
+  const isAtBoot = /^UnitFileState=enabled$/m.test(shown);
+  return { command: expanded(command, env), env, unread, ...(isAtBoot && { isAtBoot }) };
 }
 
 /** Of a file, https://www.freedesktop.org/software/systemd/man/latest/systemd.exec.html#EnvironmentFile= */

@@ -83,6 +83,18 @@ async function requireGiven(machine: Machine): Promise<Given> {
   );
 }
 
+/** Debian's package enables the unit, and a machine may be restarted in the hours in which its data directory is empty. */
+async function bootObstacles({ id, host, spec, ctx }: Machine): Promise<Obstacle[]> {
+  if (!(await host.nextStart?.(spec, ctx))?.isAtBoot) return [];
+  return [
+    {
+      ...{ code: 'PATRONI_JOINER', node: id },
+      message: `Patroni of ${id} starts with its machine: after a restart during the copy it would make an empty cluster there`,
+      remedy: 'Disable its unit (systemctl disable), and enable it again when the run has made the replicas.',
+    },
+  ];
+}
+
 const Parameters = z.record(z.string(), z.coerce.string()).catch({});
 
 async function nodeObstacles(
@@ -134,6 +146,7 @@ async function nodeObstacles(
     ...(wrong.length > 0
       ? [{ code: 'PATRONI_JOINER', node: id, message, remedy: `Correct ${place}, or the cluster file.` }]
       : []),
+    ...(await bootObstacles(machine)),
     ...synchronous(destination, shared).map((o) => ({
       ...o,
       remedy:

@@ -19,7 +19,7 @@ import { goneFrom } from '../migration/obstacles/old-source.js';
 import { privileges, roomForWal, versions, walOfSource } from '../migration/obstacles/server.js';
 import { answeringNodes, isUnreachable } from '../server/primary.js';
 import { scalar } from '../server/query.js';
-import { settingsOf } from '../server/sessions.js';
+import { isManaged, settingsOf } from '../server/sessions.js';
 import { firstChoice } from './follow.js';
 import { machineObstacles } from './machine-needs.js';
 import { originOf } from './new-data.js';
@@ -232,6 +232,11 @@ function notesOn({ source, destination }: Pair, primary: Member): string[] {
       : [
           `${b} does not take over the archiving of ${a}: give it an archive of its own, and a backup, before the cutover`,
         ]),
+    ...(isManaged(destination)
+      ? [
+          `Patroni does not start with the machines of ${b}: enable its units when the replicas are made, before the cutover`,
+        ]
+      : []),
     `extensions keep their versions on ${b}: update them after the acceptance`,
   ];
 }

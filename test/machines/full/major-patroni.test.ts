@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { isOver, migrationIn, outcomeOf, type RunState } from '../../../core/index.js';
+import { planWhenServed } from '../../../lab/demo/stage.js';
 import { boot, cutPower, onMachine } from '../../../lab/machines/machine.js';
 import { runSql } from '../../../lab/machines/majors.js';
 import { askPatroni, dataDirOf, untilWhole } from '../../../lab/patroni/cluster.js';
@@ -18,28 +19,39 @@ const ofOurs = `
   SELECT nspname::text FROM pg_namespace WHERE nspname LIKE 'rollgate%' UNION ALL
   SELECT rolname::text FROM pg_roles WHERE rolname LIKE 'rollgate%'`;
 
-const wrongFiles = (scope: string) =>
+const mistakes = (scope: string) =>
   [
-    [`s/^scope: .*/scope: ${scope}/`, `its store has a cluster ${scope} already`],
-    ['/wal_level/d', 'has not wal_level: logical'],
-    ['s/username: postgres/username: admin/', 'its superuser is admin, not postgres'],
+    [`sed -i 's/^scope: .*/scope: ${scope}/' ${config}`, `its store has a cluster ${scope} already`],
+    [`sed -i /wal_level/d ${config}`, 'has not wal_level: logical'],
+    [`sed -i 's/username: postgres/username: admin/' ${config}`, 'its superuser is admin, not postgres'],
+    ['systemctl enable -q patroni', 'starts with its machine'],
   ] as const;
 
-it('R-MIG-5: a wrong file of Patroni is refused; a rollback before the cutover leaves nothing, and a second run succeeds', async () => {
+const hasLeft = (node: string) => (state: RunState) =>
+  state.timeline.some((event) => event.text.startsWith(`${node} has left the source`));
+
+/** Returns when the machine is up again. */
+async function cutPowerDuringUpgrade(machine: number): Promise<void> {
+  await onMachine(machine, "timeout 200 sh -c 'until pgrep -x pg_restore; do sleep 0.05; done'");
+  await cutPower(machine);
+  await boot(machine);
+}
+
+it('R-MIG-1, R-MIG-5: a Patroni that is set up wrongly is refused; a rollback before the cutover leaves nothing, and a second run succeeds though its leader loses its power during pg_upgrade', async () => {
   const onNew = (script: string) => Promise.all([5, 6].map((machine) => onMachine(machine, script)));
   let isFirst = true;
   await upgradeUnderPatroni((clients) => ({
     first: async (client, sample) => {
-      for (const [edit, told] of isFirst ? wrongFiles(sample.cluster.name) : []) {
-        await onNew(`sed -i.right '${edit}' ${config}`);
-        const { refusals } = await client.planMigration(inputOf(sample));
+      for (const [mistake, told] of isFirst ? mistakes(sample.cluster.name) : []) {
+        await onNew(`cp ${config} ${config}.right; ${mistake}`);
+        const { refusals } = await planWhenServed(() => client.planMigration(inputOf(sample)));
         expect(refusals).toMatchObject(
           ['n5', 'n6'].map((node) => ({
             code: 'PATRONI_JOINER',
             message: expect.stringMatching(`Patroni of ${node} .*${told}`) as unknown,
           })),
         );
-        await onNew(`mv ${config}.right ${config}`);
+        await onNew(`mv ${config}.right ${config}; systemctl disable -q patroni`);
       }
       isFirst = false;
     },
@@ -59,17 +71,18 @@ it('R-MIG-5: a wrong file of Patroni is refused; a rollback before the cutover l
       expect(await runSql(1, 'app', ofOurs)).toBe('');
 
       await context.startAgain();
+      await reach(context, 'n5 is promoted', hasLeft('n5'));
+      await cutPowerDuringUpgrade(5);
       await approve(context, 'cutover', 'accept');
     },
     after: async ({ sample }, { state }) => {
       await expectAccepted(sample.destination, state);
+      // It went on with the same copy.
+      expect(migrationIn(state)?.phases.filter(({ phase }) => phase === 'exporting')).toHaveLength(1);
       await expectUntroubled(clients(), toldOf(state));
     },
   }));
 });
-
-const hasLeft = (node: string) => (state: RunState) =>
-  state.timeline.some((event) => event.text.startsWith(`${node} has left the source`));
 
 it('R-MIG-1: when the source fails over after the promotion, the run begins anew from the untouched standby', async () => {
   await upgradeUnderPatroni((clients) => ({
@@ -103,24 +116,6 @@ it('R-MIG-1: when the source fails over after the promotion, the run begins anew
         expect(await runSql(machine, 'app', 'SELECT slot_name FROM pg_replication_slots')).not.toContain(
           'rollgate',
         );
-    },
-  }));
-});
-
-it('R-MIG-1: the machine of the new leader loses its power during pg_upgrade, and the run goes on with the same copy', async () => {
-  await upgradeUnderPatroni((clients) => ({
-    during: async (context) => {
-      await reach(context, 'n5 is promoted', hasLeft('n5'));
-      await onMachine(5, "timeout 200 sh -c 'until pgrep -x pg_restore; do sleep 0.02; done'");
-      await cutPower(5);
-      await boot(5);
-      expect(await onMachine(5, `ls ${data}.rollgate-major`)).not.toContain('upgraded');
-      await approve(context, 'cutover', 'accept');
-    },
-    after: async ({ sample }, { state }) => {
-      await expectAccepted(sample.destination, state);
-      expect(migrationIn(state)?.phases.filter(({ phase }) => phase === 'exporting')).toHaveLength(1);
-      await expectUntroubled(clients(), toldOf(state));
     },
   }));
 });

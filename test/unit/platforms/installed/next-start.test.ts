@@ -47,6 +47,11 @@ test('what a unit gives its program is read of the unit and of its files as syst
   });
 });
 
+test('a unit that is enabled starts with its machine', async () => {
+  expect(await startOf([command('/usr/bin/etcd'), 'UnitFileState=enabled'])).toHaveProperty('isAtBoot', true);
+  expect(await startOf([command('/usr/bin/etcd'), 'UnitFileState=disabled'])).not.toHaveProperty('isAtBoot');
+});
+
 test('a file that may not be read is named, with when it was changed', async () => {
   const path = desk.write('secret.env', 'ETCD_NAME=x');
   desk.stand('cat', `case $1 in *.env) exit 1 ;; *) exec /bin/cat "$@" ;; esac`);
