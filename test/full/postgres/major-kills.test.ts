@@ -67,7 +67,7 @@ async function disturbed(
   const { state } = await runMigrationScenario({
     rows: 50_000,
     sample: { version: '14.23', from: 'standby', destinationNodes: 2 },
-    migration: { cutover: { approval: true }, timeouts: { gate: '40s' } },
+    migration: { cutover: { approval: true, maxWritePause: '10s' }, timeouts: { gate: '40s' } },
     during: async (context) => {
       const { handle, sample } = context;
       const { source, destination } = sample.pair;

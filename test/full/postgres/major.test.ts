@@ -13,7 +13,10 @@ describe.each(['rows', 'standby'] as const)('R-MIG-1, R-PROOF-1: to 18, beginnin
       let lost: readonly string[] | undefined;
       const { state } = await runMigrationScenario({
         sample: { version, from, nodes: 2, destinationNodes: 2 },
-        migration: { cutover: { approval: true }, observe: { for: '1s', acceptance: true } },
+        migration: {
+          cutover: { approval: true, maxWritePause: '10s' },
+          observe: { for: '1s', acceptance: true },
+        },
         before: ({ cluster, pair: { source, destination } }) => {
           const nodes = [source, destination].flatMap((side) =>
             side.cluster.nodes.map((node) => side.connection(node.id)),
