@@ -57,6 +57,8 @@ async function measure(
     { cluster: source.cluster, destination: { ...destination.cluster, settings } },
     {
       ...{ copy: { from }, approvals: { before: ['export'] }, timeouts: { gate: '2h' } },
+      // Nobody changes a row of the table without a key.
+      accept: ['full-identity-scans'],
       probe: { writers, interval: `${intervalMs}ms` },
     },
   );
