@@ -15,7 +15,7 @@ const ofDatabase = '"default"';
  * The version of the library behind each collation that an index has, and behind the database's own. `fixed`: it compares code
  * points. Absent: nothing tells, as for C.UTF-8, which glibc has changed too. https://www.postgresql.org/docs/18/sql-altercollation.html
  */
-export async function librariesOf(client: ClientBase): Promise<ReadonlyMap<string, string>> {
+async function librariesOf(client: ClientBase): Promise<ReadonlyMap<string, string>> {
   // Before 15 a database has no version: it is that of the C library, as for each collation of a language.
   const own =
     (await majorVersion(client)) >= 15

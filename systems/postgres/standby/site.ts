@@ -14,7 +14,7 @@ import type { Conninfo } from '../server/conninfo.js';
 import { isManaged, settingsOf } from '../server/sessions.js';
 
 /** What the manager of a node that has no data yet will do with it. It holds passwords: never log or return it. */
-export interface Managed {
+interface Managed {
   /** Where it looks for the server's programs. */
   readonly places: readonly string[];
   /** Its log-in for replication. */
