@@ -922,7 +922,7 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
     expect([obstacles, notes]).toEqual([[], [expect.stringContaining('at most 1024.0 MiB')]]);
   });
 
-  it('every code is made here', async () => {
+  it('every code is made by a test', async () => {
     const at = (path: string): URL => new URL(path, import.meta.url);
     const folder = at('../../../../../systems/postgres/migration/obstacles/');
     const sources = await Promise.all(
@@ -933,8 +933,12 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
     ];
     expect(codes.length).toBeGreaterThan(20);
     const beside = (await readdir(at('.'))).filter((name) => name.endsWith('.test.ts'));
-    const disk = '../../../../full/postgres/migration-disk.test.ts';
-    const tests = (await Promise.all([...beside, disk].map((file) => readFile(at(file), 'utf8')))).join('');
-    for (const code of codes) expect(tests).toContain(code);
+    const files = [
+      ...beside,
+      '../../../../full/postgres/migration-disk.test.ts',
+      '../../../../unit/systems/postgres/migration/old-source.test.ts',
+    ];
+    const tests = (await Promise.all(files.map((file) => readFile(at(file), 'utf8')))).join('');
+    expect(codes.filter((code) => !tests.includes(code))).toEqual([]);
   });
 });
