@@ -280,6 +280,11 @@ export const ofMigrations: Codes = {
       '`transaction_timeout` or `default_transaction_read_only` is set for the database or the server, and would end the replication.',
     help: 'The `ALTER ROLE … IN DATABASE … SET` in the message, on that side.',
   },
+  PROBE_LOGIN: {
+    means:
+      'The probe of a major version upgrade writes as a role of its own, `rollgate_probe`, and `pg_hba.conf` of one side has no rule for it.',
+    help: 'Add a line for that role, the database and the machines of the workers, with `scram-sha-256`, on each node of both sides.',
+  },
   PG_SETTINGS_DIFFER: {
     means:
       'Clients would notice another configuration: time zone, formats, isolation, timeouts, preloaded libraries, fewer connections.',

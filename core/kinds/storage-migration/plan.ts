@@ -108,7 +108,8 @@ function refusalsOf({ pair, migration, view, obstacles }: MigrationPlanInput): R
       acceptAs: reverseAsynchronous,
     });
   }
-  refusals.push(...withoutAccepted([...(view?.obstacles ?? []), ...obstacles], migration));
+  const ofSides = (view?.obstacles ?? []).filter((o) => migration.probe.enabled || o.code !== 'PROBE_LOGIN');
+  refusals.push(...withoutAccepted([...ofSides, ...obstacles], migration));
   const left = [...(view?.residue.source ?? []), ...(view?.residue.destination ?? [])];
   if (left.length > 0) {
     refusals.push({
@@ -272,8 +273,11 @@ function stepsOf({ pair, migration, takesClients }: MigrationPlanInput): PlanSte
 
 function notesOf(view: MigrationView, { cutover }: StorageMigrationSpec): string[] {
   const bytes = view.tables.reduce((n, t) => n + t.bytes, 0);
+  // A look that has ended at an obstacle has counted nothing.
+  const isUncounted = view.tables.length === 0 && view.obstacles.some((o) => o.acceptAs === undefined);
+  const content = `${view.tables.length} tables, ${Math.round(bytes / 1024 ** 2)} MiB, ${view.sequences} sequences: ${view.versions.source} → ${view.versions.destination}`;
   return [
-    `${view.tables.length} tables, ${Math.round(bytes / 1024 ** 2)} MiB, ${view.sequences} sequences: ${view.versions.source} → ${view.versions.destination}`,
+    ...(isUncounted ? [] : [content]),
     'changes of definitions (DDL) are refused on the source until the end of the migration',
     `writers wait at each cut, for at most ${duration(cutover.maxWritePause)}, and at the cutover until the destination is open`,
     ...(view.notes ?? []),

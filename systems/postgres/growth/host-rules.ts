@@ -7,7 +7,7 @@ import type { Member } from './members.js';
 import { clientRules } from '../upgrade/rehearsal/client-rules.js';
 
 /** Somebody who logs in by TCP. */
-interface Visitor {
+export interface Visitor {
   readonly database: string;
   readonly user: string;
   /** An address, a network as `address/bits`, or a name. */
@@ -45,22 +45,33 @@ function names(field: string, name: string, byAll = true): Answer {
   return entries.some((entry) => /^("?\/|[+@]|same(user|role|group)$)/.test(entry)) ? undefined : false;
 }
 
+/** The fields of each rule, with its network as one. */
+export const rulesIn = (text: string): string[][] =>
+  text
+    .replaceAll(/\\\r?\n/g, '')
+    .split('\n')
+    .map((line) => {
+      const fields = [
+        ...(line
+          .replace(/#.*/, '')
+          .replaceAll(/,\s+/g, ',')
+          .match(/(?:"[^"]*"|\S)+/g) ?? []),
+      ];
+      const [address = '', mask = ''] = fields.slice(3);
+      if (isIP(mask) !== 0) fields.splice(3, 2, `${address}/${bitsOf(mask)}`);
+      return fields;
+    })
+    .filter((fields) => fields.length > 0);
+
 /**
  * Whether the text of a pg_hba.conf lets somebody in. No server runs on it yet that could be asked.
  * https://www.postgresql.org/docs/17/auth-pg-hba-conf.html
  */
-function letsIn(text: string, visitor: Visitor): Answer {
+export function letsIn(text: string, visitor: Visitor): Answer {
   const possible = new Set<boolean>();
-  for (const line of text.replaceAll(/\\\r?\n/g, '').split('\n')) {
-    const fields =
-      line
-        .replace(/#.*/, '')
-        .replaceAll(/,\s+/g, ',')
-        .match(/(?:"[^"]*"|\S)+/g) ?? [];
-    const [type = '', database = '', user = '', address = '', next = '', last = ''] = fields;
+  for (const [type = '', database = '', user = '', network = '', method = ''] of rulesIn(text)) {
     if (type.startsWith('include')) return undefined;
     if (!['host', 'hostnogssenc', visitor.isEncrypted ? 'hostssl' : 'hostnossl'].includes(type)) continue;
-    const [network, method] = isIP(next) === 0 ? [address, next] : [`${address}/${bitsOf(next)}`, last];
     const matches = [
       names(database, visitor.database, visitor.database !== 'replication'),
       names(user, visitor.user),
@@ -93,23 +104,44 @@ export interface HostRules {
   readonly hasTls: boolean;
   /** Whom replicas log in as. */
   readonly replicator: string;
+  /** Servers of another cluster that log in as the worker does. */
+  readonly subscribers?: readonly NodeSpec[];
 }
+
+const at = (node: NodeSpec): Promise<string> => addressOf(endpointOf(node).host);
+
+/** The worker, as a node that is not there yet will see it. */
+export async function workerAt(cluster: ClusterSpec, primary: Member, spec: NodeSpec): Promise<Visitor> {
+  const { user, database, password, tls } = settingsOf(cluster);
+  const isBesidePrimary = isLoopback(primary.worker) && !isLoopback(await at(spec));
+  const from = isBesidePrimary ? await at(primary.spec) : primary.worker;
+  return { user, database, from, isEncrypted: tls !== undefined, lacksPassword: password === undefined };
+}
+
+/** The lines that would let them in. What is encrypted now stays so. */
+export const linesFor = (visitors: readonly Visitor[]): string =>
+  listed([
+    ...new Set(
+      visitors.map(
+        (v) =>
+          `"${v.isEncrypted && v.database !== 'replication' ? 'hostssl' : 'host'} ${v.database} ${v.user} ${v.from}${['', '/32', '/128'][[0, 4, 6].indexOf(isIP(v.from))] ?? ''}"`,
+      ),
+    ),
+  ]);
 
 /** The run ends with switchovers: a node that joins has to let in the worker, each other node, and the clients of the primary. */
 export async function hostRuleObstacles(
   cluster: ClusterSpec,
   primary: Member,
   spec: NodeSpec,
-  { text, place, hasTls, replicator }: HostRules,
+  { text, place, hasTls, replicator, subscribers = [] }: HostRules,
 ): Promise<Obstacle[]> {
-  const { user, database, password, tls } = settingsOf(cluster);
-  const at = (node: NodeSpec): Promise<string> => addressOf(endpointOf(node).host);
-  const isBesidePrimary = isLoopback(primary.worker) && !isLoopback(await at(spec));
-  const worker = isBesidePrimary ? await at(primary.spec) : primary.worker;
+  const worker = await workerAt(cluster, primary, spec);
   const mayLead = spec.promote !== 'never';
   const followers = await Promise.all(cluster.nodes.filter((n) => mayLead && n.id !== spec.id).map(at));
   const needed: Visitor[] = [
-    { user, database, from: worker, isEncrypted: tls !== undefined, lacksPassword: password === undefined },
+    worker,
+    ...(await Promise.all((mayLead ? subscribers : []).map(at))).map((from) => ({ ...worker, from })),
     ...followers.map((from) => ({ user: replicator, database: 'replication', from, isEncrypted: hasTls })),
   ];
   const own = await at(spec);
@@ -122,15 +154,6 @@ export async function hostRuleObstacles(
         .filter((name) => name !== 'replication')
         .flatMap((name) => rule.users.map((role) => ({ database: name, user: role, from, isEncrypted })));
     });
-  const linesFor = (visitors: readonly Visitor[]): string =>
-    listed([
-      ...new Set(
-        visitors.map(
-          (v) =>
-            `"host ${v.database} ${v.user} ${v.from}${['', '/32', '/128'][[0, 4, 6].indexOf(isIP(v.from))] ?? ''}"`,
-        ),
-      ),
-    ]);
   const refused = needed.filter((v) => letsIn(text, v) === false);
   const doubted = [
     ...needed.filter((v) => letsIn(text, v) === undefined),

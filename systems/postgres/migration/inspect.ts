@@ -18,6 +18,7 @@ import { destinationQuestions } from './obstacles/destination.js';
 import { askAll, type Look, placeOf, type Question, rowsOf, withLook } from './obstacles/look.js';
 import { objectQuestions } from './obstacles/objects.js';
 import { goneFrom, oldSourceQuestions } from './obstacles/old-source.js';
+import { probeQuestion } from './obstacles/probe.js';
 import {
   identityQuestion,
   lockQuestion,
@@ -112,6 +113,7 @@ export const sourceQuestions = (sessions: Sessions, source: Look, destination: L
   ...objectQuestions(source),
   otherDatabases(sessions, source),
   ...synchronousQuestions(source),
+  probeQuestion(sessions, source.cluster, source),
 ];
 
 async function obstaclesOf(sessions: Sessions, source: Look, destination: Look): Promise<Obstacle[]> {
@@ -127,6 +129,7 @@ async function obstaclesOf(sessions: Sessions, source: Look, destination: Look):
     ...destinationQuestions(source, destination),
     ...configurationQuestions(source, destination),
     ...synchronousQuestions(destination),
+    probeQuestion(sessions, source.cluster, destination),
   ];
   return [...(await askAll(source, ofSource)), ...(await askAll(destination, ofDestination))];
 }

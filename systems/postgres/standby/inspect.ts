@@ -122,7 +122,12 @@ async function lookAtMachines(deps: StandbyDependencies, pair: Pair, primary: Me
       if ('code' in site) unfit.push(site);
       else sites.push(site);
     } catch (error) {
-      unfit.push(obstacleOf(error, id));
+      // Without rights nothing can be asked of a machine, and only its host says which are missing.
+      const ofHost = await machine.host
+        .obstacles?.(spec, deps.launch(destination, id), destination.artifacts, ctx)
+        .catch(() => []);
+      const rights = ofHost?.filter((o) => o.code === 'HOST_RIGHTS') ?? [];
+      unfit.push(...(rights.length > 0 ? rights : [obstacleOf(error, id)]));
     }
   }
   const each = sites.map((s) => `${s.machine.id} ${s.version}`);

@@ -6,7 +6,7 @@ import {
   settingsAtRest,
 } from '../growth/configuration.js';
 import { lookAtDisks } from '../growth/directory.js';
-import { hostRuleObstacles } from '../growth/host-rules.js';
+import { hostRuleObstacles, type HostRules } from '../growth/host-rules.js';
 import { loginObstacles } from '../growth/login.js';
 import { failing, isBelow, linesOf, machineOf, outputOf, wordsOf } from '../growth/machine.js';
 import type { Member, Settings } from '../growth/members.js';
@@ -21,6 +21,8 @@ import { subscriptionConninfo } from '../migration/stream/subscription.js';
 import { formatConninfo, parseConninfo } from '../server/conninfo.js';
 import { runScript } from '../server/job.js';
 import { columnOf, finds } from '../server/query.js';
+import { settingsOf } from '../server/sessions.js';
+import { noticedRules, noticedSettingsAtRest, probeObstacles } from './for-clients.js';
 import { hostRulesOfSource } from './new-data.js';
 import type { Site, StandbyDependencies } from './site.js';
 
@@ -126,17 +128,30 @@ async function subscriberObstacles(
 }
 
 /** Whether its server would start, serve at its address, and let in whom it must. A manager's settings are its own to try. */
-async function settingObstacles({ destination }: Pair, primary: Member, site: Site): Promise<Obstacle[]> {
+async function settingObstacles(
+  { source, destination }: Pair,
+  primary: Member,
+  site: Site,
+): Promise<Obstacle[]> {
   const { machine, later, login, ownFile, managed } = site;
   const { id, host, spec, dataDir, ctx } = machine;
   const replicator = login.conninfo.get('user') ?? '';
   const { config_file: theirs = '', data_directory: theirData = '', ssl } = primary.settings;
+  // After the cutover the source subscribes to it.
+  const admits = async (rules: Omit<HostRules, 'replicator'>): Promise<Obstacle[]> => [
+    ...(await hostRuleObstacles(destination, primary, spec, {
+      ...rules,
+      replicator,
+      subscribers: source.nodes.filter((n) => n.promote !== 'never'),
+    })),
+    ...(await probeObstacles(destination, primary, spec, rules)),
+  ];
   if (managed) {
     const rules =
       managed.hostRules === undefined
         ? { text: await hostRulesOfSource(primary), place: `pg_hba.conf of ${primary.node}, which is copied` }
         : { text: managed.hostRules, place: `postgresql.pg_hba of Patroni on the machine of ${id}` };
-    return hostRuleObstacles(destination, primary, spec, { ...rules, replicator, hasTls: ssl === 'on' });
+    return admits({ ...rules, hasTls: ssl === 'on' });
   }
   if (ownFile === undefined && !isBelow(theirData, theirs)) {
     return [
@@ -153,7 +168,11 @@ async function settingObstacles({ destination }: Pair, primary: Member, site: Si
   const own = ownFile === undefined ? {} : await settingsAtRest(machine, later, ownFile, '', ownSettings);
   return [
     ...(await configurationObstacles(destination, machine, primary, configuration, found)),
-    ...(await hostRuleObstacles(destination, primary, spec, { ...rules, replicator })),
+    ...(await admits(rules)),
+    ...noticedRules(id, rules, primary, await hostRulesOfSource(primary), settingsOf(destination).user),
+    ...(ownFile === undefined
+      ? []
+      : await noticedSettingsAtRest(primary, site, ownFile, configuration.autoConf)),
     ...ownSettingObstacles(id, `${ownFile ?? ''} on the machine of ${id}`, own, primary),
   ];
 }

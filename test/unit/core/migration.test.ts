@@ -450,6 +450,15 @@ describe('R-PLAN: the plan of a migration', () => {
     expect(() => spec({ copy: { maxRate: '1MiB' } })).toThrow('needs from: standby');
   });
 
+  it('is refused for the log-in of the probe only where one writes, and tells no size that was not counted', () => {
+    const obstacles = [{ code: 'PROBE_LOGIN', message: 'no rule', remedy: 'Add one.' }];
+    const refused = planMigration(input({ view: { ...view, obstacles, tables: [] } }));
+    expect(refused.refusals).toMatchObject([{ code: 'PROBE_LOGIN' }]);
+    expect(refused.notes.join()).not.toContain('tables');
+    const migration = spec({ probe: { enabled: false } });
+    expect(planMigration(input({ view: { ...view, obstacles }, migration })).kind).toBe('possible');
+  });
+
   it('asks where the spec says so', () => {
     const migration = spec({
       ...{ cutover: { approval: false }, observe: { acceptance: false } },

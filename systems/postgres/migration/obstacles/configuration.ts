@@ -49,17 +49,21 @@ interface Setting {
   readonly value: string;
 }
 
-async function settings(source: Look, destination: Look): Promise<Obstacle[]> {
-  const here = await rowsOf<Setting>(source, ofServer, [[...same, ...atLeast]]);
-  const there = new Map(
-    (await rowsOf<Setting>(destination, ofServer, [[...same, ...atLeast]])).map((s) => [s.name, s.value]),
-  );
-  const found = here.flatMap(({ name, value }) => {
+export const noticedSettings = (look: Pick<Look, 'client'>): Promise<Setting[]> =>
+  rowsOf<Setting>(look, ofServer, [[...same, ...atLeast]]);
+
+export const differingSettings = (here: readonly Setting[], theirs: readonly Setting[]) => {
+  const there = new Map(theirs.map((s) => [s.name, s.value]));
+  return here.flatMap(({ name, value }) => {
     const other = there.get(name);
     const fits = atLeast.includes(name) ? Number(other) >= Number(value) : other === value;
     // One that a version does not have is no difference of configuration.
     return other === undefined || fits ? [] : [{ name, value, other }];
   });
+};
+
+async function settings(source: Look, destination: Look): Promise<Obstacle[]> {
+  const found = differingSettings(await noticedSettings(source), await noticedSettings(destination));
   return obstaclesFrom(destination, found, (first) => ({
     code: 'PG_SETTINGS_DIFFER',
     message: `clients would notice that ${placeOf(destination)} is configured in another way than ${placeOf(source)}: ${listed(found.map((s) => `${s.name} '${s.other}' instead of '${s.value}'`))}`,

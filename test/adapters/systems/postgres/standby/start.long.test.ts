@@ -72,6 +72,32 @@ describe('R-MIG-8: the plan of a start from a standby', () => {
     );
   });
 
+  it('refuses rules that keep out the probe, or the source when it subscribes', async () => {
+    const file = `${layoutOf(nodeSpec(stage.pair.source, 'pg-1')).dataDir}/pg_hba.conf`;
+    const rules = readFileSync(file, 'utf8');
+    const load = async (text: string): Promise<void> => {
+      writeFileSync(file, text);
+      await stage.ask('pg-1', 'SELECT pg_reload_conf()');
+    };
+    const nodes = stage.pair.destination.nodes.slice(0, 1);
+    await load(rules.replace(/^host +all +all/m, 'host all rollgate'));
+    const other = { ...nodeSpec(stage.pair.source, 'pg-1'), id: 'pg-2', address: '127.0.0.2:1' };
+    const found = await refusals({ nodes });
+    const source = { ...stage.pair.source, nodes: [...stage.pair.source.nodes, other] };
+    const view = await stage.standby.inspect(
+      { source, destination: { ...stage.pair.destination, nodes } },
+      ctx,
+    );
+    await load(rules);
+    expect(found).toEqual([
+      line(/^PROBE_LOGIN pg-1: .*no pg_hba.conf entry .*"rollgate_probe"/),
+      line(/^PROBE_LOGIN new-1: .*"host postgres rollgate_probe 127.0.0.1\/32"/),
+    ]);
+    expect(view.obstacles.map((o) => o.message)).toContainEqual(
+      line(/"host postgres rollgate 127.0.0.2\/32"/),
+    );
+  });
+
   it('refuses a minor release that does not know what the source keeps of its columns', async () => {
     const set = (options: string) =>
       stage.ask(

@@ -1,0 +1,29 @@
+import { DatabaseError } from 'pg';
+import { type ClusterSpec, nodeSpec, type Obstacle } from '../../../../core/index.js';
+import { probeRole } from '../../server/objects.js';
+import { probeConfig } from '../../server/scratch.js';
+import { connect, type Sessions } from '../../server/sessions.js';
+import { type Look, placeOf, type Question } from './look.js';
+
+export const probeTurnedAway = (node: string, message: string, place: string): Obstacle => ({
+  ...{ code: 'PROBE_LOGIN', node, message },
+  remedy: `Let the role ${probeRole}, which the run makes, into the database from the machines of the workers, by password: in ${place}. Or set probe.enabled: false, and nothing is proven about lost writes.`,
+});
+
+/** The role is not there yet, but a server looks for a rule first, and says so when it has none. */
+export const probeQuestion = (sessions: Sessions, source: ClusterSpec, look: Look): Question => ({
+  what: 'whether it lets the probe in',
+  async ask() {
+    const { cluster, node } = look;
+    const config = await probeConfig(sessions, source, cluster, nodeSpec(cluster, node), 'rollgate');
+    try {
+      await (await connect(config)).end();
+      return [];
+    } catch (error) {
+      // Its words are in the language of the server. Any other refusal is about the role, which comes later.
+      if (!(error instanceof DatabaseError) || error.routine !== 'ClientAuthentication') return [];
+      const message = `${placeOf(look)} would not let the probe in: ${error.message}`;
+      return [probeTurnedAway(node, message, `pg_hba.conf of each node of ${cluster.name}`)];
+    }
+  },
+});

@@ -1,0 +1,83 @@
+import { type ClusterSpec, listed, type NodeSpec, type Obstacle } from '../../../core/index.js';
+import { settingsAtRest } from '../growth/configuration.js';
+import { type HostRules, letsIn, linesFor, rulesIn, workerAt } from '../growth/host-rules.js';
+import type { Member } from '../growth/members.js';
+import { differingSettings, noticedSettings } from '../migration/obstacles/configuration.js';
+import { rowsOf } from '../migration/obstacles/look.js';
+import { probeTurnedAway } from '../migration/obstacles/probe.js';
+import { probeRole } from '../server/objects.js';
+import type { Site } from './site.js';
+
+// What both servers are asked before the cutover, as far as the files of one that is not there yet tell it.
+
+type Rules = Pick<HostRules, 'text' | 'place'>;
+
+export async function probeObstacles(
+  destination: ClusterSpec,
+  primary: Member,
+  spec: NodeSpec,
+  { text, place }: Rules,
+): Promise<Obstacle[]> {
+  const probe = { ...(await workerAt(destination, primary, spec)), user: probeRole };
+  if (spec.promote === 'never' || letsIn(text, probe) !== false) return [];
+  const message = `${spec.id} would not let the probe in; it would have no rule that does for ${linesFor([probe])}`;
+  return [probeTurnedAway(spec.id, message, place)];
+}
+
+/** Files that name others are left to the servers. */
+export function noticedRules(
+  node: string,
+  { text, place }: Rules,
+  primary: Pick<Member, 'node' | 'settings'>,
+  ofSource: string,
+  user: string,
+): Obstacle[] {
+  const isOurs = (role: string): boolean => role === user || /^\/?\^?rollgate/.test(role);
+  const ofClients = (file: string): string[] =>
+    rulesIn(file)
+      .map((fields) => fields.map((field) => field.replaceAll('"', '')))
+      .filter(([, database, roles = '']) => database !== 'replication' && !roles.split(',').every(isOurs))
+      .map((fields) => `"${fields.join(' ')}"`);
+  const [here, there] = [ofClients(ofSource), ofClients(text)];
+  if (here.join() === there.join() || [...here, ...there].some((rule) => /^"include|[ ,]@/.test(rule)))
+    return [];
+  const missing = here.filter((rule) => !there.includes(rule));
+  const more = there.filter((rule) => !here.includes(rule));
+  const seen = [
+    ...(missing.length > 0 ? [`it lacks ${listed(missing)}`] : []),
+    ...(more.length > 0 ? [`it has besides ${listed(more)}`] : []),
+  ];
+  return [
+    {
+      ...{ code: 'PG_HOST_RULES', node, acceptAs: 'host-rules' },
+      message: `${node} would let in other clients than ${primary.node}: ${seen.join('; ') || 'the same rules in another order'}`,
+      remedy: `Copy ${primary.settings['hba_file'] ?? ''} of ${primary.node} to ${place}; or accept host-rules when the same clients get in.`,
+    },
+  ];
+}
+
+/** SQL: `postgres -C` prints a time without its unit. The source writes it as it does its own, for this statement alone. */
+const withUnits = `
+  SELECT v.name, CASE WHEN s.unit IS NULL THEN v.value ELSE set_config(s.name, v.value, true) END AS value
+    FROM json_each_text($1) v (name, value) JOIN pg_settings s ON lower(s.name) = v.name`;
+
+export async function noticedSettingsAtRest(
+  primary: Member,
+  { machine, later }: Site,
+  file: string,
+  autoConf: string,
+): Promise<Obstacle[]> {
+  const here = await primary.on((client) => noticedSettings({ client }));
+  const names = here.map((s) => s.name);
+  const atRest = JSON.stringify(await settingsAtRest(machine, later, file, autoConf, names));
+  const there = await primary.on((client) => rowsOf<(typeof here)[number]>({ client }, withUnits, [atRest]));
+  const found = differingSettings(here, there);
+  if (found.length === 0) return [];
+  return [
+    {
+      ...{ code: 'PG_SETTINGS_DIFFER', node: machine.id, acceptAs: 'server-settings' },
+      message: `clients would notice that ${machine.id} is configured in another way than ${primary.node}: ${listed(found.map((s) => `${s.name} '${s.other}' instead of '${s.value}'`))}`,
+      remedy: `Set in ${file} on the machine of ${machine.id}: ${found.map((s) => `${s.name} = '${s.value}'`).join(', ')}; or accept server-settings when it is meant.`,
+    },
+  ];
+}

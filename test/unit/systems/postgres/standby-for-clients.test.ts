@@ -1,0 +1,32 @@
+import { expect, it } from 'vitest';
+import { linesFor } from '../../../../systems/postgres/growth/host-rules.js';
+import { noticedRules } from '../../../../systems/postgres/standby/for-clients.js';
+
+const ofSource =
+  'local all postgres peer\nhostssl shop app 10.0.0.0/24 md5\nhostssl all dba 10.0.0.0/8 md5\n';
+const compare = (text: string) =>
+  noticedRules('new-1', { text, place: 'its file' }, { node: 'pg-1', settings: {} }, ofSource, 'dba');
+
+it('names the rules for clients in which a new node would differ from the source', () => {
+  expect(compare('local all postgres peer\nhost shop app 10.0.0.0/24 md5\n')).toMatchObject([
+    {
+      ...{ code: 'PG_HOST_RULES', acceptAs: 'host-rules' },
+      message:
+        'new-1 would let in other clients than pg-1: it lacks "hostssl shop app 10.0.0.0/24 md5"; it has besides "host shop app 10.0.0.0/24 md5"',
+    },
+  ]);
+});
+
+it('takes neither spelling nor the rules for rollgate and replicas for a difference', () => {
+  const own = 'host replication repl all md5\nhost shop rollgate_probe all md5\n';
+  expect(
+    compare(`local all postgres peer # ours\nhostssl "shop"  app 10.0.0.0 255.255.255.0 md5\n${own}`),
+  ).toEqual([]);
+  expect(compare('include_dir rules.d')).toEqual([]);
+});
+
+it('proposes no line that lets in without TLS who needs it now', () => {
+  expect(linesFor([{ database: 'shop', user: 'app', from: '10.0.0.1', isEncrypted: true }])).toBe(
+    '"hostssl shop app 10.0.0.1/32"',
+  );
+});
