@@ -11,7 +11,7 @@ import type { PatroniClient } from './client.js';
 import { ignoreSlots } from './ignore-slots.js';
 import { ctl, type Given, givenTo, misfits, replicationLogin } from './joiner.js';
 import { inItsWords, sideObstacles, synchronous } from './migration.js';
-import { isStrict, isSynchronous, SharedSettings } from './status.js';
+import { isOn, isStrict, isSynchronous, SharedSettings } from './status.js';
 
 /**
  * A Patroni that finds data, and no cluster of its scope in the store, makes one of that data. It makes no roles then, and takes its
@@ -95,6 +95,8 @@ async function bootObstacles({ id, host, spec, ctx }: Machine): Promise<Obstacle
   ];
 }
 
+/** Patroni reads YAML 1.1, in which `on` and `no` are booleans. */
+const FirstSettings = SharedSettings.extend({ pause: z.unknown().optional().transform(isOn) });
 const Parameters = z.record(z.string(), z.coerce.string()).catch({});
 
 async function nodeObstacles(
@@ -106,7 +108,9 @@ async function nodeObstacles(
 ): Promise<Obstacle[]> {
   const { id, host, spec, ctx } = machine;
   const place = `${given.file ?? 'the environment of Patroni'} on the machine of ${id}`;
-  const shared = SharedSettings.catch({}).parse(given.value('bootstrap.dcs'));
+  const { data: shared = { pause: false }, error } = FirstSettings.safeParse(
+    given.value('bootstrap.dcs') ?? {},
+  );
   const ofAll = Parameters.parse(given.value('bootstrap.dcs.postgresql.parameters'));
   const { user } = settingsOf(destination);
   const [superuser = 'postgres', rewind] = ['superuser', 'rewind'].map((who) =>
@@ -124,8 +128,9 @@ async function nodeObstacles(
     ...(ofAll['wal_level'] === 'logical'
       ? []
       : ['bootstrap.dcs.postgresql.parameters has not wal_level: logical']),
+    ...(error?.issues ?? []).map(({ path }) => `${['bootstrap.dcs', ...path].join('.')} cannot be read`),
     ...(shared.standby_cluster ? ['bootstrap.dcs has a standby_cluster'] : []),
-    ...(shared.pause === true ? ['bootstrap.dcs has pause'] : []),
+    ...(shared.pause ? ['bootstrap.dcs has pause'] : []),
     ...(isSynchronous(shared) && isStrict(shared)
       ? ['with synchronous_mode_strict no commit would end before the replicas are made']
       : []),

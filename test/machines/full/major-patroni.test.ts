@@ -24,6 +24,8 @@ const mistakes = (scope: string) =>
     [`sed -i 's/^scope: .*/scope: ${scope}/' ${config}`, `its store has a cluster ${scope} already`],
     [`sed -i /wal_level/d ${config}`, 'has not wal_level: logical'],
     [`sed -i 's/username: postgres/username: admin/' ${config}`, 'its superuser is admin, not postgres'],
+    [`sed -i 's/^  dcs:$/&\\n    pause: on/' ${config}`, 'bootstrap.dcs has pause'],
+    [`sed -i 's/^  dcs:$/&\\n    slots: [a]/' ${config}`, 'bootstrap.dcs.slots cannot be read'],
     ['systemctl enable -q patroni', 'starts with its machine'],
   ] as const;
 
