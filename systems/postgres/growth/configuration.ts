@@ -8,7 +8,7 @@ import { settingBelow } from '../server/system-setting.js';
 import { autoConf, readSetting, writeSetting } from '../upgrade/auto-conf.js';
 import { recoveryTargets } from '../upgrade/replica.js';
 import { addressOf, type HostRules, isLoopback } from './host-rules.js';
-import { failing, isBelow, type Machine, outputOf, realPath, textOf } from './machine.js';
+import { failing, isBelow, linesOf, type Machine, outputOf, realPath, textOf } from './machine.js';
 import { entriesOf, type Member, type Settings } from './members.js';
 
 const atRest = program(import.meta.url, './settings.sh');
@@ -58,6 +58,8 @@ interface Found {
   /** See `Disks.own`. */
   readonly own: string;
   readonly next: NextStart | undefined;
+  /** Whether `bin` is of a later major version, which gets only those settings of the primary that it knows. */
+  readonly isLater?: true;
 }
 
 export const fileOn = async (member: Member, path: string): Promise<string> =>
@@ -78,7 +80,7 @@ export function fileNamedBy(next: NextStart | undefined): string | undefined {
 export async function configurationOf(
   machine: Machine,
   primary: Member,
-  { bin, own, next }: Found,
+  { bin, own, next, isLater }: Found,
 ): Promise<Configuration> {
   const { config_file: theirs = '', data_directory: theirData = '' } = primary.settings;
   const [inside, ownAuto] = [`${own}/postgresql.conf`, `${own}/${autoConf}`];
@@ -88,7 +90,8 @@ export async function configurationOf(
   const likeTheirs = isBelow(theirData, theirs) ? undefined : theirs;
   const file = outside ?? (absent.includes(inside) ? likeTheirs : inside);
   const isCopied = file === undefined || absent.includes(ownAuto);
-  const text = isCopied ? await fileOn(primary, autoConf) : await textOf(machine, ownAuto);
+  const written = isCopied ? await fileOn(primary, autoConf) : await textOf(machine, ownAuto);
+  const text = isLater ? await knownTo(machine, bin, written) : written;
 
   const settings =
     file === undefined ? await copied(primary, text) : await settingsAtRest(machine, bin, file, text);
@@ -103,6 +106,17 @@ export async function configurationOf(
     settings: { ...settings, ...Object.fromEntries(changes) },
     autoConf: changes.reduce((changed, [name, value]) => writeSetting(changed, name, value), text),
   };
+}
+
+/** A postgresql.auto.conf without the settings that those programs have not. One of an extension has a dot, and is never refused. */
+async function knownTo(machine: Machine, bin: string, text: string): Promise<string> {
+  const nameOf = (line: string): string | undefined => /^\s*(\w+)[\s=]/.exec(line)?.[1];
+  const lines = text.split('\n');
+  const script = `program=$1; shift
+for name; do ! LC_ALL=C "$program" -C "$name" -D /dev/null --config_file=/dev/null 2>&1 | grep -q 'unrecognized configuration' || echo "$name"; done`;
+  const args = [`${bin}/postgres`, ...lines.flatMap((line) => nameOf(line) ?? [])];
+  const unknown = linesOf(await outputOf(machine, 'ask its server for settings', { script, args }));
+  return lines.filter((line) => !unknown.includes(nameOf(line) ?? '')).join('\n');
 }
 
 /** The files of the primary may say more by now than it has read when it was started. */

@@ -162,7 +162,7 @@ async function settingObstacles(
       },
     ];
   }
-  const found = { bin: later, own: dataDir, next: await host.nextStart?.(spec, ctx) };
+  const found = { bin: later, own: dataDir, next: await host.nextStart?.(spec, ctx), isLater: true } as const;
   const configuration = await configurationOf(machine, primary, found);
   const rules = await hostRulesOf(machine, primary, configuration, dataDir);
   const own = ownFile === undefined ? {} : await settingsAtRest(machine, later, ownFile, '', ownSettings);

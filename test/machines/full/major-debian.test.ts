@@ -1,18 +1,41 @@
 import { expect, it } from 'vitest';
+import { planWhenServed } from '../../../lab/demo/stage.js';
 import { machineAddress, onMachine } from '../../../lab/machines/machine.js';
 import { createDebianPair, tablespace } from '../../../lab/machines/major-pair.js';
 import { runSql } from '../../../lab/machines/majors.js';
 import { shop } from '../../../lab/postgres/shop.js';
 import { sendShoppers } from '../../../lab/postgres/shoppers.js';
-import { approve, asked, expectAccepted, upgradeMajor } from '../major.js';
+import { approve, asked, expectAccepted, inputOf, upgradeMajor } from '../major.js';
+import { toldOf } from '../upgrade.js';
 
 const content = `${shop(1000)} ALTER TABLE shop.orders SET TABLESPACE archive;`;
+const etc = (major: number): string => `/etc/postgresql/${major}/main`;
+const ownFile = (major: number): string => `${etc(major)}/conf.d/team.conf`;
 
 it('R-MIG-1, R-MIG-2: with the layout of Debian and a tablespace, 14 becomes 18, 14 again, and 18 for good', async () => {
   const nodes = [1, 5].map((machine) => ({ host: machineAddress(machine), database: 'app' }));
   let customers: ReturnType<typeof sendShoppers> | undefined;
   try {
     await upgradeMajor((where) => createDebianPair({ ...where, content }), {
+      first: async (client, sample) => {
+        // 18 has the first no more.
+        await runSql(1, 'app', 'ALTER SYSTEM SET vacuum_defer_cleanup_age = 1');
+        await runSql(1, 'app', "ALTER SYSTEM SET lock_timeout = '1min'");
+        await onMachine(
+          1,
+          `echo "statement_timeout = 90s" >${ownFile(14)}; systemctl reload postgresql@14-main`,
+        );
+        await onMachine(6, `echo 'host app shop all trust' >>${etc(18)}/pg_hba.conf`);
+        const { refusals } = await planWhenServed(() => client.planMigration(inputOf(sample)));
+        expect(refusals.map(({ code, message }) => `${code} ${message}`)).toEqual([
+          expect.stringMatching(/^PG_SETTINGS_DIFFER .* n5 .*n1: statement_timeout '0' instead of '90s'$/),
+          expect.stringMatching(/^PG_HOST_RULES n6 .* besides "host app shop all trust"$/),
+          expect.stringMatching(/^PG_SETTINGS_DIFFER .* n6 /),
+        ]);
+        await onMachine(6, `sed -i '$d' ${etc(18)}/pg_hba.conf`);
+        for (const machine of [5, 6])
+          await onMachine(machine, `echo 'statement_timeout = 90000' >${ownFile(18)}`);
+      },
       during: async (context) => {
         customers = sendShoppers(nodes, { count: 4, pauseMs: 100 });
         await approve(context, 'cutover');
@@ -22,6 +45,7 @@ it('R-MIG-1, R-MIG-2: with the layout of Debian and a tablespace, 14 becomes 18,
       },
       after: async ({ sample }, { state }) => {
         await expectAccepted(sample.destination, state);
+        expect(toldOf(state)).toContain('left out on n5: vacuum_defer_cleanup_age');
         expect(await customers?.finish()).toEqual([]);
         expect(customers?.confirmed()).toBeGreaterThan(0);
         for (const machine of [5, 6]) {
