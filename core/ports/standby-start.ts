@@ -45,8 +45,11 @@ export interface StandbyStart extends Replaced {
    */
   checkIndexes(pair: Pair, of: 'keys' | 'others', ctx: EffectContext): Promise<IndexCheck>;
   gatherStatistics(pair: Pair, ctx: EffectContext): Promise<void>;
-  /** Remove the standby that was left untouched, and make each other node a replica of B. */
-  addReplicas(pair: Pair, options: { maxRate?: number | undefined }, ctx: EffectContext): Promise<void>;
+  /**
+   * Remove the standby that was left untouched, and make each other node a replica of B.
+   * @returns what a person has to do before the cutover
+   */
+  addReplicas(pair: Pair, options: { maxRate?: number | undefined }, ctx: EffectContext): Promise<string[]>;
   /** Of the copies that are being taken of either side, together; `undefined`: none is. Read-only. */
   copied(pair: Pair, ctx: EffectContext): Promise<{ bytes: number; totalBytes: number } | undefined>;
 }

@@ -413,7 +413,7 @@ export interface MigrationChangingActivities {
   startDestination(input: PairTarget & { node: NodeId }): Promise<void>;
   checkIndexes(input: PairTarget & { of: 'keys' | 'others' }): Promise<IndexCheck>;
   gatherStatistics(input: PairTarget): Promise<void>;
-  addReplicas(input: PairTarget & { maxRate?: number | undefined }): Promise<void>;
+  addReplicas(input: PairTarget & { maxRate?: number | undefined }): Promise<string[]>;
 }
 
 /** The names of all changing activities of a migration; the compiler checks them against the interface. */

@@ -165,13 +165,14 @@ async function compare(run: MigrationRun): Promise<void> {
 async function addReplicas(run: MigrationRun): Promise<void> {
   const { spec, pair, target } = partsOf(run);
   await requireFlowing(run);
-  await whileCopying(run, () =>
+  const notes = await whileCopying(run, () =>
     actLong('addReplicas', `make the replicas of ${pair.destination.name}`, {
       ...target,
       maxRate: spec.copy.maxRate,
     }),
   );
   await requireReplicas(run, 'forward');
+  for (const note of notes) addEvent(run, 'migration', note);
   enter(run, 'validating-cutover');
 }
 

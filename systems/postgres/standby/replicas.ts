@@ -1,4 +1,4 @@
-import { type ClusterSpec, RollgateError } from '../../../core/index.js';
+import { type ClusterSpec, listed, RollgateError } from '../../../core/index.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
 import { waitUntil } from '../../wait.js';
 import { noteBefore } from '../growth/before.js';
@@ -6,6 +6,7 @@ import type { Machine } from '../growth/machine.js';
 import { askPrimary, without } from '../growth/members.js';
 import { ruleOf } from '../growth/rule.js';
 import { isUnreachable } from '../server/primary.js';
+import { isManaged } from '../server/sessions.js';
 import { machinesOf, type StandbyDependencies } from './site.js';
 import { endStandbySlots } from './slots.js';
 import { install } from './upgrade.js';
@@ -52,7 +53,19 @@ export const createAddReplicas =
     }
     const commits = ruleOf(await askPrimary(sessions, pair.source)) ? 'synchronous' : 'asynchronous';
     for (const machine of machines) await notesOf(machine, 'whole', commits);
+    return isManaged(destination) ? notAtBoot(machines) : [];
   };
+
+/** The plan has asked for that, hours or days ago. */
+async function notAtBoot(machines: readonly Machine[]): Promise<string[]> {
+  const starts = await Promise.all(machines.map(async ({ host, spec, ctx }) => host.nextStart?.(spec, ctx)));
+  const disabled = machines.filter((_, at) => !starts[at]?.isAtBoot).map(({ id }) => id);
+  return disabled.length === 0
+    ? []
+    : [
+        `Patroni of ${listed(disabled)} does not start with its machine: enable its unit now (systemctl enable)`,
+      ];
+}
 
 /** The next one is tried against every member, and a replica lets nobody in before it has replayed the log of its backup. */
 async function untilItAnswers(
