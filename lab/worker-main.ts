@@ -1,4 +1,5 @@
 import { runWorker } from '../worker/index.js';
+import { recordTrace } from './bench/trace/record.js';
 import { faultInterceptors } from './faults.js';
 
 /** The worker of the demo and the tests: the product's own, with faults where the environment names a plan. */
@@ -8,6 +9,7 @@ const {
   ROLLGATE_ARTIFACTS: artifacts,
   ROLLGATE_PLUGINS: plugin,
   ROLLGATE_CODEC: codec,
+  ROLLGATE_TRACE: trace,
 } = process.env;
 const cached = process.env.ROLLGATE_MAX_CACHED_WORKFLOWS;
 const stop = new AbortController();
@@ -19,6 +21,12 @@ await runWorker({
   plugins: plugin === undefined ? [] : [plugin],
   codec,
   signal: stop.signal,
-  interceptors: faults === undefined ? undefined : faultInterceptors(faults),
+  // Those of faults write to the disk in each activity, which a trace would take for ours.
+  interceptors:
+    trace !== undefined
+      ? await recordTrace(trace)
+      : faults === undefined
+        ? undefined
+        : faultInterceptors(faults),
   maxCachedWorkflows: cached === undefined ? undefined : Number(cached),
 });

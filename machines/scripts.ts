@@ -1,3 +1,4 @@
+import { tracingChannel } from 'node:diagnostics_channel';
 import { setMaxListeners } from 'node:events';
 import type { EffectContext } from '../core/index.js';
 import { program } from './program.js';
@@ -20,6 +21,15 @@ export interface Scripts {
   /** As the user who logs in. `as_root` and `as_owner` run one command with the rights of root, and of `owner`. */
   asLogin(owner?: string): RunScript;
 }
+
+/** Whoever traces a worker learns of each script there: https://nodejs.org/api/diagnostics_channel.html#class-tracingchannel */
+export const scriptChannel = 'rollgate.script';
+export interface ScriptRun {
+  readonly at: Reach;
+  readonly script: string;
+  readonly args: readonly string[];
+}
+const traced = tracingChannel<unknown, ScriptRun>(scriptChannel);
 
 const answerMs = 20_000;
 /** An unused connection is ended after this time, ms. */
@@ -101,7 +111,8 @@ export function createScripts(): (at: Reach) => Scripts {
         signal.throwIfAborted();
         const shell = await take(place, who, () => openShell(reach(at, argv)), signal);
         try {
-          return await shell.run(`${prelude}\n${script}`, args, { timeoutMs, signal });
+          const ask = (): Promise<Answer> => shell.run(`${prelude}\n${script}`, args, { timeoutMs, signal });
+          return await traced.tracePromise(ask, { at, script, args });
         } catch (error) {
           throw at.kind === 'ssh' && error instanceof ConnectionLost
             ? withLine(error, at.destination)

@@ -2,13 +2,12 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { type EffectContext, outcomeOf } from '../../core/index.js';
+import type { EffectContext, RunState } from '../../core/index.js';
 import { RollingUpgradeSpec } from '../../core/spec.js';
 import { reach } from '../../machines/reach.js';
 import { openShell } from '../../machines/shell.js';
 import { createHosts } from '../../platforms/registry.js';
 import { createSystems } from '../../systems/registry.js';
-import { connectTemporal, registerSearchAttributes } from '../../worker/connection.js';
 import { createProbeRunner } from '../../worker/probe/runner.js';
 import { createSecretResolver } from '../../worker/secrets.js';
 import { inCheckout } from '../checkout.js';
@@ -21,8 +20,8 @@ import {
   unit,
 } from '../machines/postgres-cluster.js';
 import { runOn } from '../scenario/run.js';
-import { startTemporal } from '../temporal.js';
 import { median } from './figures.js';
+import { completed, withTemporal } from './stage.js';
 
 const rounds = Number(process.env['ROLLGATE_BENCH_ROUNDS'] ?? 5);
 const intervalMs = 20;
@@ -34,29 +33,22 @@ const ctx: EffectContext = {
 
 /** The write gap of a switchover over ssh and systemd, ours and that of a careful script, in turns, under the same writers. */
 export async function benchMachines(): Promise<void> {
-  const temporal = await startTemporal({ onProgress: (line) => console.error(line) });
-  process.env['TEMPORAL_ADDRESS'] = temporal.address;
   const gaps = { script: [] as number[], ours: [] as number[] };
-  try {
-    const { connection, namespace } = await connectTemporal();
-    await registerSearchAttributes(connection, namespace);
-    await connection.close();
+  await withTemporal(async () => {
     for (let round = 1; round <= rounds; round++) {
       gaps.script.push(await scripted());
-      gaps.ours.push(await ours());
+      gaps.ours.push((await rollOnMachines()).writes?.writeGaps[0]?.ms ?? Number.NaN);
       console.error(`round ${round}: ${JSON.stringify(gaps)}`);
     }
-  } finally {
-    await temporal.stop();
-  }
+  });
   const [script, own] = [median(gaps.script), median(gaps.ours)];
   console.log(
     `write gap of a switchover over ssh and systemd, median of ${rounds}   script ${script} ms   rollgate ${own} ms   ratio ${(own / script).toFixed(2)}`,
   );
 }
 
-async function ours(): Promise<number> {
-  const { state } = await runOn(
+export function rollOnMachines(): Promise<RunState> {
+  return runOn(
     {
       make: createMachineCluster,
       start: (client, cluster) =>
@@ -69,9 +61,7 @@ async function ours(): Promise<number> {
         }),
     },
     {},
-  );
-  if (outcomeOf(state) !== 'completed' || state.writes?.lost !== 0) throw new Error('the run has failed');
-  return state.writes.writeGaps[0]?.ms ?? Number.NaN;
+  ).then(completed);
 }
 
 async function scripted(): Promise<number> {

@@ -1,17 +1,18 @@
 import { RollgateError } from '../../core/index.js';
 import { besideMachines } from '../machines/machine.js';
-import { benchMachines } from './machines.js';
+import { benchMachines, rollOnMachines } from './machines.js';
 import { benchMigration } from './migration/bench.js';
 import { benchStarts } from './migration/starts.js';
-import { benchPatroni } from './patroni.js';
+import { benchPatroni, rollUnderPatroni } from './patroni.js';
 import { benchPlan } from './plan.js';
-import { benchUpgrade } from './upgrade.js';
+import { benchTrace } from './trace/trace.js';
+import { benchUpgrade, localRoll } from './upgrade.js';
 
 /**
  * `npm run bench` measures a switchover and a roll of PostgreSQL against a plain script; `npm run bench -- migration` a
  * storage migration against plain COPY, plain scans and data-diff; `-- major` its start from a standby against its copy of rows;
  * `-- plan` a plan against that of an earlier release; `-- machines` a switchover over ssh and systemd; `-- patroni` what an application notices of a switchover and an upgrade
- * under Patroni, behind HAProxy and PgBouncer.
+ * under Patroni, behind HAProxy and PgBouncer; `-- trace`, `-- trace machines` and `-- trace patroni` where the time of one switchover goes.
  */
 const benches: Readonly<Record<string, (signal: AbortSignal) => Promise<void>>> = {
   upgrade: benchUpgrade,
@@ -20,12 +21,15 @@ const benches: Readonly<Record<string, (signal: AbortSignal) => Promise<void>>> 
   plan: benchPlan,
   machines: benchMachines,
   patroni: benchPatroni,
+  trace: benchTrace('A switchover on one machine', localRoll),
+  'trace machines': benchTrace('A switchover over ssh and systemd', rollOnMachines),
+  'trace patroni': benchTrace('A switchover under Patroni', rollUnderPatroni),
 };
 
 const words = process.argv.slice(2);
-const chosen = benches[words[0] ?? 'upgrade'];
-const onMachines = ['machines', 'patroni'].includes(words[0] ?? '');
-if (!chosen || words.length > 1) {
+const chosen = benches[words.join(' ') || 'upgrade'];
+const onMachines = ['machines', 'patroni'].includes(words.at(-1) ?? '');
+if (!chosen) {
   console.error(`there is no bench "${words.join(' ')}"; there are: ${Object.keys(benches).join(', ')}`);
   process.exitCode = 2;
 } else if (onMachines && process.env['LAB_SSH_CONFIG'] === undefined) {

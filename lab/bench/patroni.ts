@@ -2,18 +2,17 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { failedWith, type NodeId, outcomeOf } from '../../core/index.js';
+import type { NodeId, RunState } from '../../core/index.js';
 import { RollingUpgradeSpec } from '../../core/spec.js';
-import { connectTemporal, registerSearchAttributes } from '../../worker/connection.js';
 import { machineAddress, onMachine } from '../machines/machine.js';
 import { machineOf, packageOf } from '../machines/postgres-cluster.js';
 import { type ClientsAccount, countErrors, describeAccount, sendClients } from '../patroni/clients.js';
 import { createPatroniCluster, type PatroniCluster, untilWhole } from '../patroni/cluster.js';
 import { routerMachine } from '../patroni/routers.js';
 import { runOn, type Sample, type ScenarioSteps, type Stage } from '../scenario/run.js';
-import { startTemporal } from '../temporal.js';
 import { type Bar, drawBars } from './bars.js';
 import { median, pauses } from './figures.js';
+import { completed, withTemporal } from './stage.js';
 
 const rounds = Number(process.env['ROLLGATE_BENCH_ROUNDS'] ?? 3);
 /** Only the ways whose name has this in it. */
@@ -22,20 +21,17 @@ const only = process.env['ROLLGATE_BENCH_ONLY'] ?? '';
 const picture = process.env['ROLLGATE_BENCH_PICTURE'];
 
 /** What eight writers and eight readers behind PgBouncer and HAProxy see of each way to go about it, in turns. */
-export async function benchPatroni(): Promise<void> {
-  const temporal = await startTemporal({ onProgress: (line) => console.error(line) });
-  process.env['TEMPORAL_ADDRESS'] = temporal.address;
-  try {
-    const { connection, namespace } = await connectTemporal();
-    await registerSearchAttributes(connection, namespace);
-    await connection.close();
-    await compare();
-  } finally {
-    await temporal.stop();
-  }
-}
+export const benchPatroni = (): Promise<void> => withTemporal(compare);
 
-type Way = (sample: PatroniCluster) => Promise<void>;
+/** A whole upgrade under those clients. */
+export const rollUnderPatroni = (): Promise<RunState> =>
+  withCluster(async (sample) => {
+    const { result, account } = await underClients(upgradeByRollgate, sample);
+    console.log(`the clients: ${describeAccount(account)}`);
+    return result;
+  });
+
+type Way<T = unknown> = (sample: PatroniCluster) => Promise<T>;
 
 /** What people do without rollgate, and what it does. All of these find the same cluster, one after the other. */
 const switchovers: Readonly<Record<string, Way>> = {
@@ -54,7 +50,7 @@ const upgrades: Readonly<Record<string, Way>> = {
 async function compare(): Promise<void> {
   const seen = new Map<string, ClientsAccount[]>();
   const watch = async (name: string, way: Way, sample: PatroniCluster): Promise<void> => {
-    const account = await underClients(way, sample);
+    const { account } = await underClients(way, sample);
     const accounts = [...(seen.get(name) ?? []), account];
     seen.set(name, accounts);
     console.error(`${accounts.length}, ${name}: ${describeAccount(account)}`);
@@ -86,27 +82,30 @@ async function compare(): Promise<void> {
   }
 }
 
-async function withCluster(use: (sample: PatroniCluster) => Promise<void>): Promise<void> {
+async function withCluster<T>(use: Way<T>): Promise<T> {
   const directory = mkdtempSync(join(tmpdir(), 'rollgate-bench-'));
   const sample = await createPatroniCluster({ name: 'bench', directory });
   try {
-    await use(sample);
+    return await use(sample);
   } finally {
     await sample.destroy();
     rmSync(directory, { recursive: true });
   }
 }
 
-async function underClients(way: Way, sample: PatroniCluster): Promise<ClientsAccount> {
+async function underClients<T>(
+  way: Way<T>,
+  sample: PatroniCluster,
+): Promise<{ result: T; account: ClientsAccount }> {
   await leadThroughHaproxy();
   const clients = await sendClients();
   try {
     await delay(2000);
-    await way(sample);
+    const result = await way(sample);
     await untilWhole(sample);
     await onMachine(routerMachine, haproxyKnows);
     await delay(2000);
-    return await clients.finish();
+    return { result, account: await clients.finish() };
   } finally {
     await clients.leave();
   }
@@ -186,7 +185,7 @@ async function upgradeByHand(sample: PatroniCluster): Promise<void> {
   await replace(primary);
 }
 
-function upgradeByRollgate(sample: PatroniCluster): Promise<void> {
+function upgradeByRollgate(sample: PatroniCluster): Promise<RunState> {
   return byRollgate(sample, {
     start: (client, cluster) =>
       client.start({
@@ -230,13 +229,11 @@ async function acknowledgedAtOnce(sample: PatroniCluster): Promise<void> {
   }
 }
 
-async function byRollgate(
+function byRollgate(
   sample: PatroniCluster,
   { start, during }: Pick<Stage<Sample>, 'start'> & Pick<ScenarioSteps<Sample>, 'during'>,
-): Promise<void> {
+): Promise<RunState> {
   // The clients still need it afterwards.
   const make = (): Promise<Sample> => Promise.resolve({ ...sample, destroy: () => Promise.resolve() });
-  const { state } = await runOn({ make, start }, { ...(during && { during }) });
-  if (outcomeOf(state) !== 'completed')
-    throw new Error(`the run has failed: ${failedWith(state)?.message ?? 'no reason'}`);
+  return runOn({ make, start }, { ...(during && { during }) }).then(completed);
 }

@@ -1,23 +1,21 @@
-import { failedWith, outcomeOf } from '../../core/run/status.js';
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Client } from 'pg';
-import { nodeSpec } from '../../core/index.js';
+import { nodeSpec, type RunState } from '../../core/index.js';
 import { createLocalHost } from '../../platforms/local/host.js';
 import { createHosts } from '../../platforms/registry.js';
 import { createSystems } from '../../systems/registry.js';
-import { connectTemporal, registerSearchAttributes } from '../../worker/connection.js';
 import { createProbeRunner } from '../../worker/probe/runner.js';
 import { createSecretResolver } from '../../worker/secrets.js';
 import { inCheckout } from '../checkout.js';
 import { createSampleCluster } from '../postgres/cluster.js';
 import { slotOf } from '../postgres/configuration.js';
 import { type SampleCluster, sampleContext, sampleLaunch } from '../postgres/sample-cluster.js';
-import { runScenario } from '../scenario/run.js';
-import { startTemporal } from '../temporal.js';
+import { runScenario, type Scenario } from '../scenario/run.js';
 import { median } from './figures.js';
+import { completed, withTemporal } from './stage.js';
 
 /**
  * Our switchover and roll against a plain script on clusters of the same make, in turns, under the same eight
@@ -27,20 +25,9 @@ const rounds = Number(process.env.ROLLGATE_BENCH_ROUNDS ?? 5);
 const intervalMs = 20;
 const writers = { writers: 8, interval: `${intervalMs}ms` };
 
-export async function benchUpgrade(): Promise<void> {
-  const temporal = await startTemporal({ onProgress: (line) => console.error(line) });
-  process.env.TEMPORAL_ADDRESS = temporal.address;
-  try {
-    await compareWithScript();
-  } finally {
-    await temporal.stop();
-  }
-}
+export const benchUpgrade = (): Promise<void> => withTemporal(compareWithScript);
 
 async function compareWithScript(): Promise<void> {
-  const { connection, namespace } = await connectTemporal();
-  await registerSearchAttributes(connection, namespace);
-  await connection.close();
   const gaps = { script: [] as number[], ours: [] as number[], killed: [] as number[] };
   const rolls = { script: [] as number[], ours: [] as number[] };
   for (let round = 1; round <= rounds; round++) {
@@ -48,13 +35,11 @@ async function compareWithScript(): Promise<void> {
       await measured((sample) => plainSwitchover(sample, 'pg-1', 'pg-2')).then((m) => m.gapMs),
     );
     rolls.script.push(await measured((sample) => plainRoll(sample, '17.10')).then((m) => m.tookMs));
-    const ours = await roll([]);
+    const ours = figuresOf(await localRoll());
     gaps.ours.push(ours.gapMs);
     rolls.ours.push(ours.tookMs);
-    gaps.killed.push(
-      (await roll([{ activity: 'settlePrimary', at: 'during', step: 'promote', nth: 1, node: 'pg-1' }]))
-        .gapMs,
-    );
+    const kill = { activity: 'settlePrimary', at: 'during', step: 'promote', nth: 1, node: 'pg-1' } as const;
+    gaps.killed.push(figuresOf(await localRoll({ faults: [kill], workers: 2 })).gapMs);
     console.error(`round ${round}: ${JSON.stringify({ gaps, rolls })}`);
   }
   const [script, gap, killed] = [median(gaps.script), median(gaps.ours), median(gaps.killed)];
@@ -64,24 +49,24 @@ async function compareWithScript(): Promise<void> {
     `write gap of a switchover      script ${script} ms   rollgate ${gap} ms   ratio ${(gap / script).toFixed(2)}`,
   );
   console.log(
-    `  worker killed in between   rollgate ${killed} ms   ratio to undisturbed ${(killed / gap).toFixed(2)}`,
+    `  one of two workers killed in between   rollgate ${killed} ms   ratio to undisturbed ${(killed / gap).toFixed(2)}`,
   );
   console.log(
     `whole roll                   script ${scriptRoll} ms   rollgate ${ourRoll} ms   ratio ${(ourRoll / scriptRoll).toFixed(2)}`,
   );
 }
 
-/** Our own run: its write gap, and its time from the first drain to the last node complete. */
-async function roll(
-  faults: Parameters<typeof runScenario>[0]['faults'],
-): Promise<{ gapMs: number; tookMs: number }> {
-  const { state } = await runScenario({ faults, upgrade: { soak: '0ms', probe: writers } });
-  if (outcomeOf(state) !== 'completed')
-    throw new Error(`the run is ${outcomeOf(state)}: ${failedWith(state)?.message ?? ''}`);
-  if (state.writes?.lost !== 0) throw new Error('writes were lost');
+export const localRoll = (how: Pick<Scenario, 'faults' | 'workers'> = {}): Promise<RunState> =>
+  runScenario({ ...how, upgrade: { soak: '0ms', probe: writers } }).then(completed);
+
+/** Its write gap, and its time from the first drain to the last node complete. */
+function figuresOf(state: RunState): { gapMs: number; tookMs: number } {
   const starts = state.nodes.flatMap((n) => (n.startedAt === undefined ? [] : [Date.parse(n.startedAt)]));
   const ends = state.nodes.flatMap((n) => (n.endedAt === undefined ? [] : [Date.parse(n.endedAt)]));
-  return { gapMs: state.writes.writeGaps[0]?.ms ?? 0, tookMs: Math.max(...ends) - Math.min(...starts) };
+  return {
+    gapMs: state.writes?.writeGaps[0]?.ms ?? Number.NaN,
+    tookMs: Math.max(...ends) - Math.min(...starts),
+  };
 }
 
 /** A script under the same probe that our runs use. */

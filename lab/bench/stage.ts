@@ -1,0 +1,27 @@
+import { failedWith, outcomeOf, type RunState } from '../../core/index.js';
+import { connectTemporal, registerSearchAttributes } from '../../worker/connection.js';
+import { startTemporal } from '../temporal.js';
+
+/** With a Temporal of its own, which every worker and client that is started meanwhile finds. */
+export async function withTemporal<T>(body: () => Promise<T>): Promise<T> {
+  const temporal = await startTemporal({ onProgress: (line) => console.error(line) });
+  process.env['TEMPORAL_ADDRESS'] = temporal.address;
+  try {
+    const { connection, namespace } = await connectTemporal();
+    await registerSearchAttributes(connection, namespace);
+    await connection.close();
+    return await body();
+  } finally {
+    await temporal.stop();
+  }
+}
+
+/** The figures of a run that has failed are worth nothing. */
+export function completed({ state }: { readonly state: RunState }): RunState {
+  if (outcomeOf(state) !== 'completed')
+    throw new Error(
+      `the run is ${outcomeOf(state) ?? 'not over'}: ${failedWith(state)?.message ?? 'no reason'}`,
+    );
+  if (state.writes?.lost !== 0) throw new Error('writes were lost, or not counted');
+  return state;
+}

@@ -1,0 +1,86 @@
+/** Something that took time; `from` and `to` are ms since 1970. */
+export interface Span {
+  /** `gap`: no write was acknowledged. */
+  readonly kind: 'gap' | 'activity' | 'step' | 'request' | 'process' | 'wait';
+  readonly where: string;
+  readonly what: string;
+  readonly from: number;
+  readonly to: number;
+}
+
+export type Stretch = Pick<Span, 'from' | 'to'>;
+
+/** All spans of the same thing at the same place, in ms from the beginning of what is shown. */
+export interface Row {
+  readonly kind: Span['kind'];
+  readonly label: string;
+  readonly parts: readonly Stretch[];
+}
+
+const labelLength = 58;
+
+/** What lies in `shown`, cut to it; in the order in which it began. */
+export function rowsOf(spans: readonly Span[], shown: Stretch): Row[] {
+  const inside = spans.filter((s) => s.to > shown.from && s.from < shown.to).sort((a, b) => a.from - b.from);
+  const labelOf = ({ where, what }: Span): string =>
+    `${where} ${what}`.replaceAll(/\s+/g, ' ').trim().slice(0, labelLength);
+  return [...new Set(inside.map(labelOf))].map((label) => {
+    const same = inside.filter((span) => labelOf(span) === label);
+    return {
+      ...{ label, kind: same[0]?.kind ?? 'wait' },
+      parts: same.map(({ from, to }) => ({
+        from: Math.max(from, shown.from) - shown.from,
+        to: Math.min(to, shown.to) - shown.from,
+      })),
+    };
+  });
+}
+
+const sumOf = ({ parts }: Row): string =>
+  `${parts.length > 1 ? `${parts.length} × = ` : ''}${Math.round(parts.reduce((ms, p) => ms + p.to - p.from, 0))} ms`;
+
+const columns = 70;
+
+export function asText(rows: readonly Row[], wholeMs: number): string {
+  const column = (ms: number): number => Math.min(columns - 1, Math.floor((ms / wholeMs) * columns));
+  const lines = rows.map((row) => {
+    const cells = Array.from({ length: columns }, () => ' ');
+    for (const { from, to } of row.parts) cells.fill('█', column(from), column(to) + 1);
+    return `${row.label.padEnd(labelLength)} │${cells.join('')}│ ${sumOf(row)}`;
+  });
+  return [`${''.padEnd(labelLength)} 0${`${Math.round(wholeMs)} ms`.padStart(columns + 1)}`, ...lines].join(
+    '\n',
+  );
+}
+
+const [labels, scale, sums, line, top] = [400, 440, 110, 16, 52];
+const escaped = (text: string): string => text.replaceAll(/[&<>"]/g, (sign) => `&#${sign.charCodeAt(0)};`);
+
+/** For light and dark pages. */
+export function asPicture(title: string, rows: readonly Row[], wholeMs: number): string {
+  const x = (ms: number): number => Math.round((labels + (ms / wholeMs) * scale) * 10) / 10;
+  const [width, height] = [labels + scale + sums, top + rows.length * line + 6];
+  const every = 10 ** Math.floor(Math.log10(wholeMs / 2));
+  const ticks = Array.from({ length: Math.floor(wholeMs / every) + 1 }, (_, at) => at * every).map(
+    (ms, at, all) =>
+      `<path d="M${x(ms)} ${top - 4}V${height}"/>${all.length <= 10 || at % 2 === 0 ? `<text x="${x(ms)}" y="${top - 8}" text-anchor="middle">${ms}</text>` : ''}`,
+  );
+  const drawn = rows.map((row, at) => {
+    const y = top + at * line;
+    const bars = row.parts.map(
+      ({ from, to }) =>
+        `<rect class="${row.kind}" x="${x(from)}" y="${y + 2}" width="${Math.max(1, x(to) - x(from)).toFixed(1)}" height="11"/>`,
+    );
+    return `<text x="8" y="${y + 12}">${escaped(row.label)}</text>${bars.join('')}<text x="${width - 8}" y="${y + 12}" text-anchor="end">${sumOf(row)}</text>`;
+  });
+  return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}" height="${height}" role="img" aria-label="${escaped(title)}">
+<style>
+text { font: 11px ui-monospace, monospace; fill: #1f2328 } .title { font: 600 14px system-ui, sans-serif } path { stroke: #8885 }
+.gap { fill: #d1242f } .activity, .step { fill: #8250df } .request { fill: #0969da } .process { fill: #2da44e } .wait { fill: #8c959f }
+@media (prefers-color-scheme: dark) { text { fill: #e6edf3 } }
+</style>
+<text class="title" x="8" y="20">${escaped(title)}</text>
+${[...ticks, ...drawn].join('\n')}
+</svg>
+`;
+}
