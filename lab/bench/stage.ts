@@ -19,9 +19,7 @@ export async function withTemporal<T>(body: () => Promise<T>): Promise<T> {
 /** The figures of a run that has failed are worth nothing. */
 export function completed({ state }: { readonly state: RunState }): RunState {
   if (outcomeOf(state) !== 'completed')
-    throw new Error(
-      `the run is ${outcomeOf(state) ?? 'not over'}: ${failedWith(state)?.message ?? 'no reason'}`,
-    );
+    throw new Error(`the run is ${outcomeOf(state)}: ${failedWith(state)?.message ?? 'no reason'}`);
   if (state.writes?.lost !== 0) throw new Error('writes were lost, or not counted');
   return state;
 }

@@ -1,5 +1,5 @@
 import type { ChildProcess } from 'node:child_process';
-import { subscribe, tracingChannel } from 'node:diagnostics_channel';
+import { subscribe } from 'node:diagnostics_channel';
 import { appendFileSync, readdirSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
@@ -25,7 +25,9 @@ export async function recordTrace(file: string): Promise<WorkerInterceptors> {
   const begin: Begin = (kind, where, what) => {
     const from = now();
     const isOfInterest = kind === 'activity' || kind === 'step' || effectInProgress() !== undefined;
-    return () => void (isOfInterest && spans.push({ kind, where, what: what(), from, to: now() }));
+    return () => {
+      if (isOfInterest) spans.push({ kind, where, what: what(), from, to: now() });
+    };
   };
   watchSessions(begin);
   watchHttp(begin);
@@ -65,10 +67,10 @@ function around<T extends object>(
     const end = begin(this, args);
     const last = args.at(-1);
     if (typeof last === 'function') {
-      args[args.length - 1] = (...result: unknown[]): unknown => (
-        end(),
-        Reflect.apply(last, undefined, result)
-      );
+      args[args.length - 1] = (...result: unknown[]): void => {
+        end();
+        Reflect.apply(last, undefined, result);
+      };
     }
     const result = original.apply(this, args);
     if (result instanceof Promise) result.then(end, end);
@@ -123,8 +125,7 @@ function watchPrograms(begin: Begin): void {
     child.once('exit', begin('process', 'worker', words));
   });
   const ends = new WeakMap<object, () => void>();
-  const { start, asyncStart } = tracingChannel(scriptChannel);
-  start.subscribe((message) => {
+  subscribe(`tracing:${scriptChannel}:start`, (message) => {
     const run = message as ScriptRun;
     const where = run.at.kind === 'ssh' ? run.at.destination : 'worker';
     ends.set(
@@ -132,7 +133,7 @@ function watchPrograms(begin: Begin): void {
       begin('process', where, () => called(run.script, run.args)),
     );
   });
-  asyncStart.subscribe((run) => ends.get(run as ScriptRun)?.());
+  subscribe(`tracing:${scriptChannel}:asyncStart`, (run) => ends.get(run as ScriptRun)?.());
 }
 
 async function watchWaits(begin: Begin): Promise<void> {

@@ -41,7 +41,10 @@ function show(title: string, { writes, spec, nodes }: RunState, spans: readonly 
     ...stretchOf(longest.from, longest.to),
   };
   const switchover = { from: fence.from - marginMs, to: Math.max(promotion.to, gap.to) + marginMs };
-  const rows = rowsOf([gap, ...named.filter((s) => s.kind !== 'activity')], switchover);
+  const rows = rowsOf(
+    [gap, ...named.filter((s) => s.kind !== 'activity' && !outlasts(s, switchover))],
+    switchover,
+  );
   console.log(`${title}\n${asText(rows, lengthOf(switchover))}`);
   const picture = process.env['ROLLGATE_BENCH_PICTURE'];
   if (picture !== undefined) writeFileSync(picture, asPicture(`${title}, ms`, rows, lengthOf(switchover)));
@@ -58,4 +61,6 @@ function show(title: string, { writes, spec, nodes }: RunState, spans: readonly 
 }
 
 const stretchOf = (from: string, to: string): Stretch => ({ from: Date.parse(from), to: Date.parse(to) });
+/** As the probe and the open shells do. */
+const outlasts = (one: Stretch, other: Stretch): boolean => one.from < other.from && one.to > other.to;
 const lengthOf = ({ from, to }: Stretch): number => to - from;
