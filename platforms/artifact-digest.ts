@@ -66,11 +66,10 @@ export async function fingerprintDirectory(path: string): Promise<string> {
   const root = await realpath(path);
   const entries = await list(root, '');
   const facts = await Promise.all(
-    entries.map(async ({ path: at, kind }) => {
-      const full = join(root, at);
-      const own = identityOf(await lstat(full, { bigint: true }));
+    entries.map(async ({ path: at, kind, stats }) => {
+      const own = identityOf(stats);
       if (kind !== 'link') return `${at}\0${own}`;
-      const leadsTo = await resolved(full);
+      const leadsTo = await resolved(join(root, at));
       const target = leadsTo === undefined ? '' : identityOf(await stat(leadsTo, { bigint: true }));
       return `${at}\0${own}\0${target}`;
     }),
@@ -80,22 +79,22 @@ export async function fingerprintDirectory(path: string): Promise<string> {
 
 const identityOf = (s: BigIntStats): string => [s.dev, s.ino, s.mode, s.size, s.mtimeNs, s.ctimeNs].join(':');
 
-async function list(root: string, below: string): Promise<Entry[]> {
-  const entries: Entry[] = [];
-  for (const found of await readdir(join(root, below), { withFileTypes: true })) {
-    const path = below === '' ? found.name : `${below}/${found.name}`;
-    if (found.isDirectory()) {
-      entries.push({ path, kind: 'directory' }, ...(await list(root, path)));
-    } else if (found.isSymbolicLink()) {
-      entries.push({ path, kind: 'link' });
-    } else if (found.isFile()) {
-      const { mode } = await lstat(join(root, path));
-      entries.push({ path, kind: (mode & 0o111) === 0 ? 'file' : 'executable' });
-    } else {
-      throw new TypeError(`${join(root, path)} is neither a file, a directory nor a link`);
-    }
-  }
-  return entries;
+interface Found extends Entry {
+  /** Of a link its own. */
+  readonly stats: BigIntStats;
+}
+
+/** Side by side: one after the other, a thousand files wait longer for their turns than for the disk. */
+async function list(root: string, below: string): Promise<Found[]> {
+  const found = (await readdir(join(root, below))).map(async (name): Promise<Found[]> => {
+    const path = below === '' ? name : `${below}/${name}`;
+    const stats = await lstat(join(root, path), { bigint: true });
+    if (stats.isDirectory()) return [{ path, kind: 'directory', stats }, ...(await list(root, path))];
+    if (stats.isSymbolicLink()) return [{ path, kind: 'link', stats }];
+    if (stats.isFile()) return [{ path, kind: (stats.mode & 0o111n) === 0n ? 'file' : 'executable', stats }];
+    throw new TypeError(`${join(root, path)} is neither a file, a directory nor a link`);
+  });
+  return (await Promise.all(found)).flat();
 }
 
 async function contentOf(root: string, entry: Entry): Promise<string> {
