@@ -7,7 +7,7 @@ import { basename } from 'node:path';
 import timers from 'node:timers/promises';
 import type { Context } from '@temporalio/activity';
 import type { WorkerInterceptors } from '@temporalio/worker';
-import { Client } from 'pg';
+import { Client, type QueryConfig } from 'pg';
 import { effectInProgress } from '../../../activities/index.js';
 import { program } from '../../../machines/program.js';
 import { scriptChannel, type ScriptRun } from '../../../machines/scripts.js';
@@ -83,7 +83,9 @@ function watchSessions(begin: Begin): void {
   const placeOf = ({ host, port }: Client): string => `${host}:${port}`;
   around(Client.prototype, 'connect', (client) => begin('request', placeOf(client), () => 'log in'));
   around(Client.prototype, 'query', (client, [query]) =>
-    begin('request', placeOf(client), () => (typeof query === 'string' ? query : 'a statement')),
+    begin('request', placeOf(client), () =>
+      typeof query === 'string' ? query : (query as QueryConfig).text,
+    ),
   );
 }
 
