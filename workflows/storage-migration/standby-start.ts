@@ -137,7 +137,7 @@ function count(run: MigrationRun, { checked, rebuilt, some }: IndexCheck): void 
   const { indexes } = standbyOf(run);
   indexes.checked += checked;
   indexes.rebuilt += rebuilt;
-  if (rebuilt > 0) addEvent(run, 'migration', `${rebuilt} indexes were built anew: ${listed(some)}`);
+  if (rebuilt > 0) addEvent(run, 'migration', `indexes built anew (${rebuilt}): ${listed(some)}`);
 }
 
 /** Unless the replicas take so long that it has gone old, it is the comparison that allows the cutover as well. */
