@@ -129,7 +129,7 @@ function watchPrograms(begin: Begin): void {
   const ends = new WeakMap<object, () => void>();
   subscribe(`tracing:${scriptChannel}:start`, (message) => {
     const run = message as ScriptRun;
-    const where = run.at.kind === 'ssh' ? run.at.destination : 'worker';
+    const where = run.at.kind === 'ssh' ? run.at.destination.replace(/.*@/, '') : 'worker';
     ends.set(
       run,
       begin('process', where, () => called(run.script, run.args)),

@@ -7,6 +7,8 @@ import { asPicture, asText, rowsOf, type Span, type Stretch } from './spans.js';
 
 /** What is shown before and after a switchover, ms. */
 const marginMs = 10;
+/** What goes on for so long afterwards only stands beside it, as the probe and the open shells do, ms. */
+const outlastsMs = 5000;
 
 /** One run with every request, process and wait of its switchover, drawn to scale; then the activities of the whole run. */
 export const benchTrace = (title: string, run: () => Promise<RunState>) => async (): Promise<void> => {
@@ -40,9 +42,11 @@ function show(title: string, { writes, spec, nodes }: RunState, spans: readonly 
     what: 'no write is acknowledged',
     ...stretchOf(longest.from, longest.to),
   };
-  const switchover = { from: fence.from - marginMs, to: Math.max(promotion.to, gap.to) + marginMs };
+  // Routers let their clients go after the probe writes again, and tidy up for seconds.
+  const end = Math.max(gap.to, Math.min(promotion.to, gap.to + lengthOf(gap)));
+  const switchover = { from: fence.from - marginMs, to: end + marginMs };
   const rows = rowsOf(
-    [gap, ...named.filter((s) => s.kind !== 'activity' && !outlasts(s, switchover))],
+    [gap, ...named.filter((s) => s.kind !== 'activity' && s.to < switchover.to + outlastsMs)],
     switchover,
   );
   console.log(`${title}\n${asText(rows, lengthOf(switchover))}`);
@@ -61,6 +65,4 @@ function show(title: string, { writes, spec, nodes }: RunState, spans: readonly 
 }
 
 const stretchOf = (from: string, to: string): Stretch => ({ from: Date.parse(from), to: Date.parse(to) });
-/** As the probe and the open shells do. */
-const outlasts = (one: Stretch, other: Stretch): boolean => one.from < other.from && one.to > other.to;
 const lengthOf = ({ from, to }: Stretch): number => to - from;
