@@ -39,7 +39,7 @@ async function compareWithScript(): Promise<void> {
     gaps.ours.push(ours.gapMs);
     rolls.ours.push(ours.tookMs);
     const kill = { activity: 'settlePrimary', at: 'during', step: 'promote', nth: 1, node: 'pg-1' } as const;
-    gaps.killed.push(figuresOf(await localRoll({ faults: [kill], workers: 2 })).gapMs);
+    gaps.killed.push(figuresOf(await localRoll({ faults: [kill] })).gapMs);
     console.error(`round ${round}: ${JSON.stringify({ gaps, rolls })}`);
   }
   const [script, gap, killed] = [median(gaps.script), median(gaps.ours), median(gaps.killed)];
@@ -49,14 +49,14 @@ async function compareWithScript(): Promise<void> {
     `write gap of a switchover      script ${script} ms   rollgate ${gap} ms   ratio ${(gap / script).toFixed(2)}`,
   );
   console.log(
-    `  one of two workers killed in between   rollgate ${killed} ms   ratio to undisturbed ${(killed / gap).toFixed(2)}`,
+    `  worker killed in between   rollgate ${killed} ms   ratio to undisturbed ${(killed / gap).toFixed(2)}`,
   );
   console.log(
     `whole roll                   script ${scriptRoll} ms   rollgate ${ourRoll} ms   ratio ${(ourRoll / scriptRoll).toFixed(2)}`,
   );
 }
 
-export const localRoll = (how: Pick<Scenario, 'faults' | 'workers'> = {}): Promise<RunState> =>
+export const localRoll = (how: Pick<Scenario, 'faults'> = {}): Promise<RunState> =>
   runScenario({ ...how, upgrade: { soak: '0ms', probe: writers } }).then(completed);
 
 /** Its write gap, and its time from the first drain to the last node complete. */
