@@ -2,7 +2,7 @@ import { type ClusterSpec, listed, type NodeSpec, type Obstacle } from '../../..
 import { settingsAtRest } from '../growth/configuration.js';
 import { type HostRules, letsIn, linesFor, rulesIn, workerAt } from '../growth/host-rules.js';
 import type { Member } from '../growth/members.js';
-import { differingSettings, noticedSettings } from '../migration/obstacles/configuration.js';
+import { differingRules, differingSettings, noticedSettings } from '../migration/obstacles/configuration.js';
 import { rowsOf } from '../migration/obstacles/look.js';
 import { probeTurnedAway } from '../migration/obstacles/probe.js';
 import { probeRole } from '../server/objects.js';
@@ -41,16 +41,10 @@ export function noticedRules(
   const [here, there] = [ofClients(ofSource), ofClients(text)];
   if (here.join() === there.join() || [...here, ...there].some((rule) => /^"include|[ ,]@/.test(rule)))
     return [];
-  const missing = here.filter((rule) => !there.includes(rule));
-  const more = there.filter((rule) => !here.includes(rule));
-  const seen = [
-    ...(missing.length > 0 ? [`it lacks ${listed(missing)}`] : []),
-    ...(more.length > 0 ? [`it has besides ${listed(more)}`] : []),
-  ];
   return [
     {
       ...{ code: 'PG_HOST_RULES', node, acceptAs: 'host-rules' },
-      message: `${node} would let in other clients than ${primary.node}: ${seen.join('; ') || 'the same rules in another order'}`,
+      message: `${node} would let in other clients than ${primary.node}: ${differingRules(here, there)}`,
       remedy: `Copy ${primary.settings['hba_file'] ?? ''} of ${primary.node} to ${place}; or accept host-rules when the same clients get in.`,
     },
   ];

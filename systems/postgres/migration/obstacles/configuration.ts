@@ -79,22 +79,27 @@ async function settings(source: Look, destination: Look): Promise<Obstacle[]> {
 async function hostRules(source: Look, destination: Look): Promise<Obstacle[]> {
   const [here, there] = [await rulesOf(source), await rulesOf(destination)];
   if (JSON.stringify(here) === JSON.stringify(there)) return [];
+  return [
+    {
+      code: 'PG_HOST_RULES',
+      node: destination.node,
+      message: `pg_hba.conf of ${placeOf(destination)} lets in others than that of ${placeOf(source)}: ${differingRules(here, there)}`,
+      remedy:
+        'Bring pg_hba.conf of every node of the destination into line, then SELECT pg_reload_conf(); or accept host-rules when the same clients get in.',
+      acceptAs: 'host-rules',
+    },
+  ];
+}
+
+/** In words, how the rules `there` differ from those `here`. */
+export function differingRules(here: readonly string[], there: readonly string[]): string {
   const missing = here.filter((rule) => !there.includes(rule));
   const more = there.filter((rule) => !here.includes(rule));
   const seen = [
     ...(missing.length > 0 ? [`it lacks ${listed(missing)}`] : []),
     ...(more.length > 0 ? [`it has besides ${listed(more)}`] : []),
   ];
-  return [
-    {
-      code: 'PG_HOST_RULES',
-      node: destination.node,
-      message: `pg_hba.conf of ${placeOf(destination)} lets in others than that of ${placeOf(source)}: ${seen.length > 0 ? seen.join('; ') : 'the same rules in another order'}`,
-      remedy:
-        'Bring pg_hba.conf of every node of the destination into line, then SELECT pg_reload_conf(); or accept host-rules when the same clients get in.',
-      acceptAs: 'host-rules',
-    },
-  ];
+  return seen.join('; ') || 'the same rules in another order';
 }
 
 const rulesOf = async (look: Look): Promise<string[]> =>
