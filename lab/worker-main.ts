@@ -4,7 +4,7 @@ import { faultInterceptors } from './faults.js';
 
 /** The worker of the demo and the tests: the product's own, with faults where the environment names a plan. */
 const {
-  ROLLGATE_FAULTS: faults,
+  ROLLGATE_FAULTS: faults = '',
   ROLLGATE_TASK_QUEUE: taskQueue,
   ROLLGATE_ARTIFACTS: artifacts,
   ROLLGATE_PLUGINS: plugin,
@@ -21,11 +21,10 @@ await runWorker({
   plugins: plugin === undefined ? [] : [plugin],
   codec,
   signal: stop.signal,
-  // Those of faults write to the disk in each activity, which a trace would take for ours.
   interceptors:
     trace !== undefined
       ? await recordTrace(trace)
-      : faults === undefined
+      : faults === ''
         ? undefined
         : faultInterceptors(faults),
   maxCachedWorkflows: cached === undefined ? undefined : Number(cached),

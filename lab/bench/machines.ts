@@ -21,7 +21,7 @@ import {
 } from '../machines/postgres-cluster.js';
 import { runOn } from '../scenario/run.js';
 import { median } from './figures.js';
-import { completed, withTemporal } from './stage.js';
+import { completed, unwatched, withTemporal } from './stage.js';
 
 const rounds = Number(process.env['ROLLGATE_BENCH_ROUNDS'] ?? 5);
 const intervalMs = 20;
@@ -60,7 +60,7 @@ export function rollOnMachines(): Promise<RunState> {
           }),
         }),
     },
-    {},
+    unwatched,
   ).then(completed);
 }
 

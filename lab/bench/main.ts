@@ -1,8 +1,10 @@
+import { loadavg } from 'node:os';
 import { RollgateError } from '../../core/index.js';
 import { besideMachines } from '../machines/machine.js';
 import { benchMachines, rollOnMachines } from './machines.js';
-import { benchMigration } from './migration/bench.js';
+import { benchCommits, benchMigration } from './migration/bench.js';
 import { benchStarts } from './migration/starts.js';
+import { benchNodes } from './nodes.js';
 import { benchPatroni, rollUnderPatroni } from './patroni.js';
 import { benchPlan } from './plan.js';
 import { benchTrace } from './trace/trace.js';
@@ -10,15 +12,17 @@ import { benchUpgrade, localRoll } from './upgrade.js';
 
 /**
  * `npm run bench` measures a switchover and a roll of PostgreSQL against a plain script; `npm run bench -- migration` a
- * storage migration against plain COPY, plain scans and data-diff; `-- major` its start from a standby against its copy of rows;
- * `-- plan` a plan against that of an earlier release; `-- machines` a switchover over ssh and systemd; `-- patroni` what an application notices of a switchover and an upgrade
+ * storage migration against plain COPY, plain scans and data-diff, and `-- commits` its commits alone; `-- major` its start from a standby against its copy of rows;
+ * `-- plan` a plan against that of an earlier release; `-- nodes` 30 nodes against 3; `-- machines` a switchover over ssh and systemd; `-- patroni` what an application notices of a switchover and an upgrade
  * under Patroni, behind HAProxy and PgBouncer; `-- trace`, `-- trace machines` and `-- trace patroni` where the time of one switchover goes.
  */
 const benches: Readonly<Record<string, (signal: AbortSignal) => Promise<void>>> = {
   upgrade: benchUpgrade,
   migration: benchMigration,
+  commits: benchCommits,
   major: benchStarts,
   plan: benchPlan,
+  nodes: benchNodes,
   machines: benchMachines,
   patroni: benchPatroni,
   trace: benchTrace('A switchover on one machine', localRoll),
@@ -41,7 +45,10 @@ if (!chosen) {
     process.on(signal, () => interrupt.abort(new Error(`interrupted by ${signal}`)));
   }
   try {
+    const [before = 0] = loadavg();
     await chosen(interrupt.signal);
+    const [, after = 0] = loadavg();
+    console.log(`load average: ${before.toFixed(1)} before, ${after.toFixed(1)} in the last five minutes`);
   } catch (error) {
     process.exitCode = 1;
     if (interrupt.signal.aborted) console.error('interrupted; everything is cleared away');

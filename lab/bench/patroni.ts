@@ -12,7 +12,7 @@ import { routerMachine } from '../patroni/routers.js';
 import { runOn, type Sample, type ScenarioSteps, type Stage } from '../scenario/run.js';
 import { type Bar, drawBars } from './bars.js';
 import { median, pauses } from './figures.js';
-import { completed, withTemporal } from './stage.js';
+import { completed, unwatched, withTemporal } from './stage.js';
 
 const rounds = Number(process.env['ROLLGATE_BENCH_ROUNDS'] ?? 3);
 /** Only the ways whose name has this in it. */
@@ -235,5 +235,5 @@ function byRollgate(
 ): Promise<RunState> {
   // The clients still need it afterwards.
   const make = (): Promise<Sample> => Promise.resolve({ ...sample, destroy: () => Promise.resolve() });
-  return runOn({ make, start }, { ...(during && { during }) }).then(completed);
+  return runOn({ make, start }, { ...unwatched, ...(during && { during }) }).then(completed);
 }

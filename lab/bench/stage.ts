@@ -16,6 +16,9 @@ export async function withTemporal<T>(body: () => Promise<T>): Promise<T> {
   }
 }
 
+/** A worker as users have it: one that may get faults writes to the disk in each activity. */
+export const unwatched = { env: { ROLLGATE_FAULTS: '' } };
+
 /** The figures of a run that has failed are worth nothing. */
 export function completed({ state }: { readonly state: RunState }): RunState {
   if (outcomeOf(state) !== 'completed')

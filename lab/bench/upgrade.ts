@@ -14,8 +14,8 @@ import { createSampleCluster } from '../postgres/cluster.js';
 import { slotOf } from '../postgres/configuration.js';
 import { type SampleCluster, sampleContext, sampleLaunch } from '../postgres/sample-cluster.js';
 import { runScenario, type Scenario } from '../scenario/run.js';
-import { median } from './figures.js';
-import { completed, withTemporal } from './stage.js';
+import { median, pauses } from './figures.js';
+import { completed, unwatched, withTemporal } from './stage.js';
 
 /**
  * Our switchover and roll against a plain script on clusters of the same make, in turns, under the same eight
@@ -28,7 +28,7 @@ const writers = { writers: 8, interval: `${intervalMs}ms` };
 export const benchUpgrade = (): Promise<void> => withTemporal(compareWithScript);
 
 async function compareWithScript(): Promise<void> {
-  const gaps = { script: [] as number[], ours: [] as number[], killed: [] as number[] };
+  const gaps = { script: [] as number[], ours: [] as number[], killed: [] as number[], two: [] as number[] };
   const rolls = { script: [] as number[], ours: [] as number[] };
   for (let round = 1; round <= rounds; round++) {
     gaps.script.push(
@@ -40,6 +40,7 @@ async function compareWithScript(): Promise<void> {
     rolls.ours.push(ours.tookMs);
     const kill = { activity: 'settlePrimary', at: 'during', step: 'promote', nth: 1, node: 'pg-1' } as const;
     gaps.killed.push(figuresOf(await localRoll({ faults: [kill] })).gapMs);
+    gaps.two.push(figuresOf(await localRoll({ faults: [kill], workers: 2 })).gapMs);
     console.error(`round ${round}: ${JSON.stringify({ gaps, rolls })}`);
   }
   const [script, gap, killed] = [median(gaps.script), median(gaps.ours), median(gaps.killed)];
@@ -51,12 +52,13 @@ async function compareWithScript(): Promise<void> {
   console.log(
     `  worker killed in between   rollgate ${killed} ms   ratio to undisturbed ${(killed / gap).toFixed(2)}`,
   );
+  console.log(`  the same, two workers      rollgate ${pauses(gaps.two)}`);
   console.log(
     `whole roll                   script ${scriptRoll} ms   rollgate ${ourRoll} ms   ratio ${(ourRoll / scriptRoll).toFixed(2)}`,
   );
 }
 
-export const localRoll = (how: Pick<Scenario, 'faults'> = {}): Promise<RunState> =>
+export const localRoll = (how: Pick<Scenario, 'faults' | 'workers' | 'env'> = unwatched): Promise<RunState> =>
   runScenario({ ...how, upgrade: { soak: '0ms', probe: writers } }).then(completed);
 
 /** Its write gap, and its time from the first drain to the last node complete. */

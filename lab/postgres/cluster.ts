@@ -100,7 +100,7 @@ async function build(
   if (!first || !artifact?.path) throw new Error('a sample cluster needs a node and an artifact');
   const owner = await ownerOf(layoutOf(first));
   const confOf = (node: NodeSpec) =>
-    postgresqlConf({ id: node.id, port: portOf(node), version, ...settings });
+    postgresqlConf({ id: node.id, port: portOf(node), version, nodes: cluster.nodes.length, ...settings });
   for (const node of cluster.nodes) await mkdir(layoutOf(node).directory, { mode: 0o755 });
 
   const password = sample.connection(first.id).password;

@@ -14,7 +14,10 @@ export function postgresqlConf(node: {
   synchronous: string | null;
   logical: boolean;
   version: SampleVersion;
+  /** How many its cluster has. */
+  nodes?: number;
 }): string {
+  const senders = String(Math.max(10, 2 * (node.nodes ?? 0)));
   const settings: Record<string, string> = {
     listen_addresses: '127.0.0.1',
     port: String(node.port),
@@ -26,8 +29,8 @@ export function postgresqlConf(node: {
     wal_level: 'replica',
     hot_standby: 'on',
     hot_standby_feedback: 'off',
-    max_wal_senders: '10',
-    max_replication_slots: '10',
+    max_wal_senders: senders,
+    max_replication_slots: senders,
     wal_keep_size: '16MB',
     min_wal_size: '32MB',
     max_wal_size: '256MB',

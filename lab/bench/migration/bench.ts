@@ -29,12 +29,19 @@ export async function benchMigration(signal: AbortSignal): Promise<void> {
     console.log(
       `  ${large.size} to ${small.size}: cutover ratio ${ratio((p) => p.cutovers)}, cut-back ratio ${ratio((p) => p.cutBacks)}`,
     );
-    await stage.withPair('shop', [shop(20_000)], async (pair) => {
-      printCommits(await measureCommits(stage, pair, rounds));
-    });
+    await commitsOn(stage, rounds);
     console.log(`${small.acknowledged + large.acknowledged} writes acknowledged, 0 lost`);
   });
 }
+
+/** Its last part alone: commits while the old side is kept current. */
+export const benchCommits = (signal: AbortSignal): Promise<void> =>
+  onBenchStage(signal, (stage) => commitsOn(stage, benchSettings(process.env).rounds));
+
+const commitsOn = (stage: BenchStage, rounds: number): Promise<void> =>
+  stage.withPair('shop', [shop(20_000)], async (pair) => {
+    printCommits(await measureCommits(stage, pair, rounds));
+  });
 
 async function pausesOf(
   stage: BenchStage,

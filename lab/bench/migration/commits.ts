@@ -4,7 +4,7 @@ import { startRun } from './pauses.js';
 import type { BenchPair, BenchStage } from './stage.js';
 
 /** How many customers buy at the same time, without a pause. */
-export const customers = [8, 32] as const;
+export const customers = [1, 8, 32] as const;
 const warmUpMs = 2000;
 const measuredMs = 8000;
 
@@ -18,7 +18,7 @@ export type Commits = Readonly<
  * shop, who look afterwards whether everything that was confirmed is there.
  */
 export async function measureCommits(stage: BenchStage, pair: BenchPair, rounds: number): Promise<Commits> {
-  const commits: Commits = { 8: { a: [], b: [] }, 32: { a: [], b: [] } };
+  const commits: Commits = { 1: { a: [], b: [] }, 8: { a: [], b: [] }, 32: { a: [], b: [] } };
   const measure = async (side: 'a' | 'b'): Promise<void> => {
     for (const count of customers) commits[count][side].push(await commitsOf(stage, pair, count));
   };
