@@ -99,6 +99,11 @@ export async function tidy(
   node: string,
   staying: readonly string[] = [],
 ): Promise<void> {
+  // Mostly there is nothing, and each other node need not be asked for each replica.
+  const hasLeftovers = async (client: ClientBase): Promise<boolean> =>
+    (await finds(client, 'SELECT FROM pg_replication_slots WHERE NOT active')) ||
+    (await writtenSetting(client, slotSync)) === pausedSync;
+  if (!(await sessions.on(cluster, node, hasLeftovers))) return;
   const moving = cluster.nodes.filter((n) => !staying.includes(n.id));
   const own = await slotNames(sessions, { ...cluster, nodes: moving });
   const primary = await primaryIfThere(sessions, cluster);

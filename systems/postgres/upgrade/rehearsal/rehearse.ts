@@ -6,6 +6,7 @@ import { clientsTurnedAway } from './client-rules.js';
 import { type LogIn, tryLogIns } from './log-ins.js';
 import { type Answering, askAll } from './node.js';
 import { hangingCommits } from './quorum.js';
+import { pairsToTry } from './sample.js';
 
 /** Obstacles to a switchover to any of `heirs` that only a try can show. */
 export async function rehearse(
@@ -23,8 +24,9 @@ export async function rehearse(
     return Promise.resolve({ conninfo: withTargets(conninfo, targetsOf(conninfo).slice(0, 1)) });
   };
   const following = nodes.filter((n) => !staying.includes(n.id));
+  const pairs = await pairsToTry(deps.sessions, cluster, pairsOf(following, heirs), heirs);
   const [logIns, clients] = await Promise.all([
-    tryLogIns(deps, cluster, pairsOf(following, heirs), connection, ctx),
+    tryLogIns(deps, cluster, pairs, connection, ctx),
     clientsTurnedAway(deps.sessions, cluster, nodes, heirs),
   ]);
   return [...silent, ...hangingCommits(cluster, nodes, heirs, staying), ...logIns, ...clients];
