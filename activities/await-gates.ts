@@ -18,6 +18,7 @@ import {
   type StreamView,
   unknown,
 } from '../core/index.js';
+import { pauseAfter } from '../core/soon.js';
 import { type ActivityDependencies, needed, sleep } from './effect.js';
 
 type Input = Parameters<ReadingActivities['awaitGates']>[0];
@@ -76,7 +77,7 @@ export async function awaitGates(
     if (waited >= input.timeoutMs - (ctx.spentMs ?? 0)) return { ...seen, result: 'timed-out' };
     const changed = waited >= reportAfterMs && !sameVerdicts(verdicts, input.reported);
     if (changed || waited >= attemptMs * partOfAttempt) return { ...seen, result: 'ask-again' };
-    await sleep(input.pollMs, ctx.signal);
+    await sleep(pauseAfter(waited, input.pollMs), ctx.signal);
   }
 }
 

@@ -7,6 +7,7 @@ import {
   RollgateError,
   valueOf,
 } from '../core/index.js';
+import { pauseAfter } from '../core/soon.js';
 import { type ActivityDependencies, sleep } from './effect.js';
 import { observed } from './observed.js';
 
@@ -44,6 +45,6 @@ export async function outliveStart(
     const view = valueOf(await observed(() => system(cluster).observe(cluster, ctx), ctx));
     const seen = view && findNode(view, node);
     if (seen && valueOf(seen.reachable) === true) return;
-    await sleep(pollMs, ctx.signal);
+    await sleep(pauseAfter(performance.now() - begun, pollMs), ctx.signal);
   }
 }

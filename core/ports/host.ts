@@ -18,6 +18,8 @@ export interface LaunchSpec {
    * (PostgreSQL: `postmaster.pid`). Lets a process that others started be adopted.
    */
   readonly pidFile?: string;
+  /** Text that `pidFile` has once the program takes clients: its start is not watched any longer then. */
+  readonly readyMark?: string;
   /** A file below the data directory that the program writes anew whenever it is started, by whomever. */
   readonly startFile?: string;
   /**
@@ -40,6 +42,19 @@ export interface Errand {
   readonly script: string;
   readonly args: readonly string[];
 }
+
+/** That a machine acknowledges at once what it receives from others, for a while. */
+export interface Quickening {
+  /** Only where a program of this name runs. */
+  readonly program: string;
+  /** Names or addresses. */
+  readonly peers: readonly string[];
+  /** After so long the machine by itself is as before. */
+  readonly forMs: number;
+}
+
+/** `not-needed`: the program does not run there, the routes are so already, or they are none that we change. */
+export type Quickened = 'borrowed' | 'not-needed' | 'not-permitted';
 
 export type HostStatus =
   | {
@@ -301,6 +316,8 @@ export interface Host {
   setErrand?(node: NodeSpec, errand: Errand, ctx: EffectContext): Promise<boolean>;
   /** Afterwards it is not done any more, unless it has been. Idempotent. @returns false when it is being done at this moment */
   callOffErrand?(node: NodeSpec, name: string, ctx: EffectContext): Promise<boolean>;
+  /** Absent: the host cannot. @throws Error when it is not known what has become of it; it is undone all the same */
+  quicken?(node: NodeSpec, wanted: Quickening, ctx: EffectContext): Promise<Quickened>;
   /** Run a program of an artifact to its end, as the node's user. @throws HOST_UNKNOWN when it cannot run or times out */
   runTool(
     node: NodeSpec,

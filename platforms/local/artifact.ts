@@ -17,12 +17,13 @@ type ArtifactState = ArtifactReport['state'];
 type Digest = (path: string, onProgress: () => void) => Promise<string>;
 
 /**
- * A digest that is not computed again while nothing below the path has been changed: for looks that come before
- * the one that counts, which is the one directly before the artifact is installed.
+ * A digest that is not computed again while nothing below the path has been changed: a node is down while its artifact is
+ * verified for the last time. Nodes that ask at the same time share one look.
  */
 export function createKeptDigest(): Digest {
   const kept = new Map<string, { readonly fingerprint: string; readonly digest: string }>();
-  return async (path, onProgress) => {
+  const underWay = new Map<string, Promise<string>>();
+  const look: Digest = async (path, onProgress) => {
     const fingerprint = await fingerprintDirectory(path);
     const found = kept.get(path);
     if (found?.fingerprint === fingerprint) return found.digest;
@@ -32,13 +33,18 @@ export function createKeptDigest(): Digest {
     else kept.delete(path);
     return digest;
   };
+  return (path, onProgress) => {
+    const shared = underWay.get(path) ?? look(path, onProgress).finally(() => underWay.delete(path));
+    underWay.set(path, shared);
+    return shared;
+  };
 }
 
 /** Digest what is at the artifact's path, and say how it compares. */
 export async function inspectArtifact(
   artifact: ArtifactSpec | undefined,
   onProgress: () => void,
-  digest: Digest = digestDirectory,
+  digest: Digest,
 ): Promise<ArtifactState> {
   if (artifact?.path === undefined) return { kind: 'undeclared' };
   try {
@@ -59,9 +65,10 @@ export async function requireArtifact(
   version: string,
   artifact: ArtifactSpec | undefined,
   onProgress: () => void,
+  digest: Digest,
 ): Promise<DirectoryArtifact> {
   const declared = requireDirectory(node, version, artifact);
-  requireUnchanged(node, version, declared, await inspectArtifact(declared, onProgress));
+  requireUnchanged(node, version, declared, await inspectArtifact(declared, onProgress, digest));
   return declared;
 }
 

@@ -80,7 +80,7 @@ export function createLocalHost(deps: LocalHostDeps = {}): Host {
 
     install: (node, version, artifact, launch, ctx) =>
       onReadyHost(node, ctx, async (layout) => {
-        const declared = await requireArtifact(node.id, version, artifact, () => ctx.heartbeat());
+        const declared = await requireArtifact(node.id, version, artifact, () => ctx.heartbeat(), keptDigest);
         const former = await readInstalled(layout);
         const path = resolve(declared.path);
         if (former?.version === version && former.artifact === path) return;

@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { readFile, readlink, realpath } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { promisify } from 'node:util';
@@ -147,18 +148,23 @@ async function fromProc(pid: number): Promise<ProcessFacts | undefined> {
   if (state === 'Z' || state === 'X' || state === 'x') return undefined;
   if (!Number.isFinite(ticks)) throw new Error(`/proc/${pid}/stat cannot be read: ${stat.slice(0, 80)}`);
 
-  const bootId = (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim();
-  const bootTime = /^btime (\d+)$/m.exec(await readFile('/proc/stat', 'utf8'))?.[1];
+  // The kernel answers these two from memory, at once.
+  const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
+  const bootTime = /^btime (\d+)$/m.exec(readFileSync('/proc/stat', 'utf8'))?.[1];
   if (bootTime === undefined) throw new Error('/proc/stat has no btime');
-  const commandLine = ((await readVanishing(`/proc/${pid}/cmdline`)) ?? '').split('\0').slice(0, -1);
-  const executable = await linkOf(`/proc/${pid}/exe`);
+  const [words = '', executable, cwd] = await Promise.all([
+    readVanishing(`/proc/${pid}/cmdline`),
+    linkOf(`/proc/${pid}/exe`),
+    linkOf(`/proc/${pid}/cwd`),
+  ]);
+  const commandLine = words.split('\0').slice(0, -1);
   return {
     pid,
     token: `${bootId}/${ticks}`,
     startedAt: new Date((Number(bootTime) + ticks / ticksPerSecond) * 1000),
     programs: programsOf(executable, commandLine),
     commandLine,
-    cwd: await linkOf(`/proc/${pid}/cwd`),
+    cwd,
   };
 }
 

@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import { type EffectContext, type LaunchSpec, messageOf, RollgateError } from '../../core/index.js';
 import { environment } from '../../machines/environment.js';
 import { readInstalled } from './artifact.js';
+import { readDataFile } from './data-file.js';
 import { ensureDirectory } from './durable-file.js';
 import { appendToJournal } from './journal.js';
 import { effectOvertaken, lastStep, overtaken, startArguments } from './last-step.js';
@@ -51,12 +52,32 @@ export async function startNode(
     throw error;
   }
   launched.run();
-  const end = await launched.endedWithin(deps.graceMs);
+  const end = await endUnlessReady(layout, launch, launched, deps.graceMs);
   if (end === undefined) return;
   // It may have ended because somebody else started the node at the same time: then what was wanted is there.
   if ((await locateProcess(layout, launch)).kind === 'running') return;
   if (end === overtakenEnd) throw effectOvertaken(layout.node, ctx);
   throw await startFailed(layout, installed.version, end, launched);
+}
+
+const readyPollMs = 10;
+
+/** How it has ended within this time; `undefined`: it lives. One that takes clients is not watched any longer. */
+async function endUnlessReady(
+  layout: Layout,
+  { pidFile, readyMark }: LaunchSpec,
+  launched: Launched,
+  withinMs: number,
+): Promise<string | undefined> {
+  if (pidFile === undefined || readyMark === undefined) return launched.endedWithin(withinMs);
+  for (const until = performance.now() + withinMs; performance.now() < until;) {
+    const end = await launched.endedWithin(readyPollMs);
+    if (end !== undefined) return end;
+    const said = (await readDataFile(layout, pidFile))?.content.toString('utf8') ?? '';
+    // A server that has crashed leaves its file.
+    if (said.startsWith(`${String(launched.pid)}\n`) && said.includes(readyMark)) break;
+  }
+  return undefined;
 }
 
 async function startFailed(

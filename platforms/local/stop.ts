@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type EffectContext, type LaunchSpec, RollgateError } from '../../core/index.js';
+import { pauseAfter } from '../../core/soon.js';
 import { appendToJournal, readJournal } from './journal.js';
 import { lastStep } from './last-step.js';
 import { type Layout, unknownState } from './layout.js';
@@ -29,11 +30,14 @@ export async function stopNode(
   await last.claim();
   await journalOnce(now, layout, ctx, target, launch);
   await last.signal(target, launch.stopSignal);
-  while ((await processFacts(target.pid))?.token === target.token) {
-    if ((await options.enough?.()) === true) return;
+  const asked = performance.now();
+  for (;;) {
+    const [facts, isEnough] = await Promise.all([processFacts(target.pid), options.enough?.()]);
+    if (facts?.token !== target.token) break;
+    if (isEnough === true) return;
     if (performance.now() >= deadline) throw timedOut(layout, target, launch, options);
     ctx.heartbeat({ node: layout.node, waitingFor: 'stop', pid: target.pid });
-    await sleep(options.pollMs, undefined, { signal: ctx.signal });
+    await sleep(pauseAfter(performance.now() - asked, options.pollMs), undefined, { signal: ctx.signal });
   }
   const after = await locateProcess(layout, launch);
   if (after.kind === 'stopped') return;

@@ -1,9 +1,11 @@
 import { type ChildProcess, spawn } from 'node:child_process';
+import { setMaxListeners } from 'node:events';
 import { readdir, readFile, rm, stat } from 'node:fs/promises';
 import { isAbsolute, join, resolve } from 'node:path';
 import type { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type EffectContext, messageOf, RollgateError, type ToolRun } from '../../core/index.js';
+import { pauseAfter } from '../../core/soon.js';
 import { closeAfterExit } from '../../machines/last-output.js';
 import { environment } from '../../machines/environment.js';
 import { ensureDirectory, fileErrorCode, unlessAbsent, writeDurably } from './durable-file.js';
@@ -75,6 +77,8 @@ async function endOf(layout: Layout, child: ChildProcess, tool: ToolRun, ctx: Ef
     limit.abort();
     kill();
   }, tool.timeoutMs);
+  // One effect may run a tool for each node at once.
+  setMaxListeners(0, ctx.signal);
   ctx.signal.addEventListener('abort', kill, { once: true });
   let record: string | undefined;
   try {
@@ -175,13 +179,14 @@ async function recordTool(layout: Layout, pid: number, program: string): Promise
 
 /** Wait for tools that an earlier worker began. @throws HOST_UNKNOWN when they take longer than `timeoutMs` */
 async function untilToolsEnd(layout: Layout, timeoutMs: number, ctx: EffectContext): Promise<void> {
-  const deadline = performance.now() + timeoutMs;
+  const began = performance.now();
+  const deadline = began + timeoutMs;
   for (;;) {
     const [running] = await runningTools(layout.tools);
     if (!running) return;
     if (performance.now() >= deadline) throw stillRuns(layout, running);
     ctx.heartbeat({ node: layout.node, waitingFor: running.program, pid: running.pid });
-    await sleep(pollMs, undefined, { signal: ctx.signal });
+    await sleep(pauseAfter(performance.now() - began, pollMs), undefined, { signal: ctx.signal });
   }
 }
 

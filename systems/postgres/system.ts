@@ -84,6 +84,8 @@ function launch(cluster: ClusterSpec, id: string): LaunchSpec {
     versionArgs: ['--version'],
     stopSignal: 'SIGINT',
     pidFile: 'postmaster.pid',
+    // Its last line, which pg_ctl waits for: LOCK_FILE_LINE_PM_STATUS in src/include/utils/pidfile.h
+    readyMark: '\nready   \n',
     startFile: 'postmaster.opts',
   };
 }

@@ -56,15 +56,16 @@ export function createScratch(sessions: Sessions): ScratchFacet {
         finds(client, `SELECT FROM ${canary} WHERE token = $1`, [token]);
       await waitUntil(
         async () => {
-          for (const node of on) {
+          const looks = on.map(async (node) => {
             if (!seenOn.has(node) && (await sessions.on(cluster, node, isOn))) seenOn.add(node);
-          }
+          });
+          await Promise.all(looks);
           return seenOn.size === on.length;
         },
-        { timeoutMs: Math.max(0, began + timeoutMs - Date.now()), pollMs },
+        { timeoutMs: Math.max(0, began + timeoutMs - Date.now()), pollMs, soon: true },
         ctx,
       );
-      return { seenOn: [...seenOn], ms: Date.now() - began };
+      return { seenOn: on.filter((node) => seenOn.has(node)), ms: Date.now() - began };
     },
   };
 }

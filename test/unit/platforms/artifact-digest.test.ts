@@ -80,6 +80,9 @@ test('R-SAFE-3: a kept digest is computed again after any change, also one that 
   const before = await kept();
   const once = read;
   expect(once).toBeGreaterThan(0);
+  const [other, files] = [createKeptDigest(), { read: 0 }];
+  await Promise.all([1, 2, 3].map(() => other(artifact, () => files.read++)));
+  expect(files.read, 'those who ask at once share a look').toBe(once);
   expect(await kept()).toBe(before);
   expect(read).toBe(once);
 

@@ -3,6 +3,7 @@ import { cp, readFile, rm, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
+import { createLocalHost } from '../../../../platforms/local/host.js';
 import { processFacts } from '../../../../platforms/local/running-process.js';
 import { nobody, serverFixture, type ServerFixture } from './server-fixture.js';
 
@@ -38,6 +39,19 @@ test('R-SAGA-1: start and stop act once, however often they are asked', async ()
   expect(await status()).toEqual({ kind: 'stopped', version: '1.0', ours: true });
   expect(await f.actions()).toEqual(['install', 'start', 'stop']);
   expect(await readFile(f.log, 'utf8')).toContain('serving 1.0');
+});
+
+test('a start is watched until the process itself says that it is ready, not one before it', async () => {
+  const patient = createLocalHost({ startGraceMs: 3_600_000 });
+  await writeFile(pidFile(), '4194303\nready\n');
+  await expect(
+    patient.start(f.node, { ...f.launch('die'), readyMark: 'ready' }, f.ctx),
+  ).rejects.toMatchObject({
+    code: 'HOST_START_FAILED',
+  });
+  await rm(pidFile());
+  await patient.start(f.node, { ...f.launch(), readyMark: '\n' }, f.ctx);
+  expect(await readFile(pidFile(), 'utf8')).toBe(`${await runningPid()}\n`);
 });
 
 test('R-SAFE-4: a copy of the directories of a node is another node, whose process has not been started', async () => {
