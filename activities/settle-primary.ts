@@ -1,5 +1,6 @@
 import {
   type ChangingActivities,
+  type Done,
   type EffectContext,
   type Fence,
   type FencedSwitchover,
@@ -104,7 +105,7 @@ interface Own {
   notHeld: number;
   promotedAt?: string;
   clientsWaitedMs?: number;
-  readonly did: { readonly node: NodeId; readonly text: string }[];
+  readonly did: Done[];
 }
 
 async function byFence(
@@ -188,9 +189,15 @@ async function byFence(
       own.known = [];
       const error = await failureOf(async () => {
         if (next.kind === 'release') return sendClients(next.node);
-        if (next.kind === 'fence') await switchover.makeReady?.(cluster, next.node, next.heir, ctx);
-        if (closesPrimary && !clients.wait) await clients.hold(next.kind === 'fence' ? next.node : next.from);
-        const text = await act(switchover, input, next, own, Math.max(1000, left()), ctx);
+        if (next.kind === 'fence') {
+          await switchover.makeReady?.(cluster, next.node, next.heir, ctx);
+          const [done = []] = await Promise.all([
+            switchover.quicken?.(cluster, ctx),
+            clients.expect(next.heir),
+          ]);
+          own.did.push(...done);
+        }
+        const text = await act({ switchover, clients }, input, next, own, Math.max(1000, left()), ctx);
         own.did.push({ node: next.node, text });
         if (next.kind === 'fence' && own.fence)
           own.known = [...untouched(nodes, next.epoch), closedBy(own.fence, next.heir, ctx)];
@@ -332,7 +339,7 @@ async function failureOf(body: () => Promise<void>, ctx: EffectContext): Promise
 
 /** @returns what was done, in words */
 async function act(
-  switchover: FencedSwitchover,
+  { switchover, clients }: { readonly switchover: FencedSwitchover; readonly clients: Clients },
   { cluster, stopMs, startMs, pollMs, asides }: Input,
   step: Exclude<Act, { kind: 'release' }>,
   own: Own,
@@ -343,15 +350,20 @@ async function act(
   switch (step.kind) {
     case 'fence': {
       const limits = { timeoutMs: Math.min(stopMs, leftMs), pollMs };
-      own.stoppingSince ??= performance.now();
+      const beforeStop = async (): Promise<void> => {
+        if (!clients.wait) await clients.hold(node);
+        own.stoppingSince ??= performance.now();
+      };
       const { epoch, heir } = step;
-      own.fence = await switchover.fence(cluster, node, { ...limits, epoch, heir }, ctx);
+      if (!switchover.callsBeforeStop) await beforeStop();
+      own.fence = await switchover.fence(cluster, node, { ...limits, epoch, heir, beforeStop }, ctx);
       own.asked = false;
       own.fencedAt = performance.now();
       return `fenced at ${own.fence.position.text}`;
     }
     case 'handover': {
       const { from, epoch } = step;
+      if (!clients.wait) await clients.hold(from);
       const options = { timeoutMs: leftMs, pollMs, epoch, heir: node };
       await switchover.handover?.(cluster)?.(from, options, ctx);
       own.promotedAt = new Date().toISOString();

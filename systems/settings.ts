@@ -3,6 +3,8 @@ import { EtcdSettings } from './etcd/settings.js';
 import { PostgresSettings } from './postgres/settings.js';
 import { ProgramSettings } from './program/settings.js';
 
+export { PostgresSettings };
+
 /** System → schema of its `spec.settings`. Loads no driver, so that specs can be validated anywhere. */
 export const systemSettings: Readonly<Record<string, ZodType>> = {
   postgres: PostgresSettings,

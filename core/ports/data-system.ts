@@ -171,6 +171,12 @@ export interface RehearsalObstacle extends Obstacle {
   readonly code: ErrorCode;
 }
 
+/** What was done to a node, in words that follow its name. */
+export interface Done {
+  readonly node: NodeId;
+  readonly text: string;
+}
+
 /** How long an effect on a node's process may take, and how often it is looked at, ms. */
 export interface Limits {
   readonly timeoutMs: number;
@@ -222,16 +228,21 @@ export interface FencedSwitchover {
   ): Promise<readonly Obstacle[]>;
   /** What a fence needs, and may take long: done before clients wait for it. Idempotent. */
   makeReady?(cluster: ClusterSpec, primary: NodeId, heir: NodeId, ctx: EffectContext): Promise<void>;
+  /** What only makes the switchover shorter, and ends by itself: done after `makeReady`. It does not fail. */
+  quicken?(cluster: ClusterSpec, ctx: EffectContext): Promise<readonly Done[]>;
+  /** `fence` calls its `beforeStop`, so that clients need not wait for its checks. Absent: they wait from before it. */
+  readonly callsBeforeStop?: true;
   /**
    * Re-read role and identity, guard the primary against a foreign start, stop it cleanly, read its final position.
    * Returns when it can acknowledge nothing more, whether or not its process has gone.
    * @param options.heir noted in the guard, because clients wait when it is asked to take over
+   * @param options.beforeStop the last thing before the primary is stopped; where it throws, the primary is left as it was
    * @throws NOT_PRIMARY, PRIMARY_MOVED, IDENTITY_CHANGED, FENCE_UNCLEAN, HOST_STOP_TIMED_OUT, HOST_UNKNOWN
    */
   fence(
     cluster: ClusterSpec,
     primary: NodeId,
-    options: Limits & { epoch: number; heir: NodeId },
+    options: Limits & { epoch: number; heir: NodeId; beforeStop?: () => Promise<void> },
     ctx: EffectContext,
   ): Promise<Fence>;
   /**

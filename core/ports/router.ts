@@ -37,4 +37,9 @@ export interface Router {
    * already. Absent: clients are not told where to write. @throws ROUTER_UNREACHABLE, ROUTER_REFUSED
    */
   release?(cluster: ClusterSpec, primary: NodeSpec, ctx: EffectContext): Promise<void>;
+  /**
+   * Do of `release` what can be done before clients wait. Nobody is sent anywhere by it.
+   * @returns the rest, which is called within two seconds when the node takes writes, or never
+   */
+  prepareRelease?(cluster: ClusterSpec, heir: NodeSpec, ctx: EffectContext): Promise<() => Promise<void>>;
 }

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { NodeId, RunState } from '../../core/index.js';
 import { RollingUpgradeSpec } from '../../core/spec.js';
+import { PostgresSettings } from '../../systems/postgres/settings.js';
 import { machineAddress, onMachine } from '../machines/machine.js';
 import { machineOf, packageOf } from '../machines/postgres-cluster.js';
 import { type ClientsAccount, countErrors, describeAccount, sendClients } from '../patroni/clients.js';
@@ -38,7 +39,7 @@ const switchovers: Readonly<Record<string, Way>> = {
   "Patroni's switchover": switchOver,
   "Patroni's switchover, PgBouncer held": heldSwitchover,
   "rollgate's switchover": switchOverByRollgate,
-  "rollgate's switchover, quick etcd": acknowledgedAtOnce,
+  "rollgate's switchover, no quickack": withRoutesAsTheyAre,
 };
 
 /** Each needs a cluster in the older release; three times as long, so a third as often. */
@@ -105,7 +106,10 @@ async function underClients<T>(
     await untilWhole(sample);
     await onMachine(routerMachine, haproxyKnows);
     await delay(2000);
-    return { result, account: await clients.finish() };
+    const account = await clients.finish();
+    for (const [error, times] of Object.entries(account.errors))
+      console.error(`  ${times.length} × ${error}, first at ${times[0] ?? ''}`);
+    return { result, account };
   } finally {
     await clients.leave();
   }
@@ -208,25 +212,14 @@ async function switchOverByRollgate(sample: PatroniCluster): Promise<void> {
   });
 }
 
-/** Patroni sends each request to etcd in two parts, and the machine there takes its time to acknowledge the first. */
-async function acknowledgedAtOnce(sample: PatroniCluster): Promise<void> {
-  const each = (quickack: 0 | 1): Promise<unknown> =>
-    Promise.all(
-      sample.cluster.nodes.map(({ id }) => {
-        const own = machineAddress(machineOf(id));
-        return onMachine(
-          machineOf(id),
-          `ip route replace $(ip route show dev host0 | sed 's/ quickack .*//') dev host0 quickack ${quickack}
-           ip route replace table local local ${own} dev host0 scope host src ${own} quickack ${quickack}`,
-        );
-      }),
-    );
-  await each(1);
-  try {
-    await switchOverByRollgate(sample);
-  } finally {
-    await each(0);
-  }
+/** As where etcd has machines of its own, or the right to change routes is not given. */
+function withRoutesAsTheyAre(sample: PatroniCluster): Promise<void> {
+  const { settings } = sample.cluster;
+  const patroni = { ...PostgresSettings.parse(settings).patroni, quickAcknowledgements: false };
+  return switchOverByRollgate({
+    ...sample,
+    cluster: { ...sample.cluster, settings: { ...settings, patroni } },
+  });
 }
 
 function byRollgate(

@@ -3,8 +3,12 @@ import { connectTemporal, registerSearchAttributes } from '../../worker/connecti
 import { startTemporal } from '../temporal.js';
 
 /** With a Temporal of its own, which every worker and client that is started meanwhile finds. */
-export async function withTemporal<T>(body: () => Promise<T>): Promise<T> {
-  const temporal = await startTemporal({ onProgress: (line) => console.error(line) });
+export async function withTemporal<T>(
+  body: () => Promise<T>,
+  settings: Readonly<Record<string, string>> = {},
+): Promise<T> {
+  const given = process.env['TEMPORAL_ADDRESS'] ?? '';
+  const temporal = await startTemporal({ settings, onProgress: (line) => console.error(line) });
   process.env['TEMPORAL_ADDRESS'] = temporal.address;
   try {
     const { connection, namespace } = await connectTemporal();
@@ -12,6 +16,7 @@ export async function withTemporal<T>(body: () => Promise<T>): Promise<T> {
     await connection.close();
     return await body();
   } finally {
+    process.env['TEMPORAL_ADDRESS'] = given;
     await temporal.stop();
   }
 }
@@ -23,6 +28,8 @@ export const unwatched = { env: { ROLLGATE_FAULTS: '' } };
 export function completed({ state }: { readonly state: RunState }): RunState {
   if (outcomeOf(state) !== 'completed')
     throw new Error(`the run is ${outcomeOf(state)}: ${failedWith(state)?.message ?? 'no reason'}`);
-  if (state.writes?.lost !== 0) throw new Error('writes were lost, or not counted');
+  // A drain has no probe: its clients count for themselves.
+  if (state.kind !== 'NodeDrain' && state.writes?.lost !== 0)
+    throw new Error('writes were lost, or not counted');
   return state;
 }

@@ -25,37 +25,37 @@ const rounds = Number(process.env.ROLLGATE_BENCH_ROUNDS ?? 5);
 const intervalMs = 20;
 const writers = { writers: 8, interval: `${intervalMs}ms` };
 
-export const benchUpgrade = (): Promise<void> => withTemporal(compareWithScript);
+/** By default Temporal puts off what is due within the next second, and so the next attempt after a worker has died. */
+const promptTimers = { 'history.timerProcessorMaxTimeShift': '"10ms"' };
+const kill = { activity: 'settlePrimary', at: 'during', step: 'promote', nth: 1, node: 'pg-1' } as const;
 
-async function compareWithScript(): Promise<void> {
-  const gaps = { script: [] as number[], ours: [] as number[], killed: [] as number[], two: [] as number[] };
-  const rolls = { script: [] as number[], ours: [] as number[] };
+export async function benchUpgrade(): Promise<void> {
+  const none = (): number[] => [];
+  const gaps = { script: none(), ours: none(), one: none(), two: none(), prompt: none() };
+  const rolls = { script: none(), ours: none() };
+  const killed = async (workers: number): Promise<number> =>
+    figuresOf(await localRoll({ faults: [kill], workers })).gapMs;
   for (let round = 1; round <= rounds; round++) {
-    gaps.script.push(
-      await measured((sample) => plainSwitchover(sample, 'pg-1', 'pg-2')).then((m) => m.gapMs),
-    );
-    rolls.script.push(await measured((sample) => plainRoll(sample, '17.10')).then((m) => m.tookMs));
-    const ours = figuresOf(await localRoll());
-    gaps.ours.push(ours.gapMs);
-    rolls.ours.push(ours.tookMs);
-    const kill = { activity: 'settlePrimary', at: 'during', step: 'promote', nth: 1, node: 'pg-1' } as const;
-    gaps.killed.push(figuresOf(await localRoll({ faults: [kill] })).gapMs);
-    gaps.two.push(figuresOf(await localRoll({ faults: [kill], workers: 2 })).gapMs);
+    gaps.script.push((await measured((sample) => plainSwitchover(sample, 'pg-1', 'pg-2'))).gapMs);
+    rolls.script.push((await measured((sample) => plainRoll(sample, '17.10'))).tookMs);
+    await withTemporal(async () => {
+      const ours = figuresOf(await localRoll());
+      gaps.ours.push(ours.gapMs);
+      rolls.ours.push(ours.tookMs);
+      gaps.one.push(await killed(1));
+      gaps.two.push(await killed(2));
+    });
+    gaps.prompt.push(await withTemporal(() => killed(2), promptTimers));
     console.error(`round ${round}: ${JSON.stringify({ gaps, rolls })}`);
   }
-  const [script, gap, killed] = [median(gaps.script), median(gaps.ours), median(gaps.killed)];
-  const [scriptRoll, ourRoll] = [median(rolls.script), median(rolls.ours)];
-  console.log(`median of ${rounds}, 8 writers with a pause of ${intervalMs} ms, 3 nodes, synchronous ANY 1`);
-  console.log(
-    `write gap of a switchover      script ${script} ms   rollgate ${gap} ms   ratio ${(gap / script).toFixed(2)}`,
-  );
-  console.log(
-    `  worker killed in between   rollgate ${killed} ms   ratio to undisturbed ${(killed / gap).toFixed(2)}`,
-  );
-  console.log(`  the same, two workers      rollgate ${pauses(gaps.two)}`);
-  console.log(
-    `whole roll                   script ${scriptRoll} ms   rollgate ${ourRoll} ms   ratio ${(ourRoll / scriptRoll).toFixed(2)}`,
-  );
+  const beside = ({ script, ours }: typeof rolls): string =>
+    `script ${median(script)} ms   rollgate ${median(ours)} ms   ratio ${(median(ours) / median(script)).toFixed(2)}`;
+  console.log(`median of ${rounds}, 8 writers with a pause of ${intervalMs} ms, 3 nodes, synchronous ANY 1
+write gap of a switchover        ${beside(gaps)}
+  the only worker is killed      ${pauses(gaps.one)}
+  one of two workers is killed   ${pauses(gaps.two)}
+  the same with prompt timers    ${pauses(gaps.prompt)}
+whole roll                       ${beside(rolls)}`);
 }
 
 export const localRoll = (how: Pick<Scenario, 'faults' | 'workers' | 'env'> = unwatched): Promise<RunState> =>
@@ -183,7 +183,8 @@ async function swap(sample: SampleCluster, id: string, version: string): Promise
   const artifact = sample.cluster.artifacts[version];
   if (!artifact) throw new Error(`no artifact of ${version}`);
   await host.stop(spec, launch, { timeoutMs: 60_000, pollMs: 20 }, sampleContext);
-  await host.install(spec, version, artifact, launch, sampleContext);
+  // A script keeps nothing between two nodes: it reads the artifact each time.
+  await createLocalHost().install(spec, version, artifact, launch, sampleContext);
   await host.start(spec, launch, sampleContext);
 }
 

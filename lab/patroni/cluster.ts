@@ -1,6 +1,6 @@
 import { Client } from 'pg';
 import { ClusterSpec, type NodeId } from '../../core/index.js';
-import { sudoers } from '../../platforms/installed/access.js';
+import { routeRule, sudoers } from '../../platforms/installed/access.js';
 import { InstalledHostSettings } from '../../platforms/installed/settings.js';
 import { createEtcdMachines } from '../machines/etcd-cluster.js';
 import { letIn, machineAddress, machineName, onMachine } from '../machines/machine.js';
@@ -61,7 +61,8 @@ export async function createPatroniCluster({
   const cluster = specOf(name, major);
   await Promise.all(
     cluster.nodes.map(({ id, host }) => {
-      const rights = sudoers('rollgate', InstalledHostSettings.parse(host), cluster.artifacts);
+      const rights =
+        sudoers('rollgate', InstalledHostSettings.parse(host), cluster.artifacts) + routeRule('rollgate');
       return onMachine(machineOf(id), `${pristine(id, name, synchronous, major)}\n${letIn(rights)}`);
     }),
   );

@@ -172,3 +172,7 @@ export function sudoers(
   );
   return [`${login} ALL=(${settings.user}) NOPASSWD: ALL`, ...root, ''].join('\n');
 }
+
+/** What `routes.ts` needs. A run goes without it, too. */
+export const routeRule = (login: string): string =>
+  `${login} ALL=(root) NOPASSWD: /usr/sbin/ip route change * quickack [01]\n`;

@@ -34,6 +34,7 @@ import { holdRestarts, releaseRestarts, restartObstacles } from './restarts.js';
 import { placeNow } from './package/file.js';
 import { heldObstacles } from './package/held.js';
 import { missingRights } from './rights.js';
+import { quickenRoutes } from './routes.js';
 import { serviceObstacles } from './runs-node.js';
 import { notRunnable } from './runnable.js';
 import { fetchPrograms, scratchNode } from './scratch.js';
@@ -202,6 +203,7 @@ export function createInstalledHost({
     setErrand: (node, errand, ctx) => withErrands(machineOf(node), ctx, (run) => setErrand(run, errand, ctx)),
     callOffErrand: (node, name, ctx) =>
       withErrands(machineOf(node), ctx, (run) => callOffErrand(run, name, ctx)),
+    quicken: (node, wanted, ctx) => quickenRoutes(machineOf(node), wanted, ctx),
     async runTool(node, { artifact, executable, args, timeoutMs, input = '', env = {} }, ctx) {
       const machine = machineOf(node);
       const place = artifact === '' ? '' : `${await placeNow(machine, artifact, ctx)}/`;

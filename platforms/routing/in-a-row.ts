@@ -10,9 +10,14 @@ import { together } from './together.js';
 export function inARow(routers: readonly Router[]): Router {
   const fromTheNodes = routers.toReversed();
   const holders = routers.filter((r) => r.hold);
-  const release: NonNullable<Router['release']> = async (cluster, primary, ctx) => {
-    for (const router of fromTheNodes) if (!router.hold) await router.release?.(cluster, primary, ctx);
-    await all(holders.map(async (r) => r.release?.(cluster, primary, ctx)));
+  const inOrder = async (releaseOf: (router: Router) => Promise<void> | undefined): Promise<void> => {
+    for (const router of fromTheNodes) if (!router.hold) await releaseOf(router);
+    await all(holders.map(async (r) => releaseOf(r)));
+  };
+  const release: NonNullable<Router['release']> = (...input) => inOrder((r) => r.release?.(...input));
+  const prepareRelease: NonNullable<Router['prepareRelease']> = async (...input) => {
+    const rests = await Promise.all(routers.map(async (r) => r.prepareRelease?.(...input)));
+    return () => inOrder((r) => rests[routers.indexOf(r)]?.() ?? r.release?.(...input));
   };
   return {
     async drain(cluster, node, ctx) {
@@ -36,6 +41,7 @@ export function inARow(routers: readonly Router[]): Router {
         (await Promise.all(routers.map(async (r) => (await r.waiting?.(cluster, ctx)) ?? []))).flat(),
     }),
     ...(routers.some((r) => r.release) && { release }),
+    ...(routers.some((r) => r.prepareRelease) && { prepareRelease }),
     ...(holders.length > 0 && {
       prolong: (cluster, ctx) => all(holders.map(async (r) => r.prolong?.(cluster, ctx))),
       async hold(cluster, primary, ctx) {

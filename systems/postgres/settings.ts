@@ -28,6 +28,12 @@ const PatroniSettings = z.strictObject({
     .describe(
       'Who moves the primary: rollgate, behind a fence in the maintenance mode, or Patroni by its own switchover. Default rollgate.',
     ),
+  quickAcknowledgements: z
+    .boolean()
+    .default(true)
+    .describe(
+      'Where etcd runs beside a node, the routes of its machine have quickack while the primary moves, for 10 s. Default true.',
+    ),
   login: z
     .strictObject({
       user: z.string().min(1).describe('As in restapi.authentication of Patroni.'),

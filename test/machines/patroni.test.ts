@@ -1,10 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { outcomeOf } from '../../core/index.js';
 import { RollingUpgradeSpec } from '../../core/spec.js';
-import { machineAddress, sshConfig } from '../../lab/machines/machine.js';
+import { machineAddress, onMachine, sshConfig } from '../../lab/machines/machine.js';
 import { describeAccount } from '../../lab/patroni/clients.js';
 import { untilAlone, versionsOf } from '../../lab/patroni/cluster.js';
 import { failOverByHand } from '../../lab/patroni/faults.js';
+import { until as waitUntil } from '../../lab/postgres/sample-cluster.js';
 import { runPatroniScenario } from '../../lab/scenario/patroni.js';
 import { discoverCluster } from '../../worker/index.js';
 import { toldOf } from './upgrade.js';
@@ -28,11 +29,19 @@ describe('PostgreSQL under Patroni', () => {
       during: async ({ until, sample }) => {
         await until('the first replica is replaced', (s) => s.step === 'replace/n2');
         await failOverByHand(sample, 'n3');
+        await until('the primary moves', (s) => s.switchovers.length > 0);
+        await onMachine(1, `timeout 60 sh -c 'until ip route | grep -q quickack; do sleep 0.2; done'`);
       },
       after: async ({ sample, client }, { state: ended }) => {
         expect(outcomeOf(ended), toldOf(ended)).toBe('completed');
         await untilAlone(sample);
         expect(await versionsOf(sample)).toEqual(['17.10', '17.10', '17.10']);
+        // The worker that had borrowed the routes is dead.
+        for (const machine of [1, 2, 3])
+          await waitUntil(
+            'its routes are as before',
+            async () => !(await onMachine(machine, 'ip route show table all')).includes('quickack'),
+          );
         const account = await sample.clients.finish();
         console.log(describeAccount(account));
         expect(account.lost).toBe(0);

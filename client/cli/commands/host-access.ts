@@ -1,8 +1,9 @@
 import { Command } from 'commander';
 import type { z } from 'zod';
 import { type ClusterSpec, RollgateError } from '../../../core/index.js';
-import { sudoers } from '../../../platforms/installed/access.js';
+import { routeRule, sudoers } from '../../../platforms/installed/access.js';
 import { hostSettings, routingSettings } from '../../../platforms/settings.js';
+import { PostgresSettings } from '../../../systems/settings.js';
 import { loadSpecs } from '../../spec/index.js';
 import type { Cli } from '../cli.js';
 import { fileOption } from '../options.js';
@@ -73,10 +74,14 @@ function accessTo(clusters: readonly ClusterSpec[], login: string): Iterable<Acc
     machines.set(at, access);
     return access;
   };
-  for (const { nodes, artifacts, routing } of clusters) {
+  for (const { nodes, artifacts, routing, settings } of clusters) {
+    const { manager, patroni } = PostgresSettings.safeParse(settings).data ?? {};
+    const borrowsRoutes = manager === 'patroni' && patroni?.quickAcknowledgements === true;
     for (const node of nodes) {
       const { data: host } = hostSettings.installed.safeParse(node.host);
-      if (host) add(host.machine, (who) => sudoers(who, host, artifacts)).nodes.push(node.id);
+      if (!host) continue;
+      add(host.machine, (who) => sudoers(who, host, artifacts)).nodes.push(node.id);
+      if (borrowsRoutes) add(host.machine, routeRule);
     }
     for (const router of [routing].flat()) {
       const { data: pgbouncer } = routingSettings.pgbouncer.safeParse(router);

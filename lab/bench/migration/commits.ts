@@ -5,8 +5,8 @@ import type { BenchPair, BenchStage } from './stage.js';
 
 /** How many customers buy at the same time, without a pause. */
 export const customers = [1, 8, 32] as const;
-const warmUpMs = 2000;
-const measuredMs = 8000;
+const warmUpMs = 1000;
+const measuredMs = 3000;
 
 /** Commits a second; those at the same place of a pair of lists belong to one round. */
 export type Commits = Readonly<

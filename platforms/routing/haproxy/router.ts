@@ -21,6 +21,8 @@ const talk = program(import.meta.url, './talk.sh');
 const talkMeanwhile = program(import.meta.url, './talk-meanwhile.sh');
 const findAddresses = program(import.meta.url, './addresses.sh');
 
+const nothing = (): Promise<void> => Promise.resolve();
+
 /** A node is taken out by `state drain`: sessions that it has go on, and its checks as well, so that it comes back when they say so. */
 export function createHaproxy(settings: HaproxySettings, scriptsOn: (at: Reach) => Scripts): Router {
   const scripts = scriptsOn(settings.machine);
@@ -58,6 +60,40 @@ export function createHaproxy(settings: HaproxySettings, scriptsOn: (at: Reach) 
     `set server ${backend}/${server} ${what}`;
   const makeReady = (servers: readonly Server[]): string[] =>
     servers.filter((s) => s.admin !== 'ready').map((s) => set(s, 'state ready'));
+
+  const prepareRelease: NonNullable<Router['prepareRelease']> = async (cluster, primary, ctx) => {
+    if (settings.writes.length === 0) return nothing;
+    const servers = await all(cluster, ctx);
+    const found = servers.filter((s) => settings.writes.includes(s.backend));
+    const wanted = found.filter((s) => s.node === primary.id);
+    const others = found.filter((s) => s.node !== primary.id && s.up);
+    const late = wanted.filter((s) => !s.up || s.admin !== 'ready');
+    if (new Set(wanted.map((s) => s.backend)).size < settings.writes.length) {
+      throw refused(name, `not every backend of ${settings.writes.join(', ')} has a server of ${primary.id}`);
+    }
+    if (late.length === 0 && others.length === 0) return nothing;
+    // Its checks may still see what was: they are off for a moment, and on again whatever becomes of us.
+    const checksOn = new Set(found.map((s) => `enable health ${s.health}`));
+    const errand = {
+      ...{ name: errandName(cluster.name, settings), afterMs: toldForMs },
+      ...{ script: talk, args: [settings.socket, [...checksOn].join(';')] },
+    };
+    await ask(name, () => setErrand(run, errand, ctx), ctx);
+    return () =>
+      change(
+        [
+          ...wanted.map((s) => `disable health ${s.health}`),
+          ...wanted.flatMap((s) => [`set server ${s.health} state ready`, set(s, 'state ready')]),
+          ...wanted.map((s) => `set server ${s.health} health up`),
+          ...others.map((s) => `set server ${s.health} health down`),
+          ...amongReplicas(settings, servers, primary.id).map(
+            (s) => `set server ${s.health} health stopping`,
+          ),
+        ],
+        ctx,
+        errand.name,
+      );
+  };
 
   return {
     async drain(cluster, node, ctx) {
@@ -111,41 +147,8 @@ export function createHaproxy(settings: HaproxySettings, scriptsOn: (at: Reach) 
       return writing.length === 0 ? found : [...found, ...(await withoutErrands(name, run, ctx))];
     },
 
-    async release(cluster, primary, ctx) {
-      if (settings.writes.length === 0) return;
-      const servers = await all(cluster, ctx);
-      const found = servers.filter((s) => settings.writes.includes(s.backend));
-      const wanted = found.filter((s) => s.node === primary.id);
-      const others = found.filter((s) => s.node !== primary.id && s.up);
-      const late = wanted.filter((s) => !s.up || s.admin !== 'ready');
-      if (new Set(wanted.map((s) => s.backend)).size < settings.writes.length) {
-        throw refused(
-          name,
-          `not every backend of ${settings.writes.join(', ')} has a server of ${primary.id}`,
-        );
-      }
-      if (late.length === 0 && others.length === 0) return;
-      // Its checks may still see what was: they are off for a moment, and on again whatever becomes of us.
-      const checksOn = new Set(found.map((s) => `enable health ${s.health}`));
-      const errand = {
-        ...{ name: errandName(cluster.name, settings), afterMs: toldForMs },
-        ...{ script: talk, args: [settings.socket, [...checksOn].join(';')] },
-      };
-      await ask(name, () => setErrand(run, errand, ctx), ctx);
-      await change(
-        [
-          ...wanted.map((s) => `disable health ${s.health}`),
-          ...wanted.flatMap((s) => [`set server ${s.health} state ready`, set(s, 'state ready')]),
-          ...wanted.map((s) => `set server ${s.health} health up`),
-          ...others.map((s) => `set server ${s.health} health down`),
-          ...amongReplicas(settings, servers, primary.id).map(
-            (s) => `set server ${s.health} health stopping`,
-          ),
-        ],
-        ctx,
-        errand.name,
-      );
-    },
+    prepareRelease,
+    release: async (cluster, primary, ctx) => (await prepareRelease(cluster, primary, ctx))(),
   };
 }
 

@@ -24,12 +24,17 @@ import type { PatroniClient } from './client.js';
 import { handOver } from './handover.js';
 import type { Maintenance } from './maintenance.js';
 import { askForPromotion } from './promotion.js';
+import { quickenStore } from './quick-store.js';
 import { rehearse } from './rehearse.js';
 import type { Member } from './status.js';
 import { ClusterStatus, confirms, hasTag, isLeader, isSynchronous, SharedSettings } from './status.js';
 
 /** How often Patroni is asked whether its lock has moved, ms: clients wait for it. */
-const lockPollMs = 10;
+const lockPollMs = 5;
+/** How often the Patroni that has it is woken meanwhile, ms: the first time its server may not have ended yet. */
+const wakeHolderMs = 30;
+/** For so long the maintenance mode is not asked for again before the primary is stopped, ms. */
+const modeKnownMs = 500;
 /** How often a Patroni that has something to notice is woken, ms. */
 const wakeEveryMs = 100;
 /**
@@ -147,9 +152,17 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
       );
     },
 
+    quicken: (cluster, ctx) => quickenStore(deps, cluster, ctx),
+
     async fence(cluster, primary, options, ctx) {
       await requireMaintenance(cluster, primary, ctx);
-      return own.fence(cluster, primary, options, ctx);
+      const askedAt = performance.now();
+      const beforeStop = async (): Promise<void> => {
+        await options.beforeStop?.();
+        // Clients may have taken their time to end their transactions.
+        if (performance.now() - askedAt >= modeKnownMs) await requireMaintenance(cluster, primary, ctx);
+      };
+      return own.fence(cluster, primary, { ...options, beforeStop }, ctx);
     },
 
     async promote(cluster, candidate, fence, options, ctx) {
@@ -292,7 +305,7 @@ export async function lead(
   let [wokenAt, isEnded] = [-Infinity, false];
   const lock: { holder?: NodeId | undefined } = { holder: old };
   const isFree = async (): Promise<boolean> => {
-    if (performance.now() - wokenAt >= wakeEveryMs) {
+    if (performance.now() - wokenAt >= (isEnded ? wakeEveryMs : wakeHolderMs)) {
       await maintenance.wake(cluster, old);
       wokenAt = performance.now();
     }

@@ -85,6 +85,8 @@ export function withPatroni(
       rehearse: async (cluster, ...input) => (await by(cluster).rehearse?.(cluster, ...input)) ?? [],
       handover: (cluster) => by(cluster).handover?.(cluster),
       makeReady: async (cluster, ...input) => by(cluster).makeReady?.(cluster, ...input),
+      quicken: async (cluster, ctx) => (await by(cluster).quicken?.(cluster, ctx)) ?? [],
+      callsBeforeStop: true,
       fence: (cluster, ...input) => by(cluster).fence(cluster, ...input),
       promote: (cluster, ...input) => by(cluster).promote(cluster, ...input),
       abandon: (cluster, ...input) => by(cluster).abandon(cluster, ...input),

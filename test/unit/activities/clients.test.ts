@@ -51,7 +51,7 @@ function routed(
       ctx,
       60_000,
     );
-  return { clients, settle };
+  return { clients, settle, router };
 }
 
 function systemOf(model: Model, differs: (own: FencedSwitchover) => Partial<FencedSwitchover>): DataSystem {
@@ -93,6 +93,42 @@ describe('R-ROUTE-2: around a switchover clients wait, and go on', () => {
     const makeReady = () => model.effect('make ready', () => undefined);
     await routed(model, undefined, () => ({ makeReady })).settle({ timeoutMs: 5000 });
     expect(model.effects.slice(0, 3)).toEqual(['make ready', 'hold at a', 'fence a']);
+  });
+
+  it('a fence that can does its checks before they wait', async () => {
+    const model = new Model();
+    const { settle } = routed(model, undefined, (own) => ({
+      callsBeforeStop: true,
+      async fence(cluster, node, options, context) {
+        await model.effect('check', () => undefined);
+        await options.beforeStop?.();
+        return own.fence(cluster, node, options, context);
+      },
+    }));
+    await settle({ timeoutMs: 5000 });
+    expect(model.effects.slice(0, 3)).toEqual(['check', 'hold at a', 'fence a']);
+  });
+
+  it('a release is prepared before they wait; one that cannot be is made as a whole', async () => {
+    const effectsWith = async (prepares: boolean): Promise<readonly string[]> => {
+      const model = new Model();
+      const { settle, router } = routed(model);
+      router.prepareRelease = async (_cluster, { id }) => {
+        if (!prepares) throw new RollgateError('ROUTER_UNREACHABLE', 'no answer', 'Wait.');
+        await model.effect(`prepare ${id}`, () => undefined);
+        return () => model.effect(`the rest for ${id}`, () => undefined);
+      };
+      await settle({ timeoutMs: 5000 });
+      return model.effects.slice(0, -1);
+    };
+    expect(await effectsWith(true)).toEqual([
+      'prepare b',
+      'hold at a',
+      'fence a',
+      'promote b',
+      'the rest for b',
+    ]);
+    expect(await effectsWith(false)).toEqual(['hold at a', 'fence a', 'promote b', 'release to b']);
   });
 
   it('R-ROLL-7: while nobody knows of a node whether it is a primary, the old one stays, and nobody waits', async () => {

@@ -14,7 +14,7 @@ export const fence =
     const spec = nodeSpec(cluster, primary);
     const host = deps.host(spec);
     const launch = deps.launch(cluster, primary);
-    const { epoch, heir, timeoutMs, pollMs } = options;
+    const { epoch, heir, timeoutMs, pollMs, beforeStop } = options;
     // The last record of a primary is the shutdown checkpoint: after it the process only ships and archives the log.
     let closed: ControlFile | undefined;
     const isClosed = async (): Promise<boolean> => {
@@ -22,7 +22,7 @@ export const fence =
       if (control.cleanPrimary && control.timeline === epoch) closed = control;
       return closed !== undefined;
     };
-    const [status, { guard }] = await Promise.all([
+    const [status, { guard, standby }] = await Promise.all([
       host.status(spec, launch, ctx),
       readSignal(host, spec, ctx),
     ]);
@@ -37,7 +37,14 @@ export const fence =
       }
       // The guard comes first: it does nothing while the server runs, and there is no moment without it afterwards.
       await writeGuard(host, spec, { runId: ctx.runId, was: 'primary', heir, at: since }, ctx);
-      await host.stop(spec, launch, { timeoutMs, pollMs: Math.min(pollMs, 5), enough: isClosed }, ctx);
+      try {
+        await beforeStop?.();
+      } catch (error) {
+        // It goes on serving, perhaps for long: its next start must not make a replica of it.
+        if (!standby) await host.removeFile(spec, standbySignal, ctx);
+        throw error;
+      }
+      await host.stop(spec, launch, { timeoutMs, pollMs: Math.min(pollMs, 2), enough: isClosed }, ctx);
     }
     const control = closed ?? (await readControl(host, spec, ctx));
     if (!control.cleanPrimary || control.timeline !== epoch) {

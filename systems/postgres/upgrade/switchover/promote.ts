@@ -13,7 +13,7 @@ import { readSignal, writeGuard } from './guard.js';
 import { requireNoPrimary } from './node-state.js';
 
 /** How often a promotion is looked for, ms: clients wait for it. */
-const promotionPollMs = 5;
+const promotionPollMs = 3;
 /** How often a promotion is asked for again, ms. */
 const askAgainMs = 10;
 /** How often a server that has taken up the request is woken, ms. Each time adds a line to its log. */
@@ -67,7 +67,7 @@ export const promote =
       // Commits may need the replicas, for the old primary comes back later. One that hangs is seen when it answers.
       const late = sleep(followWithinMs, [], { signal: ctx.signal });
       const told = (await Promise.race([pointed, late])).filter((r) => r.status === 'fulfilled');
-      await untilFollowed(client, told.length, ctx);
+      if (told.length > 0) await untilFollowed(client, told.length, ctx);
       await removeRequest(deps, cluster, { id: candidate, client }, ctx);
       return { group: held.group, node: candidate, epoch: timeline, at };
     });

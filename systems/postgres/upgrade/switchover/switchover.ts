@@ -21,6 +21,7 @@ export const createSwitchover = (deps: SwitchoverDependencies): FencedSwitchover
   look: look(deps),
   rehearse: (...input) => rehearse(deps, ...input),
   prepare: (...input) => prepare(deps.sessions, ...input),
+  callsBeforeStop: true,
   fence: fence(deps),
   promote: promote(deps),
   abandon: abandon(deps),

@@ -100,6 +100,18 @@ describe('R-SAFE-4: the identity of the data is read again before the primary is
 });
 
 describe('R-ROLL-7, R-SAGA-1: a fence, and the rollback', () => {
+  it('clients are held when the guard is there; where they cannot be, the primary is as it was', async () => {
+    const beforeStop = async (): Promise<void> => {
+      throw new Error(`not held; guarded: ${await marked('pg-1')}`);
+    };
+    const options = { ...limits, epoch: 1, heir: 'pg-2', beforeStop };
+    await expect(real.switchover.fence(real.cluster, 'pg-1', options, real.ctx)).rejects.toThrow(
+      'guarded: true',
+    );
+    expect(await marked('pg-1')).toBe(false);
+    expect(await isReplica('pg-1')).toBe(false);
+  });
+
   it('fenced twice: the same position, one stop', async () => {
     const before = (await actions('pg-1')).length;
     const first = await fence('pg-1', 1);

@@ -141,3 +141,11 @@ test('without perl it is asked by socat, and without both it is said', async () 
   await router().drain(cluster, nodeSpec(cluster, 'n1'), ctx);
   expect(desk.calls('socat')).toHaveLength(2);
 });
+
+test('R-ROUTE-2: a release that is prepared sends nobody anywhere, and its rest is one request', async () => {
+  const rest = await router().prepareRelease?.(cluster, nodeSpec(cluster, 'n2'), ctx);
+  expect(asked.filter((commands) => !commands.startsWith('show'))).toEqual([]);
+  asked = [];
+  await rest?.();
+  expect(asked).toEqual([expect.stringMatching(/write\/n2 health up;set server write\/n1 health down/)]);
+});

@@ -1,0 +1,13 @@
+# `$1` a program, then names of machines. Prints an address for each route to them that is to be changed: none where the program does
+# not run. 77: whoever logs in may not change it.
+grep -qsxF "$1" /proc/[0-9]*/comm || exit 0
+shift
+. ./routes.sh
+seen=''
+for address in $(for name; do getent ahostsv4 "$name"; done | awk '{ print $1 }' | sort -u); do
+  route=$(route_to "$address" '') || continue
+  case $seen in *"<$route>"*) continue ;; esac
+  # shellcheck disable=SC2086 # Each is a word.
+  [ "$(id -u)" = 0 ] || sudo -n -l ip route change $route quickack 1 >/dev/null 2>&1 || exit 77
+  seen="$seen<$route>"; echo "$address"
+done

@@ -1,0 +1,10 @@
+# `$1` the errand that undoes it, without which it is not done; then addresses.
+. ./routes.sh
+. ../../machines/errands.sh
+waits "$1" || { echo 'it came so late that nobody would undo it' >&2; exit 1; }
+shift
+for address; do
+  route=$(route_to "$address" '') || continue
+  # shellcheck disable=SC2086 # Each is a word.
+  as_root ip route change $route quickack 1 || exit 1
+done
