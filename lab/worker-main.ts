@@ -22,10 +22,6 @@ await runWorker({
   codec,
   signal: stop.signal,
   interceptors:
-    trace !== undefined
-      ? await recordTrace(trace)
-      : faults === ''
-        ? undefined
-        : faultInterceptors(faults),
+    trace !== undefined ? await recordTrace(trace) : faults === '' ? undefined : faultInterceptors(faults),
   maxCachedWorkflows: cached === undefined ? undefined : Number(cached),
 });

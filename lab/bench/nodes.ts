@@ -16,7 +16,11 @@ export async function benchNodes(): Promise<void> {
   const samples: SampleCluster[] = [];
   try {
     for (const nodes of [3, 30]) samples.push(await createSampleCluster({ nodes, name: `of-${nodes}` }));
-    const took = samples.map((sample) => ({ work: workOn(sample), plan: [] as number[], turn: [] as number[] }));
+    const took = samples.map((sample) => ({
+      work: workOn(sample),
+      plan: [] as number[],
+      turn: [] as number[],
+    }));
     // The first round only warms up.
     for (let round = 0; round <= rounds; round++) {
       for (const each of took) {
@@ -43,7 +47,11 @@ function workOn({ cluster, directory }: SampleCluster) {
   const target = { cluster, runId: sampleContext.runId };
   return {
     async plan(): Promise<void> {
-      const { refusals } = await makePlan(deps, { ...target, upgrade: sampleUpgrade(cluster) }, sampleContext);
+      const { refusals } = await makePlan(
+        deps,
+        { ...target, upgrade: sampleUpgrade(cluster) },
+        sampleContext,
+      );
       if (refusals[0]) throw new Error(`the plan is refused: ${refusals[0].message}`);
     },
     async turn(): Promise<void> {
