@@ -190,12 +190,13 @@ async function byFence(
       const error = await failureOf(async () => {
         if (next.kind === 'release') return sendClients(next.node);
         if (next.kind === 'fence') {
-          await switchover.makeReady?.(cluster, next.node, next.heir, ctx);
           const [done = []] = await Promise.all([
             switchover.quicken?.(cluster, ctx),
             clients.expect(next.heir),
           ]);
           own.did.push(...done);
+          // Last: what it has seen of the heir is to be true at the fence.
+          await switchover.makeReady?.(cluster, next.node, next.heir, ctx);
         }
         const text = await act({ switchover, clients }, input, next, own, Math.max(1000, left()), ctx);
         own.did.push({ node: next.node, text });

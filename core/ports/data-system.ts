@@ -228,7 +228,7 @@ export interface FencedSwitchover {
   ): Promise<readonly Obstacle[]>;
   /** What a fence needs, and may take long: done before clients wait for it. Idempotent. */
   makeReady?(cluster: ClusterSpec, primary: NodeId, heir: NodeId, ctx: EffectContext): Promise<void>;
-  /** What only makes the switchover shorter, and ends by itself: done after `makeReady`. It does not fail. */
+  /** What only makes the switchover shorter, and ends by itself: done before `makeReady`. It does not fail. */
   quicken?(cluster: ClusterSpec, ctx: EffectContext): Promise<readonly Done[]>;
   /** `fence` calls its `beforeStop`, so that clients need not wait for its checks. Absent: they wait from before it. */
   readonly callsBeforeStop?: true;

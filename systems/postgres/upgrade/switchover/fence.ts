@@ -37,6 +37,7 @@ export const fence =
       }
       // The guard comes first: it does nothing while the server runs, and there is no moment without it afterwards.
       await writeGuard(host, spec, { runId: ctx.runId, was: 'primary', heir, at: since }, ctx);
+      // The checks above grow old meanwhile. No write depends on them: the fence is what the control file says after the stop.
       try {
         await beforeStop?.();
       } catch (error) {
