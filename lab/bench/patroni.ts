@@ -39,7 +39,7 @@ const switchovers: Readonly<Record<string, Way>> = {
   "Patroni's switchover": switchOver,
   "Patroni's switchover, PgBouncer held": heldSwitchover,
   "rollgate's switchover": switchOverByRollgate,
-  "rollgate's switchover, no quickack": withRoutesAsTheyAre,
+  'the same without quickack': withRoutesAsTheyAre,
 };
 
 /** Each needs a cluster in the older release; three times as long, so a third as often. */
