@@ -122,7 +122,7 @@ function watchPrograms(begin: Begin): void {
     const { process: child } = message as { process: ChildProcess };
     const words = (): string => {
       const [, option, script = '', ...args] = child.spawnargs;
-      return option === '-c' ? called(script, args) : child.spawnargs.join(' ');
+      return option === '-c' ? called(script, args) : child.spawnargs.map((word) => basename(word)).join(' ');
     };
     child.once('exit', begin('process', 'worker', words));
   });
