@@ -56,7 +56,7 @@ export interface DataSystem {
     group: GroupId,
     started: readonly NodeId[],
     ctx: EffectContext,
-  ): Promise<readonly { readonly node: NodeId; readonly text: string }[]>;
+  ): Promise<readonly Done[]>;
   /** Beside `attach`: tell a replica that is about to stop of its primary once more, so that it can keep that for its start. Idempotent. */
   keepUpstream?(cluster: ClusterSpec, node: NodeId, ctx: EffectContext): Promise<void>;
   /**

@@ -50,7 +50,7 @@ export function sampleOf<P extends Record<keyof Pair, { readonly id: string }>>(
   };
   choose(({ heir }) => first.includes(heir.id));
   choose((pair) => !met.has(meeting(pair)));
-  // A follower tries one heir after the other, so each gets one more before any gets two.
+  // The heirs that are left are spread over the followers, so that no machine has all of these log-ins.
   busy.clear();
   choose(({ follower, heir }) => !tried.has(heir.id) && !busy.has(follower.id));
   choose(({ heir }) => !tried.has(heir.id));
