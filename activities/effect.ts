@@ -35,10 +35,15 @@ const change = <T>(
   secrets: SecretResolver,
   run: (ctx: EffectContext) => Promise<T>,
 ): Promise<T> =>
-  effect(runId, secrets, (ctx) => {
-    const changing = { ...ctx, token: Context.current().info.currentAttemptScheduledTimestampMs };
-    return inProgress.run(changing, () => run(changing));
-  });
+  effect(runId, secrets, (ctx) =>
+    withToken({ ...ctx, token: Context.current().info.currentAttemptScheduledTimestampMs }, run),
+  );
+
+/** All that `run` changes carries the token, also where the context is not handed on. */
+export const withToken = <T>(
+  ctx: EffectContext & { readonly token: number },
+  run: (ctx: EffectContext) => Promise<T>,
+): Promise<T> => inProgress.run(ctx, () => run(ctx));
 
 /**
  * Run one effect for a Temporal activity: it heartbeats as long as it runs, is cancelled with the activity, and
@@ -149,6 +154,8 @@ export interface ActivityDependencies {
   readonly secrets: SecretResolver;
   /** The id of the Temporal namespace that gives out the work. */
   readonly temporal: string;
+  /** See `findStandBys`; absent: there are none. */
+  readonly standBys?: () => Promise<readonly string[]>;
   /** Where a backup of a run is to be, in a directory that exists. `name` is a plain word. */
   readonly backupFile: (runId: string, name: string) => Promise<string>;
   /** Write summary and report of a run; returns the directory. */

@@ -42,6 +42,8 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
 
     watchWriters: (input, ctx) => watchWriters(deps, input, ctx),
 
+    findStandBys: async () => (await deps.standBys?.()) ?? [],
+
     verifyArtifact: async (input, ctx) => {
       const node = nodeSpec(input.cluster, input.node);
       const artifact = input.cluster.artifacts[input.version];

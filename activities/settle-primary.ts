@@ -1,6 +1,4 @@
 import {
-  type ChangingActivities,
-  type Done,
   type EffectContext,
   type Fence,
   type FencedSwitchover,
@@ -12,23 +10,14 @@ import {
   type NodeState,
   RollgateError,
   type SettledPrimary,
+  type Settling,
   staying,
   type SwitchoverStep,
 } from '../core/index.js';
 import { type Clients, clientsOf, isOfRouting } from './clients.js';
 import { type ActivityDependencies, sleep } from './effect.js';
-
-type Input = Parameters<ChangingActivities['settlePrimary']>[0];
-type Refusal = NonNullable<SettledPrimary['refused']>;
-/**
- * `release`: clients are sent to a node that takes writes, before anything else is put right; `handover`: the
- * cluster's own manager moves the primary to `node`, in place of a fence.
- */
-type Step =
-  | SwitchoverStep
-  | { readonly kind: 'release'; readonly node: NodeId }
-  | { readonly kind: 'handover'; readonly node: NodeId; readonly from: NodeId; readonly epoch: number };
-type Act = Exclude<Step, { kind: 'done' | 'wait' | 'split' }>;
+import { notMoved, type Refusal, silenceOf, split } from './switchover/refusals.js';
+import { act, type Means, nothingDone, type Own, reportOf, type Step } from './switchover/steps.js';
 
 /** How much longer the first candidate is waited for when another one is there already, ms. */
 const preferenceMs = 30;
@@ -50,12 +39,15 @@ const partOfAttempt = 0.8;
 /**
  * Look, decide, act, and look again, until the group has one primary and everything follows it. It remembers nothing
  * that does not lie with the nodes: a call that comes after a crash goes on from there.
+ *
+ * @param inPlace of an attempt that has fallen silent: the call only finishes what is begun, and notes here what it does
  */
 export async function settlePrimary(
   deps: Pick<ActivityDependencies, 'system' | 'router'>,
-  input: Input,
+  input: Settling,
   ctx: EffectContext,
   attemptMs: number,
+  inPlace?: Own,
 ): Promise<SettledPrimary> {
   const { cluster, group, move, pollMs } = input;
   const system = deps.system(cluster);
@@ -63,7 +55,7 @@ export async function settlePrimary(
   const clients = clientsOf(deps.router(cluster), cluster, ctx);
   if (switchover?.kind === 'fence') {
     try {
-      return await byFence(switchover, clients, input, ctx, attemptMs);
+      return await byFence({ switchover, clients }, input, ctx, attemptMs, inPlace);
     } finally {
       clients.leave();
     }
@@ -89,44 +81,24 @@ type Told = Step & {
   readonly back?: Move | undefined;
 };
 
-/** What this call itself has done, which spares the clients a look that only a call after a crash needs. */
-interface Own {
-  fence?: Fence;
-  fencedAt?: number;
-  /** The primary that this call has fenced, and the replicas untouched until then; empty after the next effect. */
-  known: readonly NodeState[];
-  /** Whether a candidate may have been asked to take over since the fence. */
-  asked: boolean;
-  /** When the old primary was asked to stop, as far as this call knows. */
-  stoppingSince?: number;
-  /** How often the last primary did not start. */
-  failedStarts: number;
-  /** How often clients could not be held. */
-  notHeld: number;
-  promotedAt?: string;
-  clientsWaitedMs?: number;
-  readonly did: Done[];
-}
-
 async function byFence(
-  switchover: FencedSwitchover,
-  clients: Clients,
-  input: Input,
+  { switchover, clients }: Means,
+  input: Settling,
   ctx: EffectContext,
   attemptMs: number,
+  inPlace: Own | undefined,
 ): Promise<SettledPrimary> {
   const { cluster, group, move, leave, pollMs, reported, asides } = input;
   const began = performance.now();
   const spent = (): number => performance.now() - began;
   const left = (): number => (move?.timeoutMs ?? 0) - (ctx.spentMs ?? 0) - spent();
-  const own: Own = { did: [], failedStarts: 0, notHeld: 0, known: [], asked: false };
+  const own = inPlace ?? nothingDone();
   const sendClients = async (node: NodeId): Promise<void> => {
     const waitedMs = await clients.sendTo(node);
     if (waitedMs === undefined) return;
     own.clientsWaitedMs = Math.max(waitedMs, own.clientsWaitedMs ?? 0);
     own.did.push({ node, text: `has the clients, who have waited for at most ${waitedMs} ms` });
   };
-  let fenced: SettledPrimary['fenced'];
   // A switchover that was taken back is not begun again, not even by the next attempt.
   let { refused, waitedFor, back } = (ctx.resumed ?? {}) as Partial<Told>;
   let unsentSince: number | undefined;
@@ -141,7 +113,7 @@ async function byFence(
     // A quick look takes a slow answer for none. That is right only while clients cannot write.
     const quick = own.fence !== undefined && own.promotedAt === undefined;
     const nodes = await switchover.look(cluster, group, { quick, known }, ctx);
-    fenced ??= fenceIn(nodes);
+    const fenced = (own.fenced ??= fenceIn(nodes));
     const patient = own.fencedAt !== undefined && performance.now() - own.fencedAt < preferenceMs;
     const hopeless = (ctx.spentMs ?? 0) + spent() >= reviveMs;
     const silence = wanted && silenceOf(nodes, wanted.candidates, hopeless);
@@ -162,11 +134,8 @@ async function byFence(
     if (next.kind === 'resume' && move && next.node === move.from)
       refused ??= notMoved(move, nodes, fenced, waitedFor, cause);
     ctx.heartbeat({ ...next, waitingFor: trouble, waitedFor, refused, back } satisfies Told);
-    const { did, promotedAt, clientsWaitedMs } = own;
-    const report = {
-      ...{ did, ...(fenced && { fenced }), ...(promotedAt !== undefined && { promotedAt }) },
-      ...(clientsWaitedMs !== undefined && { clientsWaitedMs }),
-    };
+    const report = reportOf(own);
+    if (inPlace && !finishes(next)) return report;
     // Two primaries are left to the gates of the next step, which hold.
     if (next.kind === 'split') return { ...report, ...(move && { refused: split(next.primaries) }) };
     if (next.kind === 'wait') {
@@ -251,6 +220,11 @@ async function byFence(
   }
 }
 
+/** To begin a switchover, or to take one back, is left to the attempts that the workflow knows of. */
+const finishes = (next: Step): boolean =>
+  ['promote', 'release', 'rejoin', 'done'].includes(next.kind) ||
+  (next.kind === 'wait' && next.lost === undefined);
+
 /**
  * Back to the former primary, for clients that wait and cannot be sent to the new one. The former primary is
  * not back yet, for clients go first. It follows the new one until it has everything, and takes over again.
@@ -287,24 +261,6 @@ const closedBy = (
   guard: { runId, was: 'primary', heir, at },
 });
 
-/**
- * That no candidate for a primary that is closed answers, though the host of one says that it runs. One that has begun its own epoch
- * is coming back, and is waited for until that is hopeless.
- */
-function silenceOf(
-  nodes: readonly NodeState[],
-  candidates: readonly NodeId[],
-  hopeless: boolean,
-): string | undefined {
-  const closed = nodes.find((n) => n.kind === 'closed' && n.guard?.was === 'primary');
-  const left = nodes.filter((n) => n.kind === 'replica' && candidates.includes(n.node));
-  if (closed?.kind !== 'closed' || left.length === 0) return undefined;
-  const isAwaited = (n: NodeState): boolean =>
-    (n.kind === 'replica' && n.position !== undefined) || (!hopeless && (n.latest ?? 0) > closed.epoch);
-  if (left.some(isAwaited)) return undefined;
-  return `${listed(left.map((n) => n.node))} did not answer any more`;
-}
-
 /** Two troubles are the same if they differ only in times and in numbers of processes. */
 const isSame = (trouble: string | undefined, reported: string | undefined): boolean =>
   trouble?.replaceAll(/\d+/g, '') === reported?.replaceAll(/\d+/g, '');
@@ -317,7 +273,7 @@ function fenceIn(nodes: readonly NodeState[]): SettledPrimary['fenced'] {
 /** Leftovers on replicas that are down are removed when they are back. */
 async function tidy(
   switchover: FencedSwitchover,
-  { cluster, asides }: Input,
+  { cluster, asides }: Settling,
   nodes: readonly NodeState[],
   ctx: EffectContext,
 ): Promise<void> {
@@ -336,127 +292,4 @@ async function failureOf(body: () => Promise<void>, ctx: EffectContext): Promise
     if (error instanceof RollgateError && error.code !== 'EFFECT_OVERTAKEN') return error;
     throw error;
   }
-}
-
-/** @returns what was done, in words */
-async function act(
-  { switchover, clients }: { readonly switchover: FencedSwitchover; readonly clients: Clients },
-  { cluster, stopMs, startMs, pollMs, asides }: Input,
-  step: Exclude<Act, { kind: 'release' }>,
-  own: Own,
-  leftMs: number,
-  ctx: EffectContext,
-): Promise<string> {
-  const { node } = step;
-  switch (step.kind) {
-    case 'fence': {
-      const limits = { timeoutMs: Math.min(stopMs, leftMs), pollMs };
-      const beforeStop = async (): Promise<void> => {
-        if (!clients.wait) await clients.hold(node);
-        own.stoppingSince ??= performance.now();
-      };
-      const { epoch, heir } = step;
-      if (!switchover.callsBeforeStop) await beforeStop();
-      own.fence = await switchover.fence(cluster, node, { ...limits, epoch, heir, beforeStop }, ctx);
-      own.asked = false;
-      own.fencedAt = performance.now();
-      return `fenced at ${own.fence.position.text}`;
-    }
-    case 'handover': {
-      const { from, epoch } = step;
-      if (!clients.wait) await clients.hold(from);
-      const options = { timeoutMs: leftMs, pollMs, epoch, heir: node };
-      await switchover.handover?.(cluster)?.(from, options, ctx);
-      own.promotedAt = new Date().toISOString();
-      return `has taken over from ${from}: the manager of the cluster has moved the primary`;
-    }
-    case 'promote': {
-      const limits = { timeoutMs: leftMs, pollMs, begun: step.begun, staying: staying(asides) };
-      const { node: old, epoch } = step.old;
-      // After a crash the fence is read again from the old primary's host, where it stands.
-      const fence =
-        own.fence ?? (await switchover.fence(cluster, old, { ...limits, epoch, heir: node }, ctx));
-      own.asked = true;
-      const { at, epoch: after } = await switchover.promote(cluster, node, fence, limits, ctx);
-      own.promotedAt = at;
-      return `promoted, epoch ${after}`;
-    }
-    case 'abandon':
-      own.stoppingSince ??= performance.now();
-      await switchover.abandon(
-        cluster,
-        node,
-        { timeoutMs: Math.max(0, own.stoppingSince + stopMs - performance.now()), pollMs },
-        ctx,
-      );
-      return 'ended: its shutdown did not end by itself';
-    case 'revive':
-      await switchover.revive(cluster, node, { timeoutMs: startMs, pollMs }, ctx);
-      return 'started again: its promotion was cut short';
-    case 'resume':
-      await switchover.resume(cluster, node, { timeoutMs: startMs, pollMs }, ctx);
-      return 'takes writes again';
-    case 'restrain':
-      await switchover.restrain(cluster, node, { timeoutMs: stopMs, pollMs }, ctx);
-      return 'stopped: it had been asked to take over';
-    case 'rejoin':
-      await switchover.rejoin(
-        cluster,
-        node,
-        step.upstream,
-        { timeoutMs: startMs, stopMs, pollMs, staying: staying(asides) },
-        ctx,
-      );
-      return `follows ${step.upstream}`;
-  }
-}
-
-const split = (primaries: readonly NodeId[]): Refusal => ({
-  code: 'PRIMARY_MOVED',
-  message: `${primaries.join(' and ')} take writes at the same time`,
-  remedy: 'Find out which one clients have written to, rebuild the other as its replica, then retry.',
-});
-
-/** Why the time went by without a new primary. */
-function notMoved(
-  { from, candidates, timeoutMs }: NonNullable<Input['move']>,
-  nodes: readonly NodeState[],
-  fenced: SettledPrimary['fenced'],
-  waitedFor: string | undefined,
-  cause?: string,
-): Refusal {
-  const answers = nodes.some((n) => candidates.includes(n.node) && n.kind === 'replica' && n.position);
-  if (!fenced && !answers) {
-    return {
-      code: 'CANDIDATE_BEHIND',
-      message: `none of ${candidates.join(', ')} answers as a replica, so ${from} was not stopped`,
-      remedy: 'Bring a candidate back, then retry.',
-    };
-  }
-  if (!fenced && waitedFor !== undefined) {
-    return {
-      code: 'HOST_UNKNOWN',
-      message: `${from} was not stopped: ${waitedFor}`,
-      remedy: 'Bring back what does not answer, then retry.',
-    };
-  }
-  if (waitedFor !== undefined) {
-    return {
-      code: 'CANDIDATE_BEHIND',
-      message: waitedFor,
-      remedy: `${from} takes writes again. Find out why replication did not deliver the last records, then retry.`,
-    };
-  }
-  if (cause !== undefined) {
-    return {
-      code: 'PROMOTION_UNVERIFIED',
-      message: `no candidate has taken over from ${from}: ${cause}`,
-      remedy: `${from} takes writes again. Look at the logs of ${candidates.join(', ')}, then retry.`,
-    };
-  }
-  return {
-    code: 'SWITCHOVER_TIMED_OUT',
-    message: `the switchover from ${from} took longer than ${timeoutMs} ms`,
-    remedy: `${from} takes writes again. Retry at a calmer time, or raise timeouts.switchover.`,
-  };
 }

@@ -4,6 +4,7 @@ import type { WorkerInterceptors } from '@temporalio/worker';
 import { DefaultLogger, NativeConnection, Runtime, Worker } from '@temporalio/worker';
 import { type Logger, pino } from 'pino';
 import { createActivities } from '../activities/index.js';
+import { createStandBy } from '../activities/switchover/stand-by.js';
 import { createTrainActivities } from '../activities/train.js';
 import { defaultTaskQueue, messageOf, RollgateError, searchAttributes } from '../core/index.js';
 import { trainAttribute } from '../core/train/state.js';
@@ -18,6 +19,7 @@ import {
 import { loadCodec } from './codec.js';
 import { countOpen } from './metrics.js';
 import { loadPlugins } from './plugins.js';
+import { lookAhead, standByQueue, standBysOf } from './stand-by.js';
 import { createTrainPorts } from './train/ports.js';
 import { workerIdentity } from './version.js';
 import { wire } from './wiring.js';
@@ -82,7 +84,10 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
   try {
     const missing = await lackingAttributes(connection, namespace, logger);
     const temporal = await namespaceId(connection, namespace);
-    const deps = wire({ artifacts: options.artifacts ?? 'artifacts', plugins, temporal });
+    const deps = {
+      ...wire({ artifacts: options.artifacts ?? 'artifacts', plugins, temporal }),
+      standBys: () => standBysOf(connection, namespace, taskQueue),
+    };
     const dataConverter = payloadCodecs && {
       payloadCodecs,
       failureConverterPath: built('./encoded-failures.cjs'),
@@ -90,31 +95,43 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
     const client = new Client({ connection, namespace, dataConverter });
     const train = createTrainPorts({ client, connection, taskQueue, missing, secrets: deps.secrets });
     native = await NativeConnection.connect(nativeConnectOptions());
-    const worker = await Worker.create({
+    const common = {
       connection: native,
       namespace,
-      taskQueue,
       identity: workerIdentity(),
-      workflowBundle: { codePath: dataConverter ? built('../workflow-bundle-encoded.cjs') : workflowBundle },
       dataConverter,
-      activities: { ...createActivities(deps), ...createTrainActivities(deps, train) },
       interceptors: options.interceptors,
-      stickyQueueScheduleToStartTimeout: stickyTimeout,
       maxConcurrentActivityTaskExecutions: activitiesAtOnce,
       shutdownGraceTime: shutdownGrace,
-      maxCachedWorkflows: options.maxCachedWorkflows,
       maxHeartbeatThrottleInterval: '500ms',
       defaultHeartbeatThrottleInterval: '500ms',
+    } as const;
+    const worker = await Worker.create({
+      ...common,
+      taskQueue,
+      workflowBundle: { codePath: dataConverter ? built('../workflow-bundle-encoded.cjs') : workflowBundle },
+      activities: { ...createActivities(deps), ...createTrainActivities(deps, train) },
+      stickyQueueScheduleToStartTimeout: stickyTimeout,
+      maxCachedWorkflows: options.maxCachedWorkflows,
+    });
+    const standingBy = await Worker.create({
+      ...common,
+      taskQueue: standByQueue(taskQueue, common.identity),
+      activities: createStandBy(deps, lookAhead(connection, namespace)),
     });
     logger.info({ taskQueue, namespace }, 'worker started');
     const over = new AbortController();
     const counting =
       options.metrics !== undefined &&
       countOpen(client, taskQueue, Runtime.instance().metricMeter, logger, over.signal);
+    const until = Promise.race([ended(options.signal), ended(over.signal)]);
+    const running = [worker, standingBy].map((one) => one.runUntil(until));
     try {
-      await worker.runUntil(ended(options.signal));
+      await Promise.all(running);
     } finally {
+      // One that fails takes the other with it: the connection cannot be closed before.
       over.abort();
+      await Promise.allSettled(running);
       await counting;
     }
     logger.info({ taskQueue }, 'worker stopped');

@@ -19,7 +19,7 @@ import type {
 } from '../kinds/storage-migration/migration.js';
 import type { StageSpec } from '../pipeline/state.js';
 import type { PipelinePlan, Plan } from '../plan/plan.js';
-import type { Backup, Member, SeedSnapshot, StandaloneView } from '../ports/data-system.js';
+import type { Backup, Done, Member, SeedSnapshot, StandaloneView } from '../ports/data-system.js';
 import type { DataMode, ModeRecord } from '../ports/host.js';
 import type { ProbePlace } from '../ports/probe.js';
 import type { RoutingState } from '../ports/router.js';
@@ -78,6 +78,24 @@ export interface Patience {
   readonly patienceMs?: number;
 }
 
+/** A replication group, and the switchover that is wanted. */
+export interface Settling extends Target {
+  group: GroupId;
+  /** `epoch`: in which `from` was seen as the primary. */
+  move?: Move & { readonly epoch: number; readonly timeoutMs: number };
+  /** Nodes that another step brings back. */
+  leave?: readonly NodeId[];
+  /** Nodes that never take over; absent: none. */
+  asides?: Asides;
+  stopMs: number;
+  startMs: number;
+  pollMs: number;
+  /** `waiting` of the call before this one. */
+  reported?: string;
+  /** After so long without a primary a call returns, also with no news; default: as late as an attempt may. */
+  waitMs?: number;
+}
+
 /** What has become of a replication group and of the switchover that was wanted. */
 export interface SettledPrimary {
   /** The node that takes writes; absent: none yet, `waiting` says why. */
@@ -94,7 +112,16 @@ export interface SettledPrimary {
   /** How long the clients of a router that holds them have waited at most. */
   readonly clientsWaitedMs?: number;
   /** What was done to settle the group, in order. */
-  readonly did: readonly { readonly node: NodeId; readonly text: string }[];
+  readonly did: readonly Done[];
+}
+
+/** Each worker serves these on a task queue of its own. */
+export interface StandByActivities {
+  /**
+   * Wait beside the `settlePrimary` that was called just before, and finish its switchover if its worker falls silent.
+   * @returns what was done in its place; `undefined`: nothing
+   */
+  standBy(input: Settling): Promise<SettledPrimary | undefined>;
 }
 
 /** `unwatched`: neither the system nor its router says who waits. */
@@ -129,6 +156,8 @@ export interface ReadingActivities extends NodeReadingActivities {
   ): Promise<GateWait>;
   /** Returns when writers have waited too long, when more is known of why, and when they go on. */
   watchWriters(input: Target & { known?: Stall }): Promise<WatchedWriters>;
+  /** The task queues of some workers that could stand by, the likeliest first; none where a worker is alone. */
+  findStandBys(input: { runId: string }): Promise<readonly string[]>;
   /** By the clock of the worker, and its rules of time zones. */
   lookAtCalendars(input: { runId: string; calendars: readonly Calendar[] }): Promise<CalendarLook>;
   /** Returns who leads and who follows whom, in words, as soon as that is not what is `known`. */
@@ -193,24 +222,7 @@ export interface ChangingActivities extends NodeChangingActivities {
    * Bring a group to one primary that is followed by everything that was stopped for a switchover; with
    * `move` to another primary, if a candidate can take over in time. Each call goes on from how things are.
    */
-  settlePrimary(
-    input: Target & {
-      group: GroupId;
-      /** `epoch`: in which `from` was seen as the primary. */
-      move?: Move & { readonly epoch: number; readonly timeoutMs: number };
-      /** Nodes that another step brings back. */
-      leave?: readonly NodeId[];
-      /** Nodes that never take over; absent: none. */
-      asides?: Asides;
-      stopMs: number;
-      startMs: number;
-      pollMs: number;
-      /** `waiting` of the call before this one. */
-      reported?: string;
-      /** After so long without a primary a call returns, also with no news; default: as late as an attempt may. */
-      waitMs?: number;
-    },
-  ): Promise<SettledPrimary>;
+  settlePrimary(input: Settling): Promise<SettledPrimary>;
   /** Write the mode file of a node's data; refused unless its mode is one of `from` or `to` already. */
   writeMode(
     input: Target & {

@@ -19,6 +19,7 @@ import { borrowSettings, giveBackSettings } from '../engine/saga.js';
 import { changeStatus, openOf } from '../engine/status.js';
 import { begin } from '../engine/windows.js';
 import { allowedVersions, asidesIn } from './replace.js';
+import { withStandBy } from './stand-by.js';
 
 type Switchover = Extract<NextStep, { kind: 'switchover' }>;
 
@@ -147,14 +148,18 @@ export async function settlePrimary(
   let reported: string | undefined;
   let wanted = move;
   for (;;) {
-    const ask = (): Promise<SettledPrimary> =>
-      call('settlePrimary', what, {
+    const ask = (): Promise<SettledPrimary> => {
+      const input = {
         ...{ ...target, group, leave, reported, waitMs, asides: asidesIn(run) },
         // A switchover that has left the group without a primary has begun.
         ...(reported === undefined && wanted && limit),
         ...(wanted && { move: { ...wanted, timeoutMs: timeouts.switchover } }),
         ...{ stopMs: timeouts.stop, startMs: timeouts.start, pollMs: Math.min(poll, 20) },
-      });
+      };
+      const settle = (): Promise<SettledPrimary> => call('settlePrimary', what, input);
+      const mayFence = wanted && reported === undefined && seesToPrimary(state.plan?.means);
+      return mayFence ? withStandBy(run, input, settle) : settle();
+    };
     const settled = await (reported === undefined ? unlessStalled : unlessAsked)(run, ask);
     const isAborted = run.interrupt === 'abort';
     // A node takes writes, but they do not pass: writers are let go where the run turns.

@@ -1,0 +1,112 @@
+import { Context } from '@temporalio/activity';
+import {
+  type EffectContext,
+  messageOf,
+  type SettledPrimary,
+  type Settling,
+  type StandByActivities,
+} from '../../core/index.js';
+import { type ActivityDependencies, effect, sleep, withToken } from '../effect.js';
+import { settlePrimary } from '../settle-primary.js';
+import { nothingDone, reportOf } from './steps.js';
+
+/** The first attempt to move the primary, as Temporal knows it; times are ms by its clock. */
+interface UnderWay {
+  /** The last sign of life of it, or of another one who stands by and comes first. */
+  readonly heardAt: number;
+  /** Above the token of that attempt and of those who come first, and below that of the next attempt. */
+  readonly token: number;
+}
+
+/**
+ * `queued`: no worker has an attempt now. `over`: it has ended, is to be cancelled, has gone to a later attempt, or would die with
+ * this worker.
+ */
+export type Ahead = UnderWay | 'queued' | 'over';
+export type LookAhead = () => Promise<Ahead>;
+
+type Dependencies = Pick<ActivityDependencies, 'system' | 'router' | 'secrets'>;
+
+/** A worker gives a sign of life every 500 ms. After so long a silence the nodes are looked at, and then it is replaced, ms. */
+const lateMs = 600;
+const silentMs = 750;
+/** How often Temporal is asked from then on, ms. */
+const againMs = 100;
+
+export const createStandBy = (deps: Dependencies, ahead: LookAhead): StandByActivities => ({
+  standBy: (input) =>
+    effect(input.runId, deps.secrets, (ctx) =>
+      standBy(deps, input, ahead, ctx, Context.current().info.startToCloseTimeoutMs),
+    ),
+});
+
+/**
+ * Temporal needs two seconds to miss a worker and to hand its work to another, and between fence and promotion nobody can write.
+ * This is an attempt that comes earlier. Nobody loses a write if the silent one lives: it is overtaken by a newer token as by any
+ * retry, and Temporal's next attempt overtakes this one, looks at the nodes, and is the one that the run believes.
+ */
+export async function standBy(
+  deps: Dependencies,
+  input: Settling,
+  ahead: LookAhead,
+  ctx: EffectContext,
+  attemptMs: number,
+): Promise<SettledPrimary | undefined> {
+  const began = performance.now();
+  const silence = (seen: UnderWay | 'queued'): number =>
+    seen === 'queued' ? 0 : Date.now() - (ctx.clockAheadMs ?? 0) - seen.heardAt;
+  let isDue = false;
+  for (let waitMs = lateMs; ;) {
+    await sleep(waitMs, ctx.signal);
+    const seen = await ahead();
+    if (seen === 'over') return undefined;
+    if (seen !== 'queued' && isDue && silence(seen) >= silentMs) {
+      const spentMs = performance.now() - began;
+      return takeOver(deps, input, ahead, { ...ctx, spentMs, token: seen.token }, attemptMs);
+    }
+    const isLate = silence(seen) >= lateMs;
+    isDue = isLate && (await isBegun(deps, input, ctx));
+    waitMs = isLate && !isDue ? againMs : Math.max(0, (isDue ? silentMs : lateMs) - silence(seen));
+  }
+}
+
+/** While the former primary takes writes nothing is urgent. This look has no token, and opens the connections. */
+async function isBegun(
+  { system }: Dependencies,
+  { cluster, group, move }: Settling,
+  ctx: EffectContext,
+): Promise<boolean> {
+  const { switchover } = system(cluster);
+  if (switchover?.kind !== 'fence') return false;
+  const nodes = await switchover.look(cluster, group, { quick: true, known: [] }, ctx);
+  return nodes.some(({ node, kind }) => kind === (node === move?.from ? 'closed' : 'primary'));
+}
+
+async function takeOver(
+  deps: Dependencies,
+  input: Settling,
+  ahead: LookAhead,
+  ctx: EffectContext & { readonly token: number },
+  attemptMs: number,
+): Promise<SettledPrimary> {
+  const own = nothingDone();
+  const over = new AbortController();
+  const signal = AbortSignal.any([ctx.signal, over.signal]);
+  const watch = async (): Promise<void> => {
+    while ((await ahead()) !== 'over') await sleep(againMs, signal);
+  };
+  // It ends when the next attempt has begun, and also when Temporal cannot say whether it has.
+  const end = (): void => over.abort();
+  const watching = watch().then(end, end);
+  try {
+    await withToken({ ...ctx, signal }, (inPlace) => settlePrimary(deps, input, inPlace, attemptMs, own));
+    return reportOf(own);
+  } catch (error) {
+    // What was done until then is told in any case.
+    const waiting = signal.aborted ? undefined : deps.secrets.redact(messageOf(error));
+    return { ...reportOf(own), ...(waiting !== undefined && { waiting }) };
+  } finally {
+    end();
+    await watching;
+  }
+}

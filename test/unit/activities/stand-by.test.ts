@@ -1,0 +1,113 @@
+import { describe, expect, it } from 'vitest';
+import { type Ahead, standBy } from '../../../activities/switchover/stand-by.js';
+import type { DataSystem, EffectContext, FencedSwitchover, Router, Settling } from '../../../core/index.js';
+import { createSecretResolver } from '../../../worker/secrets.js';
+import { Model } from '../../fakes/model.js';
+import { modelSystem } from '../../fakes/model-system.js';
+
+const ctx: EffectContext = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };
+const silent = { heardAt: 0, token: 42 };
+
+/** A model whose primary `a` is to move, and somebody who stands by. */
+function stage(differs: (own: FencedSwitchover) => Partial<FencedSwitchover> = () => ({})) {
+  const model = new Model();
+  const cluster = model.cluster('c');
+  const plain = modelSystem(model);
+  if (plain.switchover?.kind !== 'fence') throw new Error('the model has no fence');
+  const own = plain.switchover;
+  const system: DataSystem = { ...plain, switchover: { ...own, ...differs(own) } };
+  const released: string[] = [];
+  const router: Router = {
+    ...{ drain: () => Promise.resolve(), restore: () => Promise.resolve() },
+    state: () => Promise.resolve('routed'),
+    release: (_cluster, { id }) => Promise.resolve(void released.push(id)),
+  };
+  const input: Settling = {
+    ...{ cluster, runId: 'r', group: 'default', stopMs: 100, startMs: 1000, pollMs: 1 },
+    move: { from: 'a', candidates: ['b', 'c'], epoch: 1, timeoutMs: 60_000 },
+  };
+  const deps = { system: () => system, router: () => router, secrets: createSecretResolver() };
+  return {
+    ...{ model, released },
+    fence: () => own.fence(cluster, 'a', { timeoutMs: 100, pollMs: 1, epoch: 1, heir: 'b' }, ctx),
+    /** @param answer Temporal's, to the nth question */
+    stand: (answer: (nth: number) => Ahead, move?: Partial<Settling['move']>) => {
+      let asked = 0;
+      const wanted = input.move && { ...input.move, ...move };
+      return standBy(deps, { ...input, move: wanted }, () => Promise.resolve(answer(++asked)), ctx, 60_000);
+    },
+  };
+}
+
+describe.concurrent('R-SAGA-1: a worker that stands by', () => {
+  it('finishes the switchover of one that is silent, with a newer token, and lets the clients go', async () => {
+    const tokens: (number | undefined)[] = [];
+    const { model, released, fence, stand } = stage((own) => ({
+      promote: (cluster, node, held, options, context) => {
+        tokens.push(context.token);
+        return own.promote(cluster, node, held, options, context);
+      },
+    }));
+    await fence();
+    const done = await stand(() => silent);
+    expect(model.effects).toEqual(['fence a', 'promote b', 'rejoin a b']);
+    expect([tokens, released]).toEqual([[42], ['b']]);
+    expect(done?.did[0]).toEqual({ node: 'b', text: 'promoted, epoch 2' });
+    expect(Object.keys(done ?? {})).toEqual(['did', 'fenced', 'promotedAt']);
+  });
+
+  it.each<[string, (nth: number) => Ahead]>([
+    ['gives signs of life', (nth) => (nth < 3 ? { ...silent, heardAt: Date.now() } : 'over')],
+    [
+      'is heard again after the look',
+      (nth) => [silent, { ...silent, heardAt: Date.now() }][nth - 1] ?? 'over',
+    ],
+    ['has not got the task yet', (nth) => (nth < 3 ? 'queued' : 'over')],
+  ])('does nothing while the other one %s', async (_, answer) => {
+    const { model, fence, stand } = stage();
+    await fence();
+    expect(await stand(answer)).toBeUndefined();
+    expect(model.effects).toEqual(['fence a']);
+  });
+
+  it('begins no switchover', async () => {
+    const { model, released, stand } = stage();
+    expect(await stand((nth) => (nth < 5 ? silent : 'over'))).toBeUndefined();
+    expect([model.effects, released]).toEqual([[], []]);
+  });
+
+  it('takes none back', async () => {
+    const { model, fence, stand } = stage();
+    await fence();
+    expect(await stand(() => silent, { timeoutMs: 0 })).toMatchObject({ did: [] });
+    expect(model.effects).toEqual(['fence a']);
+  });
+
+  it.each<[string, () => Ahead]>([
+    ['the next attempt has begun', () => 'over'],
+    [
+      'Temporal does not say whether it has',
+      () => {
+        throw new Error('unavailable');
+      },
+    ],
+  ])('ends when %s, and tells what it has done', async (_, later) => {
+    let rejoins = false;
+    const { fence, stand } = stage(() => ({
+      rejoin: (_cluster, _node, _upstream, _options, { signal }) => {
+        rejoins = true;
+        return new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(new Error())));
+      },
+    }));
+    await fence();
+    const done = await stand(() => (rejoins ? later() : silent));
+    expect(done?.did).toEqual([{ node: 'b', text: 'promoted, epoch 2' }]);
+    expect(done?.waiting).toBeUndefined();
+  });
+
+  it('tells why it did not get to the end', async () => {
+    const { fence, stand } = stage(() => ({ rejoin: () => Promise.reject(new Error('no disk')) }));
+    await fence();
+    expect(await stand(() => silent)).toMatchObject({ waiting: 'no disk' });
+  });
+});

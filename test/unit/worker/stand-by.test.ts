@@ -1,0 +1,44 @@
+import { describe, expect, it } from 'vitest';
+import { aheadOf } from '../../../worker/stand-by.js';
+
+type Pending = Parameters<typeof aheadOf>[1][number];
+
+const at = (ms: number) => ({ seconds: Math.floor(ms / 1000), nanos: (ms % 1000) * 1e6 }) as never;
+const pending = (id: number, name: string, heardMs: number, more: Pending = {}): Pending => ({
+  ...{ activityId: String(id), activityType: { name }, state: 2, attempt: 1, lastWorkerIdentity: 'other' },
+  ...{ lastStartedTime: at(10_050), lastHeartbeatTime: at(heardMs), ...more },
+});
+const watch = pending(3, 'watchWriters', 99_000);
+
+describe('R-SAGA-1: whom a worker stands by', () => {
+  const line = [
+    watch,
+    pending(9, 'settlePrimary', 10_600),
+    pending(10, 'standBy', 11_100, { lastWorkerIdentity: 'third' }),
+  ];
+
+  it('the first listens to the attempt alone, the second to the first as well, and has a higher token', () => {
+    expect(aheadOf(10, line, 'me')).toEqual({ heardAt: 10_600, token: 10_051 });
+    expect(aheadOf(11, line, 'me')).toEqual({ heardAt: 11_100, token: 10_052 });
+  });
+
+  it('one that stands by in the process of the attempt does not count', () => {
+    const beside = [pending(9, 'settlePrimary', 10_600), pending(10, 'standBy', 11_100)];
+    expect(aheadOf(11, beside, 'me')).toMatchObject({ heardAt: 10_600 });
+  });
+
+  it('one that has said nothing yet was heard when it began', () => {
+    const mute = pending(9, 'settlePrimary', 0, { lastHeartbeatTime: null });
+    expect(aheadOf(10, [mute], 'me')).toMatchObject({ heardAt: 10_050 });
+  });
+
+  it.each<[string, number, Pending, string]>([
+    ['an attempt that waits for a worker', 9, { state: 1, attempt: 2 }, 'queued'],
+    ['a later attempt', 9, { attempt: 2 }, 'over'],
+    ['an attempt that is to be cancelled', 9, { state: 3 }, 'over'],
+    ['an attempt of its own process', 9, { lastWorkerIdentity: 'me' }, 'over'],
+    ['a later call', 12, {}, 'over'],
+  ])('not %s', (_, id, differs, seen) => {
+    expect(aheadOf(10, [watch, pending(id, 'settlePrimary', 0, differs)], 'me')).toBe(seen);
+  });
+});
