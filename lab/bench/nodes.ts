@@ -5,6 +5,7 @@ import { createSampleCluster } from '../postgres/cluster.js';
 import { type SampleCluster, sampleContext } from '../postgres/sample-cluster.js';
 import { sampleUpgrade } from '../scenario/run.js';
 import { median } from './figures.js';
+import { describeLoad, type Spent, spentOn } from './processors.js';
 
 const rounds = Number(process.env['ROLLGATE_BENCH_ROUNDS'] ?? 5);
 
@@ -18,23 +19,23 @@ export async function benchNodes(): Promise<void> {
     for (const nodes of [3, 30]) samples.push(await createSampleCluster({ nodes, name: `of-${nodes}` }));
     const took = samples.map((sample) => ({
       work: workOn(sample),
-      plan: [] as number[],
-      turn: [] as number[],
+      plan: [] as Spent[],
+      turn: [] as Spent[],
     }));
     // The first round only warms up.
     for (let round = 0; round <= rounds; round++) {
       for (const each of took) {
         for (const what of ['plan', 'turn'] as const) {
-          const began = performance.now();
-          await each.work[what]();
-          if (round > 0) each[what].push(Math.round(performance.now() - began));
+          const spent = await spentOn(() => each.work[what]());
+          if (round > 0) each[what].push(spent);
         }
       }
     }
     for (const what of ['plan', 'turn'] as const) {
-      const [few = 0, many = 0] = took.map((each) => median(each[what]));
+      const [few = 0, many = 0] = took.map((each) => Math.round(median(each[what].map((s) => s.ms))));
+      const load = describeLoad(took.at(-1)?.[what] ?? [], 'in the worker');
       console.log(
-        `${what}, median of ${rounds}   3 nodes ${few} ms   30 nodes ${many} ms   ratio ${(many / few).toFixed(1)}`,
+        `${what}, median of ${rounds}   3 nodes ${few} ms   30 nodes ${many} ms   ratio ${(many / few).toFixed(1)}   with 30: ${load}`,
       );
     }
   } finally {

@@ -3,12 +3,9 @@ import { connectTemporal, registerSearchAttributes } from '../../worker/connecti
 import { startTemporal } from '../temporal.js';
 
 /** With a Temporal of its own, which every worker and client that is started meanwhile finds. */
-export async function withTemporal<T>(
-  body: () => Promise<T>,
-  settings: Readonly<Record<string, string>> = {},
-): Promise<T> {
+export async function withTemporal<T>(body: () => Promise<T>): Promise<T> {
   const given = process.env['TEMPORAL_ADDRESS'] ?? '';
-  const temporal = await startTemporal({ settings, onProgress: (line) => console.error(line) });
+  const temporal = await startTemporal({ onProgress: (line) => console.error(line) });
   process.env['TEMPORAL_ADDRESS'] = temporal.address;
   try {
     const { connection, namespace } = await connectTemporal();

@@ -25,13 +25,11 @@ const rounds = Number(process.env.ROLLGATE_BENCH_ROUNDS ?? 5);
 const intervalMs = 20;
 const writers = { writers: 8, interval: `${intervalMs}ms` };
 
-/** By default Temporal puts off what is due within the next second, and so the next attempt after a worker has died. */
-const promptTimers = { 'history.timerProcessorMaxTimeShift': '"10ms"' };
 const kill = { activity: 'settlePrimary', at: 'during', step: 'promote', nth: 1, node: 'pg-1' } as const;
 
 export async function benchUpgrade(): Promise<void> {
   const none = (): number[] => [];
-  const gaps = { script: none(), ours: none(), one: none(), two: none(), prompt: none() };
+  const gaps = { script: none(), ours: none(), one: none(), two: none() };
   const rolls = { script: none(), ours: none() };
   const killed = async (workers: number): Promise<number> =>
     figuresOf(await localRoll({ faults: [kill], workers })).gapMs;
@@ -45,7 +43,6 @@ export async function benchUpgrade(): Promise<void> {
       gaps.one.push(await killed(1));
       gaps.two.push(await killed(2));
     });
-    gaps.prompt.push(await withTemporal(() => killed(2), promptTimers));
     console.error(`round ${round}: ${JSON.stringify({ gaps, rolls })}`);
   }
   const beside = ({ script, ours }: typeof rolls): string =>
@@ -54,7 +51,6 @@ export async function benchUpgrade(): Promise<void> {
 write gap of a switchover        ${beside(gaps)}
   the only worker is killed      ${pauses(gaps.one)}
   one of two workers is killed   ${pauses(gaps.two)}
-  the same with prompt timers    ${pauses(gaps.prompt)}
 whole roll                       ${beside(rolls)}`);
 }
 

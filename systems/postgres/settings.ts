@@ -93,5 +93,11 @@ export const PostgresSettings = z.strictObject({
     .describe(
       "Path of pg_dump on the worker's host, for a storage migration; at least of 15 and of the source's version, at most of the destination's. Default: pg_dump on the PATH.",
     ),
+  flushEachCommit: z
+    .boolean()
+    .optional()
+    .describe(
+      'While it is kept current after the cutover of a major upgrade, it flushes each commit by itself: quicker for few writers, slower for many. Default false.',
+    ),
 });
 export type PostgresSettings = z.infer<typeof PostgresSettings>;

@@ -1,6 +1,6 @@
 import { shop } from '../../postgres/shop.js';
 import { median, pauses, rate } from '../figures.js';
-import { type Commits, customers, measureCommits } from './commits.js';
+import { compareCommits } from './commits.js';
 import { intervalMs, measurePauses, type Pauses, writers } from './pauses.js';
 import { installDataDiff } from './plain-work.js';
 import { measureRates, type Rates } from './rates.js';
@@ -39,9 +39,7 @@ export const benchCommits = (signal: AbortSignal): Promise<void> =>
   onBenchStage(signal, (stage) => commitsOn(stage, benchSettings(process.env).rounds));
 
 const commitsOn = (stage: BenchStage, rounds: number): Promise<void> =>
-  stage.withPair('shop', [shop(20_000)], async (pair) => {
-    printCommits(await measureCommits(stage, pair, rounds));
-  });
+  stage.withPair('shop', [shop(20_000)], (pair) => compareCommits(stage, pair, rounds));
 
 async function pausesOf(
   stage: BenchStage,
@@ -79,15 +77,6 @@ function printCuts({ cuts, gapsAtCuts }: Pauses, size: string): void {
   console.log(`${writers} writers with a pause of ${intervalMs} ms, ${size}`);
   console.log(`  write pause of a cut             ${pauses(cuts)}`);
   console.log(`  the same as the writers saw it   ${pauses(gapsAtCuts)}`);
-}
-
-function printCommits(commits: Commits): void {
-  for (const count of customers) {
-    const { a, b } = commits[count];
-    console.log(
-      `  ${count} customers of a shop   A alone ${Math.round(median(a))} commits/s   B, with A kept current ${Math.round(median(b))} commits/s   ratio ${median(b.map((rate, i) => rate / (a[i] ?? Number.NaN))).toFixed(2)}`,
-    );
-  }
 }
 
 function printSwitches({ cutovers, cutBacks, told }: Pauses, size: string): void {

@@ -9,7 +9,8 @@ import { dropFacts, readFact, writeFact } from '../bookkeeping.js';
 /**
  * One worker applies what a receiver gets, a commit after the other. Where each is flushed by itself, writers who wait
  * for that wait for one flush after the other. The WAL writer of the server flushes many at once, and with these settings
- * it does not wait for more. Either way a commit is reported to the sender when it is flushed, not before.
+ * it does not wait for more. Either way a commit is reported to the sender when it is flushed, not before. The price
+ * is a millisecond for each commit: so often the worker looks what is flushed (`LogicalRepApplyLoop` in `worker.c`).
  * https://www.postgresql.org/docs/18/runtime-config-wal.html#GUC-WAL-WRITER-DELAY
  */
 const atOnce: Readonly<Record<string, string>> = { wal_writer_delay: '1ms', wal_writer_flush_after: '0' };

@@ -5,7 +5,7 @@ import { waitUntil } from '../../../wait.js';
 import { lookSlot, markerPublication, passGuard, publicationsOf, streamName } from '../../server/objects.js';
 import { isUnreachable, primaryIfThere, primaryOf, type Server } from '../../server/primary.js';
 import { majorVersion, scalar } from '../../server/query.js';
-import type { Sessions } from '../../server/sessions.js';
+import { type Sessions, settingsOf } from '../../server/sessions.js';
 import { isOfFormerKind, readFact } from '../bookkeeping.js';
 import { readSideState } from '../cutover/side-state.js';
 import { flushAsBefore, flushAtOnce } from './flushes.js';
@@ -76,8 +76,9 @@ async function startStream(
   // Before the slot: what was written before there was a publication cannot be decoded.
   await makePublication(sessions, sender.cluster, direction, ctx);
   if (!goesOn) await sender.on((client) => createSlot(client, name), patient);
-  const waits = synchronous && !(await flushAtOnce(sessions, receiver, ctx));
-  if (!synchronous) await flushAsBefore(sessions, receiver, ctx);
+  const together = synchronous && settingsOf(receiver.cluster).flushEachCommit !== true;
+  const waits = synchronous && !(together && (await flushAtOnce(sessions, receiver, ctx)));
+  if (!together) await flushAsBefore(sessions, receiver, ctx);
   await receiver.on(async (client) => {
     const now = await readSubscription(client, name);
     const wanted = { name, conninfo, waits };

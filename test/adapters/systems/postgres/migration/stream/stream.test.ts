@@ -85,6 +85,15 @@ describe('R-MIG-1: changes flow from the export on', () => {
     expect(await walWriter()).toEqual(before);
   });
 
+  it('with flushEachCommit the worker flushes by itself, and the WAL writer is as it was', async () => {
+    const before = await walWriter();
+    await two.stream.startStream(two.pair, 'back', { synchronous: true }, two.ctx);
+    const source = { ...two.pair.source, settings: { ...two.pair.source.settings, flushEachCommit: true } };
+    await two.stream.startStream({ ...two.pair, source }, 'back', { synchronous: true }, two.ctx);
+    expect(await subscriptions('source')).toMatchObject([{ name: 'rollgate_back', level: 'on' }]);
+    expect(await walWriter()).toEqual(before);
+  });
+
   it('what B has confirmed is on the disk of A, whose server ends without a flush', async () => {
     await two.stream.startStream(two.pair, 'back', { synchronous: true }, two.ctx);
     await two.sql('destination', "ALTER SYSTEM SET synchronous_standby_names = 'FIRST 1 (rollgate_back)'");
