@@ -46,6 +46,15 @@ test('what others have changed of it meanwhile stays', async () => {
   await until('it is given back', () => Promise.resolve(desk.read('route') === `${usual} metric 50\n`));
 });
 
+test('a route that cannot be given back is tried again, and then stands in the log of the machine', async () => {
+  desk.stand('logger', ':');
+  await quicken();
+  desk.stand('ip', `[ "$3" = get ] || { echo 'busy' >&2; exit 2; }; cat "$desk/route"`);
+  await until('it is logged', () => Promise.resolve(desk.calls('logger').length > 0));
+  expect(desk.calls('logger').join()).toContain(`the route ${usual} quickack 1 is not given back: busy`);
+  expect(changes()).toHaveLength(4);
+});
+
 test.each([
   ['has it already', `${usual} quickack 1`],
   ['has several hops', 'default proto bgp\n\tnexthop via 10.0.0.9 dev eth0\n\tnexthop via 10.0.1.9 dev eth1'],
