@@ -93,6 +93,30 @@ describe('routers on a machine', () => {
     expect(ages.match(/^server_(lifetime\|3600|idle_timeout\|600)\|/gm)).toHaveLength(4);
   });
 
+  it('R-ROUTE-1: a node that is back before the checks have called it down gets no session that they would end', async () => {
+    const [first] = nodes();
+    const third = nodeSpec(cluster, 'n3');
+    const status = (): Promise<string> =>
+      onMachine(
+        routerMachine,
+        "echo 'show stat' | socat - /run/haproxy/admin.sock | grep ^replicas,n3, | cut -d , -f 18",
+      );
+    const checks = (verb: string): Promise<string> => onMachine(3, `systemctl ${verb} pg-role.socket`);
+    const clients = await sendClients(few);
+    await router.drain(cluster, third, ctx);
+    await checks('stop');
+    await until('one more check will call it down', async () => (await status()).includes('1/3'));
+    const restored = router.restore(cluster, third, ctx).then(status);
+    // By this the readers get new connections.
+    await router.drain(cluster, first, ctx);
+    await until('it is down', async () => (await status()).includes('DOWN'));
+    await checks('start');
+    const atItsEnd = await restored;
+    await router.restore(cluster, first, ctx);
+    await expectUntroubled(clients);
+    expect(atItsEnd.trim()).toBe('UP');
+  });
+
   it('R-ROUTE-2: a transaction that goes on keeps the others waiting for a moment only', async () => {
     const [first] = nodes();
     const clients = await sendClients(few);

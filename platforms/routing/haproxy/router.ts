@@ -108,13 +108,17 @@ export function createHaproxy(settings: HaproxySettings, scriptsOn: (at: Reach) 
 
     async restore(cluster, node, ctx) {
       const began = performance.now();
-      for (let isExpected = false; performance.now() - began < upWithinMs;) {
+      for (let isExpected = false; ;) {
         const { of, left } = takenOut(settings, await all(cluster, ctx));
         const found = of(node.id);
-        await change(makeReady([...found, ...left]), ctx);
+        const isLate = performance.now() - began >= upWithinMs;
+        // A node can be back before the checks have called it down. If the next one fails still, the sessions that it has got
+        // meanwhile may be ended (`on-marked-down shutdown-sessions`).
+        const falling = isLate ? [] : found.filter((s) => s.falling && s.admin !== 'ready');
+        await change(makeReady([...found, ...left].filter((s) => !falling.includes(s))), ctx);
         // One that DNS has dropped comes back when DNS has it again.
         isExpected ||= found.length > 0 || left.length > 0;
-        if (!isExpected || found.some((s) => s.up)) return;
+        if (isLate || !isExpected || (falling.length === 0 && found.some((s) => s.up))) return;
         await sleep(lookEveryMs, undefined, { signal: ctx.signal });
       }
     },

@@ -13,6 +13,8 @@ export interface Server {
   readonly up: boolean;
   /** For how long that has been so, s. */
   readonly since: number;
+  /** Up, though its last check has failed: a few more, and it is down. */
+  readonly falling: boolean;
   /** By checks or an agent of its own, or of the server that it tracks. */
   readonly checked: boolean;
   /** Whose health it has, as `backend/name`: its own, or that of the server that it tracks. */
@@ -41,14 +43,11 @@ export function serversIn(answer: string): readonly Server[] {
   const lines = answer.split('\n').map((line) => line.trim());
   const states = table(lines, '# be_id ', ' ');
   if (!states) throw new Error(answer.trim() || 'it said nothing');
-  const tracked = new Map(
-    table(lines, '# pxname,', ',')?.map((field) => [
-      `${field('pxname')}/${field('svname')}`,
-      field('tracked'),
-    ]),
+  const stats = new Map(
+    table(lines, '# pxname,', ',')?.map((field) => [`${field('pxname')}/${field('svname')}`, field]),
   );
   const healthOf = (server: string): string => {
-    const next = tracked.get(server);
+    const next = stats.get(server)?.('tracked');
     return next === undefined || next === '' ? server : healthOf(next);
   };
   const idOf = (field: Field): string => `${field('be_name')}/${field('srv_name')}`;
@@ -60,6 +59,7 @@ export function serversIn(answer: string): readonly Server[] {
   );
   return states.map((field) => {
     const health = healthOf(idOf(field));
+    const up = serving.has(field('srv_op_state'));
     return {
       backend: field('be_name'),
       name: field('srv_name'),
@@ -67,8 +67,9 @@ export function serversIn(answer: string): readonly Server[] {
       port: field('srv_port'),
       admin: has(field, 'srv_admin_state', keptAway) ? 'drained' : 'ready',
       left: has(field, 'srv_admin_state', forcedDrain) && has(field, 'srv_admin_state', withoutAddress),
-      up: serving.has(field('srv_op_state')),
+      up,
       since: Number(field('srv_time_since_last_change')),
+      falling: up && hasFailed(stats.get(health)),
       checked: checked.has(health),
       health,
     };
@@ -76,6 +77,11 @@ export function serversIn(answer: string): readonly Server[] {
 }
 
 type Field = (name: string) => string;
+
+/** One check that passes gives a server that is up all its health back (`set_server_check_status` in HAProxy's `src/check.c`). */
+const hasFailed = (stat: Field | undefined): boolean =>
+  stat !== undefined &&
+  Number(stat('check_health')) < Number(stat('check_rise')) + Number(stat('check_fall')) - 1;
 
 /** Its lines, from the one that begins with `head` on to the next blank one. */
 function table(lines: readonly string[], head: string, between: string): readonly Field[] | undefined {
