@@ -48,7 +48,8 @@ export async function handOver(
   await client.get(cluster, from, '/cluster', ClusterStatus);
   const ask = (): Promise<void> =>
     client.send(cluster, from, 'POST', '/switchover', { leader: from, candidate: heir }, timeoutMs);
-  const why = await askForPromotion(sessions, cluster, heir, ask, { timeoutMs }, ctx);
+  const leads = (): Promise<boolean> => sessions.on(cluster, heir, takesWrites);
+  const why = await askForPromotion(ask, leads, { timeoutMs }, ctx);
   if (why === undefined) return;
   throw new RollgateError(
     'PROMOTION_UNVERIFIED',

@@ -1,7 +1,5 @@
-import { type ClusterSpec, type EffectContext, messageOf, type NodeId } from '../../../core/index.js';
+import { type EffectContext, messageOf } from '../../../core/index.js';
 import { waitUntil } from '../../wait.js';
-import { takesWrites } from '../server/primary.js';
-import type { Sessions } from '../server/sessions.js';
 
 /** How often the candidate is asked whether it takes writes, ms: clients wait for it. */
 const pollMs = 5;
@@ -12,10 +10,8 @@ const pollMs = 5;
  * @returns why the candidate does not take writes; `undefined`: it does
  */
 export async function askForPromotion(
-  sessions: Sessions,
-  cluster: ClusterSpec,
-  candidate: NodeId,
   ask: () => Promise<void>,
+  takesWrites: () => Promise<boolean>,
   { timeoutMs, meanwhile }: { readonly timeoutMs: number; readonly meanwhile?: () => void },
   ctx: EffectContext,
 ): Promise<string | undefined> {
@@ -23,10 +19,10 @@ export async function askForPromotion(
   void ask().catch((error: unknown) => (refusal = messageOf(error)));
   const isOver = (): Promise<boolean> => {
     meanwhile?.();
-    return refusal === undefined ? sessions.on(cluster, candidate, takesWrites) : Promise.resolve(true);
+    return refusal === undefined ? takesWrites() : Promise.resolve(true);
   };
   if (!(await waitUntil(isOver, { timeoutMs, pollMs }, ctx)))
     return `it is still in recovery after ${timeoutMs} ms`;
   if (refusal === undefined) return undefined;
-  return (await sessions.on(cluster, candidate, takesWrites)) ? undefined : refusal;
+  return (await takesWrites()) ? undefined : refusal;
 }

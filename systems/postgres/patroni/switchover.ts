@@ -5,7 +5,6 @@ import {
   type FencedSwitchover,
   type Handover,
   type LaunchSpec,
-  type Limits,
   type NodeId,
   nodeSpec,
   type NodeState,
@@ -14,45 +13,26 @@ import {
 import { waitUntil } from '../../wait.js';
 import { settingsOf } from '../server/sessions.js';
 import { standbySignal } from '../upgrade/replica.js';
-import type { SwitchoverDependencies } from '../upgrade/switchover/control-file.js';
 import { liftResuming } from '../upgrade/switchover/guard.js';
 import { requireNoPrimary } from '../upgrade/switchover/node-state.js';
 import { awaitStream } from '../upgrade/switchover/rejoin.js';
-import { answersAs, awaitRole, end } from '../upgrade/switchover/resume.js';
+import { answersAs, awaitRole } from '../upgrade/switchover/resume.js';
 import { createSwitchover } from '../upgrade/switchover/switchover.js';
-import type { PatroniClient } from './client.js';
 import { handOver } from './handover.js';
-import type { Maintenance } from './maintenance.js';
-import { askForPromotion } from './promotion.js';
+import { type Dependencies, endedByOthers, endLingering, lead, wakeEveryMs, wakeWhenEnded } from './lead.js';
 import { quickenStore } from './quick-store.js';
 import { rehearse } from './rehearse.js';
 import type { Member } from './status.js';
 import { ClusterStatus, confirms, hasTag, isLeader, isSynchronous, SharedSettings } from './status.js';
 
-/** How often Patroni is asked whether its lock has moved, ms: clients wait for it. */
-const lockPollMs = 5;
-/** How often the Patroni that has it is woken meanwhile, ms: the first time its server may not have ended yet. */
-const wakeHolderMs = 30;
 /** For so long the maintenance mode is not asked for again before the primary is stopped, ms. */
 const modeKnownMs = 500;
-/** How often a Patroni that has something to notice is woken, ms. */
-const wakeEveryMs = 100;
-/**
- * Patroni keeps the lock as long as the server has a process. After its shutdown checkpoint that still ships the log, for up
- * to a minute to a replica that is gone; after so long it is ended, ms.
- */
-const lingerMs = 300;
 /** How long a restart may take, ms: Patroni answers when it is over. */
 const restartMs = 120_000;
 /** A replica that has lost its primary asks for it again after so long, and a bit: `wal_retrieve_retry_interval`, ms. */
 const streamMs = 8000;
 /** A primary that died has this long to come back before another one leads, ms: its log was flushed by the preparation. */
 const recoverMs = 15_000;
-
-interface Dependencies extends Omit<SwitchoverDependencies, 'lead'> {
-  readonly client: PatroniClient;
-  readonly maintenance: Maintenance;
-}
 
 /**
  * The switchover of a cluster that Patroni manages. In maintenance mode Patroni starts and promotes nothing by itself, so the
@@ -162,7 +142,11 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
         // Clients may have taken their time to end their transactions.
         if (performance.now() - askedAt >= modeKnownMs) await requireMaintenance(cluster, primary, ctx);
       };
-      return own.fence(cluster, primary, { ...options, beforeStop }, ctx);
+      const fence = await own.fence(cluster, primary, { ...options, beforeStop }, ctx);
+      // Its Patroni gives the lock up by itself sooner or later, so that need not wait for our look at the candidates. What fails
+      // here is done again by `lead`.
+      void wakeWhenEnded(idle, cluster, primary, ctx).catch(() => undefined);
+      return fence;
     },
 
     async promote(cluster, candidate, fence, options, ctx) {
@@ -254,13 +238,6 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
   };
 }
 
-const endedByOthers = ({ name }: ClusterSpec): RollgateError =>
-  new RollgateError(
-    'HOST_UNKNOWN',
-    `the maintenance mode of ${name} was ended by somebody else: Patroni chooses the primary`,
-    'Nobody was promoted. The run observes again and goes on from there.',
-  );
-
 /** A node that may not lead is no candidate, whatever it has. */
 const withoutPosition = (standing: NodeState): NodeState =>
   standing.kind === 'replica'
@@ -274,64 +251,6 @@ function keptByLock(nodes: readonly NodeState[], members: readonly Member[]): re
   if (!primary || second || leader === undefined || leader === primary.node) return nodes;
   const reason = `${leader} has the lock of Patroni`;
   return nodes.map((n) => (n === primary ? { node: n.node, kind: 'unknown', reason } : n));
-}
-
-const endLingering = (
-  deps: Dependencies,
-  cluster: ClusterSpec,
-  node: NodeId,
-  limits: Limits,
-  ctx: EffectContext,
-): Promise<void> =>
-  end(deps, cluster, node, { ...limits, lingerMs, isNeeded: () => Promise.resolve(false) }, ctx);
-
-/** The lock goes from the old primary to the candidate, whose Patroni then promotes it. */
-export async function lead(
-  deps: Dependencies,
-  cluster: ClusterSpec,
-  candidate: NodeId,
-  old: NodeId,
-  { timeoutMs }: Limits,
-  ctx: EffectContext,
-): Promise<void> {
-  const { client, maintenance, sessions } = deps;
-  const unverified = (why: string): RollgateError =>
-    new RollgateError(
-      'PROMOTION_UNVERIFIED',
-      `${candidate} has not taken over: ${why}`,
-      'Look at the logs of Patroni. The run observes again and goes on from there.',
-    );
-  const began = performance.now();
-  let [wokenAt, isEnded] = [-Infinity, false];
-  const lock: { holder?: NodeId | undefined } = { holder: old };
-  const isFree = async (): Promise<boolean> => {
-    if (performance.now() - wokenAt >= (isEnded ? wakeEveryMs : wakeHolderMs)) {
-      await maintenance.wake(cluster, old);
-      wokenAt = performance.now();
-    }
-    void maintenance.keep(cluster, ctx).catch(() => undefined);
-    const { members, pause } = await client.get(cluster, candidate, '/cluster', ClusterStatus);
-    // Patroni has its cluster back, and may have started the old primary.
-    if (pause !== true) throw endedByOthers(cluster);
-    lock.holder = members.find(isLeader)?.name;
-    if (lock.holder !== old) return true;
-    if (!isEnded && performance.now() - began >= lingerMs) {
-      isEnded = true;
-      await endLingering(deps, cluster, old, { timeoutMs, pollMs: lockPollMs }, ctx);
-    }
-    return false;
-  };
-  if (!(await waitUntil(isFree, { timeoutMs, pollMs: lockPollMs }, ctx)))
-    throw unverified(`Patroni of ${old} keeps the lock`);
-  if (lock.holder !== undefined && lock.holder !== candidate)
-    throw unverified(`${lock.holder} has the lock of Patroni`);
-  // A process that was frozen since the fence was proven may come too late: the old primary may be starting.
-  if (!maintenance.surelyHolds(cluster, old)) throw endedByOthers(cluster);
-  const ask = (): Promise<void> =>
-    client.send(cluster, candidate, 'POST', '/failover', { candidate }, timeoutMs);
-  const meanwhile = (): void => void maintenance.keep(cluster, ctx).catch(() => undefined);
-  const why = await askForPromotion(sessions, cluster, candidate, ask, { timeoutMs, meanwhile }, ctx);
-  if (why !== undefined) throw unverified(why);
 }
 
 /** Another node that has the lock may still be promoted, e.g. when its `pre_promote` has ended. */

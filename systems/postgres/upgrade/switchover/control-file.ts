@@ -1,3 +1,4 @@
+import type { ClientBase } from 'pg';
 import {
   type ClusterSpec,
   type EffectContext,
@@ -174,6 +175,12 @@ export function requireIdentity(
   );
 }
 
+/** The node that is to take over, and a session on it. */
+export interface Candidate {
+  readonly id: string;
+  readonly client: ClientBase;
+}
+
 export interface SwitchoverDependencies {
   readonly sessions: Sessions;
   readonly host: (node: NodeSpec) => Host;
@@ -181,7 +188,7 @@ export interface SwitchoverDependencies {
   /** A promotion by another manager, which has the others follow too; returns when the candidate takes writes. */
   readonly lead?: (
     cluster: ClusterSpec,
-    candidate: string,
+    candidate: Candidate,
     old: string,
     options: Limits,
     ctx: EffectContext,

@@ -7,7 +7,7 @@ import { senders } from '../../server/objects.js';
 import { parseLsn, timelineOf } from '../../server/primary.js';
 import { finds, scalar } from '../../server/query.js';
 import { repoint } from '../replica.js';
-import type { SwitchoverDependencies } from './control-file.js';
+import type { Candidate, SwitchoverDependencies } from './control-file.js';
 import { describeControl, othersOf, readControl, requireIdentity } from './control-file.js';
 import { readSignal, writeGuard } from './guard.js';
 import { requireNoPrimary } from './node-state.js';
@@ -46,7 +46,8 @@ export const promote =
         ]);
         requirePosition(candidate, before.replayed, held, options.begun);
         const promoted =
-          lead?.(cluster, candidate, held.node, options, ctx) ?? askToLead(client, candidate, options, ctx);
+          lead?.(cluster, { id: candidate, client }, held.node, options, ctx) ??
+          askToLead(client, candidate, options, ctx);
         // The others follow after the promotion: one that sees a timeline which is taken back follows nobody else.
         pointed = repointOthers(client, promoted);
         await promoted;
@@ -121,7 +122,7 @@ const requestIsThere = `(pg_stat_file('${request}', true)).size IS NOT NULL`;
 async function removeRequest(
   deps: SwitchoverDependencies,
   cluster: ClusterSpec,
-  { id, client }: { readonly id: string; readonly client: ClientBase },
+  { id, client }: Candidate,
   ctx: EffectContext,
 ): Promise<void> {
   if (!(await finds(client, `SELECT WHERE ${requestIsThere}`))) return;

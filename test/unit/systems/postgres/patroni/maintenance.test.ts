@@ -2,7 +2,7 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { ClusterSpec, type EffectContext, type Host, RollgateError } from '../../../../../core/index.js';
 import type { PatroniClient } from '../../../../../systems/postgres/patroni/client.js';
 import { createMaintenance } from '../../../../../systems/postgres/patroni/maintenance.js';
-import { lead } from '../../../../../systems/postgres/patroni/switchover.js';
+import { lead, wakeWhenEnded } from '../../../../../systems/postgres/patroni/lead.js';
 
 const cluster = ClusterSpec.parse({
   ...{ name: 'demo', system: 'postgres', settings: { user: 'postgres', manager: 'patroni' } },
@@ -63,10 +63,39 @@ test('R-ROLL-7: it asks nobody to take over then', async () => {
     },
     maintenance: maintenanceWhere({ ends: true }),
   };
-  const promoted = lead(deps as never, cluster, 'p2', 'p1', { timeoutMs: 1000, pollMs: 10 }, ctx);
+  const promoted = lead(
+    deps as never,
+    cluster,
+    { id: 'p2' } as never,
+    'p1',
+    { timeoutMs: 1000, pollMs: 10 },
+    ctx,
+  );
   await expect(promoted).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
   expect(asked).not.toContain('/failover');
 });
+
+test.each([
+  [2, ['running', 'running', 'stopped', 'woken']],
+  [Infinity, ['running']],
+])(
+  'the Patroni of a fenced primary is not woken while its server has a process: for %d looks',
+  async (runs, last) => {
+    const seen: string[] = [];
+    const status = () => {
+      const kind = seen.length < runs ? 'running' : 'stopped';
+      seen.push(kind);
+      return Promise.resolve({ kind });
+    };
+    const deps = {
+      host: () => ({ status }),
+      launch: () => ({}),
+      maintenance: { wake: () => seen.push('woken') },
+    };
+    expect(await wakeWhenEnded(deps as never, cluster, 'p1', ctx)).toBe(last.includes('woken'));
+    expect(seen.slice(-last.length)).toEqual(last);
+  },
+);
 
 /** p1 hangs: `send` would be done when it wakes. */
 function hanging(): {
