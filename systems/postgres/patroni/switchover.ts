@@ -124,6 +124,8 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
     },
 
     async makeReady(cluster, primary, heir, ctx) {
+      // Sessions are kept for a moment only, and those of the last look may be gone when clients wait for the next one.
+      for (const { id } of cluster.nodes) void answersAs(deps, cluster, id, 'replica').catch(() => undefined);
       // The mode may have ended: the canary took too long, or a colleague has ended it.
       if (!(await isPaused(cluster))) await maintenance.begin(cluster, ctx);
       // The primary may have died since the canary: until the successor streams again, another may be ahead.
