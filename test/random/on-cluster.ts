@@ -1,6 +1,6 @@
 import { statfs } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
-import { Client } from 'pg';
+import { Client, Pool } from 'pg';
 import type { ClusterSpec } from '../../core/index.js';
 import { type Link, openLink } from '../../lab/network-cut.js';
 import {
@@ -63,11 +63,16 @@ async function runAmong(plan: RandomRun, around: Surroundings): Promise<string[]
       workers: 2,
       async during(context) {
         world = new World(context, plan, around.temporal, serversOf(context, around));
-        while (!(await world.isOver())) {
-          const primaries = await primariesOf(context);
-          if (primaries.length > 1) found.add(`${primaries.join(' and ')} take writes at the same time`);
-          await world.goOn();
-          await delay(100);
+        const watch = watchPrimaries(context);
+        try {
+          while (!(await world.isOver())) {
+            const primaries = await watch.now();
+            if (primaries.length > 1) found.add(`${primaries.join(' and ')} take writes at the same time`);
+            await world.goOn();
+            await delay(100);
+          }
+        } finally {
+          watch.end();
         }
       },
       async after(context) {
@@ -131,25 +136,31 @@ function swapped(cluster: ClusterSpec): ClusterSpec {
     : cluster;
 }
 
-async function primariesOf({ sample }: ScenarioContext): Promise<string[]> {
-  const asked = sample.cluster.nodes.map(async ({ id }) => {
-    const client = new Client({
-      ...sample.connection(id),
-      connectionTimeoutMillis: 500,
-      query_timeout: 1000,
-    });
-    client.on('error', () => undefined);
+/** Who takes writes, by sessions that are kept: ten log-ins a second on each node would cost more than the run. */
+function watchPrimaries({ sample }: ScenarioContext) {
+  const pools = sample.cluster.nodes.map(({ id }) => {
+    const pool = new Pool({ ...sample.connection(id), connectionTimeoutMillis: 500, query_timeout: 1000 });
+    pool.on('error', () => undefined);
+    return { id, pool };
+  });
+  const ask = async ({ id, pool }: (typeof pools)[number]): Promise<string[]> => {
     try {
-      await client.connect();
-      const { rows } = await client.query<{ it: boolean }>('SELECT NOT pg_is_in_recovery() AS it');
+      const { rows } = await pool.query<{ it: boolean }>('SELECT NOT pg_is_in_recovery() AS it');
       return rows[0]?.it === true ? [id] : [];
     } catch {
       return [];
-    } finally {
-      void client.end().catch(() => undefined);
     }
-  });
-  return (await Promise.all(asked)).flat();
+  };
+  return {
+    now: async () => (await Promise.all(pools.map(ask))).flat(),
+    // A node that is frozen answers no goodbye.
+    end: () => pools.forEach(({ pool }) => void pool.end()),
+  };
+}
+
+function primariesOf(context: ScenarioContext): Promise<string[]> {
+  const primaries = watchPrimaries(context);
+  return primaries.now().finally(primaries.end);
 }
 
 const serversOf = (context: ScenarioContext, around: Surroundings): Servers => ({

@@ -56,6 +56,8 @@ export class World {
   #refusals = 0;
   /** What was done to the hosts before the run. */
   #before: number | undefined;
+  /** Of the last `isOver`: each question costs a worker a task. */
+  #state: RunState | undefined;
 
   constructor(
     private readonly context: ScenarioContext<Sample>,
@@ -67,13 +69,14 @@ export class World {
   }
 
   async isOver(): Promise<boolean> {
-    const state = await this.#status();
+    const state = (this.#state = await this.#status());
     if (!state || !isOver(state)) return false;
     const isRefused = this.terminated && failedWith(state)?.code === 'PLAN_REFUSED';
     if (isRefused && ++this.#refusals <= mostRefusals) {
       await this.servers.bringUp?.();
       await delay(1000);
       await succeeds(() => this.context.startAgain());
+      this.#state = undefined;
       return false;
     }
     await Promise.all(this.#pending);
@@ -85,12 +88,13 @@ export class World {
     this.#before ??= all;
     const effects = all - this.#before;
     // What goes wrong before the plan would only have it refused.
-    const isPlanned = (await this.#status())?.plan?.kind === 'possible';
+    const isPlanned = this.#state?.plan?.kind === 'possible';
     while (isPlanned && (this.#left[0]?.before ?? Infinity) <= effects) {
       const mishap = this.#left.shift();
       if (mishap) await this.#happen(mishap);
+      this.#state = undefined;
     }
-    await this.#operate(await this.#status());
+    await this.#operate(this.#state);
   }
 
   async #status(): Promise<RunState | undefined> {
