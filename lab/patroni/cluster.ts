@@ -92,7 +92,9 @@ export async function createPatroniCluster({
         ids.map((id) =>
           onMachine(
             machineOf(id),
-            `systemctl disable -q --now ${unit}; ${major === 17 ? `rm -rf ${dataDir} ${dataDir}.*` : removeMajor(major)}`,
+            // A machine that has lost its power keeps the files of its errand, which the next sample would be blamed for.
+            `rm -f /var/lib/postgresql/.rollgate-*/patroni-*
+             systemctl disable -q --now ${unit}; ${major === 17 ? `rm -rf ${dataDir} ${dataDir}.*` : removeMajor(major)}`,
           ),
         ),
       );
