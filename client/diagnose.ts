@@ -85,6 +85,8 @@ async function checkSearchAttributes(session: Session): Promise<Omit<Check, 'nam
   };
 }
 
+const secondsSince = (at: string): number => Math.max(0, Math.round((Date.now() - Date.parse(at)) / 1000));
+
 async function checkWorkers(session: Session): Promise<Omit<Check, 'name'>> {
   const seen = await workersOf(session);
   const remedy = `Start one: rollgate worker --task-queue ${session.taskQueue}`;
@@ -96,7 +98,7 @@ async function checkWorkers(session: Session): Promise<Omit<Check, 'name'>> {
     }
     return {
       ok: true,
-      observed: `${alive.length} on task queue ${session.taskQueue}: ${alive.map((w) => w.identity).join(', ')}`,
+      observed: `${alive.length} on task queue ${session.taskQueue}: ${alive.map((w) => `${w.identity} (seen ${secondsSince(w.lastSeen)} s ago)`).join(', ')}`,
     };
   }
   const last = seen

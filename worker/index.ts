@@ -188,6 +188,8 @@ function installRuntime(logger: Logger, bindAddress: string | undefined): void {
   try {
     Runtime.install({
       logger: new DefaultLogger('WARN', ({ level, message, meta }) => {
+        // As it is meant to be on the queue for standing by.
+        if (message.startsWith('No workflows registered')) return;
         logger[level === 'ERROR' ? 'error' : 'warn']({ ...meta }, message);
       }),
       // Its native part would write to stdout.

@@ -16,7 +16,10 @@ const most = 3;
 
 /** On the queue that all share, every task may go to the worker that dies. */
 export const standByQueue = (taskQueue: string, identity: string): string =>
-  `${taskQueue}-stand-by-${identity.split(' ', 1).join()}`;
+  `${taskQueue}-stand-by-${nameOf(identity)}`;
+
+/** Without its release. */
+const nameOf = (identity: string | null | undefined): string => identity?.split(' ', 1)[0] ?? '';
 
 /** The queues of the workers that have asked for work last. */
 export async function standBysOf(
@@ -54,6 +57,7 @@ export function aheadOf(own: number, pending: readonly Pending[], worker: string
     (a) => a.activityType?.name === 'standBy' && a.lastWorkerIdentity !== mover.lastWorkerIdentity,
   );
   return {
+    workers: { silent: nameOf(mover.lastWorkerIdentity), by: nameOf(worker) },
     heardAt: Math.max(
       ...[mover, ...others].flatMap((a) => [msOf(a.lastStartedTime), msOf(a.lastHeartbeatTime)]),
     ),

@@ -5,6 +5,7 @@ import {
   type SettledPrimary,
   type Settling,
   type StandByActivities,
+  type StoodIn,
 } from '../../core/index.js';
 import { type ActivityDependencies, effect, sleep, withToken } from '../effect.js';
 import { settlePrimary } from '../settle-primary.js';
@@ -12,6 +13,7 @@ import { nothingDone, reportOf } from './steps.js';
 
 /** The first attempt to move the primary, as Temporal knows it; times are ms by its clock. */
 interface UnderWay {
+  readonly workers: Pick<StoodIn, 'silent' | 'by'>;
   /** The last sign of life of it, or of another one who stands by and comes first. */
   readonly heardAt: number;
   /** Above the token of that attempt and of those who come first, and below that of the next attempt. */
@@ -35,9 +37,12 @@ const againMs = 100;
 
 export const createStandBy = (deps: Dependencies, ahead: LookAhead): StandByActivities => ({
   standBy: (input) =>
-    effect(input.runId, deps.secrets, (ctx) =>
-      standBy(deps, input, ahead, ctx, Context.current().info.startToCloseTimeoutMs),
-    ),
+    effect(input.runId, deps.secrets, async (ctx) => {
+      const { info, log } = Context.current();
+      const done = await standBy(deps, input, ahead, ctx, info.startToCloseTimeoutMs);
+      if (done) log.warn('went on with the switchover of a worker that fell silent', { ...done });
+      return done;
+    }),
 });
 
 /**
@@ -51,7 +56,7 @@ export async function standBy(
   ahead: LookAhead,
   ctx: EffectContext,
   attemptMs: number,
-): Promise<SettledPrimary | undefined> {
+): Promise<StoodIn | undefined> {
   const began = performance.now();
   const silence = (seen: UnderWay | 'queued'): number =>
     seen === 'queued' ? 0 : Date.now() - (ctx.clockAheadMs ?? 0) - seen.heardAt;
@@ -62,7 +67,8 @@ export async function standBy(
     if (seen === 'over') return undefined;
     if (seen !== 'queued' && isDue && silence(seen) >= silentMs) {
       const spentMs = performance.now() - began;
-      return takeOver(deps, input, ahead, { ...ctx, spentMs, token: seen.token }, attemptMs);
+      const done = await takeOver(deps, input, ahead, { ...ctx, spentMs, token: seen.token }, attemptMs);
+      return { ...done, ...seen.workers };
     }
     const isLate = silence(seen) >= lateMs;
     isDue = isLate && (await isBegun(deps, input, ctx));

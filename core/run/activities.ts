@@ -115,13 +115,19 @@ export interface SettledPrimary {
   readonly did: readonly Done[];
 }
 
+/** What a worker has done in place of one that fell silent; both are named `pid@host`. */
+export interface StoodIn extends SettledPrimary {
+  readonly silent: string;
+  readonly by: string;
+}
+
 /** Each worker serves these on a task queue of its own. */
 export interface StandByActivities {
   /**
    * Wait beside the `settlePrimary` that was called just before, and finish its switchover if its worker falls silent.
    * @returns what was done in its place; `undefined`: nothing
    */
-  standBy(input: Settling): Promise<SettledPrimary | undefined>;
+  standBy(input: Settling): Promise<StoodIn | undefined>;
 }
 
 /** `unwatched`: neither the system nor its router says who waits. */

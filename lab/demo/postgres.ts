@@ -36,6 +36,8 @@ export async function playPostgres(stage: DemoStage, { fail }: { fail: boolean }
   });
   const plan = await stage.show(() => client.plan(cluster, upgrade));
   say('Run: eight writers write throughout');
+  if (!fail)
+    console.log('  The only worker is killed also while nobody can write: that gap lasts until it is back.');
   const handle = await client.start({ cluster, upgrade, expectPlan: plan.hash });
   return stage.follow(handle, {
     expected: fail ? 'rolled-back' : 'completed',

@@ -17,7 +17,10 @@ describe('R-SAGA-1: the worker is killed while nobody takes writes', () => {
     const { state, fired } = await runScenario({ faults: [kill], workers: 2, upgrade: { soak: '0ms' } });
     expect(fired).toHaveLength(1);
     expect(state.timeline.map((e) => e.text)).toEqual(
-      expect.arrayContaining([expect.stringContaining('fell silent'), 'pg-2 promoted, epoch 2']),
+      expect.arrayContaining([
+        expect.stringMatching(/^the worker \d+@\S+ fell silent .* \d+@\S+ has gone on; it promoted at 2/),
+        'pg-2 promoted, epoch 2',
+      ]),
     );
     const [switchover] = state.switchovers;
     expect(switchover).toMatchObject({ result: 'done', to: 'pg-2', epochAfter: 2 });

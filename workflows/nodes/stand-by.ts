@@ -1,5 +1,11 @@
 import { isCancellation, patched, proxyActivities } from '@temporalio/workflow';
-import type { Activities, SettledPrimary, Settling, StandByActivities } from '../../core/run/activities.js';
+import type {
+  Activities,
+  SettledPrimary,
+  Settling,
+  StandByActivities,
+  StoodIn,
+} from '../../core/run/activities.js';
 import { beside } from '../engine/beside.js';
 import { failureOf } from '../engine/failure.js';
 import { addEvent } from '../engine/record.js';
@@ -37,12 +43,7 @@ export async function withStandBy(
     const done = await standBy.executeWithOptions({ summary, taskQueue }, [input]);
     if (!done || (done.did.length === 0 && done.waiting === undefined)) return;
     inPlace.push(done);
-    const but = done.waiting === undefined ? '' : `, not to the end: ${done.waiting}`;
-    addEvent(
-      run,
-      'switchover',
-      `the worker that moved the primary fell silent; another one has gone on${but}`,
-    );
+    addEvent(run, 'switchover', told(done));
   };
   // First: those who stand by know it as the one before them.
   const moving = move();
@@ -55,3 +56,11 @@ export async function withStandBy(
   const { promotedAt } = all.findLast((s) => s.promotedAt !== undefined) ?? last;
   return { ...last, fenced, promotedAt, did: all.flatMap((s) => s.did) };
 }
+
+/** A line of the timeline has the time at which the run has learned of it, so that of the promotion is said. */
+const told = ({ silent, by, promotedAt, waiting }: StoodIn): string =>
+  [
+    `the worker ${silent} fell silent while it moved the primary, and ${by} has gone on`,
+    ...(promotedAt === undefined ? [] : [`it promoted at ${promotedAt}`]),
+    ...(waiting === undefined ? [] : [`it did not get to the end: ${waiting}`]),
+  ].join('; ');

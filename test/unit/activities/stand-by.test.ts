@@ -6,7 +6,7 @@ import { Model } from '../../fakes/model.js';
 import { modelSystem } from '../../fakes/model-system.js';
 
 const ctx: EffectContext = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };
-const silent = { heardAt: 0, token: 42 };
+const silent = { heardAt: 0, token: 42, workers: { silent: '1@a', by: '2@b' } };
 
 /** A model whose primary `a` is to move, and somebody who stands by. */
 function stage(differs: (own: FencedSwitchover) => Partial<FencedSwitchover> = () => ({})) {
@@ -53,7 +53,7 @@ describe.concurrent('R-SAGA-1: a worker that stands by', () => {
     expect(model.effects).toEqual(['fence a', 'promote b', 'rejoin a b']);
     expect([tokens, released]).toEqual([[42], ['b']]);
     expect(done?.did[0]).toEqual({ node: 'b', text: 'promoted, epoch 2' });
-    expect(Object.keys(done ?? {})).toEqual(['did', 'fenced', 'promotedAt']);
+    expect(Object.keys(done ?? {})).toEqual(['did', 'fenced', 'promotedAt', 'silent', 'by']);
   });
 
   it.each<[string, (nth: number) => Ahead]>([

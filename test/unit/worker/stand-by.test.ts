@@ -18,8 +18,12 @@ describe('R-SAGA-1: whom a worker stands by', () => {
   ];
 
   it('the first listens to the attempt alone, the second to the first as well, and has a higher token', () => {
-    expect(aheadOf(10, line, 'me')).toEqual({ heardAt: 10_600, token: 10_051 });
-    expect(aheadOf(11, line, 'me')).toEqual({ heardAt: 11_100, token: 10_052 });
+    expect(aheadOf(10, line, 'me')).toEqual({
+      heardAt: 10_600,
+      token: 10_051,
+      workers: { silent: 'other', by: 'me' },
+    });
+    expect(aheadOf(11, line, 'me')).toMatchObject({ heardAt: 11_100, token: 10_052 });
   });
 
   it('one that stands by in the process of the attempt does not count', () => {
