@@ -16,8 +16,8 @@ import { median, pauses } from './figures.js';
 import { completed, unwatched, withTemporal } from './stage.js';
 
 const rounds = Number(process.env['ROLLGATE_BENCH_ROUNDS'] ?? 3);
-/** Only the ways whose name has this in it. */
-const only = process.env['ROLLGATE_BENCH_ONLY'] ?? '';
+/** Only the ways whose name matches. */
+const only = new RegExp(process.env['ROLLGATE_BENCH_ONLY'] ?? '');
 /** A file for the figures as a picture. */
 const picture = process.env['ROLLGATE_BENCH_PICTURE'];
 
@@ -57,7 +57,7 @@ async function compare(): Promise<void> {
     console.error(`${accounts.length}, ${name}: ${describeAccount(account)}`);
   };
   const chosen = (ways: Readonly<Record<string, Way>>) =>
-    Object.entries(ways).filter(([name]) => name.includes(only));
+    Object.entries(ways).filter(([name]) => only.test(name));
   if (chosen(switchovers).length > 0) {
     await withCluster(async (sample) => {
       for (let round = 1; round <= rounds; round++) {
