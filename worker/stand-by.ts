@@ -41,9 +41,12 @@ export const lookAhead =
   (connection: Connection, namespace: string): LookAhead =>
   async () => {
     const { activityId, workflowExecution: execution } = Context.current().info;
-    const { pendingActivities } = await connection.withDeadline(Date.now() + answerMs, () =>
-      connection.workflowService.describeWorkflowExecution({ namespace, execution }),
+    const { pendingActivities, workflowExecutionInfo } = await connection.withDeadline(
+      Date.now() + answerMs,
+      () => connection.workflowService.describeWorkflowExecution({ namespace, execution }),
     );
+    // A run that was terminated goes on listing its activities.
+    if (workflowExecutionInfo?.closeTime) return 'over';
     return aheadOf(Number(activityId), pendingActivities, workerIdentity());
   };
 
