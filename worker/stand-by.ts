@@ -1,15 +1,14 @@
 import { Context } from '@temporalio/activity';
 import type { Connection } from '@temporalio/client';
+import proto from '@temporalio/proto';
 import type { Ahead, LookAhead } from '../activities/switchover/stand-by.js';
 import { workerIdentity } from './version.js';
 
-type Description = Awaited<ReturnType<Connection['workflowService']['describeWorkflowExecution']>>;
-type Pending = NonNullable<Description['pendingActivities']>[number];
+type Pending = proto.temporal.api.workflow.v1.IPendingActivityInfo;
 
-/** `PENDING_ACTIVITY_STATE_SCHEDULED` and `…_STARTED` in Temporal's `api/enums/v1/workflow.proto`. */
-const [scheduled, started] = [1, 2];
-/** `TASK_QUEUE_TYPE_ACTIVITY` */
-const ofActivities = 2;
+const { TaskQueueType, PendingActivityState } = proto.temporal.api.enums.v1;
+const { PENDING_ACTIVITY_STATE_SCHEDULED: scheduled, PENDING_ACTIVITY_STATE_STARTED: started } =
+  PendingActivityState;
 const answerMs = 2000;
 /** One of them may move the primary itself, and one may be gone: Temporal lists a worker for five minutes more. */
 const most = 3;
@@ -29,7 +28,9 @@ export async function standBysOf(
 ): Promise<string[]> {
   const { pollers } = await connection.withDeadline(Date.now() + answerMs, () =>
     connection.workflowService.describeTaskQueue({
-      ...{ namespace, taskQueue: { name: taskQueue }, taskQueueType: ofActivities },
+      namespace,
+      taskQueue: { name: taskQueue },
+      taskQueueType: TaskQueueType.TASK_QUEUE_TYPE_ACTIVITY,
     }),
   );
   const latest = pollers.toSorted((a, b) => msOf(b.lastAccessTime) - msOf(a.lastAccessTime)).slice(0, most);

@@ -1,11 +1,19 @@
+import proto from '@temporalio/proto';
 import { describe, expect, it } from 'vitest';
 import { aheadOf } from '../../../worker/stand-by.js';
 
 type Pending = Parameters<typeof aheadOf>[1][number];
 
+const is = proto.temporal.api.enums.v1.PendingActivityState;
 const at = (ms: number) => ({ seconds: Math.floor(ms / 1000), nanos: (ms % 1000) * 1e6 }) as never;
 const pending = (id: number, name: string, heardMs: number, more: Pending = {}): Pending => ({
-  ...{ activityId: String(id), activityType: { name }, state: 2, attempt: 1, lastWorkerIdentity: 'other' },
+  ...{
+    activityId: String(id),
+    activityType: { name },
+    state: is.PENDING_ACTIVITY_STATE_STARTED,
+    attempt: 1,
+    lastWorkerIdentity: 'other',
+  },
   ...{ lastStartedTime: at(10_050), lastHeartbeatTime: at(heardMs), ...more },
 });
 const watch = pending(3, 'watchWriters', 99_000);
@@ -37,9 +45,14 @@ describe('R-SAGA-1: whom a worker stands by', () => {
   });
 
   it.each<[string, number, Pending, string]>([
-    ['an attempt that waits for a worker', 9, { state: 1, attempt: 2 }, 'queued'],
+    [
+      'an attempt that waits for a worker',
+      9,
+      { state: is.PENDING_ACTIVITY_STATE_SCHEDULED, attempt: 2 },
+      'queued',
+    ],
     ['a later attempt', 9, { attempt: 2 }, 'over'],
-    ['an attempt that is to be cancelled', 9, { state: 3 }, 'over'],
+    ['an attempt that is to be cancelled', 9, { state: is.PENDING_ACTIVITY_STATE_CANCEL_REQUESTED }, 'over'],
     ['an attempt of its own process', 9, { lastWorkerIdentity: 'me' }, 'over'],
     ['a later call', 12, {}, 'over'],
   ])('not %s', (_, id, differs, seen) => {
