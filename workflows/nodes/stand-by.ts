@@ -1,4 +1,4 @@
-import { isCancellation, patched, proxyActivities } from '@temporalio/workflow';
+import { ActivityCancellationType, isCancellation, patched, proxyActivities } from '@temporalio/workflow';
 import type {
   Activities,
   SettledPrimary,
@@ -12,7 +12,10 @@ import { addEvent } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
 
 /** A switchover does not depend on either of them, so neither is tried again. */
-const once = { cancellationType: 'TRY_CANCEL', retry: { maximumAttempts: 1 } } as const;
+const once = {
+  cancellationType: ActivityCancellationType.TRY_CANCEL,
+  retry: { maximumAttempts: 1 },
+} as const;
 const { findStandBys } = proxyActivities<Activities>({ ...once, startToCloseTimeout: '3s' });
 const { standBy } = proxyActivities<StandByActivities>({
   ...{ ...once, startToCloseTimeout: '5m', heartbeatTimeout: '5m' },
