@@ -8,16 +8,17 @@ import { benchNodes } from './nodes.js';
 import { benchPatroni, rollUnderPatroni } from './patroni.js';
 import { benchPlan } from './plan.js';
 import { benchTrace } from './trace/trace.js';
-import { benchUpgrade, localRoll } from './upgrade.js';
+import { benchKilled, benchUpgrade, localRoll } from './upgrade.js';
 
 /**
- * `npm run bench` measures a switchover and a roll of PostgreSQL against a plain script; `npm run bench -- migration` a
+ * `npm run bench` measures a switchover and a roll of PostgreSQL against a plain script, and `-- killed` a switchover whose worker dies; `npm run bench -- migration` a
  * storage migration against plain COPY, plain scans and data-diff, and `-- commits` its commits alone; `-- major` its start from a standby against its copy of rows;
  * `-- plan` a plan against that of an earlier release; `-- nodes` 30 nodes against 3; `-- machines` a switchover over ssh and systemd; `-- patroni` what an application notices of a switchover and an upgrade
  * under Patroni, behind HAProxy and PgBouncer; `-- trace`, `-- trace machines` and `-- trace patroni` where the time of one switchover goes.
  */
 const benches: Readonly<Record<string, (signal: AbortSignal) => Promise<void>>> = {
   upgrade: benchUpgrade,
+  killed: benchKilled,
   migration: benchMigration,
   commits: benchCommits,
   major: benchStarts,

@@ -26,13 +26,13 @@ const intervalMs = 20;
 const writers = { writers: 8, interval: `${intervalMs}ms` };
 
 const kill = { activity: 'settlePrimary', at: 'during', step: 'promote', nth: 1, node: 'pg-1' } as const;
+const killed = async (workers: number): Promise<number> =>
+  figuresOf(await localRoll({ faults: [kill], workers })).gapMs;
 
 export async function benchUpgrade(): Promise<void> {
   const none = (): number[] => [];
   const gaps = { script: none(), ours: none(), one: none(), two: none() };
   const rolls = { script: none(), ours: none() };
-  const killed = async (workers: number): Promise<number> =>
-    figuresOf(await localRoll({ faults: [kill], workers })).gapMs;
   for (let round = 1; round <= rounds; round++) {
     gaps.script.push((await measured((sample) => plainSwitchover(sample, 'pg-1', 'pg-2'))).gapMs);
     rolls.script.push((await measured((sample) => plainRoll(sample, '17.10'))).tookMs);
@@ -52,6 +52,15 @@ write gap of a switchover        ${beside(gaps)}
   the only worker is killed      ${pauses(gaps.one)}
   one of two workers is killed   ${pauses(gaps.two)}
 whole roll                       ${beside(rolls)}`);
+}
+
+/** One of those figures alone. */
+export async function benchKilled(): Promise<void> {
+  const gaps: number[] = [];
+  await withTemporal(async () => {
+    for (let round = 1; round <= rounds; round++) gaps.push(await killed(2));
+  });
+  console.log(`write gap when one of two workers is killed   ${pauses(gaps)}`);
 }
 
 export const localRoll = (how: Pick<Scenario, 'faults' | 'workers' | 'env'> = unwatched): Promise<RunState> =>

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { EffectContext } from '../../../../core/index.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
@@ -24,7 +24,11 @@ beforeEach(() => {
      shift 2; echo "$*" | sed 's/ quickack 0//' >"$desk/route"`,
   );
 });
-afterEach(() => desk.remove());
+afterEach(async () => {
+  // An errand writes there until it has ended.
+  await until('no errand is left', () => Promise.resolve(readdirSync(`${desk.directory}/home`).length === 0));
+  desk.remove();
+});
 
 const quicken = (program = running) =>
   createInstalledHost().quicken?.(
