@@ -188,7 +188,7 @@ function installRuntime(logger: Logger, bindAddress: string | undefined): void {
   try {
     Runtime.install({
       logger: new DefaultLogger('WARN', ({ level, message, meta }) => {
-        // As it is meant to be on the queue for standing by.
+        // The stand-by queue has activities only, on purpose.
         if (message.startsWith('No workflows registered')) return;
         logger[level === 'ERROR' ? 'error' : 'warn']({ ...meta }, message);
       }),

@@ -48,7 +48,7 @@ export async function withStandBy(
     inPlace.push(done);
     addEvent(run, 'switchover', told(done));
   };
-  // First: those who stand by know it as the one before them.
+  // Scheduled first: a stand-by finds it by its lower activity id.
   const moving = move();
   const last = await beside(
     () => Promise.all(queues.map((queue) => one(queue).catch(without))),
@@ -60,7 +60,7 @@ export async function withStandBy(
   return { ...last, fenced, promotedAt, did: all.flatMap((s) => s.did) };
 }
 
-/** A line of the timeline has the time at which the run has learned of it, so that of the promotion is said. */
+/** The timeline stamps a line when the run learns of it, seconds after the promotion, so the text has that time. */
 const told = ({ silent, by, promotedAt, waiting }: StoodIn): string =>
   [
     `the worker ${silent} fell silent while it moved the primary, and ${by} has gone on`,

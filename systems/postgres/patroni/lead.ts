@@ -83,7 +83,7 @@ export async function lead(
       'Look at the logs of Patroni. The run observes again and goes on from there.',
     );
   const meanwhile = (): void => void maintenance.keep(cluster, ctx).catch(() => undefined);
-  // The fence has seen to the first time.
+  // The fence has woken the old Patroni once already.
   let wokenAt = performance.now();
   const lock: { holder?: NodeId | undefined } = { holder: old };
   const isFree = async (): Promise<boolean> => {
