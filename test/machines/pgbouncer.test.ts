@@ -131,6 +131,26 @@ describe('the entries of PgBouncer, wherever they stand', () => {
     await expectUntroubled(clients);
   });
 
+  it('R-ROUTE-2: with TLS to its servers the connections that are made after a release stay', async () => {
+    const set = (change: string): Promise<string> =>
+      onMachine(
+        routerMachine,
+        `sed -i '${change}' /etc/pgbouncer/pgbouncer-[12].ini; systemctl reload pgbouncer@1 pgbouncer@2`,
+      );
+    await set('$ a server_tls_sslmode = prefer');
+    const router = routerOf(['app']);
+    const client = new Client({ ...pooler, database: 'app' });
+    await client.connect();
+    await router.hold?.(cluster, nodeSpec(cluster, 'n1'), ctx);
+    const first = client.query('SELECT pg_backend_pid()');
+    await router.release?.(cluster, nodeSpec(cluster, 'n1'), ctx);
+    expect((await client.query('SELECT pg_backend_pid()')).rows).toEqual((await first).rows);
+    await client.end();
+    const settings = "psql -XAt -h /run/pgbouncer-1 -p 6432 -U postgres pgbouncer -c 'SHOW CONFIG'";
+    expect(await onMachine(routerMachine, settings)).toContain('server_login_retry|1|');
+    await set('/^server_tls_sslmode/d');
+  });
+
   it('R-ROUTE-2: where it is changed while clients wait, the reason comes at once, and they go on when it is right', async () => {
     const router = routerOf(['app']);
     const clients = await sendClients({ ...few, readers: 0 });

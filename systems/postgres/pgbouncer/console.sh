@@ -15,7 +15,7 @@ has() { case " $1 " in *" $2 "*) ;; *) return 1 ;; esac; }
 console() { at=$1; shift; "$psql" -XAq -P footer=off -F '|' "host=$at port=$port user=$admin dbname=pgbouncer connect_timeout=2" "$@"; }
 # Whoever connects names a database as he likes, before he has logged in: no name may look like another line, or another word.
 say() {
-  console "$@" -0 -c 'SHOW DATABASES' -c 'SHOW POOLS' -c 'SHOW CONFIG' 2>/dev/null | tr '\n\000' '\001\n' | awk -F '|' '
+  console "$@" -0 -c 'SHOW DATABASES' -c 'SHOW POOLS' -c 'SHOW CONFIG' 2>/dev/null | tr '\n\000' '\001\n' | awk -F '|' -v socket="$1" '
     $1 == "key" && $2 == "value" { kind = "setting"; next }
     $1 == "database" && $3 == "cl_active" { kind = "pool" }
     $1 == "name" && $3 == "port" { kind = "entry" }
@@ -29,20 +29,37 @@ say() {
     }
     { host = $at["host"]; mode = $at["pool_mode"] }
     { print "entry", name, (host ~ /:/ ? "[" host "]" : host) ":" $at["port"], $at["paused"], mode == "" ? "-" : mode }
-    END { if (kind == "setting") print "process", set["pidfile"] == "" ? "/" : set["pidfile"], set["conffile"] }
+    END {
+      if (kind != "setting") exit
+      print "process", socket, set["server_login_retry"] + 0, set["pidfile"] == "" ? "/" : set["pidfile"], set["conffile"]
+    }
   '
 }
+# The name by which a process is asked where its fallback entry `*` leads. An entry of that kind is made for a name when it is first
+# used, and is shown only while somebody uses it: https://www.pgbouncer.org/config.html#autodb_idle_timeout
+any=rollgate_any
+# RECONNECT shows such an entry for a moment, and fails the login of whoever comes just then. So it is told only for `$any`, and for
+# the others while they are `$holding`, which does no worse. Else they lead where `$any` does, and nobody waits there.
+holding=
+lacks() { case $said in *"entry $1 "*) return 1 ;; esac; }
 look() {
   shown=$(for s in $sockets; do {
     said=$(say "$s" "$@")
-    # Nobody has a connection by an entry that is not shown: to make them anew shows it, for a moment, and does nothing else.
     for _ in 1 2 3 4; do
-      set --; for d in $names; do case $said in *"entry $d "*) ;; *) set -- "$@" -c "RECONNECT \"$d\"" ;; esac; done
+      set --
+      for d in $names; do
+        lacks "$d" || continue
+        [ -n "$holding" ] || d=$any
+        ! lacks "$d" || has "$*" "\"$d\"" || set -- "$@" -c "RECONNECT \"$d\""
+      done
       [ -n "$said" ] && [ $# != 0 ] || break
       said=$({ echo "$said"; say "$s" "$@"; } |
         awk '{ last[$1 == "process" ? $1 : $1 " " $2 ($1 == "pool" ? " " $3 : "")] = $0 } END { for (l in last) print last[l] }')
     done
     flock 6; echo "$said"
+    for d in $names; do
+      [ "$d" = '*' ] || ! lacks "$d" || echo "$said" | awk -v any=$any -v d="$d" '$1 == "entry" && $2 == any { print $1, d, $3, 0, $5 }'
+    done
   } 6</bin/sh & done; wait)
   table=$(echo "$shown" | awk -v names=" $names " '$1 == "entry" && index(names, " " $2 " ") { print $2, $3, $4, $5 }')
   [ "$(echo "$shown" | grep -c '^process ')" -eq "$(echo "$sockets" | wc -w)" ]
@@ -50,16 +67,13 @@ look() {
 # Where each process begins to read; a directory that is not told is that of a service.
 places() {
   for f in $files; do printf 'named\t/\t%s\n' "$f"; done
-  echo "$shown" | while read -r kind pid file; do
+  echo "$shown" | while read -r kind _ _ pid file; do
     [ "$kind" = process ] || continue
     from=$(readlink "/proc/$(cat "$pid" 2>/dev/null)/cwd" 2>/dev/null) || from=/
     case $file in /*) ;; *) file=$from/$file ;; esac
     ! [ -r "$file" ] || printf 'process\t%s\t%s\n' "$from" "$file"
   done
 }
-# The name by which a process is asked where its fallback entry `*` leads. An entry of that kind is made for a name when it is first
-# used, and is shown only while somebody uses it: https://www.pgbouncer.org/config.html#autodb_idle_timeout
-any=rollgate_any
 names=$writes own='' shared=''
 ask_all() {
   look "$@" || return 1
@@ -71,7 +85,7 @@ ask_all() {
   [ -n "$shared" ] || return 0
   before=$names names=; has "$writes" '*' && names=$any
   for d in $writes $(echo "$shown" | awk '$1 != "process" { print $2 }' | sort -u); do
-    case $d in '*' | *'?'*) continue ;; esac
+    case $d in '*' | *'?'* | "$any") continue ;; esac
     has "$names" "$d" || { has "$own" "$d" && ! has "$writes" "$d"; } || names="$names $d"
   done
   [ "$names" = "$before" ] || look
@@ -92,10 +106,19 @@ paused() { echo "$table" | awk '$3 != 0 { print $1 }'; }
 # `server_login_retry` after the pause, 15 s by default. So that is 0 when they are let go.
 # Whoever waits beside a node that is not `$primary` any more is sent away: he finds the new one when he connects again.
 let_go() {
+  holding='' usual=$(echo "$shown" | grep '^process ')
   set -- -c 'SET server_login_retry = 0'
   [ -z "$here" ] || [ "${primary:-$here}" = "$here" ] || for d in $(paused | sort -u); do set -- "$@" -c "KILL \"$d\""; done
   for d in $names; do set -- "$@" -c "RESUME \"$d\""; done
   tell "$@"; [ -z "$(paused)" ]
 }
-# The file's own value again, once connections are there.
-let_alone() { sleep 0.3; tell -c RELOAD; }
+# Its own value again, once connections are there. Only where that is lost is it taken from the file: before 1.24 a RELOAD ends every
+# connection if TLS to servers is not disabled (`sbuf_tls_setup` in `src/sbuf.c`), also those that are logging in.
+let_alone() {
+  sleep 0.3
+  for s in $sockets; do
+    seconds=$(echo "$usual" | awk -v s="$s" '$2 == s { print $3 }')
+    if [ "${seconds:-0}" = 0 ]; then set -- RELOAD; else set -- "SET server_login_retry = $seconds"; fi
+    console "$s" -c "$1" >/dev/null || silent="$silent $s"
+  done
+}

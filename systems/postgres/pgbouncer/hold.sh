@@ -27,7 +27,7 @@ for s in $sockets; do
   set --; for d in $names; do if has "$busy" "$d"; then pause "$s" -c "PAUSE \"$d\""; else set -- "$@" -c "PAUSE \"$d\""; fi; done
   [ $# = 0 ] || pause "$s" "$@"
 done
-failed=0
+failed=0 holding=1
 if [ -n "$lasting" ]; then
   end=$(awk -v from="$(now)" -v within="$within" 'BEGIN { printf "%d", from + within * 1000 }')
   while sleep 0.02; tell; [ "$(paused | wc -l)" -lt "$(echo "$table" | wc -l)" ] || in_pools transaction; do

@@ -1,7 +1,9 @@
-# Let clients go. `$1`: the address of the primary; `$2`: how often the way there is tried, with 0.1 s between. It says whom it has
-# let go.
+# Let clients go. `$1`: the address of the primary; `$2`: how often the way there is tried, with 0.1 s between; `$3`: the errand
+# that is set while they are held. It says whom it has let go.
 . ./sending.sh
+. ../../../machines/errands.sh
 primary=$1 tries=$2
+! waits "$3" || holding=1
 all_told() { [ -z "$ended$silent" ] || { echo "no console answers at$ended$silent" >&2; exit 1; }; }
 tell; [ -n "$(paused)$(astray)" ] || { all_told; exit 0; }
 while wrong=$(way); [ -n "$wrong" ]; do

@@ -114,7 +114,7 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsOn: (at: Rea
     async release(cluster, primary, ctx) {
       const resumed = must(
         name,
-        await beside(scripts.release, cluster, [addressOf(primary), String(tries)], ctx),
+        await beside(scripts.release, cluster, [addressOf(primary), String(tries), errand(cluster)], ctx),
       );
       // Also where nobody was held, beside another node: `prolong` has set it there, too.
       if (resumed === '' && settings.beside === undefined) return;

@@ -39,7 +39,9 @@ ask() {
     'RESUME "no entry of rollgate"') echo 'ERROR:  no such database: no entry of rollgate' >&2 ;;
     KILL*) touch "$at/paused.$name" ;;
     RESUME*) rm -f "$at/paused.$name" ;;
+    'SET server_login_retry'*) sed -i "s/^server_login_retry|.*/server_login_retry|${1##* }/" "$at/config" ;;
     PAUSE*) [ ! -e "$at/on-pause" ] || . "$at/on-pause"; touch "$at/paused.$name"
+      grep -q "^$name|" "$at/loaded" || echo "$name" >>"$at/auto"
       while [ -e "$at/busy.$name" ] || ls "$at"/session.* >/dev/null 2>&1; do sleep 0.05; done ;;
     'SET server_lifetime = 0.3') [ -e "$at/busy.servers" ] || : >"$at/servers" ;;
   esac

@@ -35,7 +35,8 @@ function serve(name: string, entries: string): void {
   desk.write(`${name}/conf.ini`, `[databases]\n${entries}\n[pgbouncer]\n`);
   desk.write(`${name}/pid`, String(process.pid));
   const config = { conffile: desk.directory + `/${name}/conf.ini`, pidfile: desk.directory + `/${name}/pid` };
-  const all = { ...config, server_lifetime: 3600, server_idle_timeout: 600, pool_mode: 'transaction' };
+  const times = { server_lifetime: 3600, server_idle_timeout: 600, server_login_retry: 15 };
+  const all = { ...config, ...times, pool_mode: 'transaction' };
   desk.write(
     `${name}/config`,
     Object.entries(all)
@@ -148,6 +149,33 @@ test('R-ROUTE-2: everybody whom the fallback entry serves is held with those of 
   primaryIs('db-2');
   await release?.(cluster, next, ctx);
   expect(entriesOf('p2')).toContain('* = host=db-2 port=5432\nown = host=db-9 port=5432\n');
+});
+
+const told = (command: string): string[] => desk.calls('psql').filter((call) => call.includes(command));
+
+test('R-ROUTE-2: a look ends no login at an entry that nobody used a moment ago, and none stays paused unseen', async () => {
+  for (const process of ['p1', 'p2']) serve(process, '* = host=db-1 port=5432');
+  const { hold, waiting, release, obstacles } = router({ writes: ['app'] });
+  expect((await obstacles?.(cluster, ctx))?.map(({ code }) => code)).toEqual([]);
+  await waiting?.(cluster, ctx);
+  await release?.(cluster, old, ctx);
+  await hold?.(cluster, old, ctx);
+  expect(told('RECONNECT "app"')).toEqual([]);
+  // It has had no client for a while.
+  for (const process of ['p1', 'p2']) desk.write(`${process}/auto`, '');
+  await release?.(cluster, old, ctx);
+  for (const process of ['p1', 'p2'])
+    expect(readdirSync(join(desk.directory, process))).not.toContain('paused.app');
+});
+
+test('R-ROUTE-2: after a release the wait between logins is as before, by a RELOAD only where it was lost', async () => {
+  desk.write('p2/config', desk.read('p2/config').replace('retry|15', 'retry|0'));
+  const { hold, release } = router();
+  await hold?.(cluster, old, ctx);
+  await release?.(cluster, old, ctx);
+  expect(told('SET server_login_retry = 0 -c RESUME')).toHaveLength(2);
+  expect(desk.read('p1/config')).toContain('server_login_retry|15\n');
+  expect(told('RELOAD')).toEqual([expect.stringContaining('/p2 ')]);
 });
 
 test('R-ROUTE-2: a process that has ended does not keep the others from letting their clients go', async () => {
