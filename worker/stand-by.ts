@@ -2,7 +2,7 @@ import { Context } from '@temporalio/activity';
 import type { Connection } from '@temporalio/client';
 import proto from '@temporalio/proto';
 import type { Ahead, LookAhead } from '../activities/switchover/stand-by.js';
-import { workerIdentity } from './version.js';
+import { workerIdentity, workerName } from './version.js';
 
 type Pending = proto.temporal.api.workflow.v1.IPendingActivityInfo;
 
@@ -15,10 +15,7 @@ const most = 3;
 
 /** On the queue that all share, every task may go to the worker that dies. */
 export const standByQueue = (taskQueue: string, identity: string): string =>
-  `${taskQueue}-stand-by-${nameOf(identity)}`;
-
-/** Without its release. */
-const nameOf = (identity: string | null | undefined): string => identity?.split(' ', 1)[0] ?? '';
+  `${taskQueue}-stand-by-${workerName(identity)}`;
 
 /** The queues of the workers that have asked for work last. */
 export async function standBysOf(
@@ -61,7 +58,7 @@ export function aheadOf(own: number, pending: readonly Pending[], worker: string
     (a) => a.activityType?.name === 'standBy' && a.lastWorkerIdentity !== mover.lastWorkerIdentity,
   );
   return {
-    workers: { silent: nameOf(mover.lastWorkerIdentity), by: nameOf(worker) },
+    workers: { silent: workerName(mover.lastWorkerIdentity), by: workerName(worker) },
     heardAt: Math.max(
       ...[mover, ...others].flatMap((a) => [msOf(a.lastStartedTime), msOf(a.lastHeartbeatTime)]),
     ),

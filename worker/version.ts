@@ -12,9 +12,12 @@ export const version = own;
 /** As the SDK names workers, and with our release, so that others can tell. */
 export const workerIdentity = (): string => `${process.pid}@${hostname()} rollgate/${version}`;
 
+/** Without its release. */
+export const workerName = (identity: string | null | undefined): string => identity?.split(' ', 1)[0] ?? '';
+
 /** Why a worker may not do what this command means; `undefined`: it is of the same release, or does not say. */
 export function otherRelease(identity: string): string | undefined {
   const [, found] = / rollgate\/(\S+)$/.exec(identity) ?? [];
   if (found === undefined || found === version) return undefined;
-  return `the worker ${identity.split(' ', 1)[0] ?? ''} is of rollgate ${found}, this command of ${version}`;
+  return `the worker ${workerName(identity)} is of rollgate ${found}, this command of ${version}`;
 }

@@ -58,21 +58,27 @@ export async function standBy(
   attemptMs: number,
 ): Promise<StoodIn | undefined> {
   const began = performance.now();
-  const silence = (seen: UnderWay | 'queued'): number =>
-    seen === 'queued' ? 0 : Date.now() - (ctx.clockAheadMs ?? 0) - seen.heardAt;
-  let isDue = false;
-  for (let waitMs = lateMs; ;) {
-    await sleep(waitMs, ctx.signal);
+  await sleep(lateMs, ctx.signal);
+  for (;;) {
+    if (!(await untilSilent(lateMs, ahead, ctx))) return undefined;
+    if (await isBegun(deps, input, ctx)) break;
+    await sleep(againMs, ctx.signal);
+  }
+  const seen = await untilSilent(silentMs, ahead, ctx);
+  if (!seen) return undefined;
+  const spentMs = performance.now() - began;
+  const done = await takeOver(deps, input, ahead, { ...ctx, spentMs, token: seen.token }, attemptMs);
+  return { ...done, ...seen.workers };
+}
+
+/** @returns the attempt, once it has not been heard for `ms`; `undefined` when it is over before */
+async function untilSilent(ms: number, ahead: LookAhead, ctx: EffectContext): Promise<UnderWay | undefined> {
+  for (;;) {
     const seen = await ahead();
     if (seen === 'over') return undefined;
-    if (seen !== 'queued' && isDue && silence(seen) >= silentMs) {
-      const spentMs = performance.now() - began;
-      const done = await takeOver(deps, input, ahead, { ...ctx, spentMs, token: seen.token }, attemptMs);
-      return { ...done, ...seen.workers };
-    }
-    const isLate = silence(seen) >= lateMs;
-    isDue = isLate && (await isBegun(deps, input, ctx));
-    waitMs = isLate && !isDue ? againMs : Math.max(0, (isDue ? silentMs : lateMs) - silence(seen));
+    const silence = seen === 'queued' ? 0 : Date.now() - (ctx.clockAheadMs ?? 0) - seen.heardAt;
+    if (seen !== 'queued' && silence >= ms) return seen;
+    await sleep(ms - silence, ctx.signal);
   }
 }
 
@@ -102,15 +108,20 @@ async function takeOver(
     while ((await ahead()) !== 'over') await sleep(againMs, signal);
   };
   // It ends when the next attempt has begun, and also when Temporal cannot say whether it has.
+  let unknown: string | undefined;
   const end = (): void => over.abort();
-  const watching = watch().then(end, end);
+  const watching = watch()
+    .catch((error: unknown) => {
+      if (!signal.aborted) unknown = `Temporal did not say who is at work: ${messageOf(error)}`;
+    })
+    .then(end);
   try {
     await withToken({ ...ctx, signal }, (inPlace) => settlePrimary(deps, input, inPlace, attemptMs, own));
     return reportOf(own);
   } catch (error) {
     // What was done until then is told in any case.
-    const waiting = signal.aborted ? undefined : deps.secrets.redact(messageOf(error));
-    return { ...reportOf(own), ...(waiting !== undefined && { waiting }) };
+    const why = signal.aborted ? unknown : messageOf(error);
+    return { ...reportOf(own), ...(why !== undefined && { waiting: deps.secrets.redact(why) }) };
   } finally {
     end();
     await watching;

@@ -3,6 +3,7 @@ import type { RunState } from '../../core/kinds/registry.js';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
 import type { Plan } from '../../core/plan/plan.js';
 import type { Ending, RunFailure } from '../../core/run/status.js';
+import { counted } from '../../core/train/words.js';
 import { act } from './activities.js';
 import { type Answer, attempt } from './attempt.js';
 import { now } from './failure.js';
@@ -68,8 +69,8 @@ export async function startProbe(run: Run): Promise<void> {
     { kind: 'stop-probe' },
   );
   const writers = Math.max(probe.writers, run.state.plan?.means?.probedGroups ?? 1);
-  await runProbe(run, `start the probe with ${writers} writers`);
-  addEvent(run, 'probe', `the probe writes with ${writers} writers`);
+  await runProbe(run, `start the probe with ${counted(writers, 'writer')}`);
+  addEvent(run, 'probe', `the probe writes with ${counted(writers, 'writer')}`);
 }
 
 /** Plan once. Returns how the run ends where nothing can or need be done. */

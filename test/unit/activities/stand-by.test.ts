@@ -83,15 +83,16 @@ describe.concurrent('R-SAGA-1: a worker that stands by', () => {
     expect(model.effects).toEqual(['fence a']);
   });
 
-  it.each<[string, () => Ahead]>([
-    ['the next attempt has begun', () => 'over'],
+  it.each<[string, () => Ahead, string | undefined]>([
+    ['the next attempt has begun', () => 'over', undefined],
     [
       'Temporal does not say whether it has',
       () => {
         throw new Error('unavailable');
       },
+      'Temporal did not say who is at work: unavailable',
     ],
-  ])('ends when %s, and tells what it has done', async (_, later) => {
+  ])('ends when %s, and tells what it has done', async (_, later, why) => {
     let rejoins = false;
     const { fence, stand } = stage(() => ({
       rejoin: (_cluster, _node, _upstream, _options, { signal }) => {
@@ -102,7 +103,7 @@ describe.concurrent('R-SAGA-1: a worker that stands by', () => {
     await fence();
     const done = await stand(() => (rejoins ? later() : silent));
     expect(done?.did).toEqual([{ node: 'b', text: 'promoted, epoch 2' }]);
-    expect(done?.waiting).toBeUndefined();
+    expect(done?.waiting).toBe(why);
   });
 
   it('tells why it did not get to the end', async () => {

@@ -1,6 +1,7 @@
 import proto from '@temporalio/proto';
+import { MockActivityEnvironment } from '@temporalio/testing';
 import { describe, expect, it } from 'vitest';
-import { aheadOf } from '../../../worker/stand-by.js';
+import { aheadOf, lookAhead } from '../../../worker/stand-by.js';
 
 type Pending = Parameters<typeof aheadOf>[1][number];
 
@@ -37,6 +38,20 @@ describe('R-SAGA-1: whom a worker stands by', () => {
   it('one that stands by in the process of the attempt does not count', () => {
     const beside = [pending(9, 'settlePrimary', 10_600), pending(10, 'standBy', 11_100)];
     expect(aheadOf(11, beside, 'me')).toMatchObject({ heardAt: 10_600 });
+  });
+
+  it('nobody in a run that was terminated, though Temporal goes on listing its activities', async () => {
+    const look = (workflowExecutionInfo: object) => {
+      const connection = {
+        withDeadline: (_at: number, ask: () => unknown) => ask(),
+        workflowService: {
+          describeWorkflowExecution: () => ({ pendingActivities: line, workflowExecutionInfo }),
+        },
+      };
+      return new MockActivityEnvironment({ activityId: '10' }).run(lookAhead(connection as never, 'default'));
+    };
+    expect(await look({})).toMatchObject({ heardAt: 10_600 });
+    expect(await look({ closeTime: at(11_000) })).toBe('over');
   });
 
   it('one that has said nothing yet was heard when it began', () => {

@@ -1,0 +1,59 @@
+import { describe, expect, it } from 'vitest';
+import { outcomeOf, type RunState } from '../../../core/index.js';
+import {
+  type Clients,
+  describeAccount,
+  errorsBesideReads,
+  few,
+  sendClients,
+} from '../../../lab/patroni/clients.js';
+import { untilAlone } from '../../../lab/patroni/cluster.js';
+import { runPatroniScenario } from '../../../lab/scenario/patroni.js';
+import { behindRouters, leadStraight } from '../routers.js';
+import { toldOf, upgradePostgres } from '../upgrade.js';
+
+async function expectTakenOver(state: RunState, clients: Clients | undefined): Promise<void> {
+  const told = toldOf(state);
+  expect(outcomeOf(state), told).toBe('completed');
+  expect(state.timeline.map((e) => e.text)).toContainEqual(
+    expect.stringMatching(/ fell silent .* has gone on; it promoted at /),
+  );
+  expect(state.writes?.lost).toBe(0);
+  const account = await clients?.finish();
+  if (!account) throw new Error('there were no clients');
+  console.log(describeAccount(account));
+  expect(errorsBesideReads(account), told).toEqual([]);
+  expect(account.lost).toBe(0);
+}
+
+describe.each([
+  { how: 'is killed', at: 'during' },
+  { how: 'is frozen, and wakes up later', at: 'frozen' },
+] as const)('R-SAGA-1, R-ROUTE-2: one of two workers $how while clients are held', ({ at }) => {
+  const fault = { activity: 'settlePrimary', node: 'n1', nth: 1, step: 'promote', at };
+  const steps = { faults: [fault], workers: 2 };
+
+  it('over ssh the other one promotes, and sends the clients on', async () => {
+    let clients: Clients | undefined;
+    await upgradePostgres({
+      ...steps,
+      before: async (sample) => {
+        const cluster = await behindRouters(sample);
+        await leadStraight();
+        clients = await sendClients(few);
+        return cluster;
+      },
+      after: (_context, { state }) => expectTakenOver(state, clients),
+    }).finally(() => clients?.leave());
+  });
+
+  it('under Patroni as well, which is left as it was', async () => {
+    await runPatroniScenario({
+      ...steps,
+      after: async ({ sample }, { state }) => {
+        await expectTakenOver(state, sample.clients);
+        await untilAlone(sample);
+      },
+    });
+  });
+});
