@@ -212,8 +212,9 @@ export async function requireNone(
     return found.filter((o) => o.acceptAs === undefined && !isNotTried(o));
   };
   const began = performance.now();
+  const mayPass = ({ code }: Obstacle): boolean => performance.now() - began < (patienceMs[code] ?? 0);
   let against = await look();
-  while (against.length > 0 && against.every(passesByItself) && performance.now() - began < patienceMs) {
+  while (against.length > 0 && against.every(mayPass)) {
     ctx.heartbeat({ waitingFor: against.map((o) => o.message).join('; ') });
     await sleep(pollMs, ctx.signal);
     against = await look();
@@ -227,9 +228,13 @@ export async function requireNone(
   );
 }
 
-/** A machine's own upgrade of its packages ends without anybody, and no node of ours is down meanwhile. */
-const passesByItself = ({ code }: Obstacle): boolean => code === 'UPGRADE_UNDER_WAY';
-const patienceMs = 600_000;
+/** How long that is waited for which may end without anybody; no node is down by us meanwhile. */
+const patienceMs: Readonly<Record<string, number>> = {
+  // A machine's own upgrade of its packages.
+  UPGRADE_UNDER_WAY: 600_000,
+  // A node that others restart lets nobody in, and the gates have just seen it serve.
+  ROUTER_NO_LOGIN: 60_000,
+};
 const pollMs = 1000;
 
 const isErrorCode = (code: string): code is ErrorCode => code in errorCatalogue;
