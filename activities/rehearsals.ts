@@ -212,9 +212,13 @@ export async function requireNone(
     return found.filter((o) => o.acceptAs === undefined && !isNotTried(o));
   };
   const began = performance.now();
-  const mayPass = ({ code }: Obstacle): boolean => performance.now() - began < (patienceMs[code] ?? 0);
+  const seen = new Set<string>();
+  // The gates have just seen the nodes serve. One that others restart now makes any try fail that it cuts short.
+  const mayPass = ({ code }: Obstacle): boolean =>
+    !seen.has(code) || performance.now() - began < (patienceMs[code] ?? 0);
   let against = await look();
   while (against.length > 0 && against.every(mayPass)) {
+    for (const { code } of against) seen.add(code);
     ctx.heartbeat({ waitingFor: against.map((o) => o.message).join('; ') });
     await sleep(pollMs, ctx.signal);
     against = await look();
@@ -232,7 +236,7 @@ export async function requireNone(
 const patienceMs: Readonly<Record<string, number>> = {
   // A machine's own upgrade of its packages.
   UPGRADE_UNDER_WAY: 600_000,
-  // A node that others restart lets nobody in, and the gates have just seen it serve.
+  // A node that others restart.
   ROUTER_NO_LOGIN: 60_000,
 };
 const pollMs = 1000;

@@ -35,11 +35,11 @@ it('R-PLAN-4: a backup is rehearsed for a run that saves one, and not for a drai
   expect(await found(false)).toEqual({ moving: [], others: [] });
 });
 
-it('R-ROLL-7: a step waits until the machine has upgraded its own packages or a node lets the router in again, and for nothing else', async () => {
+it('R-ROLL-7: a step waits for a machine that upgrades its packages and for a node that restarts, and fails for what else it sees twice', async () => {
   const busy = { code: 'UPGRADE_UNDER_WAY', message: 'apt-get installs', remedy: 'Wait.' };
   const ill = { code: 'HOST_RIGHTS', message: 'may not', remedy: 'Give them.' };
   const down = { code: 'ROUTER_NO_LOGIN', message: 'refused', remedy: 'Let it in.' };
-  const seen = [[busy], [down], [], [busy, ill]];
+  const seen = [[busy], [busy, down, ill], [down], [], [busy, ill], [busy, ill]];
   const node = { id: 'n-1' };
   const deps = {
     system: () => ({ launch: () => ({}) }),
@@ -57,7 +57,11 @@ it('R-ROLL-7: a step waits until the machine has upgraded its own packages or a 
       ctx as unknown as EffectContext,
     );
   await step();
-  expect(beats).toEqual([{ waitingFor: 'apt-get installs' }, { waitingFor: 'refused' }]);
+  expect(beats).toEqual(
+    ['apt-get installs', 'apt-get installs; refused; may not', 'refused'].map((waitingFor) => ({
+      waitingFor,
+    })),
+  );
   await expect(step()).rejects.toMatchObject({ code: 'REHEARSAL_FAILED' });
 });
 
