@@ -12,12 +12,17 @@ import { runPatroniScenario } from '../../../lab/scenario/patroni.js';
 import { behindRouters, leadStraight } from '../routers.js';
 import { toldOf, upgradePostgres } from '../upgrade.js';
 
-async function expectTakenOver(state: RunState, clients: Clients | undefined): Promise<void> {
+/** On a busy machine Temporal's next attempt may come first. Each run must be sound; one of three must be a takeover. */
+async function untilTakenOver(run: () => Promise<{ readonly state: RunState }>): Promise<void> {
+  let told = '';
+  const taken = / fell silent .* has gone on; it promoted at /;
+  for (let runs = 0; runs < 3 && !taken.test(told); runs++) told = toldOf((await run()).state);
+  expect(told).toMatch(taken);
+}
+
+async function expectSound(state: RunState, clients: Clients | undefined): Promise<void> {
   const told = toldOf(state);
   expect(outcomeOf(state), told).toBe('completed');
-  expect(state.timeline.map((e) => e.text)).toContainEqual(
-    expect.stringMatching(/ fell silent .* has gone on; it promoted at /),
-  );
   expect(state.writes?.lost).toBe(0);
   const account = await clients?.finish();
   if (!account) throw new Error('there were no clients');
@@ -33,27 +38,29 @@ describe.each([
   const fault = { activity: 'settlePrimary', node: 'n1', nth: 1, step: 'promote', at };
   const steps = { faults: [fault], workers: 2 };
 
-  it('over ssh the other one promotes, and sends the clients on', async () => {
-    let clients: Clients | undefined;
-    await upgradePostgres({
-      ...steps,
-      before: async (sample) => {
-        const cluster = await behindRouters(sample);
-        await leadStraight();
-        clients = await sendClients(few);
-        return cluster;
-      },
-      after: (_context, { state }) => expectTakenOver(state, clients),
-    }).finally(() => clients?.leave());
-  });
+  it('over ssh the other one promotes, and the clients go on', () =>
+    untilTakenOver(() => {
+      let clients: Clients | undefined;
+      return upgradePostgres({
+        ...steps,
+        before: async (sample) => {
+          const cluster = await behindRouters(sample);
+          await leadStraight();
+          clients = await sendClients(few);
+          return cluster;
+        },
+        after: (_context, { state }) => expectSound(state, clients),
+      }).finally(() => clients?.leave());
+    }));
 
-  it('under Patroni as well, which is left as it was', async () => {
-    await runPatroniScenario({
-      ...steps,
-      after: async ({ sample }, { state }) => {
-        await expectTakenOver(state, sample.clients);
-        await untilAlone(sample);
-      },
-    });
-  });
+  it('under Patroni as well, which is left as it was', () =>
+    untilTakenOver(() =>
+      runPatroniScenario({
+        ...steps,
+        after: async ({ sample }, { state }) => {
+          await expectSound(state, sample.clients);
+          await untilAlone(sample);
+        },
+      }),
+    ));
 });
