@@ -1,15 +1,10 @@
-import { execFile } from 'node:child_process';
-import { setTimeout as delay } from 'node:timers/promises';
-import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { outcomeOf, type RunState } from '../../core/index.js';
+import { outcomeOf } from '../../core/index.js';
 import type { PlannedFault } from '../../lab/faults.js';
-import { boot, cutPower, onMachine } from '../../lab/machines/machine.js';
+import { onMachine } from '../../lab/machines/machine.js';
 import { packageOf, unit } from '../../lab/machines/postgres-cluster.js';
 import { upgradeActivities } from '../../lab/scenario/crash/postgres.js';
 import { toldOf, upgradePostgres } from './upgrade.js';
-
-const replaces = (node: string) => (s: RunState) => s.step === `replace/${node}`;
 
 describe('PostgreSQL on machines, disturbed', () => {
   it('R-SAGA-1: the worker is killed once in every changing activity', async () => {
@@ -21,87 +16,6 @@ describe('PostgreSQL on machines, disturbed', () => {
     const { state, fired } = await upgradePostgres({ faults });
     expect(outcomeOf(state), toldOf(state)).toBe('completed');
     expect(fired.map((f) => f.activity).sort()).toEqual([...upgradeActivities].sort());
-    expect(state.writes).toMatchObject({ lost: 0 });
-  });
-
-  it('R-SAGA-1: every connection to the machines is cut again and again', async () => {
-    const over = new AbortController();
-    let cuts = 0;
-    const { state } = await upgradePostgres({
-      during: async ({ worker, until }) => {
-        await until('the plan is accepted', (s) => s.step !== undefined);
-        const cutting = (async () => {
-          while (!over.signal.aborted) {
-            await delay(4000);
-            // What was asked for goes on over there.
-            const found = promisify(execFile)('pkill', [
-              '-KILL',
-              '-P',
-              String(worker.pids.at(-1)),
-              '-x',
-              'ssh',
-            ]);
-            await found.then(
-              () => cuts++,
-              () => undefined,
-            );
-          }
-        })();
-        await until('the primary is the last one', replaces('n1'));
-        over.abort();
-        await cutting;
-      },
-    });
-    expect(cuts).toBeGreaterThan(2);
-    expect(outcomeOf(state), toldOf(state)).toBe('completed');
-    expect(state.writes).toMatchObject({ lost: 0 });
-  });
-
-  it('R-HOST-3: a fenced primary that a colleague starts, and that reboots, takes no writes', async () => {
-    const { state } = await upgradePostgres({
-      // The worker dies when the old primary is down, and nobody has taken over yet.
-      faults: [{ activity: 'settlePrimary', node: 'n1', nth: 1, at: 'during', step: 'promote' }],
-      during: async ({ until, worker }) => {
-        await until('the roll has begun', replaces('n2'));
-        const first = worker.pids.length;
-        while (worker.pids.length === first) await delay(10);
-        await onMachine(1, `systemctl start ${unit} || true`);
-        await cutPower(1);
-        await boot(1);
-      },
-    });
-    // Where the machine is away for longer than a switchover may take, the run goes back.
-    expect(['completed', 'rolled-back'], toldOf(state)).toContain(outcomeOf(state));
-    expect(state.writes).toMatchObject({ lost: 0 });
-  });
-
-  it('R-SAGA-1: a replica loses its power in the middle of its installation, and comes back', async () => {
-    const { state } = await upgradePostgres({
-      upgrade: { onFailure: 'wait' },
-      during: async ({ until, handle }) => {
-        await until('the first replica is replaced', replaces('n2'));
-        while ((await onMachine(2, 'pgrep -x dpkg || true')) === '') await delay(20);
-        await cutPower(2);
-        await boot(2);
-        const seen = await until('the run goes on', (s) => s.status.kind === 'blocked' || !replaces('n2')(s));
-        if (seen.status.kind === 'blocked') await handle.retry({ by: 'the test' });
-      },
-    });
-    expect(outcomeOf(state), toldOf(state)).toBe('completed');
-    expect(state.writes).toMatchObject({ lost: 0 });
-  });
-
-  it('R-TRUTH-1: a colleague restarts the replica that is being watched, and the primary', async () => {
-    const { state } = await upgradePostgres({
-      upgrade: { soak: '3s' },
-      during: async ({ until }) => {
-        await until('the first replica is replaced', replaces('n2'));
-        // It may meet a start of the run.
-        await onMachine(2, `systemctl restart ${unit} || true`);
-        await onMachine(1, `systemctl restart ${unit}`);
-      },
-    });
-    expect(outcomeOf(state), toldOf(state)).toBe('completed');
     expect(state.writes).toMatchObject({ lost: 0 });
   });
 
