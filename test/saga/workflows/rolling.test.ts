@@ -93,7 +93,8 @@ describe.concurrent('a rolling upgrade', () => {
     isBroken = false;
     await run.update('retry');
     expect(outcomeOf(await run.result())).toBe('completed');
-    expect(asked).toEqual(['a,b,c', 'b,c', 'b,c']);
+    // The plan, twice what fails, and the retry.
+    expect(asked).toEqual(['a,b,c', 'b,c', 'b,c', 'b,c']);
   });
 
   it('R-PLAN-4: what a run will do to a node is tried by the plan, and again before the node is taken out', async () => {
