@@ -213,7 +213,7 @@ export async function requireNone(
   };
   const began = performance.now();
   const seen = new Set<string>();
-  // The gates have just seen the nodes serve. One that others restart now makes any try fail that it cuts short.
+  // Any rehearsal can fail once because somebody restarts a node meanwhile, so an obstacle counts when it is seen again.
   const mayPass = ({ code }: Obstacle): boolean =>
     !seen.has(code) || performance.now() - began < (patienceMs[code] ?? 0);
   let against = await look();
@@ -232,7 +232,7 @@ export async function requireNone(
   );
 }
 
-/** How long that is waited for which may end without anybody; no node is down by us meanwhile. */
+/** How long to wait for obstacles that may go away by themselves. We have stopped no node meanwhile. */
 const patienceMs: Readonly<Record<string, number>> = {
   // A machine's own upgrade of its packages.
   UPGRADE_UNDER_WAY: 600_000,

@@ -1,3 +1,5 @@
+import { counted } from '../../core/train/words.js';
+
 /** One way to go about it, and what an application noticed. */
 export interface Bar {
   readonly label: string;
@@ -16,7 +18,7 @@ export function drawBars(title: string, bars: readonly Bar[]): string {
   const rows = bars.map(({ label, waitMs, errors }, i) => {
     const [y, length] = [top + i * row, Math.max(2, (waitMs / most) * longest)];
     const seconds = `${(waitMs / 1000).toFixed(1)} s`;
-    const words = errors === 0 ? 'no error' : `${errors} error${errors === 1 ? '' : 's'}`;
+    const words = errors === 0 ? 'no error' : counted(errors, 'error');
     return `<text x="${labels - 12}" y="${y + 17}" text-anchor="end">${label}</text>
 <rect class="${errors === 0 ? 'good' : 'bad'}" x="${labels}" y="${y + 3}" width="${length.toFixed(1)}" height="20" rx="3"/>
 <text x="${(labels + length + 10).toFixed(1)}" y="${y + 17}">${seconds}, <tspan class="${errors === 0 ? '' : 'error'}">${words}</tspan></text>`;

@@ -38,8 +38,8 @@ say() {
 # The name by which a process is asked where its fallback entry `*` leads. An entry of that kind is made for a name when it is first
 # used, and is shown only while somebody uses it: https://www.pgbouncer.org/config.html#autodb_idle_timeout
 any=rollgate_any
-# RECONNECT shows such an entry for a moment, and fails the login of whoever comes just then. So it is told only for `$any`, and for
-# the others while they are `$holding`, which does no worse. Else they lead where `$any` does, and nobody waits there.
+# RECONNECT shows such an entry for a moment, but fails a login that is under way. So it is sent only for `$any`: a hidden entry leads
+# to the same address, and has no client who waits. While clients are held (`$holding`) it is sent for all, to find every pause.
 holding=
 lacks() { case $said in *"entry $1 "*) return 1 ;; esac; }
 look() {
@@ -112,8 +112,8 @@ let_go() {
   for d in $names; do set -- "$@" -c "RESUME \"$d\""; done
   tell "$@"; [ -z "$(paused)" ]
 }
-# Its own value again, once connections are there. Only where that is lost is it taken from the file: before 1.24 a RELOAD ends every
-# connection if TLS to servers is not disabled (`sbuf_tls_setup` in `src/sbuf.c`), also those that are logging in.
+# Restores `server_login_retry` once connections are there. RELOAD is used only where the former value is lost: before 1.24 it ends
+# every server connection, also those that are logging in, unless TLS to servers is disabled (`sbuf_tls_setup` in `src/sbuf.c`).
 let_alone() {
   sleep 0.3
   for s in $sockets; do
