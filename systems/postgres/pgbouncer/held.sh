@@ -1,3 +1,3 @@
 # The entries whose clients are held, whoever has asked for that.
 . ./console.sh
-tell; paused | sort -u | tr '\n' ' '
+tell; paused | sed "s/^$any\$/*/" | sort -u | tr '\n' ' '

@@ -3,7 +3,7 @@
 . ./sending.sh
 . ../../../machines/errands.sh
 within=$1 errand=$2
-tell; [ -z "$ended$silent" ] || { echo "no console answers at$ended$silent" >&2; exit 1; }
+tell; all_told
 why=$(rehearse | plainly); [ -z "$why" ] || { echo "$why" >&2; exit 76; }
 # Whether those of `$names` have a pool of such a mode whose clients have servers: `in_pools session`, or `in_pools transaction`.
 in_pools() {
@@ -41,5 +41,5 @@ if [ "$failed" = 0 ]; then
   echo 'it came so late that nobody would let them go' >&2
 fi
 # A pause goes on when whoever has asked for it is gone.
-let_go; let_alone
+let_go; let_alone; all_told
 [ "$failed" != 124 ] || exit 75; exit 1

@@ -1,10 +1,12 @@
-# What `obstaclesIn` reads; `$1`: the entries of `reads`.
+# What `obstaclesIn` reads; `$1`: the entries of `reads`; `$2`: the errand that is set while a run holds clients.
 . ./sending.sh
+. ../../../machines/errands.sh
 for s in $sockets; do
   # Nothing is paused by this name, which only administrators are told.
   said=$(console "$s" -c 'RESUME "no entry of rollgate"' -c 'SHOW VERSION' 2>&1 >/dev/null)
   case $said in *'no such database'*) ;; *) echo "console $s $said" | tr '\n' ' '; echo; exit 0 ;; esac
 done
+! waits "$2" || echo holding
 tell; rehearse
 # And those that nobody holds; `*` is one of them unless it serves an entry of `writes`.
 held="$names $1" names="$names $1 $any"; look

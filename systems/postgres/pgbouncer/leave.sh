@@ -2,4 +2,4 @@
 . ./console.sh
 primary=elsewhere
 tell; let_go || { echo "still paused: $(paused | tr '\n' ' ')" >&2; exit 1; }
-let_alone
+let_alone; all_told

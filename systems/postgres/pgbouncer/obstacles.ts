@@ -110,7 +110,11 @@ export function obstaclesIn(
         'router-session-pools',
       );
     }
-    if (paused !== '0') {
+    if (paused !== '0' && of('holding').length > 0) {
+      const remedy =
+        'Wait: the run lets its clients go, or else this machine does as soon as a node takes writes.';
+      add('ROUTER_PAUSED', `${entry} is paused by a run of rollgate`, remedy);
+    } else if (paused !== '0') {
       add('ROUTER_PAUSED', `${entry} is paused`, `Find out by whom, then: RESUME ${entry}.`);
     }
   }

@@ -4,7 +4,6 @@
 . ../../../machines/errands.sh
 primary=$1 tries=$2
 ! waits "$3" || holding=1
-all_told() { [ -z "$ended$silent" ] || { echo "no console answers at$ended$silent" >&2; exit 1; }; }
 tell; [ -n "$(paused)$(astray)" ] || { all_told; exit 0; }
 while wrong=$(way); [ -n "$wrong" ]; do
   tries=$((tries - 1)); [ "$tries" -gt 0 ] || { echo "no node that takes writes answers at $(echo "$wrong" | tr '\n' ' ')" >&2; exit 1; }

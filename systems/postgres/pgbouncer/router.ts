@@ -89,7 +89,10 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsOn: (at: Rea
     state: () => Promise.resolve('not-managed'),
 
     async obstacles(cluster, ctx, migrates) {
-      const said = must(name, await beside(scripts.inspect, cluster, [settings.reads.join(' ')], ctx));
+      const said = must(
+        name,
+        await beside(scripts.inspect, cluster, [settings.reads.join(' '), errand(cluster)], ctx),
+      );
       const nodes = cluster.nodes.map(addressOf);
       const found = obstaclesIn(name, settings, nodes, said, { migrates, here: hereIn(cluster) });
       return [...found, ...(await withoutErrands(name, run, ctx))];

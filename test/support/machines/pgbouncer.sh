@@ -1,7 +1,8 @@
 # Stands in for psql before two kinds of servers. A directory is a PgBouncer, and these are files there: `conf.ini` is what it reads,
 # `config` its settings, `auto` who uses its fallback entry, `servers` its connections, `busy.NAME` a transaction that goes on,
 # `users` those with a pool mode of their own, `session.NAME` a client who keeps his server until he leaves,
-# `on-pause` what happens at a PAUSE, `deaf` keeps it from reading its file again, `down` is what psql says where none runs.
+# `on-pause` what happens at a PAUSE, `deaf` keeps it from reading its file again, `down` is what psql says where none runs,
+# `stuck` keeps `server_login_retry` at 0.
 # Any other host is a node: `nodes/HOST` says whether it takes no writes.
 for word; do case $word in host=*) to=${word#host=}; at=${to%% *} ;; esac; done
 case $at in /*) ;; *)
@@ -39,7 +40,8 @@ ask() {
     'RESUME "no entry of rollgate"') echo 'ERROR:  no such database: no entry of rollgate' >&2 ;;
     KILL*) touch "$at/paused.$name" ;;
     RESUME*) rm -f "$at/paused.$name" ;;
-    'SET server_login_retry'*) sed -i "s/^server_login_retry|.*/server_login_retry|${1##* }/" "$at/config" ;;
+    'SET server_login_retry'*) [ ! -e "$at/stuck" ] || [ "${1##* }" = 0 ] || exit 2
+      sed -i "s/^server_login_retry|.*/server_login_retry|${1##* }/" "$at/config" ;;
     PAUSE*) [ ! -e "$at/on-pause" ] || . "$at/on-pause"; touch "$at/paused.$name"
       grep -q "^$name|" "$at/loaded" || echo "$name" >>"$at/auto"
       while [ -e "$at/busy.$name" ] || ls "$at"/session.* >/dev/null 2>&1; do sleep 0.05; done ;;

@@ -151,6 +151,28 @@ test('R-ROUTE-2: everybody whom the fallback entry serves is held with those of 
   expect(entriesOf('p2')).toContain('* = host=db-2 port=5432\nown = host=db-9 port=5432\n');
 });
 
+test('R-ROUTE-2: where writes names the fallback entry, it is called so when its clients wait', async () => {
+  for (const process of ['p1', 'p2']) serve(process, '* = host=db-1 port=5432');
+  desk.write('p1/auto', 'visitor\n');
+  const { hold, waiting, release } = router({ writes: ['*'] });
+  await hold?.(cluster, old, ctx);
+  expect((await waiting?.(cluster, ctx))?.[0]?.what).toMatch(
+    /^clients of (\*, visitor|visitor, \*) are held/,
+  );
+  await release?.(cluster, old, ctx);
+});
+
+test('R-ROUTE-2: nobody is told to end a pause that a run has made', async () => {
+  const { hold, release, obstacles } = router({ writes: ['app'], reads: ['other'] });
+  const remedies = async () =>
+    (await obstacles?.(cluster, ctx))?.filter((o) => o.code === 'ROUTER_PAUSED').map((o) => o.remedy);
+  await hold?.(cluster, old, ctx);
+  expect(await remedies()).toEqual([expect.stringMatching(/^Wait: the run lets/)]);
+  await release?.(cluster, old, ctx);
+  for (const process of ['p1', 'p2']) desk.write(`${process}/paused.app`, '');
+  expect(await remedies()).toEqual(['Find out by whom, then: RESUME app.']);
+});
+
 const told = (command: string): string[] => desk.calls('psql').filter((call) => call.includes(command));
 
 test('R-ROUTE-2: a look ends no login at an entry that nobody used a moment ago, and none stays paused unseen', async () => {
@@ -176,6 +198,20 @@ test('R-ROUTE-2: after a release the wait between logins is as before, by a RELO
   expect(told('SET server_login_retry = 0 -c RESUME')).toHaveLength(2);
   expect(desk.read('p1/config')).toContain('server_login_retry|15\n');
   expect(told('RELOAD')).toEqual([expect.stringContaining('/p2 ')]);
+});
+
+test('R-ROUTE-2: a console that does not take its wait between logins back is named, however clients were let go', async () => {
+  const { hold, release, drain } = router({ beside: 'db-1', hold: { within: '300ms', limit: '1m' } });
+  const named = async (lettingGo: () => Promise<unknown> | undefined): Promise<void> => {
+    serve('p2', 'app = host=db-1 port=5432\nother = host=db-1 port=5432');
+    await expect(lettingGo()).rejects.toThrow(/no console answers at \S*p2/);
+  };
+  desk.write('p2/stuck', '');
+  await hold?.(cluster, old, ctx);
+  await named(() => release?.(cluster, old, ctx));
+  await named(() => drain(cluster, old, ctx));
+  desk.write('p1/busy.app', '');
+  await named(() => hold?.(cluster, old, ctx));
 });
 
 test('R-ROUTE-2: a process that has ended does not keep the others from letting their clients go', async () => {
