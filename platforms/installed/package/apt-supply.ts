@@ -35,13 +35,13 @@ export async function supplyOf(
   ctx: EffectContext,
 ): Promise<Supply> {
   if (installed ? kept : !remote) return { kind: 'there' };
-  const lost = installed && gone.length === 0 ? await lostSince(machine, artifact, ctx) : gone;
+  const lost = installed ? await lostOf(machine, artifact, gone, ctx) : gone;
   if (lost.length > 0) return repacked(machine, artifact, lost, ctx);
   const commands = installed ? keepCommands(artifact) : fetchCommands(artifact);
   const [lacking] = await missingRights(machine, commands, ctx);
   if (!lacking) return { kind: 'to-fetch' };
   // It may be gone by tomorrow, but not in this run.
-  if (!remote) return { kind: 'there' };
+  if (!remote && gone.length === 0) return { kind: 'there' };
   const wanted = exactPackages(artifact).join(' ');
   return {
     kind: 'missing',
@@ -50,14 +50,19 @@ export async function supplyOf(
   };
 }
 
-/** The machine's lists may name what is gone. That matters where nothing could make the packages anew. */
-async function lostSince(
+/**
+ * The machine's lists may name what is gone, and lack what is there. That matters where nothing could make the packages anew.
+ * @param gone by these lists
+ */
+async function lostOf(
   machine: Machine,
   artifact: PackageArtifact,
+  gone: readonly string[],
   ctx: EffectContext,
 ): Promise<readonly string[]> {
-  if ((await machine.asLogin(canRepack, [], ctx, 120_000)).code === 0) return [];
+  if ((await machine.asLogin(canRepack, [], ctx, 120_000)).code === 0) return gone;
   const answer = await machine.asLogin(findGone, exactPackages(artifact), ctx, 120_000);
+  if (answer.code !== 0 && gone.length > 0) return gone;
   return must(machine, 'to ask its repositories', answer).stdout.toString('utf8').split('\n').filter(Boolean);
 }
 

@@ -168,6 +168,15 @@ test('R-HOST-3: a way back that only old lists promise is none, unless packages 
   expect(await stateOf('17.5', former)).toMatchObject({ kind: 'ok', fetch: true });
 });
 
+test('R-HOST-3: a way back that only old lists deny is one, and is kept as its repository has it', async () => {
+  machineWith('17.10-1.pgdg12+1 17.5-1.pgdg12+1', '');
+  desk.lacks('dpkg-repack');
+  expect(await stateOf('17.5', former)).toMatchObject({ kind: 'ok', fetch: true });
+  await host.fetch?.(node, '17.5', former, ctx);
+  expect(desk.calls('env')).toContain(`-C ${keptAt} apt-get download postgresql-17=17.5-1.pgdg12+1`);
+  expect(await stateOf('17.5', former)).not.toHaveProperty('fetch');
+});
+
 test('R-HOST-3: what cannot be fetched is said, and nothing is installed', async () => {
   machineWith('17.10-1.pgdg12+1 17.5-1.pgdg12+1');
   desk.stand('apt-get', `case $* in *--download-only*) echo 'E: 503' >&2; exit 100 ;; esac\n${aptGet}`);
