@@ -153,7 +153,9 @@ export function checkTarget(
   name?: string,
 ): { cluster: ClusterSpec; upgrade: RollingUpgradeSpec } {
   const other =
-    specs.formations.size === 0 ? '' : '; the ClusterFormation in the files is run by rollgate form';
+    specs.formations.size === 0
+      ? '; or go without one: rollgate upgrade FILE --to VERSION shows the plan, and asks'
+      : '; the ClusterFormation in the files is run by rollgate form';
   const { cluster, document } = choose(specs, 'RollingUpgrade', specs.upgrades, name, other);
   return { cluster, upgrade: document };
 }

@@ -115,7 +115,12 @@ describe('R-SPEC-2: the upgrade to run', () => {
     const two = { ...specs, upgrades: new Map([...specs.upgrades, ['second', { ...only, name: 'second' }]]) };
     expect(() => checkTarget(two)).toThrow(/2 RollingUpgrades: orders-17\.10, second/);
     expect(checkTarget(two, 'second').upgrade.name).toBe('second');
-    expect(() => checkTarget({ ...specs, upgrades: new Map() })).toThrow(/no RollingUpgrade/);
+    expect(() => checkTarget({ ...specs, upgrades: new Map() })).toThrow(
+      expect.objectContaining({
+        message: 'the files hold no RollingUpgrade',
+        remedy: expect.stringContaining('rollgate upgrade FILE --to VERSION') as string,
+      }) as Error,
+    );
     expect(() => checkTarget({ ...specs, clusters: new Map() })).toThrow(
       /Cluster "orders".*not in the files/,
     );
