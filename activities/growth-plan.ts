@@ -12,7 +12,8 @@ import type { ActivityDependencies } from './effect.js';
 import { observed } from './observed.js';
 import { pinArtifacts } from './pin-artifacts.js';
 import { emptyOnes, factsOf, hostsOf, servicesOf } from './plan-facts.js';
-import { inRouting, onHost } from './rehearsals.js';
+import { onHost } from './rehearsals.js';
+import { inRouting, withLoginsAt } from './routing-obstacles.js';
 
 /** Everything that the plan of a growth is made from, and the plan. Changes nothing. */
 export async function makeGrowthPlan(
@@ -79,23 +80,6 @@ export async function modesOf(
   return Object.fromEntries(await Promise.all(read));
 }
 
-/** A router has to know every node, but cannot log in on one that does not run yet. */
-async function ofRouters(
-  deps: ActivityDependencies,
-  cluster: ClusterSpec,
-  members: readonly NodeId[],
-  ctx: EffectContext,
-) {
-  const isLogin = ({ code }: { readonly code: string }): boolean => code === 'ROUTER_NO_LOGIN';
-  const found = await inRouting(deps, cluster, ctx);
-  if (!found.some(isLogin)) return found;
-  const ofMembers = await inRouting(deps, withOnly(cluster, members), ctx);
-  return [
-    ...found.filter((o) => !isLogin(o)),
-    ...ofMembers.filter((o) => isLogin(o) || o.code === 'ROUTER_UNREACHABLE'),
-  ];
-}
-
 async function hostsOfJoiners(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
@@ -106,7 +90,7 @@ async function hostsOfJoiners(
   const [{ held, installed }, { idle, running }, routing, ...onHosts] = await Promise.all([
     hostsOf(deps, withOnly(cluster, joining), undefined, ctx),
     servicesOf(deps, cluster, joining, ctx),
-    ofRouters(deps, cluster, members, ctx),
+    withLoginsAt(members, cluster, (of) => inRouting(deps, of, ctx)),
     ...withOnly(cluster, joining).nodes.map((node) => onHost(deps, cluster, node, ctx)),
   ]);
   const lacking = joining.filter(

@@ -16,7 +16,7 @@ import { withCalendars } from '../core/schedule/in-plans.js';
 import { awaitStall } from './await-stall.js';
 import { type ActivityDependencies, changing, looking, needed, toFailure } from './effect.js';
 import { seePair } from './plan-facts.js';
-import { inRouting } from './rehearsals.js';
+import { inRouting } from './routing-obstacles.js';
 import { bothSides, fenceSide, takeClients } from './take-clients.js';
 
 const facetOf = (deps: ActivityDependencies, { source }: Pair): MigrationFacet =>

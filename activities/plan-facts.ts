@@ -33,7 +33,8 @@ import type { StorageMigrationSpec } from '../core/spec.js';
 import { type ActivityDependencies, needed, sleep } from './effect.js';
 import { observed } from './observed.js';
 import { pinArtifacts } from './pin-artifacts.js';
-import { inRouting, rehearseAll, withoutEchoes } from './rehearsals.js';
+import { rehearseAll, withoutEchoes } from './rehearsals.js';
+import { inRouting } from './routing-obstacles.js';
 import { bothSides } from './take-clients.js';
 
 /** Everything that a plan of any kind is made from. Changes nothing. */

@@ -20,6 +20,7 @@ import {
 import { answers } from '../core/gates/facts.js';
 import { type ActivityDependencies, sleep } from './effect.js';
 import { observed } from './observed.js';
+import { inRouting } from './routing-obstacles.js';
 
 type Dependencies = Pick<ActivityDependencies, 'host' | 'router' | 'system'>;
 /** `staying`: replicas that go on following whom they follow, whoever the primary is. */
@@ -242,21 +243,6 @@ const patienceMs: Readonly<Record<string, number>> = {
 const pollMs = 1000;
 
 const isErrorCode = (code: string): code is ErrorCode => code in errorCatalogue;
-
-/** Obstacles that the router names. A router that does not answer is an obstacle itself. */
-export async function inRouting(
-  { router }: Pick<ActivityDependencies, 'router'>,
-  cluster: ClusterSpec,
-  ctx: EffectContext,
-  migrates = false,
-): Promise<readonly Obstacle[]> {
-  try {
-    return (await router(cluster).obstacles?.(cluster, ctx, migrates)) ?? [];
-  } catch (error) {
-    ctx.signal.throwIfAborted();
-    return [asObstacle(error)];
-  }
-}
 
 /** Obstacles that a node's host names. A host that does not answer is an obstacle itself. */
 export async function onHost(

@@ -9,6 +9,7 @@ import {
   type WatchedWriters,
 } from '../core/index.js';
 import { type ActivityDependencies, sleep } from './effect.js';
+import { withLoginsAt } from './routing-obstacles.js';
 
 type Input = Parameters<ReadingActivities['watchWriters']>[0];
 type Dependencies = Pick<ActivityDependencies, 'system' | 'router' | 'secrets'>;
@@ -95,7 +96,17 @@ async function causesOf(
   ctx: EffectContext,
 ): Promise<readonly Obstacle[]> {
   const found = async (): Promise<readonly Obstacle[] | undefined> => {
-    if (node === undefined) return router(cluster).obstacles?.(cluster, ctx);
+    if (node === undefined) {
+      // A router keeps writers only from a primary; the former one is down in every switchover.
+      const { groups } = await system(cluster).observe(cluster, ctx);
+      const primaries = groups.flatMap((g) => g.primaries);
+      if (primaries.length === 0) return [];
+      return withLoginsAt(
+        primaries,
+        cluster,
+        async (of) => (await router(cluster).obstacles?.(of, ctx)) ?? [],
+      );
+    }
     const { switchover } = system(cluster);
     return switchover?.kind === 'fence' ? switchover.rehearse?.(cluster, [node], ctx) : undefined;
   };

@@ -1,0 +1,44 @@
+import { expect, test } from 'vitest';
+import { watchWriters } from '../../../activities/watch-writers.js';
+import type { EffectContext, Router } from '../../../core/index.js';
+import { createSecretResolver } from '../../../worker/secrets.js';
+import { Model } from '../../fakes/model.js';
+import { modelSystem } from '../../fakes/model-system.js';
+
+const ctx: EffectContext = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };
+const what = 'clients are held';
+
+/** Why clients wait at a router that logs in on no node, and has another obstacle. */
+async function causesIn(model: Model, heartbeat = ctx.heartbeat): Promise<readonly string[]> {
+  const router: Router = {
+    ...{ drain: () => Promise.resolve(), restore: () => Promise.resolve() },
+    state: () => Promise.resolve('routed'),
+    waiting: () => Promise.resolve([{ key: 'router', what }]),
+    obstacles: ({ nodes }) =>
+      Promise.resolve([
+        { code: 'ROUTER_ENTRY', message: 'entry', remedy: '' },
+        ...nodes.map(({ id }) => ({ code: 'ROUTER_NO_LOGIN', message: `login on ${id}`, remedy: '' })),
+      ]),
+  };
+  const deps = { system: () => modelSystem(model), router: () => router, secrets: createSecretResolver() };
+  const known = { since: new Date(0).toISOString(), what, causes: [] };
+  const seen = await watchWriters(
+    deps,
+    { cluster: model.cluster('c'), runId: 'r', known },
+    { ...ctx, heartbeat },
+  );
+  return seen.kind === 'stalled' ? seen.stall.causes.map((c) => c.message) : [];
+}
+
+test('R-SAGA-7: a login that a router lacks keeps writers waiting only on a primary', async () => {
+  expect(await causesIn(new Model())).toEqual(['entry', 'login on a']);
+});
+
+test('R-SAGA-7: while there is no primary nothing is blamed on the router', async () => {
+  const model = new Model();
+  model.node('a').running = false;
+  const stop = (): never => {
+    throw new Error('it looks on');
+  };
+  await expect(causesIn(model, stop)).rejects.toThrow('it looks on');
+});
