@@ -38,7 +38,7 @@ import type { Move } from '../switchover/next-step.js';
 import type { BorrowRequest, ClusterView, GroupId, NodeId, Observed, Obstacle, Position } from '../view.js';
 import type { BorrowedSetting, WriteLedger } from './ledger.js';
 import type { NodeChangingActivities, NodeReadingActivities } from './node-activities.js';
-import type { Stall } from './state.js';
+import type { Stall, Takeover } from './state.js';
 
 /** Every activity gets the cluster and the run it works for; nothing else is shared. */
 export interface Target {
@@ -111,15 +111,13 @@ export interface SettledPrimary {
   readonly promotedAt?: string;
   /** How long the clients of a router that holds them have waited at most. */
   readonly clientsWaitedMs?: number;
+  readonly takeover?: Takeover;
   /** What was done to settle the group, in order. */
   readonly did: readonly Done[];
 }
 
-/** What a worker has done in place of one that fell silent; both are named `pid@host`. */
-export interface StoodIn extends SettledPrimary {
-  readonly silent: string;
-  readonly by: string;
-}
+/** What a worker has done in place of one that fell silent. */
+export type StoodIn = SettledPrimary & Takeover;
 
 /** Each worker serves these on a task queue of its own. */
 export interface StandByActivities {

@@ -60,6 +60,12 @@ export interface NodeProgress {
   storage?: string;
 }
 
+/** A worker fell silent in a switchover, and one that stood by went on; both are named `pid@host`. */
+export interface Takeover {
+  readonly silent: string;
+  readonly by: string;
+}
+
 export interface SwitchoverRecord {
   readonly group: GroupId;
   readonly from: NodeId;
@@ -70,8 +76,9 @@ export interface SwitchoverRecord {
   candidatePosition?: Position;
   /** From the probe's record: the longest pause in acknowledged writes during the switchover; absent without a probe. */
   writeGapMs?: number;
-  /** How long the clients of a router that holds them have waited at most; absent: nobody was held. */
+  /** How long the clients of a router that holds them have waited at most; absent: nobody was held, or their worker died. */
   clientsWaitedMs?: number;
+  takeover?: Takeover;
   /** ISO 8601. */
   startedAt: string;
   fencedAt?: string;

@@ -4,7 +4,7 @@ import { chaptersOf, clusterOfRun, isOver } from '../pipeline/chapter.js';
 import { chapterName, stageText, undoAcrossStages } from '../pipeline/next-stage.js';
 import { lostByGroup } from './ledger.js';
 import { isGoingBack, isPausedBy, pausesOf, whosePause } from './pauses.js';
-import type { NodeStatus, Stall, SwitchoverRecord, SwitchRecord } from './state.js';
+import type { NodeStatus, Stall, SwitchoverRecord, SwitchRecord, Takeover } from './state.js';
 import { drainedIn, endedAtOf, failedWith, outcomeOf, phaseOf, waitsFor, windowAwaited } from './status.js';
 import { describeUndo } from './undo.js';
 import { line, type Tone, toneOfNode, type ViewBlock, type ViewLine } from './view-block.js';
@@ -302,6 +302,9 @@ function gates(state: RunState): ViewLine[] {
 const gateText = ({ name, node, verdict, observed, required }: GateVerdict): string =>
   `gate ${name}${node === undefined ? '' : ` ${node}`}: ${verdict}; observed: ${observed}; required: ${required}`;
 
+export const takeoverText = ({ silent, by }: Takeover): string =>
+  `the worker ${silent} fell silent, and ${by} went on`;
+
 function switchoverText(h: SwitchoverRecord, named: boolean): string {
   const parts = [`switchover ${named ? `in shard ${h.group}, ` : ''}${h.from} → ${h.to ?? '?'}: ${h.result}`];
   if (h.epochBefore !== undefined) parts.push(`epoch ${h.epochBefore} → ${h.epochAfter ?? '?'}`);
@@ -314,6 +317,7 @@ function switchoverText(h: SwitchoverRecord, named: boolean): string {
   }
   if (h.writeGapMs !== undefined) parts.push(`write gap ${h.writeGapMs} ms`);
   if (h.clientsWaitedMs !== undefined) parts.push(`clients waited ${h.clientsWaitedMs} ms at most`);
+  if (h.takeover) parts.push(takeoverText(h.takeover));
   return parts.join(', ');
 }
 

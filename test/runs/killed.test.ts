@@ -24,6 +24,7 @@ describe('R-SAGA-1: the worker is killed while nobody takes writes', () => {
     );
     const [switchover] = state.switchovers;
     expect(switchover).toMatchObject({ result: 'done', to: 'pg-2', epochAfter: 2 });
+    expect(switchover?.takeover?.by).toMatch(/^\d+@/);
     expect(switchover?.candidatePosition?.offset).toBeGreaterThan(0);
     expect(state.writes?.lost).toBe(0);
   });

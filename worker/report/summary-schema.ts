@@ -266,8 +266,14 @@ const Switchover = z.strictObject({
   fencePosition: z.string().optional().describe("Where the old primary stopped, in the system's notation."),
   candidatePosition: z.string().optional().describe('What the new primary had applied when it was chosen.'),
   clientsWaitedMs: Ms.optional().describe(
-    'How long the clients of a router that holds them have waited at most, their connections to the new primary included.',
+    'How long the clients of a router that holds them have waited at most, their connections to the new primary included. Absent also where the worker that held them died.',
   ),
+  takeover: z
+    .strictObject({ silent: z.string(), by: z.string() })
+    .optional()
+    .describe(
+      "The worker that fell silent in it, and the one that stood by and went on, as pid@host. Absent also where Temporal's retry came first.",
+    ),
   writeGapMs: Ms.optional().describe(
     'The longest write gap of its group that overlaps the switchover; absent if not measured.',
   ),

@@ -1,5 +1,6 @@
 import { comparisonsIn } from '../../core/kinds/storage-change/kind.js';
 import { lostByGroup } from '../../core/run/ledger.js';
+import { takeoverText } from '../../core/run/view.js';
 import { aligned } from '../../core/text.js';
 import {
   byManager,
@@ -207,7 +208,8 @@ function switchover(h: Summary['switchovers'][number], summary: Summary): string
             `transferred at ${formatClock(h.promotedAt)}: ${h.how === 'transfer' ? 'the new epoch is the fence, nothing was stopped' : byManager}`,
           ]
       : [`fenced at ${h.fencePosition}, the candidate had applied ${h.candidatePosition ?? 'nothing known'}`];
-  return [`${formatSwitchover(h, summary)}  ${h.result}${epoch}${gap}${waited}`, ...positions];
+  const takeover = h.takeover ? [takeoverText(h.takeover)] : [];
+  return [`${formatSwitchover(h, summary)}  ${h.result}${epoch}${gap}${waited}`, ...positions, ...takeover];
 }
 
 const figure = (ms: number | null, step: string | null, group?: string): string =>

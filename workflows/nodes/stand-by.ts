@@ -40,7 +40,7 @@ export async function withStandBy(
   const queues = await findStandBys
     .executeWithOptions({ summary: 'find workers that can stand by' }, [{ runId: input.runId }])
     .catch(without);
-  const inPlace: SettledPrimary[] = [];
+  const inPlace: StoodIn[] = [];
   const one = async (taskQueue: string): Promise<void> => {
     const summary = 'stand by in case the worker that moves the primary dies';
     const done = await standBy.executeWithOptions({ summary, taskQueue }, [input]);
@@ -57,7 +57,9 @@ export async function withStandBy(
   const all = [...inPlace, last];
   const { fenced } = all.find((s) => s.fenced) ?? last;
   const { promotedAt } = all.findLast((s) => s.promotedAt !== undefined) ?? last;
-  return { ...last, fenced, promotedAt, did: all.flatMap((s) => s.did) };
+  const [first] = inPlace;
+  const takeover = first && { silent: first.silent, by: first.by };
+  return { ...last, fenced, promotedAt, takeover, did: all.flatMap((s) => s.did) };
 }
 
 /** The timeline stamps a line when the run learns of it, seconds after the promotion, so the text has that time. */

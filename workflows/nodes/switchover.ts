@@ -86,9 +86,10 @@ export async function switchOver(
 
 function take(
   record: SwitchoverRecord,
-  { primary, epoch, fenced, promotedAt, clientsWaitedMs }: SettledPrimary,
+  { primary, epoch, fenced, promotedAt, clientsWaitedMs, takeover }: SettledPrimary,
 ): void {
   if (clientsWaitedMs !== undefined) record.clientsWaitedMs = clientsWaitedMs;
+  if (takeover) record.takeover = takeover;
   if (fenced) {
     record.fencedAt = fenced.at;
     record.fencePosition = fenced.position;

@@ -40,7 +40,7 @@ function routed(
       await model.effect(`release to ${id}`, () => Object.assign(clients, { at: id, wait: false }));
     },
   };
-  const settle = (move?: { timeoutMs: number }): Promise<SettledPrimary> =>
+  const settle = (move?: { timeoutMs: number }, spentMs = 0): Promise<SettledPrimary> =>
     settlePrimary(
       { system: () => systemOf(model, differs), router: () => router },
       {
@@ -48,7 +48,7 @@ function routed(
         ...{ stopMs: 100, startMs: 1000, pollMs: 1 },
         ...(move && { move: { from: 'a', candidates: ['b', 'c'], epoch: 1, ...move } }),
       },
-      ctx,
+      { ...ctx, spentMs },
       60_000,
     );
   return { clients, settle, router };
@@ -187,6 +187,18 @@ describe('R-ROUTE-2: around a switchover clients wait, and go on', () => {
     const { prolonged } = clients;
     await delay(1500);
     expect(clients).toEqual({ at: 'b', wait: false, prolonged });
+  });
+
+  it('whoever holds them again after a crash counts their wait from the first attempt on', async () => {
+    const waitAfter = async (spentMs: number) =>
+      (await routed(new Model()).settle({ timeoutMs: 600_000 }, spentMs)).clientsWaitedMs;
+    expect(await waitAfter(300_000)).toBeGreaterThanOrEqual(300_000);
+    expect(await waitAfter(0)).toBeLessThan(300_000);
+  });
+
+  it('R-SAGA-1: whoever comes after a crash says so', async () => {
+    const { did } = await routed(new Model()).settle({ timeoutMs: 60_000 }, 2100);
+    expect(did[0]?.text).toMatch(/an attempt broke off.* the next began 2100 ms after the first$/);
   });
 
   it('R-SAGA-1: whoever comes after a crash lets them go, to whichever node takes writes', async () => {

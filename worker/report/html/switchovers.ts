@@ -1,4 +1,5 @@
 import { scaleLinear } from 'd3-scale';
+import { takeoverText } from '../../../core/run/view.js';
 import {
   byManager,
   formatClock,
@@ -27,7 +28,7 @@ export function switchoversSection(summary: Summary): Markup | undefined {
           <h3>${formatSwitchover(h, summary)} <span class="chip h-${h.result}">${h.result}</span></h3>
           ${switchoverChart(h, summary)}
           <dl>
-            ${fact('epoch', `${h.epochBefore ?? 'unknown'} → ${h.epochAfter ?? 'unknown'}`)}${how(h)}${fact('write gap', formatGapOf(h) ?? 'not measured')}${h.clientsWaitedMs !== undefined && fact('clients waited at most', `${h.clientsWaitedMs} ms`)}
+            ${fact('epoch', `${h.epochBefore ?? 'unknown'} → ${h.epochAfter ?? 'unknown'}`)}${how(h)}${fact('write gap', formatGapOf(h) ?? 'not measured')}${h.clientsWaitedMs !== undefined && fact('clients waited at most', `${h.clientsWaitedMs} ms`)}${h.takeover && fact('takeover', takeoverText(h.takeover))}
           </dl>
         </article>`,
     )}

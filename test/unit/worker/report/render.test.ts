@@ -35,6 +35,16 @@ describe('R-PROOF-1: summary.txt', () => {
     expect(htmlOf(run)).not.toContain('clients waited at most');
   });
 
+  test('a switchover that another worker has finished names both', () => {
+    const run = finishedRun();
+    const takeover = { silent: '41@ci-1', by: '7@ci-2' };
+    const taken = { ...run, switchovers: run.switchovers.map((h) => ({ ...h, takeover })) };
+    for (const shown of [textOf, htmlOf]) {
+      expect(shown(taken)).toContain('the worker 41@ci-1 fell silent, and 7@ci-2 went on');
+      expect(shown(run)).not.toContain('fell silent');
+    }
+  });
+
   test('R-PROOF-2: a lost write is shouted, before anything else', () => {
     const text = textOf(failedRun());
     expect(text.split('\n')[1]).toBe('!! 1 ACKNOWLEDGED WRITE IS LOST (of 21007)');
