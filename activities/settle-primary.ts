@@ -93,15 +93,16 @@ async function byFence(
   const spent = (): number => performance.now() - began;
   const left = (): number => (move?.timeoutMs ?? 0) - (ctx.spentMs ?? 0) - spent();
   const own = inPlace ?? nothingDone();
-  if (move && !inPlace && ctx.spentMs) {
-    const text = `was to hand over when an attempt broke off, as when its worker dies; the next began ${ctx.spentMs} ms after the first`;
+  const beforeMs = move && !inPlace ? (ctx.spentMs ?? 0) : 0;
+  if (move && beforeMs > 0) {
+    const text = `was to hand over when an attempt broke off, as when its worker dies; the next began ${beforeMs} ms after the first`;
     own.did.push({ node: move.from, text });
   }
   const sendClients = async (node: NodeId): Promise<void> => {
     const heldMs = await clients.sendTo(node);
-    if (heldMs === undefined) return;
     // An attempt before this one may have held them from its beginning on.
-    const waitedMs = ctx.spentMs ? Math.round(ctx.spentMs + spent()) : heldMs;
+    const waitedMs = beforeMs > 0 && clients.canWait ? Math.round(beforeMs + spent()) : heldMs;
+    if (waitedMs === undefined) return;
     own.clientsWaitedMs = Math.max(waitedMs, own.clientsWaitedMs ?? 0);
     own.did.push({ node, text: `has the clients, who have waited for at most ${waitedMs} ms` });
   };

@@ -76,7 +76,7 @@ export interface SwitchoverRecord {
   candidatePosition?: Position;
   /** From the probe's record: the longest pause in acknowledged writes during the switchover; absent without a probe. */
   writeGapMs?: number;
-  /** How long the clients of a router that holds them have waited at most; absent: nobody was held, or their worker died. */
+  /** How long the clients of a router that holds them have waited at most; absent: nobody was held. */
   clientsWaitedMs?: number;
   takeover?: Takeover;
   /** ISO 8601. */

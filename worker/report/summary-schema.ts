@@ -266,7 +266,7 @@ const Switchover = z.strictObject({
   fencePosition: z.string().optional().describe("Where the old primary stopped, in the system's notation."),
   candidatePosition: z.string().optional().describe('What the new primary had applied when it was chosen.'),
   clientsWaitedMs: Ms.optional().describe(
-    'How long the clients of a router that holds them have waited at most, their connections to the new primary included. Absent also where the worker that held them died.',
+    'How long the clients of a router that holds them have waited at most, their connections to the new primary included. Where an attempt broke off, counted from the beginning of the first.',
   ),
   takeover: z
     .strictObject({ silent: z.string(), by: z.string() })

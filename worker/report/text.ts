@@ -199,7 +199,7 @@ function switchover(h: Summary['switchovers'][number], summary: Summary): string
   const epoch = h.epochBefore === undefined ? '' : `  epoch ${h.epochBefore} → ${h.epochAfter ?? '?'}`;
   const measured = formatGapOf(h);
   const gap = measured === undefined ? '' : `  write gap ${measured}`;
-  const waited = h.clientsWaitedMs === undefined ? '' : `  clients waited ${h.clientsWaitedMs} ms`;
+  const waited = h.clientsWaitedMs === undefined ? '' : `  clients waited ${h.clientsWaitedMs} ms at most`;
   const positions =
     h.fencePosition === undefined
       ? wasFenced(h) || h.promotedAt === undefined

@@ -44,7 +44,7 @@ export async function withStandBy(
   const one = async (taskQueue: string): Promise<void> => {
     const summary = 'stand by in case the worker that moves the primary dies';
     const done = await standBy.executeWithOptions({ summary, taskQueue }, [input]);
-    if (!done || (done.did.length === 0 && done.waiting === undefined)) return;
+    if (!done) return;
     inPlace.push(done);
     addEvent(run, 'switchover', told(done));
   };

@@ -24,6 +24,7 @@ async function expectSound(state: RunState, clients: Clients | undefined): Promi
   const told = toldOf(state);
   expect(outcomeOf(state), told).toBe('completed');
   expect(state.writes?.lost).toBe(0);
+  expect(state.switchovers[0]?.clientsWaitedMs, told).toBeGreaterThan(750);
   const account = await clients?.finish();
   if (!account) throw new Error('there were no clients');
   console.log(describeAccount(account));

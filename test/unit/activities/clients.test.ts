@@ -189,17 +189,21 @@ describe('R-ROUTE-2: around a switchover clients wait, and go on', () => {
     expect(clients).toEqual({ at: 'b', wait: false, prolonged });
   });
 
-  it('whoever holds them again after a crash counts their wait from the first attempt on', async () => {
-    const waitAfter = async (spentMs: number) =>
-      (await routed(new Model()).settle({ timeoutMs: 600_000 }, spentMs)).clientsWaitedMs;
-    expect(await waitAfter(300_000)).toBeGreaterThanOrEqual(300_000);
-    expect(await waitAfter(0)).toBeLessThan(300_000);
-  });
-
-  it('R-SAGA-1: whoever comes after a crash says so', async () => {
-    const { did } = await routed(new Model()).settle({ timeoutMs: 60_000 }, 2100);
-    expect(did[0]?.text).toMatch(/an attempt broke off.* the next began 2100 ms after the first$/);
-  });
+  it.each(['hold at a', 'promote b'])(
+    'after a crash behind "%s" their wait counts from the first attempt on',
+    async (last) => {
+      const model = new Model();
+      const { settle } = routed(model);
+      model.afterEffect = (effect) => {
+        if (effect === last) throw new Error('the worker died');
+      };
+      await expect(settle({ timeoutMs: 600_000 })).rejects.toThrow('the worker died');
+      model.afterEffect = () => undefined;
+      const { clientsWaitedMs, did } = await settle({ timeoutMs: 600_000 }, 300_000);
+      expect(clientsWaitedMs).toBeGreaterThanOrEqual(300_000);
+      expect(did[0]?.text).toMatch(/an attempt broke off.* the next began 300000 ms after the first$/);
+    },
+  );
 
   it('R-SAGA-1: whoever comes after a crash lets them go, to whichever node takes writes', async () => {
     const model = new Model();

@@ -30,7 +30,7 @@ describe('R-PROOF-1: summary.txt', () => {
   test('clients whom a router held have waited longer than the probe, and it says so', () => {
     const run = finishedRun();
     const held = { ...run, switchovers: run.switchovers.map((h) => ({ ...h, clientsWaitedMs: 2631 })) };
-    expect(textOf(held)).toMatch(/pg-1 → pg-2 .*write gap 431 ms {2}clients waited 2631 ms/);
+    expect(textOf(held)).toMatch(/pg-1 → pg-2 .*write gap 431 ms {2}clients waited 2631 ms at most/);
     expect(htmlOf(held)).toContain('clients waited at most');
     expect(htmlOf(run)).not.toContain('clients waited at most');
   });
