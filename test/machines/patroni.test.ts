@@ -53,6 +53,7 @@ describe('PostgreSQL under Patroni', () => {
       },
     });
     expect(fired).toHaveLength(1);
+    expect(state.plan?.notes).toContainEqual(expect.stringContaining('Patroni is in maintenance mode'));
     expect(state.writes).toMatchObject({ lost: 0 });
   });
 });

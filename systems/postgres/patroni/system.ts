@@ -14,6 +14,7 @@ import { readPatroni } from './facts.js';
 import { growthUnderPatroni } from './growth.js';
 import { createMaintenance } from './maintenance.js';
 import { migrationUnderPatroni } from './migration.js';
+import { patroniNotes } from './notes.js';
 import { viewUnderPatroni } from './observe.js';
 import { patroniAsManager } from './standby-start.js';
 import { storageUnderPatroni } from './storage.js';
@@ -67,6 +68,10 @@ export function withPatroni(
       const [view, facts] = await Promise.all([own.observe(cluster, ctx), readPatroni(client, cluster)]);
       const seen = viewUnderPatroni(cluster, view, facts);
       return { ...seen, obstacles: [...seen.obstacles, ...hostObstacles(cluster, deps.host)] };
+    },
+    async dependents(cluster, ...input) {
+      const { notes = [], obstacles = [] } = (await own.dependents?.(cluster, ...input)) ?? {};
+      return { notes: [...notes, ...(isManaged(cluster) ? patroniNotes(cluster) : [])], obstacles };
     },
     // Patroni starts the nodes that it manages as what they have to be.
     startAsReplica: (cluster, ...input) =>

@@ -1,0 +1,15 @@
+import { expect, test } from 'vitest';
+import { ClusterSpec } from '../../../../../core/index.js';
+import { patroniNotes } from '../../../../../systems/postgres/patroni/notes.js';
+
+test.each([
+  { patroni: {}, told: ['maintenance mode', 'network routes'] },
+  { patroni: { quickAcknowledgements: false }, told: ['maintenance mode'] },
+  { patroni: { switchover: 'patroni' }, told: ["Patroni's own switchover"] },
+])('with $patroni a plan tells of $told', ({ patroni, told }) => {
+  const cluster = ClusterSpec.parse({
+    ...{ name: 'demo', system: 'postgres', settings: { user: 'postgres', manager: 'patroni', patroni } },
+    nodes: [{ id: 'p1', address: '127.0.0.1:5601', host: { kind: 'installed' } }],
+  });
+  expect(patroniNotes(cluster)).toEqual(told.map((text) => expect.stringContaining(text) as string));
+});
