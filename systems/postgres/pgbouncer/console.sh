@@ -49,7 +49,7 @@ look() {
       set --
       for d in $names; do
         lacks "$d" || continue
-        [ -n "$holding" ] || d=$any
+        [ -n "$holding" ] && [ "$d" != '*' ] || d=$any
         ! lacks "$d" || has "$*" "\"$d\"" || set -- "$@" -c "RECONNECT \"$d\""
       done
       [ -n "$said" ] && [ $# != 0 ] || break

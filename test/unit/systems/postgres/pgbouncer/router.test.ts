@@ -160,6 +160,7 @@ test('R-ROUTE-2: where writes names the fallback entry, it is called so when its
     /^clients of (\*, visitor|visitor, \*) are held/,
   );
   await release?.(cluster, old, ctx);
+  expect(told('"*"')).toEqual([]);
 });
 
 test('R-ROUTE-2: nobody is told to end a pause that a run has made', async () => {
