@@ -82,6 +82,7 @@ export interface SwitchoverRecord {
   /** ISO 8601. */
   startedAt: string;
   fencedAt?: string;
+  /** Absent also where the worker that promoted died before it could tell. */
   promotedAt?: string;
   endedAt?: string;
   result: 'in-progress' | 'done' | 'restored' | 'failed';

@@ -282,7 +282,9 @@ const Switchover = z.strictObject({
   ),
   startedAt: Time,
   fencedAt: Time.optional(),
-  promotedAt: Time.optional(),
+  promotedAt: Time.optional().describe(
+    'Absent also where the worker that promoted died before it could tell.',
+  ),
   endedAt: Time.optional(),
 });
 
@@ -340,7 +342,9 @@ const Writes = z.strictObject({
   longestReadGapMs: Ms.nullable(),
   longestReadGapDuring: z.string().nullable(),
   longestReadGapGroup: OfGroup,
-  longestWaitMs: Ms.nullable().describe('Of any one client, from its first attempt to the acknowledgement.'),
+  longestWaitMs: Ms.nullable().describe(
+    'Of any one writer of the probe, from its first attempt to the acknowledgement.',
+  ),
   longestWaitDuring: z.string().nullable(),
   longestWaitGroup: OfGroup,
   gaps: z.array(Gap).describe('The longest write gaps, longest first.'),

@@ -234,7 +234,7 @@ function writes(summary: Summary): string[] {
   return [
     `acknowledged ${w.acknowledged}, lost ${w.lost}, longest write gap ${figure(w.longestGapMs, w.longestGapDuring, w.longestGapGroup)}`,
     `unknown ${w.unknown}, resurrected ${w.resurrected}`,
-    `longest wait of one client ${figure(w.longestWaitMs, w.longestWaitDuring, w.longestWaitGroup)}`,
+    `longest wait of the probe ${figure(w.longestWaitMs, w.longestWaitDuring, w.longestWaitGroup)}`,
     `longest read gap ${figure(w.longestReadGapMs, w.longestReadGapDuring, w.longestReadGapGroup)}`,
     ...(w.linearizability ? [`linearizable: ${formatLinearizability(w.linearizability)}`] : []),
     ...w.unobserved.map(

@@ -99,7 +99,7 @@ function take(
   record.candidatePosition = fenced?.position;
   record.to = primary;
   record.epochAfter = epoch;
-  record.promotedAt = promotedAt ?? now();
+  if (promotedAt !== undefined) record.promotedAt = promotedAt;
 }
 
 /** The gates of a switchover from a primary that is replaced in place. */

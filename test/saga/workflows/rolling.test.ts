@@ -254,6 +254,8 @@ describe.concurrent('a rolling upgrade', () => {
     expect(model.effects.filter((e) => /^resume|^rejoin/.test(e))).toEqual(['rejoin a b']);
     expect(state.switchovers).toHaveLength(1);
     expect(state.switchovers[0]).toMatchObject({ from: 'a', to: 'b', result: 'done', epochAfter: 2 });
+    // When it was noticed is not when it was.
+    expect(state.switchovers[0]?.promotedAt).toBeUndefined();
     expect(model.effects.filter((e) => e === 'fence a')).toHaveLength(1);
     expect(model.epoch).toBe(2);
   });

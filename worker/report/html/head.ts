@@ -56,6 +56,7 @@ const linearizableMood = { linearizable: 'good', violated: 'bad', unchecked: '' 
 export function figures(summary: Summary): Markup {
   const { writes, run, switchovers, migration } = summary;
   const gap = switchovers.map((h) => h.writeGapMs).filter((ms) => ms !== undefined);
+  const held = summary.switchovers.flatMap((h) => h.clientsWaitedMs ?? []);
   const tiles: (Markup | undefined)[] = [
     writes &&
       tile(
@@ -85,10 +86,11 @@ export function figures(summary: Summary): Markup {
       ),
     writes &&
       tile(
-        'longest wait of a client',
+        'longest wait of the probe',
         ms(writes.longestWaitMs),
         writes.longestWaitMs === null ? '' : formatDuring(writes.longestWaitDuring, writes.longestWaitGroup),
       ),
+    held.length > 0 && tile('clients held by a router', ms(Math.max(...held)), 'at most'),
     !writes && tile('writes', '—', whyNotMeasured(summary.measurement)),
     !writes && gap.length > 0 ? tile('write gap of the switchover', ms(Math.max(...gap)), '') : undefined,
     ...(migration ? migrationTiles(migration, writes?.longestGapMs) : []),

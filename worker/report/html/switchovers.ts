@@ -52,13 +52,25 @@ function switchoverChart(h: Summary['switchovers'][number], summary: Summary): M
     const wide = Math.max(3, x(Date.parse(to)) - start);
     return html`<rect x="${start.toFixed(1)}" y="${y}" width="${wide.toFixed(1)}" height="${height}" />`;
   };
+  // Where nobody has told when it was, the phase before it lasts until the end.
+  const isUntold = h.result === 'done' && h.promotedAt === undefined;
   const byFence = [
     { name: 'ready → fence', kind: 'ready', from: h.startedAt, to: h.fencedAt ?? end },
-    { name: 'fence → promote', kind: 'fenced', from: h.fencedAt, to: h.promotedAt ?? end },
+    {
+      name: isUntold ? 'fence → release' : 'fence → promote',
+      kind: 'fenced',
+      from: h.fencedAt,
+      to: h.promotedAt ?? end,
+    },
     { name: 'promote → release', kind: 'promoted', from: h.promotedAt, to: end },
   ];
   const byTransfer = [
-    { name: 'ready → transfer', kind: 'ready', from: h.startedAt, to: h.promotedAt ?? end },
+    {
+      name: isUntold ? 'ready → verified' : 'ready → transfer',
+      kind: 'ready',
+      from: h.startedAt,
+      to: h.promotedAt ?? end,
+    },
     { name: 'transfer → verified', kind: 'promoted', from: h.promotedAt, to: end },
   ];
   const phases = (wasFenced(h) ? byFence : byTransfer).flatMap((p) =>
@@ -134,7 +146,7 @@ export function writesSection(summary: Summary): Markup {
       ${fact('resurrected', `${formatCount(w.resurrected)} (refused, yet there)`)}
       ${fact('longest write gap', spell(w.longestGapMs, w.longestGapDuring, w.longestGapGroup))}
       ${fact('longest read gap', spell(w.longestReadGapMs, w.longestReadGapDuring, w.longestReadGapGroup))}
-      ${fact('longest wait of one client', spell(w.longestWaitMs, w.longestWaitDuring, w.longestWaitGroup))}
+      ${fact('longest wait of the probe', spell(w.longestWaitMs, w.longestWaitDuring, w.longestWaitGroup))}
       ${fact('reads', formatCount(w.reads))}
       ${w.linearizability && fact('linearizable', formatLinearizability(w.linearizability))}
     </dl>

@@ -33,6 +33,18 @@ describe('R-PROOF-1: summary.txt', () => {
     expect(textOf(held)).toMatch(/pg-1 → pg-2 .*write gap 431 ms {2}clients waited 2631 ms at most/);
     expect(htmlOf(held)).toContain('clients waited at most');
     expect(htmlOf(run)).not.toContain('clients waited at most');
+    expect(htmlOf(held)).toMatch(/Key figures[^]*clients held by a router[^]*Switchover/);
+    expect(htmlOf(run)).not.toContain('held by a router');
+  });
+
+  test('a promotion whose time nobody has told has no phase of its own', () => {
+    const run = finishedRun();
+    const html = htmlOf({
+      ...run,
+      switchovers: run.switchovers.map((h) => ({ ...h, promotedAt: undefined })),
+    });
+    expect(html).toContain('fence → release');
+    expect(html).not.toContain('→ promote');
   });
 
   test('a switchover that another worker has finished names both', () => {
