@@ -201,7 +201,7 @@ describe('R-ROUTE-2: around a switchover clients wait, and go on', () => {
       model.afterEffect = () => undefined;
       const { clientsWaitedMs, did } = await settle({ timeoutMs: 600_000 }, 300_000);
       expect(clientsWaitedMs).toBeGreaterThanOrEqual(300_000);
-      expect(did[0]?.text).toMatch(/an attempt broke off.* the next began 300000 ms after the first$/);
+      expect(did[0]?.text).toMatch(/by a later attempt, begun 300000 ms after the first/);
     },
   );
 

@@ -56,7 +56,7 @@ const linearizableMood = { linearizable: 'good', violated: 'bad', unchecked: '' 
 export function figures(summary: Summary): Markup {
   const { writes, run, switchovers, migration } = summary;
   const gap = switchovers.map((h) => h.writeGapMs).filter((ms) => ms !== undefined);
-  const held = summary.switchovers.flatMap((h) => h.clientsWaitedMs ?? []);
+  const held = switchovers.flatMap((h) => h.clientsWaitedMs ?? []);
   const tiles: (Markup | undefined)[] = [
     writes &&
       tile(
