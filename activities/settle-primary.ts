@@ -95,7 +95,7 @@ async function byFence(
   const own = inPlace ?? nothingDone();
   const beforeMs = move && !inPlace ? (ctx.spentMs ?? 0) : 0;
   if (move && beforeMs > 0) {
-    const text = `is switched over by a later attempt, begun ${beforeMs} ms after the first: that one failed, or its worker died`;
+    const text = `has its switchover resumed by a later attempt, begun ${beforeMs} ms after the first: that one failed, or its worker died`;
     own.did.push({ node: move.from, text });
   }
   const sendClients = async (node: NodeId): Promise<void> => {

@@ -97,7 +97,7 @@ async function causesOf(
 ): Promise<readonly Obstacle[]> {
   const found = async (): Promise<readonly Obstacle[] | undefined> => {
     if (node === undefined) {
-      // A router keeps writers only from a primary; the former one is down in every switchover.
+      // Without a primary the router is not the cause, and a failed login matters only on a primary.
       const { groups } = await system(cluster).observe(cluster, ctx);
       const primaries = groups.flatMap((g) => g.primaries);
       if (primaries.length === 0) return [];

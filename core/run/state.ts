@@ -82,7 +82,7 @@ export interface SwitchoverRecord {
   /** ISO 8601. */
   startedAt: string;
   fencedAt?: string;
-  /** Absent also where the worker that promoted died before it could tell. */
+  /** Absent also where no worker reported the promotion, e.g. because it died just after. */
   promotedAt?: string;
   endedAt?: string;
   result: 'in-progress' | 'done' | 'restored' | 'failed';

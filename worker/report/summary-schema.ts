@@ -283,7 +283,7 @@ const Switchover = z.strictObject({
   startedAt: Time,
   fencedAt: Time.optional(),
   promotedAt: Time.optional().describe(
-    'Absent also where the worker that promoted died before it could tell.',
+    'Absent also where no worker reported the promotion, e.g. because it died just after.',
   ),
   endedAt: Time.optional(),
 });

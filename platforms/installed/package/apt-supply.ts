@@ -62,6 +62,7 @@ async function lostOf(
 ): Promise<readonly string[]> {
   if ((await machine.asLogin(canRepack, [], ctx, 120_000)).code === 0) return gone;
   const answer = await machine.asLogin(findGone, exactPackages(artifact), ctx, 120_000);
+  // The repositories cannot be asked: what the lists deny stays denied.
   if (answer.code !== 0 && gone.length > 0) return gone;
   return must(machine, 'to ask its repositories', answer).stdout.toString('utf8').split('\n').filter(Boolean);
 }

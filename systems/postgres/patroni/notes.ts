@@ -1,7 +1,7 @@
 import type { ClusterSpec } from '../../../core/index.js';
 import { settingsOf } from '../server/sessions.js';
 
-/** What a move of the primary does under Patroni beside the steps of a plan: whoever approves one should know it. */
+/** Side effects of a switchover under Patroni, for whoever approves the plan. */
 export function patroniNotes(cluster: ClusterSpec): string[] {
   const { switchover, quickAcknowledgements } = settingsOf(cluster).patroni;
   const routes =

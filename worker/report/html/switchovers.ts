@@ -52,7 +52,7 @@ function switchoverChart(h: Summary['switchovers'][number], summary: Summary): M
     const wide = Math.max(3, x(Date.parse(to)) - start);
     return html`<rect x="${start.toFixed(1)}" y="${y}" width="${wide.toFixed(1)}" height="${height}" />`;
   };
-  // Where nobody has told when it was, the phase before it lasts until the end.
+  // Where the time of the promotion is unknown, the phase before it is drawn up to the end.
   const isUntold = h.result === 'done' && h.promotedAt === undefined;
   const byFence = [
     { name: 'ready → fence', kind: 'ready', from: h.startedAt, to: h.fencedAt ?? end },
