@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { type Plan, RollgateError, type RunState } from '../../core/index.js';
-import type { RollgateClient } from '../../client/index.js';
+import type { RollgateClient, Train, TrainHandle } from '../../client/index.js';
 import { fakeRun, type Told } from '../support/client/fake-client.js';
 import { rollgate } from '../support/client/rollgate.js';
 import { ended, plan, waiting } from '../support/client/run-states.js';
@@ -22,17 +22,36 @@ const runs: Readonly<Record<string, RunState>> = {
   'left-undone': ended('failed', { leftUndone: [{ what: 'w', command: 'c', error: 'e' }] }),
 };
 
+/** A train in a state that 7f9897c1 stored, such as `train-halted`. It accepts every request. */
+function recordedTrain(given: string): Promise<TrainHandle> {
+  const train = readJson(ofRelease('7f9897c1', 'records', `${given.replace('-', '/')}.json`)) as Train;
+  const status = () => Promise.resolve(train);
+  const run = fakeRun([]);
+  return Promise.resolve({ ...run, name: 'postgres-17.10', status, wait: status, update: run.resume });
+}
+
 /** A cluster whose plan is of a kind, or whose run stands so. */
 function clientOf(given: string, told: Told[]): Partial<RollgateClient> {
-  const planned = () => Promise.resolve({ ...plan, kind: given as Plan['kind'] });
   const state = runs[given];
+  const planned = () => Promise.resolve({ ...plan, kind: state ? 'possible' : (given as Plan['kind']) });
   const run = () =>
     state
       ? Promise.resolve(fakeRun([state], told))
       : Promise.reject(new RollgateError('RUN_NOT_FOUND', 'there is no run', 'rollgate list'));
   return {
-    ...{ plan: planned, planMigration: planned, planFormation: planned },
-    ...{ start: run, startMigration: run, startFormation: run, get: run },
+    plan: planned,
+    planMigration: planned,
+    planFormation: planned,
+    planGrowth: planned,
+    planStorageChange: planned,
+    start: run,
+    startMigration: run,
+    startFormation: run,
+    startGrowth: run,
+    startStorageChange: run,
+    get: run,
+    startTrain: () => recordedTrain(given),
+    getTrain: () => recordedTrain(given),
     list: () => Promise.resolve([]),
   };
 }

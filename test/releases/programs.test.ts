@@ -1,10 +1,15 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ClusterSpec } from '../../core/spec.js';
 import { askAdapter } from '../../systems/program/adapter.js';
-import type { Arguments, Verb } from '../../systems/program/protocol.js';
+import { type Arguments, Question, requests, type Verb } from '../../systems/program/protocol.js';
 import { loadPlugins } from '../../worker/plugins.js';
-import { ofRelease, releases } from './release.js';
+import { fullReleases, ofRelease, readJson, releases } from './release.js';
 import { createUserProject, type UserProject } from './user-project.js';
+
+const unexpected = (): never => {
+  throw new Error('these adapters need no host and no secret');
+};
+const dependencies = { host: unexpected, secrets: { resolve: unexpected, redact: (text: string) => text } };
 
 describe.each(releases)('R-KEEP-1: programs that were written for %s', (release) => {
   let project: UserProject;
@@ -25,12 +30,12 @@ describe.each(releases)('R-KEEP-1: programs that were written for %s', (release)
   });
 });
 
-it('R-KEEP-1: plugins that were written for 4537821 are loaded', async () => {
+it.each(fullReleases)('R-KEEP-1: plugins that were written for %s are loaded', async (release) => {
   const project = createUserProject();
   try {
-    const balancer = ofRelease('4537821', 'plugins/balancer.mts');
+    const balancer = ofRelease(release, 'plugins/balancer.mts');
     expect(await project.compile(project.copy(balancer))).toBe('');
-    const files = [`${project.directory}/balancer.mjs`, ofRelease('4537821', 'plugins/shelf.mjs')];
+    const files = [`${project.directory}/balancer.mjs`, ofRelease(release, 'plugins/shelf.mjs')];
     const { systems, hosts, routers } = await loadPlugins(files);
     expect([systems, hosts, routers].map((parts) => Object.keys(parts))).toEqual([
       ['shelf'],
@@ -42,23 +47,20 @@ it('R-KEEP-1: plugins that were written for 4537821 are loaded', async () => {
   }
 });
 
-it('R-KEEP-1: an adapter program of 4537821 is understood', async () => {
+it.each(fullReleases)('R-KEEP-1: the adapter template of %s works', async (release) => {
   const project = createUserProject();
   const usual = process.env['TMPDIR'];
   // Where the made-up service of the adapter keeps its log.
   process.env['TMPDIR'] = project.directory;
   try {
-    const adapter = ['bash', ofRelease('4537821', 'adapters/adapter.sh')];
+    const adapter = ['bash', ofRelease(release, 'adapters/adapter.sh')];
     const cluster = ClusterSpec.parse({
       ...{ name: 'made-up', system: 'program', settings: { adapter, process: 'x', answerWithin: '60s' } },
       nodes: [{ id: 'n1', address: '127.0.0.1:1', host: { kind: 'installed' } }],
     });
-    const never = (): never => {
-      throw new Error('nobody should ask');
-    };
     const ask = <V extends Verb>(verb: V, args: Arguments[V]) =>
       askAdapter(
-        { host: never, secrets: { resolve: never, redact: (text) => text } },
+        dependencies,
         ...([cluster, 'n1', verb, args, { signal: new AbortController().signal }] as const),
       );
     expect(await ask('describe', {})).toMatchObject({ protocol: 1, system: 'made-up' });
@@ -73,3 +75,36 @@ it('R-KEEP-1: an adapter program of 4537821 is understood', async () => {
     project.remove();
   }
 });
+
+const exchanges = readJson(ofRelease('7f9897c1', 'adapters/exchanges.json')) as {
+  request: { verb: Verb };
+  answer: object;
+}[];
+
+it.each(exchanges)(
+  'R-KEEP-1: the adapter verb $request.verb works as in 7f9897c1',
+  async ({ request, answer }) => {
+    const {
+      cluster: { name, nodes },
+      node,
+      parameters,
+      withinMs,
+    } = Question.parse(request);
+    const cluster = ClusterSpec.parse({
+      name,
+      system: 'program',
+      settings: { adapter: ['adapter'], process: 'x', parameters },
+      nodes: nodes.map((each) => ({ ...each, host: { kind: 'installed' } })),
+    });
+    const args = requests[request.verb].parse(request);
+    const result = await askAdapter(dependencies, cluster, node.id, request.verb, args, {
+      signal: new AbortController().signal,
+      timeoutMs: withinMs,
+      by({ input }) {
+        expect(JSON.parse(input)).toMatchObject(request);
+        return Promise.resolve({ kind: 'answered', output: JSON.stringify(answer) });
+      },
+    });
+    expect(result).toMatchObject(answer);
+  },
+);

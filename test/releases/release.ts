@@ -2,8 +2,10 @@ import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import { inCheckout } from '../../lab/checkout.js';
 
-/** Commits that count as released. What lies in their folders was written against them, or by them, and is never changed. */
-export const releases = ['7a41f3c', '4537821'] as const;
+/** Released commits. Each folder holds files that were written for that release or by it. Never change them. */
+export const releases = ['7a41f3c', '4537821', '7f9897c1'] as const;
+/** Releases whose plugins, adapters and stored data are supported too, not only their user files. */
+export const fullReleases = releases.slice(1);
 export type Release = (typeof releases)[number];
 
 export const ofRelease = (release: Release, ...path: string[]): string =>

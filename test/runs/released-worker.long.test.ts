@@ -1,17 +1,12 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { outcomeOf } from '../../core/index.js';
 import { prepareRelease } from '../../lab/released.js';
 import { inspectNodes } from '../../lab/scenario/leftovers.js';
 import { runScenario, type Scenario } from '../../lab/scenario/run.js';
-import { ofRelease, type Release } from '../releases/release.js';
+import { fullReleases, ofRelease, type Release } from '../releases/release.js';
 import { createUserProject } from '../releases/user-project.js';
-
-let released: string;
-beforeAll(async () => {
-  released = await prepareRelease('4537821', (line) => console.error(line));
-});
 
 /** Afterwards a program of each release is told to do the same, and finds it done. */
 const moments: Readonly<Record<string, Scenario & { readonly program: Release }>> = {
@@ -28,11 +23,11 @@ const moments: Readonly<Record<string, Scenario & { readonly program: Release }>
   },
 };
 
-describe('R-KEEP-2: a run that a worker of 4537821 has begun is ended by one of today', () => {
+describe.each(fullReleases)('R-KEEP-2: the current worker finishes a run that %s started', (release) => {
   it.each(Object.entries(moments))('%s', async (_, moment) => {
     const { state, fired } = await runScenario({
       ...moment,
-      firstBuild: released,
+      firstBuild: await prepareRelease(release, console.error),
       after: async ({ sample, worker }, { state: { run } }) => {
         expect(worker.pids).toHaveLength(2);
         const nodes = await inspectNodes(sample);

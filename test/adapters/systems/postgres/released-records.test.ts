@@ -1,0 +1,67 @@
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { Client } from 'pg';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { nodeSpec } from '../../../../core/index.js';
+import { createSampleCluster } from '../../../../lab/postgres/cluster.js';
+import type { SampleCluster } from '../../../../lab/postgres/sample-cluster.js';
+import { createLocalHost } from '../../../../platforms/local/host.js';
+import { machineOf } from '../../../../systems/postgres/growth/machine.js';
+import { readSideState } from '../../../../systems/postgres/migration/cutover/side-state.js';
+import { createSessions } from '../../../../systems/postgres/server/sessions.js';
+import { notesOf } from '../../../../systems/postgres/standby/work.js';
+import { readDisks, siteOf } from '../../../../systems/postgres/storage/disks.js';
+import { createSecretResolver } from '../../../../worker/secrets.js';
+import { ofRelease } from '../../../releases/release.js';
+
+const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'reader' };
+const recorded = (path: string): string => ofRelease('7f9897c1', 'records', path);
+
+let sample: SampleCluster;
+beforeAll(async () => {
+  sample = await createSampleCluster({ nodes: 1, synchronous: null, artifacts: [] });
+});
+afterAll(() => sample.destroy());
+
+/** Copies a recorded directory next to the data directory of the sample node. */
+function restore(node: string, suffix: string) {
+  const machine = machineOf(createLocalHost(), nodeSpec(sample.cluster, 'pg-1'), ctx);
+  cpSync(recorded(`${node}/data.${suffix}`), `${machine.dataDir}.${suffix}`, { recursive: true });
+  return machine;
+}
+
+describe('R-KEEP-2: PostgreSQL records of 7f9897c1', () => {
+  it.each([
+    ['source', { open: false, fence: { muted: '0/5130448' } }],
+    ['destination', { open: true, opened: { direction: 'forward' } }],
+  ] as const)('the bookkeeping tables of the %s after a cutover', async (side, state) => {
+    const client = new Client(sample.connection('pg-1'));
+    await client.connect();
+    onTestFinished(() => client.end());
+    await client.query(`BEGIN; ${readFileSync(recorded(`standby-start/${side}.sql`), 'utf8')}`);
+    expect(await readSideState(client, side)).toMatchObject(state);
+  });
+
+  it('the checkpoints of a standby start', async () => {
+    const machine = restore('standby-start/nodes/destination/new-1', 'rollgate-major');
+    expect(await notesOf(machine)).toMatchObject({
+      position: '0/503CAA8',
+      promoted: 'yes',
+      whole: 'asynchronous',
+    });
+  });
+
+  it('the checkpoints of a storage change', async () => {
+    const { host, dataDir } = restore('storage-change/nodes/pg-2', 'rollgate-storage');
+    // The recording omits data directories, and with them this marker.
+    writeFileSync(`${dataDir}/rollgate-new`, '');
+    const site = siteOf(
+      { host: () => host, sessions: createSessions(createSecretResolver()) },
+      sample.cluster,
+      'pg-1',
+      ctx,
+    );
+    const disks = await readDisks(site, { directory: '/srv/orders/disk/pg-2', checksums: true });
+    expect(disks).toMatchObject({ isCutOver: true, view: { serves: 'new', hasOther: true } });
+    expect(disks.view.isOldPartial).toBeUndefined();
+  });
+});
