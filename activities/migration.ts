@@ -142,7 +142,7 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
         return { ...survival, ...(await takeClients(deps, pair, survival.node, ctx)) };
       },
       acceptMigration: (input, ctx) =>
-        startOf(deps, input).accept(input.pair, { without: input.without }, ctx),
+        startOf(deps, input).accept(input.pair, { without: input.without, compared: input.compared }, ctx),
       discardMigration: async (input, ctx) => {
         const deadline = performance.now() + input.patienceMs - (ctx.spentMs ?? 0);
         try {

@@ -47,6 +47,8 @@ export const errorCatalogue = {
   IDENTITY_CHANGED: { exit: 1, retryable: false },
   FENCE_UNCLEAN: { exit: 1, retryable: false },
   FENCE_VOID: { exit: 1, retryable: false },
+  FENCE_BYPASSED: { exit: 1, retryable: false },
+  FENCE_UNVERIFIED: { exit: 1, retryable: false },
   CANDIDATE_BEHIND: { exit: 1, retryable: false },
   PROMOTION_UNVERIFIED: { exit: 1, retryable: false },
   CANARY_MISSING: { exit: 1, retryable: false },

@@ -196,6 +196,18 @@ export const ofRuns: Readonly<Record<ErrorCode, Explained>> = {
       'Somebody started the fenced primary, or wrote to the closed side of a major version upgrade. Nothing was promoted or opened.',
     help: 'Find out who; then `rollgate retry`.',
   },
+  FENCE_BYPASSED: {
+    means:
+      'A client or background worker wrote to the fenced source of a major version upgrade after the cutover. The destination does not have these changes, so the run does not finalize.',
+    help: 'Point the client at the destination, move the rows, and run the statement in the message. Then `rollgate retry`.',
+    see: 'docs/systems/postgres-major-fenced-writes.md',
+  },
+  FENCE_UNVERIFIED: {
+    means:
+      'The WAL of the fenced source cannot be checked for writes since the cutover, and a comparison of both clusters did not pass.',
+    help: 'Verify that the source has no rows that the destination needs, and run the statement in the message. Then `rollgate retry`.',
+    see: 'docs/systems/postgres-major-fenced-writes.md',
+  },
   CANDIDATE_BEHIND: {
     means: 'No replica had every write of the old primary in time. The old primary takes writes again.',
     help: 'Find out why replication did not deliver; then `rollgate retry`.',

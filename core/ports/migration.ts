@@ -42,7 +42,7 @@ export interface MigrationFacet {
 
   /**
    * What has come up since, while the stream flows: what would stay behind when the writes move in this direction, or
-   * keep them from moving. Read-only. @throws SYSTEM_UNREACHABLE
+   * keep them from moving. Changes no user data. @throws SYSTEM_UNREACHABLE
    */
   obstacles(pair: Pair, direction: Direction, ctx: EffectContext): Promise<readonly Obstacle[]>;
 
@@ -174,8 +174,16 @@ export interface MigrationFacet {
   /** Which side lets clients in now. */
   open(pair: Pair, ctx: EffectContext): Promise<Readonly<Record<Side, Observed<boolean>>>>;
 
-  /** Remove everything of ours from both sides; A stays closed, B is on its own. Idempotent, verified. */
-  accept(pair: Pair, options: { without?: 'source' | undefined }, ctx: EffectContext): Promise<void>;
+  /**
+   * Finalizes the migration: removes rollgate's objects from both clusters and leaves the source fenced. Idempotent, verified.
+   * @throws FENCE_BYPASSED if the source has accepted writes since the fence; FENCE_UNVERIFIED if that cannot be determined, unless
+   *   `options.compared` states that both clusters were just found equal. Nothing is removed in either case.
+   */
+  accept(
+    pair: Pair,
+    options: { without?: 'source' | undefined; compared?: boolean | undefined },
+    ctx: EffectContext,
+  ): Promise<void>;
   /** Remove everything of ours from A, and what was made on B, so that both are as they were. Idempotent, verified. */
   discard(pair: Pair, ctx: EffectContext): Promise<void>;
 }

@@ -418,7 +418,7 @@ export interface MigrationChangingActivities {
     input: PairTarget & { direction: Direction; fence: SideFence; validation: PassedValidation },
   ): Promise<Opening & SentClients>;
   openSurvivor(input: PairTarget): Promise<Survival & SentClients>;
-  acceptMigration(input: PairTarget & { without?: 'source' }): Promise<void>;
+  acceptMigration(input: PairTarget & { without?: 'source'; compared?: boolean }): Promise<void>;
   /** `patienceMs`: after so long a side that does not answer is waited for no more. */
   discardMigration(input: PairTarget & { patienceMs: number }): Promise<void>;
 

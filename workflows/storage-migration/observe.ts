@@ -99,19 +99,36 @@ export async function observeFor(run: MigrationRun): Promise<void> {
 
 /** The source is retired: it cannot be rolled back from here. */
 export async function accept(run: MigrationRun): Promise<void> {
-  const { state, target } = partsOf(run);
+  const { state } = partsOf(run);
   checkInterrupt(run);
   // From here on no other cluster has the data of the destination.
   await requireReplicas(run, 'forward');
   state.course = { kind: 'retiring' };
   await shielded(run, async () => {
     await giveBackSettings(run);
-    await actLong(
-      'acceptMigration',
-      'end the reverse replication, remove everything of the migration',
-      target,
-    );
+    await finalize(run);
   });
   for (const id of [streamId('back'), streamId('forward'), fenceId('forward'), migrationId]) settle(run, id);
   enter(run, 'accepted');
+}
+
+/** If the source cannot prove that it accepted no write behind the fence, a comparison of both clusters has to pass instead. */
+async function finalize(run: MigrationRun): Promise<void> {
+  const { target } = partsOf(run);
+  const summary = "check the fenced source for writes, and remove rollgate's objects";
+  try {
+    await actLong('acceptMigration', summary, target);
+  } catch (error) {
+    const { code, message, remedy } = failureOf(error);
+    if (code !== 'FENCE_UNVERIFIED') throw error;
+    addEvent(run, 'migration', `${message}; comparing both clusters instead`);
+    await compareAtCut(run, 'before-accept', 'back').catch((cause: unknown) =>
+      failStep(
+        code,
+        `${message}. The comparison of both clusters failed too: ${failureOf(cause).message}`,
+        remedy,
+      ),
+    );
+    await actLong('acceptMigration', summary, { ...target, compared: true });
+  }
 }

@@ -7,6 +7,7 @@ import { answeringNodes, primaryIfThere, primaryOf, type Server } from '../serve
 import { columnOf, transaction } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { ddlGuard, dropBookkeeping, hasBookkeeping, holdPrefix } from './bookkeeping.js';
+import { requireNoFencedWrites } from './cutover/fence-audit.js';
 import { readSideState } from './cutover/side-state.js';
 import { createDdlGuard } from './ddl-guard.js';
 import { forceAgain } from './row-security.js';
@@ -22,7 +23,7 @@ import { stopStream } from './stream/stream.js';
  */
 export const createAccept =
   (sessions: Sessions): MigrationFacet['accept'] =>
-  async (pair, { without }, ctx) => {
+  async (pair, { without, compared }, ctx) => {
     const destination = await primaryOf(sessions, pair.destination);
     const accepted = await destination.on(async (client) => {
       // Its bookkeeping goes last of all, so without it only what is left over is removed.
@@ -42,6 +43,7 @@ export const createAccept =
       await requireLost(sessions, pair.source, remedy);
     }
     const source = await primaryIfThere(sessions, pair.source);
+    if (!(source instanceof RollgateError)) await requireNoFencedWrites(source, { compared }, ctx);
     await stopStream(sessions, pair, 'back', ctx);
     await stopStream(sessions, pair, 'forward', ctx);
     if (!(source instanceof RollgateError)) await removeOurs(sessions, source, ctx);

@@ -29,6 +29,7 @@ import {
   versions,
 } from './obstacles/server.js';
 import { tableQuestions } from './obstacles/tables.js';
+import { unfencedSessionsQuestion } from './obstacles/unfenced-sessions.js';
 import { replicatedTables } from './stream/publication.js';
 import { moreSuperusers } from './superusers.js';
 
@@ -112,6 +113,7 @@ export const sourceQuestions = (sessions: Sessions, source: Look, destination: L
   ...oldSourceQuestions(source, destination),
   ...objectQuestions(source),
   otherDatabases(sessions, source),
+  unfencedSessionsQuestion(source),
   ...synchronousQuestions(source),
   probeQuestion(sessions, source.cluster, source),
 ];

@@ -8,7 +8,7 @@ import type { FenceFact } from './side-state.js';
 
 /*
  * Whether anybody has written on a closed side. Its stream does not show that: a mute publication leaves such a write out, and the
- * receiver confirms at once that it is past it. So the log is read by a slot that nobody moves, with a publication that is never
+ * receiver confirms at once that it is past it. So the log is read by a separate slot, with a publication that is never
  * mute. https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-REPLICATION
  */
 
@@ -91,7 +91,7 @@ export async function strayWrites(
 }
 
 /** A slot reads only what is on disk, and a commit need not wait for that. @returns as {@link FenceFact.last} */
-const flush = (client: ClientBase): Promise<string | null> =>
+export const flush = (client: ClientBase): Promise<string | null> =>
   transaction(client, async () => {
     await client.query('SET LOCAL synchronous_commit = local');
     return (

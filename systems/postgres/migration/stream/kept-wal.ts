@@ -50,7 +50,7 @@ export async function boundKeptWal(
       LOOP
         SELECT s.active_pid, pg_wal_lsn_diff(pg_current_wal_lsn(), s.restart_lsn) AS kept INTO seen
           FROM pg_replication_slots s WHERE s.slot_name = ${slot};
-        EXIT WHEN NOT FOUND;
+        EXIT WHEN NOT FOUND AND NOT EXISTS (SELECT FROM pg_replication_slots s WHERE s.slot_name = '${lookSlot}');
         BEGIN
           PERFORM pg_drop_replication_slot(s.slot_name) FROM pg_replication_slots s
             WHERE s.slot_name = '${lookSlot}' AND pg_wal_lsn_diff(pg_current_wal_lsn(), s.restart_lsn) > ${Math.floor(most)};

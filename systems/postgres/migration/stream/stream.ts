@@ -2,11 +2,19 @@ import type { ClientBase } from 'pg';
 import type { Direction, EffectContext, MigrationFacet, Observed, Pair } from '../../../../core/index.js';
 import { known, receiverOf, RollgateError, senderOf, unknown, valueOf } from '../../../../core/index.js';
 import { waitUntil } from '../../../wait.js';
-import { lookSlot, markerPublication, passGuard, publicationsOf, streamName } from '../../server/objects.js';
+import {
+  lookPublication,
+  lookSlot,
+  markerPublication,
+  passGuard,
+  publicationsOf,
+  streamName,
+} from '../../server/objects.js';
 import { isUnreachable, primaryIfThere, primaryOf, type Server } from '../../server/primary.js';
 import { majorVersion, scalar } from '../../server/query.js';
 import { type Sessions, settingsOf } from '../../server/sessions.js';
 import { isOfFormerKind, readFact } from '../bookkeeping.js';
+import { isAudited } from '../cutover/fence-audit.js';
 import { readSideState } from '../cutover/side-state.js';
 import { flushAsBefore, flushAtOnce } from './flushes.js';
 import { boundKeptWal, droppedFor, type RoomForWal } from './kept-wal.js';
@@ -179,15 +187,22 @@ async function stopReceiving(
 ): Promise<void> {
   await receiver.on((client) => dropSubscription(client, name), { statementTimeoutMs: 60_000 });
   await flushAsBefore(sessions, receiver, ctx);
+  if (name !== streamName('back')) return;
+  // After a failback the source is no longer audited, and the slot would only retain WAL.
+  await receiver.on(async (client) => {
+    if ((await readSideState(client, 'source')).open) await dropSlot(client, lookSlot, ctx);
+  });
 }
 
 const stopSending = ({ on }: Server, direction: Direction, ctx: EffectContext): Promise<void> =>
   on(async (client) => {
     await dropSlot(client, streamName(direction), ctx);
-    await dropSlot(client, lookSlot, ctx);
-    await client.query(
-      `BEGIN; ${passGuard}; DROP PUBLICATION IF EXISTS ${publicationsOf(direction).join(', ')}; COMMIT`,
+    const keepsAudit = direction === 'forward' && (await isAudited(client));
+    if (!keepsAudit) await dropSlot(client, lookSlot, ctx);
+    const publications = publicationsOf(direction).filter(
+      (name) => !keepsAudit || name !== lookPublication(direction),
     );
+    await client.query(`BEGIN; ${passGuard}; DROP PUBLICATION IF EXISTS ${publications.join(', ')}; COMMIT`);
   });
 
 /** Every commit on the sender would hang, ours first. */
