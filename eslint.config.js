@@ -66,11 +66,16 @@ export default tseslint.config(
     ...c,
     files: ['**/*.ts'],
   })),
+  ...tseslint.configs.strict.map((c) => ({ ...c, files: ['**/*.{js,mjs,mts,cts}'] })),
   {
     files: ['**/*.ts'],
     languageOptions: { parserOptions: { projectService: true, tsconfigRootDir: import.meta.dirname } },
     plugins: { 'import-x': importX },
-    settings: { 'import-x/resolver': { typescript: { project: './tsconfig.json' }, node: true } },
+    settings: {
+      // Without this setting, no-cycle ignores TypeScript files.
+      'import-x/extensions': ['.ts'],
+      'import-x/resolver': { typescript: { project: './tsconfig.json' }, node: true },
+    },
     rules: {
       '@typescript-eslint/no-floating-promises': 'error',
       '@typescript-eslint/restrict-template-expressions': [
@@ -82,7 +87,7 @@ export default tseslint.config(
       // Adapters are plain objects made by factories; nothing here has a `this` to lose.
       '@typescript-eslint/unbound-method': 'off',
       '@typescript-eslint/no-confusing-void-expression': ['error', { ignoreArrowShorthand: true }],
-      'import-x/no-cycle': 'error',
+      'import-x/no-cycle': ['error', { ignoreExternal: true }],
       'import-x/no-restricted-paths': [
         'error',
         {
@@ -94,6 +99,20 @@ export default tseslint.config(
         },
       ],
     },
+  },
+  {
+    files: ['**/*.cts'],
+    rules: { '@typescript-eslint/no-require-imports': ['error', { allowAsImport: true }] },
+  },
+  {
+    // Tests need no type annotations.
+    files: ['test/**/*.ts'],
+    rules: Object.fromEntries(
+      ['argument', 'assignment', 'call', 'member-access', 'return'].map((use) => [
+        `@typescript-eslint/no-unsafe-${use}`,
+        'off',
+      ]),
+    ),
   },
   {
     // The rules of time zones are those of each worker, and two workers may differ.

@@ -7,7 +7,8 @@ import {
 } from '../../core/index.js';
 import { createScripts, type RunScript } from '../../machines/scripts.js';
 import type { Answer } from '../../machines/shell.js';
-import { installerOf, type Package } from './package/package.js';
+import { installerOf } from './package/registry.js';
+import { type Package } from './package/package.js';
 import { type Service, serviceOf } from './service/service.js';
 import { InstalledHostSettings } from './settings.js';
 import { unknownHost } from './unknown.js';

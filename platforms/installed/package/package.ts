@@ -1,12 +1,6 @@
 import type { ArtifactReport, ArtifactSpec, EffectContext } from '../../../core/index.js';
 import { loginClaims, requireLatest } from '../data-files.js';
 import type { Machine } from '../machine.js';
-import type { PackageSettings } from '../settings.js';
-import { apt } from './apt.js';
-import { ownCommands } from './command.js';
-import { linkedDirectory } from './directory.js';
-import { dnf } from './dnf.js';
-import { programFile } from './file.js';
 
 /** What installs the versions of a node. */
 export interface Package {
@@ -32,21 +26,6 @@ export interface Package {
     stopped: () => Promise<void>,
     ctx: EffectContext,
   ): Promise<void>;
-}
-
-export function installerOf(settings: PackageSettings): Package {
-  switch (settings.kind) {
-    case 'apt':
-      return apt(settings);
-    case 'dnf':
-      return dnf(settings);
-    case 'directory':
-      return linkedDirectory(settings);
-    case 'file':
-      return programFile(settings);
-    case 'command':
-      return ownCommands(settings);
-  }
 }
 
 /** `1:17.10-1.pgdg12+1` → `17.10`, `etcd-v3.5.35-linux-amd64` → `3.5.35`; `undefined`: there is none in it */
