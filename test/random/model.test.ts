@@ -67,6 +67,15 @@ it('seeds on shards: a primary is moved to the node that is being stopped, or a 
   expect(await all([generateShards(10), generateShards(54), generateShards(93, 'growth')])).toEqual([]);
 });
 
+it('growth seed 7 on a stalled host: the second run rolls back before it reaches the half-joined node, and reports that node', async () => {
+  const run = generate(7, 'growth');
+  // The primary stays down for longer than a gate waits.
+  const mishaps = run.mishaps.map((mishap) =>
+    mishap.kind === 'killed-node' ? { ...mishap, ms: 9000 } : mishap,
+  );
+  expect(await all([{ ...run, mishaps }])).toEqual([]);
+});
+
 it('control: where nodes take effects that come late, the same runs find it', async () => {
   const seeds = Array.from({ length: 400 }, (_, i) => i + 1);
   expect(await all(upgrades(seeds), { tokens: false }, 1)).not.toEqual([]);

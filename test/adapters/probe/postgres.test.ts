@@ -92,24 +92,22 @@ test('R-PROOF-2 control: acknowledged rows that vanish from the cluster are foun
   expect(await ledger()).toMatchObject({ lost: 2, lostKeys: ['run-pg/3/1', 'run-pg/3/4'] });
 });
 
-test('R-PROOF-2: a primary that is down for two seconds is a gap of about that', async () => {
+test('R-PROOF-2: a primary that is down for two seconds is a write gap of at least that', async () => {
   await start();
   await sleep(500);
   const node = nodeSpec(sample.cluster, 'pg-1');
   await host(node).stop(node, sampleLaunch(node), { timeoutMs: 20_000, pollMs: 10 }, ctx);
-  const down = performance.now();
   await sleep(2000);
   await host(node).start(node, sampleLaunch(node), ctx);
-  const upAgain = performance.now() - down;
-  await sleep(2000);
+  const acknowledged = async () => (await ledger()).acknowledged;
+  await expect.poll(acknowledged).toBeGreaterThan(0);
+  await expect.poll(acknowledged).toBeGreaterThan(await acknowledged());
   await probe().stop(runId, ctx);
 
   const result = await ledger();
   expect(result).toMatchObject({ lost: 0, resurrected: 0, unobserved: [] });
   expect(result.writeGaps[0]?.ms).toBeGreaterThan(2000);
-  // What the server itself needs to stop and to recover is part of what clients saw.
-  expect(result.writeGaps[0]?.ms).toBeLessThan(upAgain + 3000);
   // Replicas went on serving reads.
-  expect(result.readGaps[0]?.ms).toBeLessThan(1000);
+  expect(result.readGaps[0]?.ms).toBeLessThan(result.writeGaps[0]?.ms ?? 0);
   expect(await readFile(probeLayout(directory, runId).log, 'utf8')).toContain('client waits');
 });

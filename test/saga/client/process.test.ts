@@ -1,8 +1,8 @@
 import { outcomeOf, waitsFor } from '../../../core/run/status.js';
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
-import getPort from 'get-port';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { freePort } from '../../../lab/free-port.js';
 import { createRollgateClient, type RollgateClient } from '../../../client/index.js';
 import { program as programOf } from '../../support/client/program.js';
 import { createStage, type Stage } from '../../support/client/temporal.js';
@@ -97,7 +97,7 @@ describe('the built program', () => {
       'FAIL  namespace: the Temporal server has no namespace no-such-namespace',
     );
 
-    const port = await getPort();
+    const port = await freePort();
     const none = await program(['doctor'], { TEMPORAL_ADDRESS: `127.0.0.1:${port}` }).ended;
     expect(none.code).toBe(1);
     expect(none.stdout).toMatch(/^FAIL {2}temporal: no Temporal server answered at .+\n {6}do: Start it/);

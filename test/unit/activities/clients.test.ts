@@ -163,9 +163,8 @@ describe('R-ROUTE-2: around a switchover clients wait, and go on', () => {
       model.node('b').silent = true;
       throw new RollgateError('SYSTEM_UNREACHABLE', 'no answer', 'Wait.');
     };
-    const began = performance.now();
-    const { primary, refused } = await settle({ timeoutMs: 60_000 });
-    expect(performance.now() - began).toBeLessThan(30_000);
+    // The test would time out if the switchover waited for its deadline.
+    const { primary, refused } = await settle({ timeoutMs: 3_600_000 });
     expect(refused?.message).toBe('no candidate has taken over from a: b did not answer any more');
     expect([primary, clients]).toEqual([
       'a',

@@ -1,4 +1,5 @@
 import { MockActivityEnvironment } from '@temporalio/testing';
+import { DefaultLogger } from '@temporalio/worker';
 import { expect, it } from 'vitest';
 import { createActivities } from '../../../activities/index.js';
 import { modelSystem } from '../../fakes/model-system.js';
@@ -20,7 +21,7 @@ it('R-SAFE-4: a node that does not tell its role is stopped only where its own g
     }),
   });
   const stopped = (): Promise<void> =>
-    new MockActivityEnvironment().run(stopNode, {
+    new MockActivityEnvironment(undefined, { logger: new DefaultLogger('ERROR') }).run(stopNode, {
       ...{ cluster: model.cluster('c'), runId: 'r', node: 'b', accept: [] },
       ...{ timeoutMs: 100, pollMs: 5 },
     });

@@ -148,11 +148,14 @@ describe('R-ROLL-7, R-ROLL-8: a switchover ends with one primary that all follow
     await real.kill('pg-3', 'SIGKILL');
     const control = join(layoutOf(nodeSpec(real.cluster, 'pg-3')).dataDir, 'global/pg_control');
     await rename(control, `${control}.aside`);
+    const started = () => real.sql('pg-1', 'SELECT pg_postmaster_start_time()');
+    const before = await started();
     const move = { ...toPg2, timeoutMs: 1500 };
     expect(await settle(move)).toMatchObject({ primary: 'pg-1', refused: { code: 'HOST_UNKNOWN' } });
     await rename(`${control}.aside`, control);
     await real.start('pg-3');
-    expect((await endsWell('pg-1', writer)).gapMs).toBeLessThan(1500);
+    await endsWell('pg-1', writer);
+    expect(await started()).toEqual(before);
   });
 
   it('the candidate is killed in the middle of its promotion: it finishes that, and the old primary follows', async () => {
@@ -178,7 +181,8 @@ describe('R-ROLL-7, R-ROLL-8: a switchover ends with one primary that all follow
     };
     real = { ...others, switchover, system: { ...system, switchover: { ...switchover, promote } } };
     const writer = await writing();
-    const moving = settle({ ...toPg2, timeoutMs: 120_000 });
+    // The test would time out if the switchover waited for its deadline.
+    const moving = settle({ ...toPg2, timeoutMs: 3_600_000 });
     const signal = (): Promise<Buffer | undefined> =>
       real.host.readFile(nodeSpec(real.cluster, 'pg-2'), 'standby.signal', real.ctx);
     await Promise.race([moving, until('it is to end', async () => ((await signal())?.length ?? 0) > 0)]);
@@ -186,7 +190,7 @@ describe('R-ROLL-7, R-ROLL-8: a switchover ends with one primary that all follow
     const { primary, refused } = await moving;
     expect([primary, refused?.code]).toEqual(['pg-1', 'PROMOTION_UNVERIFIED']);
     expect(refused?.message).toMatch(/^no candidate has taken over from pg-1: pg-2 /);
-    expect((await endsWell('pg-1', writer)).gapMs).toBeLessThan(60_000);
+    await endsWell('pg-1', writer);
   });
 
   it('the preferred candidate dies during the fence: the other one takes over', async () => {

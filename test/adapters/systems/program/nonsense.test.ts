@@ -99,9 +99,8 @@ describe.each(['worker', 'node'])('R-OWN-1: an adapter program on the host of th
 });
 
 it('an answer counts although a child of the adapter goes on and holds its output open', async () => {
-  const began = performance.now();
-  expect(await ask(`sleep 5 & echo '{}'`)).toBe('{}');
-  expect(performance.now() - began).toBeLessThan(4000);
+  // The child outlives the test's time limit.
+  expect(await ask(`sleep 3600 & echo '{}'`)).toBe('{}');
 });
 
 it('what an adapter has started ends with it when its time is over', async () => {

@@ -10,11 +10,14 @@ test.each([
   const began = Date.now();
   const first = spawn('sleep', ['61']);
   try {
+    // spawn() can return before the kernel has set up the command line of the new program.
+    await expect.poll(async () => (await look(first.pid ?? 0))?.commandLine.join(' ')).toBe('sleep 61');
     const facts = await look(first.pid ?? 0);
     expect(facts).toMatchObject({ pid: first.pid });
     expect(facts?.programs).toContain('sleep');
-    expect(facts?.commandLine.join(' ')).toBe('sleep 61');
-    expect(Math.abs((facts?.startedAt.getTime() ?? 0) - began)).toBeLessThan(5000);
+    // The start time is derived from a boot time in whole seconds.
+    expect(facts?.startedAt.getTime()).toBeGreaterThan(began - 2000);
+    expect(facts?.startedAt.getTime()).toBeLessThan(Date.now() + 2000);
     expect((await look(first.pid ?? 0))?.token).toBe(facts?.token);
     expect((await look(process.ppid))?.token).not.toBe(facts?.token);
   } finally {

@@ -130,12 +130,11 @@ test.each(['../tool', '/bin/sh', 'a//b', ''])(
 );
 
 test('a child that a tool leaves behind does not keep us waiting', async () => {
-  const began = performance.now();
   const { code, stdout } = await run(['leave']);
   const pid = Number(stdout.trim());
   try {
     expect(code).toBe(0);
-    expect(performance.now() - began).toBeLessThan(15_000);
+    expect(process.kill(pid, 0)).toBe(true);
   } finally {
     process.kill(pid, 'SIGKILL');
   }

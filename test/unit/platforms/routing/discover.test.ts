@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, symlinkSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { ClusterSpec } from '../../../../core/index.js';
 import { routersBeside } from '../../../../platforms/routing/discover.js';
@@ -14,6 +14,11 @@ let desk: Desk;
 let ends: (() => Promise<unknown>)[];
 beforeEach(() => {
   desk = createDesk();
+  // Discovery reads /proc, which also lists the poolers of other tests and of containers. Show only this test's processes.
+  desk.stand(
+    'cat',
+    'case $1 in /proc/*/comm) grep -qF "$desk/" "${1%comm}cmdline" || exit 1 ;; esac; exec /bin/cat "$@"',
+  );
   ends = [];
 });
 afterEach(async () => {
@@ -23,7 +28,7 @@ afterEach(async () => {
 
 /** A process that is called like a router, and was started with this file. */
 async function runs(program: string, ...args: string[]): Promise<void> {
-  const file = join(desk.directory, program);
+  const file = resolve(desk.directory, program);
   if (!existsSync(file)) symlinkSync('/bin/sh', file);
   const child = spawn(file, ['-c', 'echo begun; read x', ...args], { stdio: ['pipe', 'pipe', 'inherit'] });
   ends.push(() => {
@@ -88,4 +93,11 @@ backend replicas
   await runs('haproxy', '-f', file);
   const settings = { kind: 'haproxy', machine: desk.machine, socket: '/run/haproxy.sock' };
   expect(await found()).toEqual([{ ...settings, writes: ['primary'] }]);
+});
+
+test('control: the pooler of another test is not seen', async () => {
+  const other = createDesk();
+  await runs(join(other.directory, 'pgbouncer'), 'other.ini');
+  other.remove();
+  expect(await found()).toEqual([]);
 });

@@ -142,11 +142,15 @@ describe('R-PROOF-2: the probe writes in a process of its own', () => {
   });
 
   test('an outage is a gap of its length, for writes and reads', async () => {
-    await start();
-    const before = await ledger();
     const began = performance.now();
+    await start();
     await create('outage');
-    await sleep(1000);
+    await shown(
+      (l) =>
+        [l.writeGaps, l.readGaps].every((gaps) => (gaps[0]?.ms ?? 0) > 1000) &&
+        l.buckets.reduce((sum, b) => sum + b.failed, 0) > 20,
+    );
+    const before = await ledger();
     await remove('outage');
     await shown((l) => l.acknowledged > before.acknowledged + 30);
     await stop();
@@ -154,7 +158,7 @@ describe('R-PROOF-2: the probe writes in a process of its own', () => {
     const result = await ledger();
     for (const gaps of [result.writeGaps, result.readGaps]) {
       expect(gaps[0]?.ms).toBeGreaterThan(950);
-      expect(gaps[0]?.ms).toBeLessThan(took + 500);
+      expect(gaps[0]?.ms).toBeLessThan(took);
     }
     expect(result.longestWait?.ms).toBeGreaterThan(950);
     expect(result).toMatchObject({ lost: 0, unknown: 0, resurrected: 0 });

@@ -202,7 +202,9 @@ test('R-ROUTE-2: after a release the wait between logins is as before, by a RELO
 });
 
 test('R-ROUTE-2: a console that does not take its wait between logins back is named, however clients were let go', async () => {
-  const { hold, release, drain } = router({ beside: 'db-1', hold: { within: '300ms', limit: '1m' } });
+  const { hold, release, drain } = router({ beside: 'db-1' });
+  // Only the pause that is meant to time out gets a short limit.
+  const hurried = router({ beside: 'db-1', hold: { within: '300ms', limit: '1m' } });
   const named = async (lettingGo: () => Promise<unknown> | undefined): Promise<void> => {
     serve('p2', 'app = host=db-1 port=5432\nother = host=db-1 port=5432');
     await expect(lettingGo()).rejects.toThrow(/no console answers at \S*p2/);
@@ -212,7 +214,7 @@ test('R-ROUTE-2: a console that does not take its wait between logins back is na
   await named(() => release?.(cluster, old, ctx));
   await named(() => drain(cluster, old, ctx));
   desk.write('p1/busy.app', '');
-  await named(() => hold?.(cluster, old, ctx));
+  await named(() => hurried.hold?.(cluster, old, ctx));
 });
 
 test('R-ROUTE-2: a process that has ended does not keep the others from letting their clients go', async () => {

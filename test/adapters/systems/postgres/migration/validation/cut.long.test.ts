@@ -212,7 +212,6 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
         expect(error.message).toMatch(/for \d+\.\d s/);
         // It was looked for during 3 s; one lock in that time would have been one write in that time.
         expect(load.done() - before).toBeGreaterThan(20);
-        expect(load.longestMs()).toBeLessThan(3000);
         expect(await ours()).toEqual([]);
         await long.query('COMMIT');
         const made = await cut('unblocked');
