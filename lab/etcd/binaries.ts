@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { inCheckout } from '../checkout.js';
-import { type KeptArtifact, prepareGoModule } from '../kept-artifact.js';
+import { prepareGoModule } from '../go-module.js';
+import { type KeptArtifact } from '../kept-artifact.js';
 
 const programs = inCheckout('lab/programs');
 
@@ -22,7 +23,7 @@ export const usualEtcdVersions = ['3.5.35', '3.6.16'] as const satisfies readonl
  * root. Built with Go where it is not there yet.
  *
  * @param onProgress is reported what is built and how long it takes
- * @throws Error when Go is not there or cannot build it
+ * @throws Error when the build fails
  */
 export const prepareEtcd = (
   version: EtcdVersion,
@@ -41,7 +42,7 @@ export const prepareEtcd = (
 
 /**
  * A program of our own below `lab/programs/`, written in Go and named like its folder.
- * @throws Error when there is no such folder, or Go is not there or cannot build it
+ * @throws Error when there is no such folder, or the build fails
  */
 export async function prepareGoTool(
   name: string,

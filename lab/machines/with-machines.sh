@@ -2,7 +2,7 @@
 # with-machines.sh N COMMAND: COMMAND beside N Debian machines with systemd, sshd, apt and PostgreSQL 17.5 as a package
 # (14, 17.10 and 18 lie in their repository), and Patroni, HAProxy and PgBouncer, which do not run. Needs Linux and root; what is
 # missing of Debian's packages it installs, saying so.
-# 69: machines cannot run here, and it says why.
+# Exit code 69 means that this host cannot run containers; `with-machines.sh --check` tests only that. Any other problem is a failure.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 export LAB=${LAB:-$HOME/.cache/rollgate/machines}
@@ -10,7 +10,10 @@ export LAB=${LAB:-$HOME/.cache/rollgate/machines}
 cannot() { echo "machines cannot run here: $*" >&2; exit 69; }
 [ "$(uname -s)" = Linux ] || cannot 'they are containers of systemd-nspawn, which needs Linux; use a Linux VM'
 [ "$(id -u)" = 0 ] || cannot 'root is needed (network bridge, mounts); call it by sudo'
+unshare --mount --net --pid --fork true 2>/dev/null || cannot 'namespaces for mounts, network and processes are not permitted'
+[ "${1:-}" != --check ] || exit 0
 
+fail() { echo "could not prepare the test machines: $*" >&2; exit 1; }
 missing=
 for need in systemd-nspawn:systemd-container mmdebstrap:mmdebstrap nft:nftables psql:postgresql-client dpkg-scanpackages:dpkg-dev pip3:python3-pip ssh:openssh-client; do
   command -v "${need%%:*}" >/dev/null || missing+=" ${need#*:}"
@@ -20,11 +23,10 @@ for need in dnf dnf-plugins-core rpm createrepo-c; do
   ! command -v dpkg-query >/dev/null || dpkg-query -W -f '${Status}' "$need" 2>/dev/null | grep -q 'ok installed' || missing+=" $need"
 done
 if [ -n "$missing" ]; then
-  command -v apt-get >/dev/null || cannot "these packages of Debian are missing:$missing"
+  command -v apt-get >/dev/null || fail "these packages of Debian are missing:$missing"
   echo "installing Debian's packages for test machines:$missing" >&2
-  { apt-get update && apt-get install -y --no-install-recommends $missing; } >&2 || cannot "apt-get could not install$missing"
+  { apt-get update && apt-get install -y --no-install-recommends $missing; } >&2 || fail "apt-get could not install$missing"
 fi
-unshare --mount --net --pid --fork true 2>/dev/null || cannot 'namespaces for mounts, network and processes are not permitted'
 
 mkdir -p "$LAB/repo"
 programs=$(node "$here/../../dist/lab/machines/programs.js")
@@ -41,15 +43,15 @@ while read -r system version artifact; do
   debs+=("$deb")
 done <<<"$programs"
 ls "$LAB"/repo/patroni_*.deb >/dev/null 2>&1 ||
-  "$here/mkdeb-patroni.sh" "$LAB/repo" >&2 || cannot 'Patroni could not be made a package of (it needs PyPI)'
+  "$here/mkdeb-patroni.sh" "$LAB/repo" >&2 || fail 'the Patroni package could not be built (it needs PyPI)'
 # The machines do not reach Debian.
 ls "$LAB"/repo/dpkg-repack_*.deb >/dev/null 2>&1 || (cd "$LAB/repo" && apt-get download -q libdpkg-perl dpkg-repack) >&2 ||
-  cannot 'apt-get could not download dpkg-repack'
+  fail 'apt-get could not download dpkg-repack'
 python=$(printf ',python3-%s' cdiff click dateutil pkg-resources prettytable psutil urllib3 yaml psycopg2 etcd)
 export PACKAGES=postgresql-common,haproxy,pgbouncer,socat,nftables$python IDLE='haproxy pgbouncer patroni'
-export DEBS="${debs[0]} $(ls "$LAB"/repo/patroni_*.deb)"
+DEBS="${debs[0]} $(ls "$LAB"/repo/patroni_*.deb)"; export DEBS
 if ! "$here/lab.sh" built; then
   echo 'building the tree that test machines share, once (2 to 4 min)' >&2
-  "$here/lab.sh" base >"$LAB/base.log" 2>&1 || { tail -20 "$LAB/base.log" >&2; cannot 'their tree could not be built'; }
+  "$here/lab.sh" base >"$LAB/base.log" 2>&1 || { tail -20 "$LAB/base.log" >&2; fail 'the image could not be built'; }
 fi
 exec "$here/lab.sh" run "$@"

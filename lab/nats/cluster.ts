@@ -6,7 +6,8 @@ import { promisify } from 'node:util';
 import { ClusterSpec, type NodeId } from '../../core/index.js';
 import { inCheckout } from '../checkout.js';
 import { freePort } from '../free-port.js';
-import { newReachableDirectory, prepareGoModule } from '../kept-artifact.js';
+import { prepareGoModule } from '../go-module.js';
+import { newReachableDirectory } from '../kept-artifact.js';
 import { until } from '../postgres/sample-cluster.js';
 import { findPython } from '../python.js';
 

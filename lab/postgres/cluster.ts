@@ -148,8 +148,10 @@ async function build(
   }
 }
 
+/** Shared, because a host caches the digest of an artifact. */
+const host = createLocalHost();
+
 async function startNode(cluster: ClusterSpec, node: NodeSpec, version: SampleVersion): Promise<void> {
-  const host = createLocalHost();
   const launch = sampleLaunch(node);
   const artifact = cluster.artifacts[version];
   if (!artifact) throw new Error(`the sample cluster has no artifact of ${version}`);

@@ -18,6 +18,7 @@ import { connectTemporal } from '../../worker/connection.js';
 import { faultFiles, firedFaults, startedCalls, type FiredFault, type PlannedFault } from '../faults.js';
 import { createSampleCluster, type SampleClusterOptions } from '../postgres/cluster.js';
 import type { SampleCluster } from '../postgres/sample-cluster.js';
+import { failSetup } from '../tests/retry.js';
 import { statusOrNothing, superviseWorker, type WorkerProcess } from '../worker-process.js';
 
 /** What every sample cluster has. */
@@ -116,7 +117,7 @@ export async function runOn<S extends Sample>(
   const cleanUp: (() => Promise<void>)[] = [];
   try {
     const name = `s-${Math.random().toString(36).slice(2, 10)}`;
-    const sample = await stage.make({ name, directory: join(work, 'cluster') });
+    const sample = await stage.make({ name, directory: join(work, 'cluster') }).catch(failSetup);
     cleanUp.push(() => sample.destroy());
     const cluster = (await steps.before?.(sample)) ?? sample.cluster;
     const taskQueue = `scenario-${name}`;

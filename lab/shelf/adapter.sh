@@ -29,8 +29,8 @@ list() { # "a,b" as JSON: ["a","b"]
 observe() {
   local status
   status=$(admin status) || { echo "$status" >&2; exit 3; }
-  local id pid cluster version levels level level_index role leader term commit_index applied_index snapshot_index voters
-  while IFS== read -r name value; do printf -v "$name" %s "$value"; done <<<"$status"
+  local members pid cluster version levels level level_index role leader term commit_index applied_index snapshot_index voters
+  while IFS='=' read -r name value; do printf -v "$name" %s "$value"; done <<<"$status"
   case $role in leader) role=primary ;; follower) role=replica ;; learner) ;; *) role=none ;; esac
   # It has left the level before when its snapshot does not need that any more: then the next release can take over.
   [ "$snapshot_index" -ge "$level_index" ] || level=$((3 - level))

@@ -8,6 +8,13 @@ export const releases = ['7a41f3c', '4537821', '7f9897c1'] as const;
 export const fullReleases = releases.slice(1);
 export type Release = (typeof releases)[number];
 
+/** The version in each release's `package.json`. */
+export const releasedVersions: Record<Release, string> = {
+  '7a41f3c': '0.1.0',
+  '4537821': '0.1.0',
+  '7f9897c1': '0.1.0',
+};
+
 export const ofRelease = (release: Release, ...path: string[]): string =>
   inCheckout('test/releases', release, ...path);
 

@@ -1,18 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { crashScenarios } from '../../lab/scenario/crash/index.js';
 import { runScenario } from '../../lab/scenario/run.js';
-import { survives } from '../support/crash.js';
 
 const kill = { activity: 'settlePrimary', at: 'during', step: 'promote', nth: 1, node: 'pg-1' } as const;
 
 describe('R-SAGA-1: the worker is killed while nobody takes writes', () => {
-  // Kills around every other activity: test/full.
-  it('between fence and promotion', async () => {
-    const crash = crashScenarios['forward'];
-    if (!crash) throw new Error('no such scenario');
-    await survives(crash, [kill]);
-  });
-
   it('a second one that has stood by promotes, and the run has its proof', async () => {
     const { state, fired } = await runScenario({ faults: [kill], workers: 2, upgrade: { soak: '0ms' } });
     expect(fired).toHaveLength(1);

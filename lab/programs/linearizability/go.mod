@@ -1,5 +1,5 @@
 module rollgate/tools/linearizability
 
-go 1.26.8
+go 1.26.0
 
 require github.com/anishathalye/porcupine v1.3.1

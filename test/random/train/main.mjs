@@ -9,7 +9,7 @@ const { values } = parseArgs({
   options: { seed: { type: 'string', default: '1' }, seeds: { type: 'string', default: '1' } },
 });
 const env = { ...process.env, ROLLGATE_SEED: values.seed, ROLLGATE_SEEDS: values.seeds };
-const vitest = spawn('npx', ['vitest', 'run', '--project=trains', '-t', 'seeds from'], {
+const vitest = spawn('npx', ['vitest', 'run', '--project=trains', 'train.test.ts'], {
   stdio: 'inherit',
   env,
 });

@@ -4,6 +4,7 @@
 # `on-pause` what happens at a PAUSE, `deaf` keeps it from reading its file again, `down` is what psql says where none runs,
 # `stuck` keeps `server_login_retry` at 0.
 # Any other host is a node: `nodes/HOST` says whether it takes no writes.
+# shellcheck disable=SC2154,SC2319 # The caller sets `$desk`, and `$?` prints a condition as 0 or 1.
 for word; do case $word in host=*) to=${word#host=}; at=${to%% *} ;; esac; done
 case $at in /*) ;; *)
   [ -e "$desk/nodes/$at" ] || { echo "connection to $at failed: Connection refused" >&2; exit 2; }

@@ -14,10 +14,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { inCheckout } from '../../../lab/checkout.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
-import { runDeskTests } from '../../support/machines/desk-tests.js';
+import { hostScriptTests } from '../../../lab/tests/parts.js';
+import { runVitest } from '../../support/vitest.js';
 import { marked } from '../../support/machines/marked.js';
 
-const rooms = ['core', 'machines', 'platforms', 'systems', 'lab', 'test'];
+const rooms = ['core', 'machines', 'platforms', 'systems', 'lab', 'test', 'activities', 'client', 'worker'];
 
 test('every line of the programs that run on other machines has run on the desk', async () => {
   const copy = mkdtempSync(join(tmpdir(), 'rollgate-lines-'));
@@ -42,8 +43,8 @@ test('every line of the programs that run on other machines has run on the desk'
       writeFileSync(join(copy, name), program.text);
       return program.lines.map((line) => `${name}:${line}`);
     });
-    // Whether they pass they say where they run as tests.
-    await runDeskTests(copy).catch(() => undefined);
+    const { code, output } = await runVitest(copy, ['--project=unit', ...hostScriptTests]);
+    expect(code, output).toBe(0);
     const idle = (): string[] => {
       const ran = new Set(readFileSync(log, 'utf8').split('\n'));
       return lines.filter((line) => !ran.has(line));

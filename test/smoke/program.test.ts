@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { outcomeOf } from '../../../core/index.js';
-import { runShelfScenario } from '../../../lab/scenario/shelf.js';
-import { toldOf } from '../../machines/upgrade.js';
+import { outcomeOf } from '../../core/index.js';
+import { runShelfScenario } from '../../lab/scenario/shelf.js';
+import { toldOf } from '../machines/upgrade.js';
 
 describe('a service that rollgate does not know, through its adapter program', () => {
   it('R-OWN-1: goes from 1.0.0 to 2.0.0 node by node, with its primary moved and no write lost', async () => {

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { pathWithout } from '../../support/machines/desk.js';
 import type { KeptArtifact } from '../../../lab/kept-artifact.js';
 import { digestDirectory } from '../../../platforms/artifact-digest.js';
 
@@ -73,12 +74,14 @@ test('two at once give one artifact; a damaged one is built again', async () => 
   expect(await kept()).toHaveLength(1);
 });
 
-test('without Go the error says what to install, and what cannot be built is reported with its reason', async () => {
-  vi.stubEnv('PATH', join(directory, 'empty'));
-  await expect(prepare()).rejects.toThrow('no program "go" on the PATH: install Go from https://go.dev/dl');
-  vi.unstubAllEnvs();
-  vi.stubEnv('ROLLGATE_PROGRAMS', directory);
+test('without Go on PATH, Go is installed from conda-forge', async () => {
+  vi.stubEnv('PATH', pathWithout(['go'], join(directory, 'path')));
+  vi.stubEnv('GOROOT', undefined);
+  expect(await output(await prepare())).toBe('one\n');
+  expect(await kept()).toContainEqual(/^go-1/);
+});
 
+test('a build error is reported with its reason', async () => {
   await writeMain('nothing()');
   await expect(prepare()).rejects.toThrow('undefined: nothing');
   expect(await kept()).toEqual([]);

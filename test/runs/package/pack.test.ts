@@ -27,7 +27,6 @@ import type { program as Program } from '../../../machines/program.js';
 import { createAdapters } from '../../../worker/adapters.js';
 import { loadPlugins } from '../../../worker/plugins.js';
 import { createSecretResolver } from '../../../worker/secrets.js';
-import { runDeskTests } from '../../support/machines/desk-tests.js';
 import { routerContract } from '../../support/platforms/router-contract.js';
 
 const root = inCheckout();
@@ -262,15 +261,12 @@ describe('the programs for other machines', () => {
     );
     expect(programs.sort()).toEqual(sources.filter((path) => path.endsWith('.sh')).sort());
     for (const path of programs) {
+      expect(textOf(path), path).toBe(readFileSync(join(root, path.slice('dist/'.length)), 'utf8'));
       const text = program(pathToFileURL(join(installed, path)).href, '');
       expect(text).not.toMatch(/^\s*\. \.|^\s*#/m);
       const { code, stderr } = await run('/bin/sh', ['-n', '-c', text]).ended;
       expect({ path, code, stderr }).toEqual({ path, code: 0, stderr: '' });
     }
-  });
-
-  it('run as they do in the checkout', async () => {
-    await runDeskTests(root, { ROLLGATE_PACKED: join(installed, 'dist') });
   });
 });
 

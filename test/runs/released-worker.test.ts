@@ -12,9 +12,13 @@ import { createUserProject } from '../releases/user-project.js';
 const moments: Readonly<Record<string, Scenario & { readonly program: Release }>> = {
   'when the first replica is replaced': {
     program: '7a41f3c',
-    during: async ({ until, worker }) => {
+    during: async ({ until, worker, client }) => {
       await until('one replica is replaced', (s) => s.nodes.some((n) => n.status === 'complete'));
       worker.kill();
+      // Temporal still lists the released worker.
+      expect(await client.diagnose()).toContainEqual(
+        expect.objectContaining({ ok: false, observed: expect.stringContaining('0.1.0') }),
+      );
     },
   },
   'while nobody takes writes': {

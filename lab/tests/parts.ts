@@ -1,0 +1,73 @@
+import { readdirSync } from 'node:fs';
+import { inCheckout } from '../checkout.js';
+
+/** `npm test`, `npm run test:ci` and `npm run test:full`. */
+export const tiers = ['default', 'ci', 'full'] as const;
+export type Tier = (typeof tiers)[number];
+
+/** A set of test files that run in one Vitest process. */
+export interface Part {
+  readonly name: string;
+  readonly tier: Tier;
+  /** Matches paths below `test/`. A file belongs to the first part that matches it. */
+  readonly files: RegExp;
+  /** The part runs next to the containers of `lab/machines/with-machines.sh`. */
+  readonly needsMachines?: true;
+  /** The part repeats files of another part in this Vitest project. */
+  readonly repeatIn?: string;
+}
+
+export const parts: readonly Part[] = [
+  { name: 'default', tier: 'default', files: /^(unit|saga|releases|smoke)\/(?!.*\.long\.)/ },
+  { name: 'servers', tier: 'ci', files: /^(adapters|runs|random)\/(?!.*\.long\.)/ },
+  { name: 'machines-main', tier: 'ci', files: /^machines\/[\w-]+\.test/, needsMachines: true },
+  { name: 'adapters', tier: 'full', files: /^(unit|adapters)\// },
+  { name: 'runs', tier: 'full', files: /^runs\// },
+  { name: 'workflows', tier: 'full', files: /^(saga\/|random\/train|full\/(train|workflows)\/)/ },
+  { name: 'temporal', tier: 'full', files: /^saga\/workflows\//, repeatIn: 'full-saga' },
+  { name: 'random', tier: 'full', files: /^random\// },
+  { name: 'major', tier: 'full', files: /^full\/postgres\/(major|migration)/ },
+  { name: 'postgres', tier: 'full', files: /^full\/postgres\// },
+  { name: 'etcd', tier: 'full', files: /^full\/etcd\// },
+  { name: 'program', tier: 'full', files: /^full\/program\// },
+  {
+    name: 'machines-major',
+    tier: 'full',
+    files: /^machines\/.*(major|migration|source-lost)/,
+    needsMachines: true,
+  },
+  { name: 'machines-patroni', tier: 'full', files: /^machines\/.*patroni/, needsMachines: true },
+  { name: 'machines-other', tier: 'full', files: /^machines\//, needsMachines: true },
+];
+
+/** These tests execute the shell scripts for database hosts, which need `/proc` and GNU tools. */
+export const hostScriptTests: readonly string[] = [
+  'machines/errand',
+  'machines/scripts',
+  'machines/shell',
+  'platforms/installed',
+  'platforms/local/obstacles',
+  'platforms/local/overtaken',
+  'platforms/routing',
+  'systems/etcd/first-start',
+  'systems/etcd/from-package',
+  'systems/postgres',
+].map((path) => `test/unit/${path}`);
+
+export const needsLinux = (file: string): boolean =>
+  [...hostScriptTests, 'test/unit/systems/program/run-program'].some((prefix) => file.startsWith(prefix));
+
+/** @throws Error if the file, given by its path below `test/`, would never run */
+export function partOf(file: string): Part {
+  const part = parts.find(({ files, repeatIn }) => repeatIn === undefined && files.test(file));
+  if (!part)
+    throw new Error(`test/${file} belongs to no part. Move it, or add a part to lab/tests/parts.ts.`);
+  return part;
+}
+
+export const filesOf = (part: Part): string[] =>
+  readdirSync(inCheckout('test'), { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.test.ts'))
+    .filter((file) => (part.repeatIn === undefined ? partOf(file) === part : part.files.test(file)))
+    .map((file) => `test/${file}`)
+    .sort();
