@@ -104,7 +104,10 @@ export async function createShelfCluster({
   const cluster = ClusterSpec.parse({
     ...{ name, system: 'program' },
     settings: {
-      ...{ adapter: [inCheckout('lab/shelf/adapter.sh'), programOf('2.0.0')], process: 'shelf' },
+      adapter: [inCheckout('lab/shelf/adapter.sh'), programOf('2.0.0')],
+      process: 'shelf',
+      // The default of 2s is too short on a busy test host.
+      answerWithin: '5s',
       parameters: Object.fromEntries(
         places.flatMap(
           ({ id, peer }) =>

@@ -7,7 +7,8 @@ import { createMachineCluster, type MachineCluster } from '../../lab/machines/po
 import { runOn, type Sample, type ScenarioResult, type ScenarioSteps } from '../../lab/scenario/run.js';
 
 /** What a run has told, for the message of an assertion. */
-export const toldOf = (state: RunState): string => state.timeline.map(eventLine).join('\n');
+export const toldOf = (state: RunState): string =>
+  [state.status.failure?.message ?? '', ...state.timeline.map(eventLine)].join('\n').trim();
 
 const common = { name: 'u', soak: '500ms', onFailure: 'rollback' } as const;
 

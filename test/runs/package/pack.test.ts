@@ -1,4 +1,3 @@
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
   existsSync,
@@ -13,21 +12,18 @@ import { createServer } from 'node:http';
 import { createRequire } from 'node:module';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
-import { delimiter, dirname, join, sep } from 'node:path';
+import { join, sep } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { setTimeout as delay } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest';
-import { ClusterSpec, type Plan, RollgateError, type Router, type RunState } from '../../../core/index.js';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { ClusterSpec, RollgateError, type Router } from '../../../core/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
-import { createSampleCluster } from '../../../lab/postgres/cluster.js';
-import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
-import { inspectNodes } from '../../../lab/scenario/leftovers.js';
 import type { program as Program } from '../../../machines/program.js';
 import { createAdapters } from '../../../worker/adapters.js';
 import { loadPlugins } from '../../../worker/plugins.js';
 import { createSecretResolver } from '../../../worker/secrets.js';
 import { routerContract } from '../../support/platforms/router-contract.js';
+import { install, run as runIn, start, succeed, testInstalledPackage, userEnv } from './installed.js';
 
 const root = inCheckout();
 
@@ -36,41 +32,14 @@ const project = realpathSync(mkdtempSync(join(tmpdir(), 'rollgate-package-')));
 const inProject = (...path: string[]) => join(project, ...path);
 const installed = inProject('node_modules', 'rollgate');
 
-const run = (file: string, argv: readonly string[], env = process.env, cwd = project) => {
-  const child = spawn(file, argv, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });
-  const said = { stdout: '', stderr: '' };
-  child.stdout.on('data', (chunk: Buffer) => (said.stdout += chunk.toString()));
-  child.stderr.on('data', (chunk: Buffer) => (said.stderr += chunk.toString()));
-  const ended = once(child, 'close').then(() => ({ code: child.exitCode, ...said }));
-  return { child, said, ended };
-};
-
-/** What a user's shell has; of the checkout nothing. V8 writes down which files each process has executed. */
-const userEnv = (home: string) => ({
-  PATH: [dirname(process.execPath), '/usr/bin', '/bin'].join(delimiter),
-  HOME: home,
-  TEMPORAL_ADDRESS: inject('temporalAddress'),
-  TEMPORAL_NAMESPACE: 'default',
-  NODE_V8_COVERAGE: join(home, 'coverage'),
-});
-const start = (folder: string, argv: readonly string[]) =>
-  run(join(folder, 'node_modules', '.bin', 'rollgate'), argv, userEnv(folder), folder);
+const run = (file: string, argv: readonly string[], env = process.env, cwd = project) =>
+  runIn(file, argv, env, cwd);
 const rollgate = (...argv: string[]) => start(project, argv).ended;
-
-const succeed = async (file: string, argv: readonly string[], cwd = project): Promise<void> => {
-  const { code, stderr } = await run(file, argv, process.env, cwd).ended;
-  if (code !== 0) throw new Error(`${file} ${argv.join(' ')}: ${stderr}`);
-};
-
-const install = (what: string, folder: string, ...options: string[]): Promise<void> => {
-  const quickly = ['--prefer-offline', '--no-audit', '--no-fund', '--engine-strict'];
-  return succeed('npm', ['install', what, '--prefix', folder, ...quickly, ...options], folder);
-};
 
 beforeAll(async () => {
   writeFileSync(inProject('package.json'), '{ "private": true, "type": "module" }');
   // dist has been built by `npm test`; a build in the middle of other tests would take it away from them.
-  await succeed('npm', ['pack', root, '--ignore-scripts', '--pack-destination', project]);
+  await succeed('npm', ['pack', root, '--ignore-scripts', '--pack-destination', project], project);
   const [file] = readdirSync(project).filter((name) => name.endsWith('.tgz'));
   if (file === undefined) throw new Error('npm pack has left no package file');
   // It needs no install scripts, of its dependencies neither.
@@ -336,114 +305,4 @@ describe('the plugin that the docs show', () => {
   });
 });
 
-/** Installed from a git address, where npm builds it: the files of the checkout as they are now. */
-const elsewhere = realpathSync(mkdtempSync(join(tmpdir(), 'rollgate-from-git-')));
-async function installFromGit(): Promise<void> {
-  const repository = join(elsewhere, 'repository');
-  const git = (...argv: string[]) =>
-    succeed('git', ['--git-dir', repository, '--work-tree', root, ...argv], elsewhere);
-  await git('init', '--quiet');
-  await git('add', root);
-  await git('-c', 'user.name=t', '-c', 'user.email=t@localhost', 'commit', '--quiet', '-m', 'today');
-  // Not `npm pack`: that leaves its clone in npm's cache.
-  await install(`git+file://${repository}`, elsewhere);
-}
-afterAll(() => rmSync(elsewhere, { recursive: true, force: true }));
-
-describe.each([
-  { from: 'a package file', folder: project },
-  { from: 'a git address', folder: elsewhere },
-])('the program installed from $from, on a real cluster', ({ from, folder }) => {
-  const installed = join(folder, 'node_modules', 'rollgate');
-  const startRollgate = (...argv: string[]) => start(folder, argv);
-  const rollgate = (...argv: string[]) => startRollgate(...argv).ended;
-  const name = `package-${Math.random().toString(36).slice(2, 10)}`;
-  let sample: SampleCluster | undefined;
-  let worker: ReturnType<typeof startRollgate> | undefined;
-  const specs = () => ['-f', join(sample?.directory ?? '', 'cluster.yaml'), '-f', 'upgrade.yaml'];
-  const onQueue = ['--task-queue', name, '-o', 'json'];
-  const startWorker = async (): Promise<void> => {
-    worker = startRollgate('worker', '--task-queue', name);
-    for (let tries = 0; !worker.said.stderr.includes('worker started'); tries++) {
-      if (tries > 300 || worker.child.exitCode !== null) throw new Error(`no worker: ${worker.said.stderr}`);
-      await delay(100);
-    }
-  };
-  const stopWorker = async () => {
-    worker?.child.kill('SIGTERM');
-    return worker?.ended;
-  };
-
-  beforeAll(async () => {
-    if (from === 'a git address') await installFromGit();
-    sample = await createSampleCluster({ name });
-    const probe = { writers: 4, interval: '10ms' };
-    const spec = { cluster: name, to: '17.10', soak: '500ms', onFailure: 'rollback', probe };
-    const document = { apiVersion: 'rollgate/v1', kind: 'RollingUpgrade', metadata: { name: 'u' }, spec };
-    writeFileSync(join(folder, 'upgrade.yaml'), JSON.stringify(document));
-    // The release before this one, which it has read when it started.
-    const manifest = join(installed, 'package.json');
-    const own = readFileSync(manifest, 'utf8');
-    writeFileSync(manifest, own.replace(/"version": "[^"]+"/, '"version": "0.0.1"'));
-    await startWorker();
-    writeFileSync(manifest, own);
-  });
-  afterAll(async () => {
-    if (worker?.child.exitCode === null) worker.child.kill('SIGKILL');
-    await worker?.ended;
-    await sample?.destroy();
-  });
-
-  /** Whoever follows the run need not notice. */
-  const upgradeWorker = async (): Promise<void> => {
-    for (;;) {
-      const { stdout } = await rollgate('status', name, ...onQueue);
-      // Before it has begun there is an error instead.
-      const { nodes } = JSON.parse(stdout || '{}') as Partial<RunState>;
-      if (nodes?.some((n) => n.status === 'complete') === true) break;
-    }
-    expect(await stopWorker()).toMatchObject({ code: 0 });
-    await startWorker();
-  };
-
-  it('R-PLAN-1: plans the upgrade, then runs it without a lost write while rollgate itself is upgraded', async () => {
-    const planned = await rollgate('plan', ...specs(), ...onQueue);
-    expect(planned).toMatchObject({ code: 0, stderr: '' });
-    const plan = JSON.parse(planned.stdout) as Plan;
-    expect(plan).toMatchObject({ kind: 'possible', cluster: name, target: '17.10' });
-
-    const hash = ['--plan-hash', plan.hash, '--wait', '--timeout', '3m'];
-    const [started] = await Promise.all([
-      rollgate('start', ...specs(), ...onQueue, ...hash),
-      upgradeWorker(),
-    ]);
-    expect(started.code, started.stderr).toBe(0);
-    const { run, status, writes } = JSON.parse(started.stdout) as RunState;
-    expect(status).toMatchObject({ kind: 'ended', outcome: 'completed' });
-    expect(writes).toMatchObject({ lost: 0 });
-    expect(writes?.acknowledged).toBeGreaterThan(100);
-
-    if (!sample) throw new Error('there is no cluster');
-    const nodes = await inspectNodes(sample);
-    expect(nodes.map((n) => n.version)).toEqual(['17.10', '17.10', '17.10']);
-    const left = readdirSync(join(folder, 'artifacts', run.id));
-    expect(left).toEqual(expect.arrayContaining(['summary.json', 'summary.txt', 'report.html']));
-    expect((await rollgate('plan', ...specs(), ...onQueue)).code).toBe(10);
-  });
-
-  it('the worker ends when told to; it, the probe and every command ran nothing but the package', async () => {
-    expect(await stopWorker()).toMatchObject({ code: 0, stdout: '' });
-    const coverage = join(folder, 'coverage');
-    const executed = readdirSync(coverage).flatMap((file) => {
-      const { result } = JSON.parse(readFileSync(join(coverage, file), 'utf8')) as {
-        result: { url: string }[];
-      };
-      return result.map(({ url }) => url).filter((url) => url.startsWith('file:'));
-    });
-    const ours = pathToFileURL(installed).href;
-    for (const entry of ['client/cli/main.js', 'worker/index.js', 'worker/probe/main.js']) {
-      expect(executed).toContain(`${ours}/dist/${entry}`);
-    }
-    expect(executed.filter((url) => !url.startsWith(pathToFileURL(folder).href))).toEqual([]);
-  });
-});
+describe('installed from a package file', () => testInstalledPackage(project));

@@ -4,6 +4,7 @@ import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { MockActivityEnvironment } from '@temporalio/testing';
+import { DefaultLogger } from '@temporalio/worker';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type ActivityDependencies, createActivities } from '../../../../activities/index.js';
 import { type ClusterSpec, nodeSpec, type Obstacle } from '../../../../core/index.js';
@@ -87,7 +88,7 @@ describe('R-PLAN-2: each node logs in for replication on each that may become th
     };
     const { prepareSwitchover } = createActivities(deps as unknown as ActivityDependencies);
     const prepared = () =>
-      new MockActivityEnvironment().run(prepareSwitchover, {
+      new MockActivityEnvironment(undefined, { logger: new DefaultLogger('ERROR') }).run(prepareSwitchover, {
         ...{ cluster: real.cluster, runId: 'r', from: 'pg-1', candidates: ['pg-2', 'pg-3'] },
       });
     const [before] = await real.sql<{ at: Date }>('pg-1', 'SELECT pg_postmaster_start_time() AS at');

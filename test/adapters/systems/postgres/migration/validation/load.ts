@@ -21,8 +21,6 @@ export const tables = `
 export interface Load {
   /** Transactions that were committed. */
   readonly done: () => number;
-  /** The longest that one of them took, ms. */
-  readonly longestMs: () => number;
   stop(): Promise<void>;
 }
 
@@ -56,20 +54,16 @@ const kinds: readonly string[] = [
 export async function startLoad(real: FlowingPair, side: Side, writers = 4): Promise<Load> {
   let stopping = false;
   let done = 0;
-  let longestMs = 0;
   const clients = await Promise.all(Array.from({ length: writers }, () => real.connect(side)));
   const running = clients.map(async (client, w) => {
     for (let i = w * 3; !stopping; i++) {
-      const began = performance.now();
       await client.query(kinds[i % kinds.length]?.replaceAll('$w', String(w)) ?? '');
-      longestMs = Math.max(longestMs, performance.now() - began);
       done += 1;
       await delay(30);
     }
   });
   return {
     done: () => done,
-    longestMs: () => longestMs,
     async stop() {
       stopping = true;
       await Promise.all(running);

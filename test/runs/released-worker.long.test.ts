@@ -1,0 +1,8 @@
+import { describe } from 'vitest';
+import { fullReleases } from '../releases/release.js';
+import { testTakeoverFrom } from './released-worker.js';
+
+describe.each(fullReleases.slice(0, -1))(
+  'R-KEEP-2: the current worker finishes a run that %s started',
+  testTakeoverFrom,
+);

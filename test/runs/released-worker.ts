@@ -1,0 +1,70 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { outcomeOf } from '../../core/index.js';
+import { prepareRelease } from '../../lab/released.js';
+import { inspectNodes } from '../../lab/scenario/leftovers.js';
+import { runScenario, type Scenario } from '../../lab/scenario/run.js';
+import { ofRelease, type Release } from '../releases/release.js';
+import { createUserProject } from '../releases/user-project.js';
+
+/** Afterwards a program of each release is told to do the same, and finds it done. */
+const moments: Readonly<Record<string, Scenario & { readonly program: Release }>> = {
+  'when the first replica is replaced': {
+    program: '7a41f3c',
+    during: async ({ until, worker, client }) => {
+      await until('one replica is replaced', (s) => s.nodes.some((n) => n.status === 'complete'));
+      worker.kill();
+      // Temporal still lists the released worker.
+      expect(await client.diagnose()).toContainEqual(
+        expect.objectContaining({ ok: false, observed: expect.stringContaining('0.1.0') }),
+      );
+    },
+  },
+  'while nobody takes writes': {
+    program: '4537821',
+    faults: [{ activity: 'settlePrimary', at: 'during', step: 'promote', nth: 1, node: 'pg-1' }],
+  },
+};
+
+export function testTakeoverFrom(release: Release): void {
+  it.each(Object.entries(moments))('%s', async (_, moment) => {
+    const { state, fired } = await runScenario({
+      ...moment,
+      firstBuild: await prepareRelease(release, console.error),
+      after: async ({ sample, worker }, { state: { run } }) => {
+        expect(worker.pids).toHaveLength(2);
+        const nodes = await inspectNodes(sample);
+        expect(nodes.map((n) => n.version)).toEqual(['17.10', '17.10', '17.10']);
+        expect(nodes.flatMap((n) => [...n.ours, ...n.idleSlots])).toEqual([]);
+        expect(nodes.filter((n) => n.primary)).toHaveLength(1);
+        expect(await runProgram(moment.program, sample.directory, run.cluster)).toEqual({
+          outcome: 'completed',
+        });
+      },
+    });
+    expect(fired).toHaveLength(moment.faults?.length ?? 0);
+    expect(outcomeOf(state)).toBe('completed');
+    expect(state.writes).toMatchObject({ lost: 0 });
+    expect(state.writes?.acknowledged).toBeGreaterThan(0);
+  });
+}
+
+/** What the program in the README of a release prints, with the files of that release. */
+async function runProgram(release: Release, sample: string, cluster: string): Promise<unknown> {
+  const project = createUserProject();
+  try {
+    const upgrade = readFileSync(ofRelease(release, 'examples/postgres/upgrade.yaml'), 'utf8');
+    project.copy(join(sample, 'cluster.yaml'));
+    writeFileSync(
+      join(project.directory, 'upgrade.yaml'),
+      upgrade.replace('cluster: orders', `cluster: ${cluster}`),
+    );
+    expect(await project.compile(project.copy(ofRelease(release, 'program.mts')))).toBe('');
+    const { code, stdout, stderr } = await project.run('program.mjs', { QUEUE: `scenario-${cluster}` });
+    expect(code, stderr).toBe(0);
+    return JSON.parse(stdout);
+  } finally {
+    project.remove();
+  }
+}
