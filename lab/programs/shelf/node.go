@@ -37,9 +37,10 @@ func startNode(o options) (*node, error) {
 	config := raft.DefaultConfig()
 	config.LocalID = raft.ServerID(o.id)
 	config.Logger = logger
-	config.HeartbeatTimeout = 500 * time.Millisecond
-	config.ElectionTimeout = 500 * time.Millisecond
-	config.LeaderLeaseTimeout = 250 * time.Millisecond
+	// With shorter timeouts, a busy test host causes elections.
+	config.HeartbeatTimeout = time.Second
+	config.ElectionTimeout = time.Second
+	config.LeaderLeaseTimeout = time.Second
 	config.TrailingLogs = math.MaxUint64 // keep the whole log
 	config.ShutdownOnRemove = false      // a removed node still answers `status`
 

@@ -29,7 +29,7 @@ const writeMain = (statement: string) =>
 /** As another process would: nothing is remembered but what is on the disk. */
 async function prepare(said: string[] = []): Promise<KeptArtifact> {
   vi.resetModules();
-  const { prepareGoModule } = await import('../../../lab/kept-artifact.js');
+  const { prepareGoModule } = await import('../../../lab/go-module.js');
   const sources = join(directory, 'sources');
   const module = { name: 'says', sources, programs: { says: '.' }, label: 'says', takes: 'some seconds' };
   return prepareGoModule(module, (line) => said.push(line));

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { nodeSpec } from '../../../../../core/index.js';
 import type { StandbyStart } from '../../../../../core/ports/standby-start.js';
 import { until } from '../../../../../lab/postgres/sample-cluster.js';
@@ -36,6 +36,13 @@ async function promoteAtCommit(standby: StandbyStart, node: string): Promise<unk
       until(`${what} is waited for`, async () => (await stage.ask('pg-1', isWaitedFor)).length > 0);
     return { client, waitedFor };
   };
+  // Every 15 s the background writer logs the running transactions, and that record could precede the commit.
+  const [writer] = await stage.ask(
+    'pg-1',
+    "SELECT pid FROM pg_stat_activity WHERE backend_type = 'background writer'",
+  );
+  process.kill(Number(writer), 'SIGSTOP');
+  onTestFinished(() => void process.kill(Number(writer), 'SIGCONT'));
   const first = await begin('first');
   const promoted = standby.promote(stage.pair, node, ctx).catch((error: unknown) => error);
   await first.waitedFor();
