@@ -204,8 +204,8 @@ export const ofRuns: Readonly<Record<ErrorCode, Explained>> = {
   },
   FENCE_UNVERIFIED: {
     means:
-      'The WAL of the fenced source cannot be checked for writes since the cutover, and a comparison of both clusters did not pass.',
-    help: 'Verify that the source has no rows that the destination needs, and run the statement in the message. Then `rollgate retry`.',
+      'Finalization needs a comparison of both clusters, because writes on the fenced source were repaired or its WAL is unavailable. The comparison did not pass.',
+    help: 'Repair the differing rows, then `rollgate retry`. Waive the comparison only if reverse replication cannot be restored.',
     see: 'docs/systems/postgres-major-fenced-writes.md',
   },
   CANDIDATE_BEHIND: {

@@ -177,7 +177,7 @@ export async function compareCut(
   const names = differ.map((t) => (t.only === undefined ? t.table : `${t.table} (only on the ${t.only})`));
   return failStep(
     'COPIES_DIFFER',
-    `${validation.mismatches} rows of ${listed(names)} differ at ${validation.id}`,
+    `at least ${validation.mismatches} rows of ${listed(names)} differ at ${validation.id}`,
     'See them with rollgate validate or in the report. Find out who wrote to the destination, then roll back and begin anew.',
   );
 }

@@ -120,12 +120,15 @@ async function finalize(run: MigrationRun): Promise<void> {
     await actLong('acceptMigration', summary, target);
   } catch (error) {
     const { code, message, remedy } = failureOf(error);
+    // The last periodic check may have passed before the write.
+    if (code === 'FENCE_BYPASSED')
+      run.state.gates = run.state.gates.filter(({ name }) => name !== 'no-obstacles');
     if (code !== 'FENCE_UNVERIFIED') throw error;
-    addEvent(run, 'migration', `${message}; comparing both clusters instead`);
+    addEvent(run, 'migration', `${message}; comparing both clusters`);
     await compareAtCut(run, 'before-accept', 'back').catch((cause: unknown) =>
       failStep(
         code,
-        `${message}. The comparison of both clusters failed too: ${failureOf(cause).message}`,
+        `${message}. The comparison of both clusters failed: ${failureOf(cause).message}`,
         remedy,
       ),
     );

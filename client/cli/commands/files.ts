@@ -55,12 +55,16 @@ export function validateCommand(cli: Cli): Command {
       'compare both sides of a major version upgrade in progress, row by row (exit code 0 equal, 1 they differ)',
     )
     .argument('<migration>', 'name of the source cluster, or a workflow id')
-    .option('--sample <n>', 'how many rows that differ are shown, of each table', rows)
+    .option('--sample <n>', 'how many differing rows of each table are listed and counted', rows)
     .option('--values', 'show the values that differ as well: they stay in the history of the comparison')
     .action(
       cli.action(async (run, migration: string, options: { sample?: number; values?: boolean }) => {
         const found = await run.client.validate(migration, options);
-        run.data(found, describeValidation(found));
+        const note =
+          found.mismatches === 0
+            ? ''
+            : '\nMore rows may differ: --sample limits the list and the count for each table.';
+        run.data(found, describeValidation(found) + note);
         return found.mismatches === 0 ? exitCodes.done : exitCodes.failed;
       }),
     );

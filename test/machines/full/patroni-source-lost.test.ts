@@ -3,6 +3,8 @@ import { expect, it } from 'vitest';
 import { bothSides } from '../../../activities/take-clients.js';
 import { failedWith, migrationIn, outcomeOf, type Pair, waitsFor } from '../../../core/index.js';
 import { onMachine } from '../../../lab/machines/machine.js';
+import { runSql } from '../../../lab/machines/majors.js';
+import { machineOf } from '../../../lab/machines/postgres-cluster.js';
 import { askPatroni, untilWhole } from '../../../lab/patroni/cluster.js';
 import { cutReplication } from '../../../lab/patroni/faults.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
@@ -48,6 +50,17 @@ it('R-MIG-2: a source that has failed over while the destination takes the write
       await handle.skip({ by: 'the test', reason: 'there is no cut-back' });
       const { plan } = await comes('it asks again', (s) => waitsFor(s)?.step === 'accept');
       await handle.approve({ by: 'the test', planHash: plan?.hash });
+
+      // The failover has lost the audit slot and broken reverse replication, so only an operator can vouch for the source.
+      const unverified = await comes('finalization is blocked', (s) => s.status.kind === 'blocked');
+      expect(failedWith(unverified), toldOf(unverified)).toMatchObject({ code: 'FENCE_UNVERIFIED' });
+      const leader = (await sample.members()).find(({ role }) => role === 'leader');
+      await runSql(
+        machineOf(leader?.name ?? ''),
+        'app',
+        "INSERT INTO rollgate_migration.fact VALUES ('fence-verified', 'true')",
+      );
+      await handle.retry({ by: 'the test' });
     },
     after: async ({ cluster: source, destination, clients }, { state }) => {
       expect([outcomeOf(state), migrationIn(state)?.phase], toldOf(state)).toEqual(['completed', 'accepted']);

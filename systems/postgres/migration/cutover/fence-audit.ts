@@ -4,6 +4,7 @@ import { waitUntil } from '../../../wait.js';
 import { lookPublication, lookSlot, streamName } from '../../server/objects.js';
 import { parseLsn, type Server } from '../../server/primary.js';
 import { columnOf, scalar, sqlState } from '../../server/query.js';
+import { settingsOf } from '../../server/sessions.js';
 import { factTable, readFact, writeFact } from '../bookkeeping.js';
 import { longSession } from '../long-session.js';
 import { readSlot } from '../stream/publication.js';
@@ -22,7 +23,7 @@ import { flush, openWriters } from './stray-writes.js';
 const findingFact = 'fenced-write/';
 /** The LSN up to which an operator has dealt with the findings. It also covers the operator's own repairs. */
 const resolvedFact = 'fenced-writes-resolved';
-/** Lets a repeated finalization continue after its first attempt has dropped the slot. */
+/** Lets a repeated finalization continue after its first attempt has dropped the slot. An operator sets it to waive the comparison. */
 const verifiedFact = 'fence-verified';
 
 /** Limits the temporary file in which the server buffers decoded changes. */
@@ -49,7 +50,7 @@ export const fencedWriteObstacles = (source: Server, ctx: EffectContext): Promis
 
 /**
  * Verifies that the source has committed no row change of its own since the fence.
- * @param options.compared both clusters were just found equal, which substitutes for WAL that is no longer available
+ * @param options.compared both clusters were just found equal, which verifies a repair and substitutes for unavailable WAL
  * @throws FENCE_BYPASSED, FENCE_UNVERIFIED
  */
 export const requireNoFencedWrites = (
@@ -75,22 +76,26 @@ export const requireNoFencedWrites = (
         `Terminate these sessions and point their clients at the destination. Then run: rollgate retry ${source.cluster.name}`,
       );
     }
-    if (!isComplete && options.compared !== true && (await readFact(client, verifiedFact)) === undefined) {
+    const wasRepaired = (await readFact(client, resolvedFact)) !== undefined;
+    const isVerified = options.compared === true || (await readFact(client, verifiedFact)) !== undefined;
+    if ((wasRepaired || !isComplete) && !isVerified) {
       throw new RollgateError(
         'FENCE_UNVERIFIED',
-        `cannot check the fenced source (${source.node}) for writes since the cutover: its replication slot ${lookSlot} is missing or unusable`,
-        `Verify that the source has no rows that the destination needs. Record that on ${source.node}: INSERT INTO ${factTable} VALUES ('${verifiedFact}', 'true'); then run: rollgate retry ${source.cluster.name}`,
+        isComplete
+          ? `the repair of the writes on the fenced source (${source.node}) has not been verified`
+          : `cannot check the fenced source (${source.node}) for writes since the cutover: its replication slot ${lookSlot} is missing or unusable`,
+        `${repairSteps(source)} Then run: rollgate retry ${source.cluster.name}. If the clusters can no longer be compared, as after a failover, see: rollgate explain FENCE_UNVERIFIED`,
       );
     }
     await writeFact(client, verifiedFact, true);
   });
 
-const describeWrites = (
-  { node, cluster }: Server,
-  tables: readonly string[],
-): Pick<Obstacle, 'message' | 'remedy'> => ({
-  message: `the fenced source (${node}) accepted writes after the cutover, which the destination does not have. Changed tables: ${listed(tables)}`,
-  remedy: `Point the client at the destination, and list the differing rows with rollgate validate. Save the rows that you need, undo the changes on the source, and repeat them on the destination. Then run on ${node}: UPDATE ${factTable} SET value = to_jsonb(pg_current_wal_insert_lsn()) WHERE name = '${resolvedFact}'; and, if the run is blocked: rollgate retry ${cluster.name}`,
+const repairSteps = ({ cluster }: Server): string =>
+  `Point every client at the destination. List the differing rows with "rollgate validate ${cluster.name}", save them, undo the changes on the source, and repeat them on the destination, until both clusters are equal. If validate times out, look for a key conflict in the source's server log.`;
+
+const describeWrites = (source: Server, tables: readonly string[]): Pick<Obstacle, 'message' | 'remedy'> => ({
+  message: `the fenced source (${source.node}) accepted writes after the cutover, which the destination does not have. Changed tables: ${listed(tables)}`,
+  remedy: `${repairSteps(source)} Then run in the database ${settingsOf(source.cluster).database} on ${source.node}: UPDATE ${factTable} SET value = to_jsonb(pg_current_wal_insert_lsn()) WHERE name = '${resolvedFact}'; and, if the run is blocked: rollgate retry ${source.cluster.name}`,
 });
 
 /** Waits briefly, because a concurrent audit has short write transactions too. */

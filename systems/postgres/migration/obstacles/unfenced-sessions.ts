@@ -22,7 +22,7 @@ export const unfencedSessionsQuestion = (source: Look): Question => ({
       acceptAs: 'unfenced-sessions',
       message: `${placeOf(source)} has ${counted(sessions.length, 'session')} of a role that the fence does not stop: ${listed(sessions)}. Such a client can reconnect after the cutover, and its writes would not reach the destination`,
       remedy:
-        'Give the application a role of its own, or set settings.user to a superuser that no application uses. Close interactive sessions. Acknowledge the risk only for clients that never write, such as monitoring.',
+        'Give the application a role of its own, or set settings.user to a superuser that no application uses. Close interactive sessions. Only if these clients never write (monitoring, for example), add accept: [unfenced-sessions] to the migration.',
     }));
   },
 });

@@ -803,7 +803,7 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
   });
 
   it('PG_UNKNOWN: what a server does not report is no clean pair', async () => {
-    const locking = new Client(sample.source.connection('pg-1'));
+    const locking = new Client({ ...sample.source.connection('pg-1'), application_name: 'rollgate test' });
     await locking.connect();
     await locking.query('BEGIN; LOCK TABLE public.spans IN ACCESS EXCLUSIVE MODE');
     const view = await look();
@@ -935,6 +935,7 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
     const beside = (await readdir(at('.'))).filter((name) => name.endsWith('.test.ts'));
     const files = [
       ...beside,
+      'cutover/fence-audit.test.ts',
       '../../../../full/postgres/migration-disk.test.ts',
       '../../../../unit/systems/postgres/migration/old-source.test.ts',
     ];

@@ -69,13 +69,16 @@ describe.each(['13.23', '17.10'] as const)(
       ["BEGIN; SAVEPOINT s; UPDATE notes SET text = 'lost'; COMMIT", /: public.notes$/],
       ['DELETE FROM notes WHERE id = 3', /: public.notes$/],
       ['TRUNCATE events, orders', /: public.events\b.* public.orders$/],
-    ])('%s blocks finalization until it is acknowledged', async (statement, message) => {
-      await (await application()).query(statement);
-      await expect(accept()).rejects.toMatchObject({ code: 'FENCE_BYPASSED', message });
-      await expect(accept({ compared: true })).rejects.toMatchObject({ code: 'FENCE_BYPASSED' });
-      await acknowledge();
-      expect(await codes('back')).not.toContain('FENCE_BYPASSED');
-    });
+    ])(
+      '%s blocks finalization until it is acknowledged and the clusters are compared',
+      async (statement, message) => {
+        await (await application()).query(statement);
+        await expect(accept()).rejects.toMatchObject({ code: 'FENCE_BYPASSED', message });
+        await expect(accept({ compared: true })).rejects.toMatchObject({ code: 'FENCE_BYPASSED' });
+        await acknowledge();
+        await expect(accept()).rejects.toMatchObject({ code: 'FENCE_UNVERIFIED' });
+      },
+    );
 
     it('an uncommitted write blocks finalization', async () => {
       await (await application()).query("BEGIN; INSERT INTO events VALUES ('open')");
@@ -92,6 +95,7 @@ describe.each(['13.23', '17.10'] as const)(
     });
 
     it('without the slot, finalization needs a comparison', async () => {
+      await two.sql('source', "DELETE FROM rollgate_migration.fact WHERE name LIKE 'fenced-write%'");
       await two.sql('source', "SELECT pg_drop_replication_slot('rollgate_look')");
       await expect(accept()).rejects.toMatchObject({ code: 'FENCE_UNVERIFIED' });
       await accept({ compared: true });

@@ -89,7 +89,11 @@ describe('R-KEEP-2: a migration that 4537821 has begun ends as it began: by orig
     const { pair, ctx } = two;
     await switchUnderLoad(two, ['back', 'forward']);
     expect(await publications('destination')).toEqual(['rollgate_back']);
-    await today.accept(pair, {}, ctx);
+    // That release has no slot for the audit of the fence, so the workflow compares both clusters first.
+    await expect(today.accept(pair, {}, ctx)).rejects.toMatchObject({ code: 'FENCE_UNVERIFIED' });
+    const cut = await today.cut(pair, { name: 'before-accept', direction: 'back', ...limits }, ctx);
+    await today.releaseCut(pair, cut, ctx);
+    await today.accept(pair, { compared: true }, ctx);
     expect([await publications('source'), await publications('destination')]).toEqual([[], []]);
   });
 });
