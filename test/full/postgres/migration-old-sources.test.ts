@@ -87,7 +87,16 @@ describe.each(['13.23', '14.23', '15.18', '16.14'] as const)('from %s to 18', (v
           (await two.stream.stream(pair, 'back', ctx)).error ?? '',
         ),
       );
-      await createMigration(two.sessions).accept(pair, {}, ctx);
+      const { accept } = createMigration(two.sessions);
+      await expect(accept(pair, {}, ctx)).rejects.toMatchObject({ code: 'FENCE_BYPASSED' });
+      await two.sql('source', 'DELETE FROM notes');
+      await two.sql(
+        'source',
+        "UPDATE rollgate_migration.fact SET value = to_jsonb(pg_current_wal_insert_lsn()) WHERE name = 'fenced-writes-resolved'",
+      );
+      await drained(two, 'back');
+      await expectEqualAtCut(two, 'back');
+      await accept(pair, { compared: true }, ctx);
     }));
 
   it('R-MIG-2: what the destination has confirmed is on the source, and a cut-back passes while commits wait for it', () =>
