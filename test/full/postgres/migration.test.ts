@@ -21,7 +21,10 @@ describe('R-PROOF-1: a shop whose customers go on buying', () => {
     let confirmed = 0;
     const result = await runMigrationScenario({
       sample: { nodes: 2, destinationNodes: 2 },
-      migration: { cutover: { approval: true }, observe: { for: '1s', acceptance: true } },
+      migration: {
+        cutover: { approval: true, maxWritePause: '10s' },
+        observe: { for: '1s', acceptance: true },
+      },
       during: async ({ until, handle, sample }) => {
         const { source, destination } = sample.pair;
         const nodes = [source, destination].flatMap((side) =>
@@ -54,7 +57,7 @@ describe('R-PROOF-1: a shop whose customers go on buying', () => {
 describe.concurrent('R-MIG-3: a validation that anybody may ask for, on real servers', () => {
   it('finds a changed value, a missing row and an extra one, and equality once they are mended', async () => {
     const result = await runMigrationScenario({
-      migration: { cutover: { approval: true } },
+      migration: { cutover: { approval: true, maxWritePause: '10s' } },
       during: async ({ until, handle, client, cluster, sample }) => {
         await until('the cutover waits', (s) => waitsFor(s)?.step === 'cutover');
         expect(await client.validate(cluster.name)).toMatchObject({ mismatches: 0 });

@@ -11,7 +11,7 @@ it('R-MIG-2, R-MIG-5: a failover of Patroni on the source holds the cutover, and
     migration: { timeouts: { gate: '20s' } },
     during: async ({ handle, sample, until: comes }) => {
       const { plan } = await comes('it asks for the cutover', (s) => waitsFor(s)?.step === 'cutover');
-      await failOverByHand(sample, 'n2');
+      await failOverByHand(sample);
       await untilWhole(sample);
       await handle.approve({ by: 'the test', planHash: plan?.hash });
       const state = await comes('it holds', (s) => s.status.kind === 'blocked');
