@@ -154,8 +154,8 @@ function waitOf(state: RunState, { why }: Closed): WindowWait {
   const { waits = [], step = '' } = state;
   const last = waits.at(-1);
   if (last?.step === step && last.why === why && last.to === undefined) return last;
-  endWait(state);
   const wait = { step, why, from: now() };
+  endWait(state, wait.from);
   state.waits = [...waits, wait].slice(-mostWaits);
   return wait;
 }
@@ -164,9 +164,9 @@ function waitOf(state: RunState, { why }: Closed): WindowWait {
 const waitingSince = ({ waits = [] }: RunState, { step, from }: WindowWait): string =>
   waits.reduceRight((since, wait) => (wait.step === step && wait.to === since ? wait.from : since), from);
 
-function endWait({ waits }: RunState): void {
+function endWait({ waits }: RunState, at: string = now()): void {
   const last = waits?.at(-1);
-  if (last) last.to ??= now();
+  if (last) last.to ??= at;
 }
 
 const awaited = ({ step, from }: WindowWait, title: string, { why, opens }: Closed): AwaitedWindow => ({
