@@ -20,7 +20,10 @@ async function clusterOfPlugin(cluster: ClusterSpec, directory: string): Promise
   const doors = join(directory, 'doors');
   mkdirSync(doors);
   const spec = {
-    ...{ ...rest, system: 'shelf', routing: { kind: 'doors', directory: doors } },
+    ...rest,
+    system: 'shelf',
+    settings: { ...rest.settings, answerWithin: undefined },
+    routing: { kind: 'doors', directory: doors },
     nodes: rest.nodes.map((node) => ({
       ...node,
       host: { kind: 'rack', directory: join(directory, node.id), script, user: userInfo().username },
