@@ -13,18 +13,19 @@ export function createReporter(path: string | undefined): Reporter {
   };
   return {
     onTestModuleEnd: (module) => store(resultOf(module)),
-    onTestRunEnd(modules, [unhandled]) {
+    onTestRunEnd(modules, unhandledErrors) {
       const results = modules.map(resultOf);
       if (results.some(({ failures }) => failures.length > 0)) process.exitCode = 1;
       printList(
         'Retried tests',
         results.flatMap(({ retries }) => retries),
       );
-      if (!unhandled) return;
-      // If Vitest cannot attribute the error to a file, no file counts as passed.
-      const origin = modules.filter(({ moduleId }) => moduleId === unhandled['VITEST_TEST_PATH']);
-      for (const result of origin.length > 0 ? origin.map(resultOf) : results) {
-        store({ ...result, failures: [...result.failures, `${result.file}: ${firstLine(unhandled)}`] });
+      for (const unhandled of unhandledErrors) {
+        // If Vitest cannot attribute the error to a file, no file counts as passed.
+        const origin = modules.filter(({ moduleId }) => moduleId === unhandled['VITEST_TEST_PATH']);
+        for (const result of origin.length > 0 ? origin.map(resultOf) : results) {
+          store({ ...result, failures: [...result.failures, `${result.file}: ${firstLine(unhandled)}`] });
+        }
       }
     },
   };

@@ -79,7 +79,7 @@ describe('the entries of PgBouncer, wherever they stand', () => {
     await onMachine(routerMachine, `chown postgres ${databases}`);
   });
 
-  it('R-ROUTE-2: nobody is held when the file was changed after the plan, and the reason is reported', async () => {
+  it('R-ROUTE-2: no client is paused when the file was changed after the plan, and the reason is reported', async () => {
     const router = routerOf(['app']);
     const clients = await sendClients({ ...few, readers: 0 });
     await inFile('s/^app = host=[^ ]*/app = dbname=app/');

@@ -21,7 +21,7 @@ const moments: Readonly<Record<string, Scenario & { readonly program: Release }>
       );
     },
   },
-  'while nobody takes writes': {
+  'between fence and promotion': {
     program: '4537821',
     faults: [{ activity: 'settlePrimary', at: 'during', step: 'promote', nth: 1, node: 'pg-1' }],
   },

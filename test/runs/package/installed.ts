@@ -81,7 +81,7 @@ export function testInstalledPackage(folder: string): void {
     await sample?.destroy();
   });
 
-  /** Whoever follows the run need not notice. */
+  /** Restarts the worker while a command is watching the run. */
   const upgradeWorker = async (): Promise<void> => {
     for (;;) {
       const { stdout } = await rollgate('status', name, ...onQueue);

@@ -5,7 +5,7 @@ import { lookPublication, lookSlot, streamName } from '../../server/objects.js';
 import { parseLsn, type Server } from '../../server/primary.js';
 import { columnOf, scalar, sqlState } from '../../server/query.js';
 import { settingsOf } from '../../server/sessions.js';
-import { factTable, readFact, writeFact } from '../bookkeeping.js';
+import { factTable, hasBookkeeping, readFact, writeFact } from '../bookkeeping.js';
 import { longSession } from '../long-session.js';
 import { readSlot } from '../stream/publication.js';
 import { readSubscription } from '../stream/subscription.js';
@@ -42,10 +42,11 @@ export const fencedWriteObstacles = (source: Server, ctx: EffectContext): Promis
   longSession(source, ctx, session, async (client) => {
     const { fence } = await readSideState(client, 'source');
     if (!fence) return [];
-    const { tables } = await audit(client, fence, ctx);
-    return tables.length === 0
-      ? []
-      : [{ code: 'FENCE_BYPASSED', node: source.node, ...describeWrites(source, tables) }];
+    const { tables, isComplete } = await audit(client, fence, ctx);
+    const { node } = source;
+    if (tables.length > 0) return [{ code: 'FENCE_BYPASSED', node, ...describeWrites(source, tables) }];
+    const remedy = 'Finalization compares both clusters instead.';
+    return isComplete ? [] : [{ code: 'FENCE_UNVERIFIED', node, message: cannotAudit(source), remedy }];
   });
 
 /**
@@ -61,7 +62,7 @@ export const requireNoFencedWrites = (
   longSession(source, ctx, session, async (client) => {
     const { fence } = await readSideState(client, 'source');
     // An earlier attempt has passed this check and removed the bookkeeping schema.
-    if (!fence) return;
+    if (!(await hasBookkeeping(client))) return;
     // Check open transactions first: one that commits in between then appears in the WAL.
     const writers = await lingeringWriters(client, ctx);
     const { tables, isComplete } = await audit(client, fence, ctx);
@@ -83,12 +84,15 @@ export const requireNoFencedWrites = (
         'FENCE_UNVERIFIED',
         isComplete
           ? `the repair of the writes on the fenced source (${source.node}) has not been verified`
-          : `cannot check the fenced source (${source.node}) for writes since the cutover: its replication slot ${lookSlot} is missing or unusable`,
+          : cannotAudit(source),
         `${repairSteps(source)} Then run: rollgate retry ${source.cluster.name}. If the clusters can no longer be compared, as after a failover, see: rollgate explain FENCE_UNVERIFIED`,
       );
     }
     await writeFact(client, verifiedFact, true);
   });
+
+const cannotAudit = ({ node }: Server): string =>
+  `cannot check the source (${node}) for writes since the cutover: its fence or its replication slot ${lookSlot} is missing or unusable`;
 
 const repairSteps = ({ cluster }: Server): string =>
   `Point every client at the destination. List the differing rows with "rollgate validate ${cluster.name}", save them, undo the changes on the source, and repeat them on the destination, until both clusters are equal. If validate times out, look for a key conflict in the source's server log.`;
@@ -112,9 +116,11 @@ async function lingeringWriters(client: ClientBase, ctx: EffectContext): Promise
 /** @returns the tables changed so far, and whether all WAL since the fence could be read */
 async function audit(
   client: ClientBase,
-  fence: FenceFact,
+  fence: FenceFact | undefined,
   ctx: EffectContext,
 ): Promise<{ tables: string[]; isComplete: boolean }> {
+  // A failover to a lagging standby can lose the fence itself.
+  if (!fence) return { tables: [], isComplete: false };
   const isComplete = (await isAudited(client)) && (await readSlot(client, lookSlot))?.lost === false;
   if (isComplete) {
     await flush(client);

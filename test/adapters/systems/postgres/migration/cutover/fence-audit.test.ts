@@ -94,9 +94,12 @@ describe.each(['13.23', '17.10'] as const)(
       expect(await codes('back')).not.toContain('FENCE_BYPASSED');
     });
 
-    it('without the slot, finalization needs a comparison', async () => {
+    it('without the slot or the fence, finalization needs a comparison', async () => {
       await two.sql('source', "DELETE FROM rollgate_migration.fact WHERE name LIKE 'fenced-write%'");
       await two.sql('source', "SELECT pg_drop_replication_slot('rollgate_look')");
+      await expect(accept()).rejects.toMatchObject({ code: 'FENCE_UNVERIFIED' });
+      expect(await codes('back')).toContain('FENCE_UNVERIFIED');
+      await two.sql('source', "DELETE FROM rollgate_migration.fact WHERE name = 'fence/source'");
       await expect(accept()).rejects.toMatchObject({ code: 'FENCE_UNVERIFIED' });
       await accept({ compared: true });
       await accept();
