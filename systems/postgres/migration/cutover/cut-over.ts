@@ -136,7 +136,8 @@ async function requireClosed(
   const there = await clientsThere(client);
   if (there.length > 0) throw voidFence(`on ${node} there are sessions: ${there.join(', ')}`);
   const objects = (await scalar<number>(client, 'SELECT count(*)::int FROM pg_largeobject_metadata')) ?? 0;
-  if (objects > 0) {
+  // A failback must remain possible. The run reports the destination's large objects afterwards, and keeps them.
+  if (direction === 'forward' && objects > 0) {
     throw new RollgateError(
       'FENCE_VOID',
       `${counted(objects, 'large object')} on ${node}, made since the migration was planned and not replicated`,
