@@ -49,7 +49,7 @@ export const runMigrationScenario = (scenario: MigrationScenario): Promise<Scena
             destination: destination.name,
             onFailure: 'wait',
             ...(scenario.sample?.from && { copy: { from: scenario.sample.from } }),
-            cutover: { approval: false },
+            cutover: { approval: false, maxWritePause: '10s' },
             observe: { for: '1s', acceptance: false },
             probe: { writers: 4, interval: '50ms' },
             ...scenario.migration,
@@ -124,7 +124,7 @@ export const runPipelineScenario = (scenario: PipelineScenario): Promise<Scenari
         });
         const migration = StorageMigrationSpec.parse({
           ...{ name: 'to-18', source: cluster.name, destination: destination.name, ...common },
-          cutover: { approval: false },
+          cutover: { approval: false, maxWritePause: '10s' },
           observe: { for: '1s', acceptance: false },
           ...scenario.migration,
         });

@@ -16,7 +16,7 @@ import { toldOf } from './upgrade.js';
 
 it('R-MIG-1, R-MIG-2, R-ROUTE-2: between clusters under Patroni the writes move, come back and move again, and clients see no error', async () => {
   const { fired } = await migrateUnderPatroni({
-    migration: { cutover: { approval: false } },
+    migration: { cutover: { approval: false, maxWritePause: '10s' } },
     // Clients wait, one side is closed, and the other one is not open yet.
     faults: [{ activity: 'fenceSide', nth: 1, at: 'after' }],
     during: async (context) => {

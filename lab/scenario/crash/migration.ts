@@ -80,7 +80,7 @@ const crashes: Readonly<Record<string, MigrationEnd & { readonly scenario: Migra
     title: 'a migration whose fence comes too late for a writer, and that is discarded then',
     activities: ['unfenceSide', 'discardMigration'],
     scenario: {
-      migration: { cutover: { approval: true }, timeouts: { switchover: '2s' } },
+      migration: { cutover: { approval: true, maxWritePause: '10s' }, timeouts: { switchover: '2s' } },
       during: async ({ until, handle, sample }) => {
         const { plan } = await until('the cutover waits', (s) => waitsFor(s)?.step === 'cutover');
         const release = await writeForLong(sample.pair.source);

@@ -25,7 +25,7 @@ async function wakeUpLate(pair: Pair): Promise<void> {
 
 it('R-MIG-2: a source that has failed over while the destination takes the writes does not get them back with some missing', async () => {
   await migrateUnderPatroni({
-    migration: { cutover: { approval: false }, timeouts: { gate: '10s' } },
+    migration: { cutover: { approval: false, maxWritePause: '10s' }, timeouts: { gate: '10s' } },
     during: async ({ handle, sample, clients, until: comes }) => {
       await comes('it asks for the acceptance', (s) => waitsFor(s)?.step === 'accept');
       // The shortest that Patroni takes.
