@@ -52,7 +52,7 @@ export default defineConfig({
       project('trains', [], minutes(240), { include: ['test/random/train*.test.ts'] }),
       project('adapters', ['programs'], minutes(20)),
       project('runs', ['programs', 'temporal'], minutes(20)),
-      project('full', ['programs', 'temporal'], minutes(40)),
+      project('full', ['programs', 'temporal'], minutes(40), { maxConcurrency: 2 }),
       project('full-random', ['programs', 'temporal'], minutes(20), {
         include: ['test/random/cluster.long.test.ts'],
       }),

@@ -26,7 +26,7 @@ export interface EtcdScenario extends ScenarioSteps<EtcdSampleCluster> {
 const common = {
   soak: '300ms',
   onFailure: 'rollback',
-  probe: { writers: 4, interval: '25ms' },
+  probe: { writers: 4, interval: '100ms' },
 } as const;
 
 /** A real etcd cluster, 3.5.35 → 3.6.16 or a formation, with the linearizability of its history checked. */

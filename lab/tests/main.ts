@@ -89,11 +89,13 @@ function runPart(part: Part, path: string): PartResult {
   };
 }
 
-function runVitest({ needsMachines, repeatIn }: Part, files: readonly string[], path: string): boolean {
+function runVitest({ tier, needsMachines, repeatIn }: Part, files: readonly string[], path: string): boolean {
   const args = [
     inCheckout('node_modules/vitest/vitest.mjs'),
     'run',
     `--project=${repeatIn ?? '!full-saga'}`,
+    // Each long run keeps a cluster under write load, so more of them at once only slow each other down.
+    ...(tier === 'full' ? ['--maxWorkers=2'] : []),
     ...files,
   ];
   const options = { stdio: 'inherit', env: { ...process.env, ROLLGATE_TEST_RESULTS: path } } as const;

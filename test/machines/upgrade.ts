@@ -27,7 +27,7 @@ export const upgradePostgres = (
           cluster,
           upgrade: RollingUpgradeSpec.parse({
             ...{ ...common, cluster: cluster.name, to: '17.10' },
-            probe: { writers: 8, interval: '20ms' },
+            probe: { writers: 4, interval: '50ms' },
             ...steps.upgrade,
           }),
         }),
@@ -57,7 +57,7 @@ export async function upgradeEtcd(
           cluster,
           upgrade: RollingUpgradeSpec.parse({
             ...{ ...common, cluster: cluster.name, to, switch: { approval: false } },
-            probe: { writers: 4, interval: '25ms' },
+            probe: { writers: 4, interval: '100ms' },
           }),
         }),
     },

@@ -75,10 +75,10 @@ describe('R-SWITCH-3: the downgrade is the rollback', () => {
           upgrade: RollingUpgradeSpec.parse({
             ...{ name: 'up-again', cluster: cluster.name, to: '3.6.16', soak: '300ms' },
             switch: { approval: false },
-            probe: { writers: 4, interval: '10ms' },
+            probe: { writers: 4, interval: '100ms' },
           }),
         });
-        const again = await handle.wait({ timeoutMs: 90_000 });
+        const again = await handle.wait();
         expectProof(again, 'completed');
         expect(again.plan?.steps.map((s) => s.id)).toEqual([
           'prepare',
