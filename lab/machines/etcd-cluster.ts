@@ -50,7 +50,7 @@ X
       apt-get update >/dev/null 2>&1
       printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d; chmod 755 /usr/sbin/policy-rc.d
       apt-get install -y --allow-downgrades etcd-server=${version}-1 >/dev/null 2>&1
-      rm /usr/sbin/policy-rc.d`,
+      rm /usr/sbin/policy-rc.d; systemctl enable -q etcd`,
   },
 } as const;
 
@@ -115,7 +115,8 @@ export async function createEtcdMachines({
     directory,
     cluster,
     async destroy() {
-      await Promise.all(numbers.map((n) => onMachine(n, 'systemctl stop etcd')));
+      // A member that starts at a later test's reboot would delay that boot while it waits for its quorum.
+      await Promise.all(numbers.map((n) => onMachine(n, 'systemctl disable -q --now etcd')));
     },
   };
 }

@@ -92,6 +92,8 @@ const pristine = (id: NodeId): string => `
   dpkg -s postgresql-17 | grep -q 'Version: 17.5' ||
     apt-get install -y --allow-downgrades postgresql-17=${packageOf('17.5')} >/dev/null 2>&1
   systemctl stop ${unit}
+  # The package starts the server as a primary, and its WAL would diverge from that of the other nodes.
+  rm -rf ${dataDir}; cp -a ${dataDir}.pristine ${dataDir}
   cat > ${etc}/conf.d/lab.conf <<X
 listen_addresses = '*'
 wal_keep_size = 256MB

@@ -12,7 +12,7 @@ import { discoverCluster } from '../../../worker/index.js';
 import { toldOf } from '../upgrade.js';
 
 const clientOf = (machine: number): string => `${machineAddress(machine)}:2379`;
-/** A machine counts as booted when no unit has failed for good, so this one keeps trying. */
+/** With this drop-in, systemd keeps trying to start the incomplete member. */
 const dropIn = '/etc/systemd/system/etcd.service.d/again.conf';
 const again = `printf '[Service]\\nRestart=always\\nRestartSec=3s\\n' | install -Dm 644 /dev/stdin ${dropIn}; sync ${dropIn}`;
 const peerUrl = `http://${machineAddress(1)}:2380`;

@@ -54,9 +54,15 @@ it('R-FORM-5: no unit starts a copy that is half made; it outlasts its worker, a
         });
         expect(senders.size).toBe(1);
         await copies('n3');
-        await cutPower(3);
-        await boot(3);
-        await expect(askNode(sample, 'n3', 'SELECT 1')).rejects.toThrow('ECONNREFUSED');
+        // Otherwise the run could finish a new copy and start it while the test still waits for the boot.
+        process.kill(worker.pids.at(-1), 'SIGSTOP');
+        try {
+          await cutPower(3);
+          await boot(3);
+          await expect(askNode(sample, 'n3', 'SELECT 1')).rejects.toThrow('ECONNREFUSED');
+        } finally {
+          worker.kill();
+        }
       },
       async after({ sample, client, cluster }, { state }) {
         expect(outcomeOf(state), toldOf(state)).toBe('completed');
