@@ -14,8 +14,8 @@ it('R-PLAN-2, R-ROLL-5: a whole run over TLS with client certificates; without o
       const stranger = { ...cluster, settings: { ...cluster.settings, tls: { ca } } };
       const refused = await client.plan(stranger, upgrade);
       expect(refused.kind).toBe('refused');
-      const unreachable = refused.refusals.filter((r) => r.code === 'NODE_UNREACHABLE').map((r) => r.node);
-      expect(unreachable).toEqual(['etcd-1', 'etcd-2', 'etcd-3']);
+      const rejecting = refused.refusals.filter((r) => r.code === 'AUTH_REFUSED').map((r) => r.node);
+      expect(rejecting).toEqual(['etcd-1', 'etcd-2', 'etcd-3']);
       // Nobody was served in plain text all the while.
       await expect(sample.status('etcd-1')).rejects.toThrow();
     },

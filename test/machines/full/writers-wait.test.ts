@@ -4,13 +4,14 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { outcomeOf, waitsFor } from '../../../core/index.js';
+import { failedWith, outcomeOf, waitsFor } from '../../../core/index.js';
 import { RollingUpgradeSpec } from '../../../core/spec.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { prepareGoTool } from '../../../lab/etcd/binaries.js';
 import { machineAddress, onMachine } from '../../../lab/machines/machine.js';
 import { etc, type MachineCluster } from '../../../lab/machines/postgres-cluster.js';
 import { type Clients, few, sendClients } from '../../../lab/patroni/clients.js';
+import { routerMachine } from '../../../lab/patroni/routers.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { behindRouters, expectUntroubled, leadStraight, pgbouncer } from '../routers.js';
 import { toldOf, upgradePostgres } from '../upgrade.js';
@@ -177,6 +178,16 @@ describe('R-SAGA-7, R-ROUTE-2: clients who are held, and whom nothing can send t
           await leadStraight(entry);
           clients = await sendClients({ ...few, readers: 0 });
           return { ...cluster, routing: { kind: 'locked', as: { ...pgbouncer, writes: ['app'] } } };
+        },
+        upgrade: { onFailure: 'wait' },
+        during: async ({ handle, until: untilRun }) => {
+          await untilRun(
+            'the switchover is reverted',
+            (s) => s.status.kind === 'blocked' && failedWith(s)?.code === 'ROUTER_REFUSED',
+          );
+          // The preflight check before each node would reject the rollback while the file is read-only.
+          await onMachine(routerMachine, 'chown postgres /etc/pgbouncer/databases.ini');
+          await handle.rollback({ by: 'the test' });
         },
         after: async (_context, { state: ended }) => {
           if (clients) await expectUntroubled(clients, toldOf(ended));
