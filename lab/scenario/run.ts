@@ -165,7 +165,7 @@ export async function runOn<S extends Sample>(
       until: (what, holds) => until(handle, what, holds, () => failure),
     };
     await steps.during?.(context);
-    await until(handle, 'the run has ended', isOver, () => failure, steps.faults?.length);
+    await until(handle, 'the run has ended', isOver, () => failure, steps.faults?.length, endPollMs);
     // The outcome stands before the last effect, the report, has been written.
     const state = await handle.result();
     const result: ScenarioResult = {
@@ -182,7 +182,12 @@ export async function runOn<S extends Sample>(
       ),
       artifacts: join(artifacts, state.run.id),
     };
-    await steps.after?.(context, result);
+    try {
+      await steps.after?.(context, result);
+    } catch (error) {
+      console.error(endOf(state));
+      throw error;
+    }
     return result;
   } finally {
     for (const step of cleanUp.reverse()) await step();
@@ -199,6 +204,10 @@ const endOf = (state: RunState): string => {
 const patience = 600_000;
 /** For a worker to die and another to start, on a busy machine. */
 const perFault = 20_000;
+/** A run that stays blocked for this long is waiting for an operator, so further waiting is pointless. */
+const blockedMs = 180_000;
+/** The end of a run cannot be missed, so it is polled less often than a passing state. */
+const endPollMs = 2000;
 
 async function until(
   handle: RunHandle,
@@ -206,21 +215,24 @@ async function until(
   holds: (state: RunState) => boolean,
   failed: () => string | undefined,
   faults = 0,
+  pollMs = 250,
 ): Promise<RunState> {
   const deadline = Date.now() + patience + faults * perFault;
   let last: RunState | undefined;
+  let unblockedAt = Date.now();
   for (;;) {
     last = (await statusOrNothing(handle)) ?? last;
     if (last && holds(last)) return last;
     const failure = failed();
     if (failure !== undefined) throw new Error(failure);
     if (last && isOver(last)) throw new Error(`never: ${what}; ${endOf(last)}`);
-    if (Date.now() > deadline) {
+    if (last?.status.kind !== 'blocked') unblockedAt = Date.now();
+    if (Date.now() > Math.min(deadline, unblockedAt + blockedMs)) {
       throw new Error(
         `never: ${what}; phase ${last ? phaseOf(last) : 'unknown'}, step ${last?.step ?? 'none'}, failure ${last?.status.failure?.message ?? 'none'}`,
       );
     }
     // Every question costs the worker a workflow task, in the middle of what is measured.
-    await delay(250);
+    await delay(pollMs);
   }
 }

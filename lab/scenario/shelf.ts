@@ -32,6 +32,8 @@ export interface ShelfScenario extends ScenarioSteps<ShelfCluster> {
 export async function runShelfScenario(scenario: ShelfScenario): Promise<ScenarioResult> {
   const { program } = await prepareGoTool('linearizability');
   let starts = 0;
+  // Each write starts the adapter script. At the usual rate, the probe would take most of the CPU time of a long run.
+  const isLong = scenario.faults !== undefined || scenario.sample?.shards !== undefined;
   return runOn(
     {
       env: { ROLLGATE_HISTORY_CHECKER: program },
@@ -39,7 +41,7 @@ export async function runShelfScenario(scenario: ShelfScenario): Promise<Scenari
       start: (client, cluster: ClusterSpec) => {
         const common = {
           ...{ name: 'u', cluster: cluster.name, soak: '500ms', onFailure: 'rollback' },
-          probe: { writers: 2, interval: '50ms' },
+          probe: { writers: 2, interval: isLong ? '500ms' : '50ms' },
         };
         const { upgrade, versionSwitch, growth, storageChange, drain: node } = scenario;
         if (node !== undefined) return client.drain({ cluster, node });

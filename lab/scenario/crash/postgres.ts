@@ -87,7 +87,8 @@ const crashes: Readonly<Record<string, PostgresCrash>> = {
     activities: ['settlePrimary'],
     switchover: { from: 'pg-1', steps: ['fence', 'resume'] },
     scenario: {
-      upgrade: { approvals: { before: ['switchover'] }, timeouts: { switchover: '8s' }, onFailure: 'wait' },
+      // The timeout includes the replacement of a killed or frozen worker.
+      upgrade: { approvals: { before: ['switchover'] }, timeouts: { switchover: '30s' }, onFailure: 'wait' },
       during: async ({ until, handle, sample }) => {
         const waiting = await until('the switchover waits', (s) => waitsFor(s) !== undefined);
         const resume = await pauseReplayAtFence(sample, ['pg-2', 'pg-3']);

@@ -55,4 +55,4 @@ it('R-SAGA-1: Temporal is down for 20 s after the seed is up, and the run goes o
     await server.stop();
     await rm(directory, { recursive: true, force: true });
   }
-}, 300_000);
+});

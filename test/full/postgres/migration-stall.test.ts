@@ -30,4 +30,4 @@ it('R-MIG-3: a change that A cannot take holds up the writes on B for a bounded 
   expect(failedWith(state)).toBeUndefined();
   expect(outcomeOf(state)).toBe('completed');
   expect(state.writes).toMatchObject({ lost: 0 });
-}, 300_000);
+});

@@ -1,4 +1,4 @@
-import { outcomeOf } from '../../../core/run/status.js';
+import { outcomeOf, waitsFor } from '../../../core/run/status.js';
 import { Client } from 'pg';
 import { expect, it } from 'vitest';
 import { runScenario } from '../../../lab/scenario/run.js';
@@ -11,16 +11,16 @@ it('R-SAGA-1: Temporal is killed while the old primary is being fenced, and star
   let killedAt: number | undefined;
   try {
     const { state, journals } = await runScenario({
-      during: async ({ sample, until }) => {
-        await until(
-          'both replicas are done',
-          (s) => s.nodes.filter((n) => n.status === 'complete').length === 2,
-        );
+      upgrade: { approvals: { before: ['switchover'] }, timeouts: { switchover: '2m' } },
+      during: async ({ sample, until, handle }) => {
+        const { plan } = await until('the switchover waits', (s) => waitsFor(s) !== undefined);
         const session = new Client(sample.connection('pg-1'));
         session.on('error', () => undefined);
         await session.connect();
         // The fence ends every session of the old primary.
-        await new Promise<void>((resolve) => void session.once('end', resolve));
+        const fenced = new Promise((resolve) => session.once('end', resolve));
+        await handle.approve({ planHash: plan?.hash });
+        await fenced;
         killedAt = Date.now();
         await temporal.lose(down);
       },
@@ -40,4 +40,4 @@ it('R-SAGA-1: Temporal is killed while the old primary is being fenced, and star
   } finally {
     await temporal.stop();
   }
-}, 240_000);
+});

@@ -14,6 +14,9 @@ it('R-SAGA-1: a run is terminated when nobody takes writes, and the next one goe
       during: async ({ cluster, worker, client, startAgain }) => {
         await until('the worker has died', () => Promise.resolve(worker.pids.length > 1));
         await temporal.terminate(cluster.name);
+        await until('the next worker polls', async () =>
+          (await client.workers()).some(({ identity }) => identity.startsWith(`${worker.pids.at(-1)}@`)),
+        );
         const upgrade = RollingUpgradeSpec.parse({ name: 'u', cluster: cluster.name, to: '17.10' });
         const plan = await client.plan(cluster, upgrade);
         expect(plan.refusals.map((r) => r.code)).toEqual(['CUT_OFF']);
@@ -27,4 +30,4 @@ it('R-SAGA-1: a run is terminated when nobody takes writes, and the next one goe
   } finally {
     await temporal.stop();
   }
-}, 240_000);
+});

@@ -72,7 +72,7 @@ it('R-SAGA-4: an upgrade that has completed is taken back by a run of its own, a
   await runScenario({
     after: async (context, { state }) => {
       const handle = await context.client.start(wayBack(state));
-      back = await handle.wait({ timeoutMs: 120_000 });
+      back = await handle.wait();
       versions = await versionsNow(context);
     },
   });

@@ -29,7 +29,7 @@ export const startFormation = (
 ): Promise<RunHandle> =>
   client.startFormation({ cluster, formation: formationOf(cluster, change), stages, rollback });
 
-export const ended = (handle: RunHandle): Promise<RunState> => handle.wait({ timeoutMs: 180_000 });
+export const ended = (handle: RunHandle): Promise<RunState> => handle.wait();
 
 /** Ask again while no worker is there: one that was killed is being started. */
 export async function patiently<T>(ask: () => Promise<T>): Promise<T> {

@@ -73,7 +73,7 @@ export async function createBench(options: SampleClusterOptions = {}): Promise<B
         if (death !== undefined) throw new Error(`the worker died (${death}): ${await tail(log)}`);
         const stuck = state?.status.kind === 'blocked' || state?.status.kind === 'ended';
         if (stuck || Date.now() > deadline) throw new Error(`never: ${what}; ${told(state)}`);
-        await delay(50);
+        await delay(250);
       }
     };
 
