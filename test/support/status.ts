@@ -23,3 +23,7 @@ export const over = <S extends RunState>(
   at = '2026-01-01T00:00:09.000Z',
   failure?: RunFailure,
 ): S => ({ ...state, status: { kind: 'ended', outcome, at, ...(failure && { failure }) } });
+
+/** The failure of a blocked run. `failedWith` also returns it earlier, while the step is being undone and `retry` is still rejected. */
+export const blockedBy = ({ status }: RunState): RunFailure | undefined =>
+  status.kind === 'blocked' ? status.failure : undefined;

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
 import { waitsFor, failedWith, migrationIn, outcomeOf } from '../../../core/index.js';
+import { blockedBy } from '../../support/status.js';
 
 /** As a superuser of whom the guard knows nothing. */
 async function on(sample: SampleCluster, ...statements: string[]): Promise<void> {
@@ -57,7 +58,7 @@ describe.concurrent('R-MIG-4: what forbids a migration is looked for again, on r
         expect(migrationIn(back)).toMatchObject({ phase: 'cut-back', authority: 'source' });
         await on(destination, 'SELECT lo_unlink(815)');
         await handle.retry(by);
-        const differs = await until('the role is told', (s) => failedWith(s)?.code === 'COPIES_DIFFER');
+        const differs = await until('the role is told', (s) => blockedBy(s)?.code === 'COPIES_DIFFER');
         expect(failedWith(differs)?.message).toContain('role late: only on destination');
         await on(source, 'CREATE ROLE late');
         await handle.retry(by);

@@ -4,6 +4,7 @@ import { describeUndo } from '../../../core/run/undo.js';
 import { failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
 import { loseWorker } from '../../fakes/temporal/execution.js';
 import { Model } from '../../fakes/model.js';
+import { blockedBy } from '../../support/status.js';
 import { createHarness, type Harness, type TestRun } from './harness.js';
 
 let harness: Harness;
@@ -147,7 +148,7 @@ describe.concurrent('R-SWITCH: a version switch is one command', () => {
     });
     expect(effects(model)).toEqual(['raise 2']);
     await run.update('retry');
-    const again = await run.until('held at the end', (s) => failedWith(s)?.step === 'finish');
+    const again = await run.until('held at the end', (s) => blockedBy(s)?.step === 'finish');
     expect(again.switches[0]?.at).toBeUndefined();
     model.commanded.stuck.clear();
     await run.update('retry');

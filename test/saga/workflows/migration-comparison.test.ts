@@ -2,6 +2,7 @@ import { failedWith } from '../../../core/run/status.js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { migrationIn, RollgateError } from '../../../core/index.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
+import { blockedBy } from '../../support/status.js';
 import { createHarness, type Harness } from './harness.js';
 import { blocked, expectAccepted, expectDiscarded } from './migration-run.js';
 
@@ -82,7 +83,7 @@ describe.concurrent('R-MIG-3: only copies that were seen to be equal pass', () =
     expect(model.effects).not.toContain('accept');
     await run.update('rollback');
     // A takes the writes again, and B is kept for whoever wants to know what has happened to it.
-    const back = await run.until('told', (s) => failedWith(s)?.step === 'validate/cut-back');
+    const back = await run.until('told', (s) => blockedBy(s)?.step === 'validate/cut-back');
     expect(back).toMatchObject({ status: { kind: 'blocked', failure: { code: 'COPIES_DIFFER' } } });
     expect(migrationIn(back)).toMatchObject({ phase: 'cut-back', authority: 'source' });
     await run.update('rollback');

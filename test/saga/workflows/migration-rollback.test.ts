@@ -2,6 +2,7 @@ import { failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { migrationIn, RollgateError } from '../../../core/index.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
+import { blockedBy } from '../../support/status.js';
 import { createHarness, type Harness } from './harness.js';
 import {
   approve,
@@ -345,7 +346,7 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     expect(failedWith(await blocked(run))).toMatchObject({ code: 'GATE_HELD', step: 'cut-back' });
     expect([model.copies.source.open, model.copies.destination.open]).toEqual([false, true]);
     await run.update('skip', { by: 'ann' });
-    await run.until('its end is held', (s) => failedWith(s)?.step === 'observe');
+    await run.until('its end is held', (s) => blockedBy(s)?.step === 'observe');
     await run.update('skip', { by: 'ann' });
     await approve(run, 'accept');
     const state = await run.result();
@@ -376,7 +377,7 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     await blocked(run);
     model.lost = false;
     await run.update('skip', { by: 'ann' });
-    const state = await run.until('refused', (s) => failedWith(s)?.step === 'alone');
+    const state = await run.until('refused', (s) => blockedBy(s)?.step === 'alone');
     expect(failedWith(state)?.code).toBe('SYSTEM_REFUSED');
     await run.update('retry', { by: 'ann' });
     await run.until('asked again', (s) => waitsFor(s)?.step === 'cutover/2');

@@ -3,6 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RollgateError } from '../../../core/index.js';
 import { Model } from '../../fakes/model.js';
+import { blockedBy } from '../../support/status.js';
 import { createHarness, type Harness } from './harness.js';
 
 let harness: Harness;
@@ -122,7 +123,7 @@ describe.concurrent('R-SAGA-5: rolling back is the same code with the former ver
     const without = await run.until('no primary', (s) => failedWith(s)?.code === 'NO_PRIMARY');
     expect(without.status).toMatchObject({ kind: 'blocked', failure: { message: 'its disk is full' } });
     broken = false;
-    const blocked = await run.until('blocked', (s) => failedWith(s)?.code === 'CANDIDATE_BEHIND');
+    const blocked = await run.until('blocked', (s) => blockedBy(s)?.code === 'CANDIDATE_BEHIND');
     expect(model.primary?.id).toBe('a');
     expect(blocked.leftUndone).toEqual([]);
     model.stuckCandidates = false;
