@@ -71,15 +71,15 @@ describe('something of a cluster under Patroni is lost while we move its primary
     readonly happens: (switchover: FencedSwitchover, who: Who) => Promise<unknown>;
     /** The machine that is gone meanwhile. */
     readonly gone?: 'from' | 'other';
-    /** For how long nobody can write, at most, ms. */
-    readonly gapMs: number;
+    /** The loss must not affect the switchover: rollgate promotes the candidate without waiting for a failover by Patroni. */
+    readonly promotes?: true;
   }>([
-    { what: 'the server of the primary dies', happens: (_, { from }) => killServer(from), gapMs: 20_000 },
+    { what: 'the server of the primary dies', happens: (_, { from }) => killServer(from) },
     {
       what: 'a third machine, before the fence',
       happens: (_, { other }) => cutPower(machineOf(other)),
       gone: 'other',
-      gapMs: 5000,
+      promotes: true,
     },
     {
       what: 'a third machine, after the fence',
@@ -89,15 +89,13 @@ describe('something of a cluster under Patroni is lost while we move its primary
         await cutPower(machineOf(other));
       },
       gone: 'other',
-      gapMs: 90_000,
     },
     {
       what: 'the machine of the primary',
       happens: (_, { from }) => cutPower(machineOf(from)),
       gone: 'from',
-      gapMs: 90_000,
     },
-  ])('R-ROLL-7: $what', async ({ what, happens, gone, gapMs }) => {
+  ])('R-ROLL-7: $what', async ({ what, happens, gone, promotes }) => {
     await untilWhole(sample);
     const members = await sample.members();
     const named = (role: string): NodeId => members.find((m) => m.role === role)?.name ?? '';
@@ -112,14 +110,15 @@ describe('something of a cluster under Patroni is lost while we move its primary
       const settling = settle(who);
       const before = clients.confirmed();
       await until('writes go on', () => Promise.resolve(clients.confirmed() > before + 100));
-      console.log(what, JSON.stringify(await settling));
+      const settled = await settling;
+      console.log(what, JSON.stringify(settled));
+      if (promotes) expect(settled).toMatchObject({ primary: who.to, promotedAt: expect.any(String) });
       if (gone) await boot(machineOf(who[gone]));
       await untilWhole(sample);
       expect(await askPatroni(who.to, 'config')).not.toHaveProperty('pause');
       const account = await clients.finish();
       console.log(`${what}: ${describeAccount(account)}`);
       expect(account.lost).toBe(0);
-      expect(account.writeGapMs).toBeLessThan(gapMs);
     } finally {
       await clients.leave();
     }

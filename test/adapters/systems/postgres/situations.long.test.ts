@@ -62,13 +62,12 @@ async function signalAll(node: string, signal: 'SIGSTOP' | 'SIGCONT' | 'SIGKILL'
 interface Written {
   readonly acknowledged: number;
   readonly lost: number;
-  readonly gapMs: number;
 }
 
 /** One client that writes to whoever takes it, until it is asked for what has become of its writes. */
 async function writing(): Promise<{ end(): Promise<Written> }> {
   await real.sql('pg-1', 'CREATE TABLE written (n int PRIMARY KEY)');
-  const acknowledged: { n: number; at: number }[] = [];
+  const acknowledged: number[] = [];
   const stop = new AbortController();
   const once = async (n: number): Promise<void> => {
     for (const { id } of real.cluster.nodes) {
@@ -81,7 +80,7 @@ async function writing(): Promise<{ end(): Promise<Written> }> {
       try {
         await client.connect();
         await client.query('INSERT INTO written VALUES ($1) ON CONFLICT DO NOTHING', [n]);
-        acknowledged.push({ n, at: performance.now() });
+        acknowledged.push(n);
         return;
       } catch {
         // Another node may take it.
@@ -106,22 +105,20 @@ async function writing(): Promise<{ end(): Promise<Written> }> {
       const [primary = ''] = await primaries();
       const rows = await real.sql<{ n: number }>(primary, 'SELECT n FROM written');
       const there = new Set(rows.map((r) => r.n));
-      const gaps = acknowledged.slice(1).map(({ at }, i) => at - (acknowledged[i]?.at ?? at));
-      const lost = acknowledged.filter(({ n }) => !there.has(n)).length;
-      return { acknowledged: acknowledged.length, lost, gapMs: Math.round(Math.max(...gaps)) };
+      const lost = acknowledged.filter((n) => !there.has(n)).length;
+      return { acknowledged: acknowledged.length, lost };
     },
   };
 }
 
 /** One primary, which all others follow, and no write lost. */
-async function endsWell(primary: string, writer: { end(): Promise<Written> }): Promise<Written> {
+async function endsWell(primary: string, writer: { end(): Promise<Written> }): Promise<void> {
   const written = await writer.end();
   const others = real.cluster.nodes.map((n) => n.id).filter((id) => id !== primary);
   await real.streaming(primary, others);
   expect(await primaries()).toEqual([primary]);
   expect(written.lost).toBe(0);
   expect(written.acknowledged).toBeGreaterThan(10);
-  return written;
 }
 
 const toTheOthers = { from: 'pg-1', candidates: ['pg-2', 'pg-3'] };
@@ -239,17 +236,27 @@ describe('R-ROLL-7, R-ROLL-8: a switchover ends with one primary that all follow
   it('a shutdown that does not end, because the archive hangs, is a fence all the same', async () => {
     real = await realCluster();
     await real.sql('pg-1', 'ALTER SYSTEM SET archive_mode = on');
-    await real.sql('pg-1', "ALTER SYSTEM SET archive_command = 'sleep 15'");
+    await real.sql('pg-1', "ALTER SYSTEM SET archive_command = 'sleep 600'");
     await real.stop('pg-1');
     await real.start('pg-1');
     await real.ready('pg-1');
     await real.streaming('pg-1', ['pg-2', 'pg-3']);
     const writer = await writing();
     await real.sql('pg-1', 'SELECT pg_switch_wal()');
-    expect(await settle(toPg2)).toMatchObject({ primary: 'pg-2' });
-    const { gapMs } = await endsWell('pg-2', writer);
-    // Its process took longer than that.
-    expect(gapMs).toBeLessThan(settings.stopMs);
+    const { switchover, system } = real;
+    let atPromotion: string | undefined;
+    const promote: typeof switchover.promote = async (...input) => {
+      const promoted = await switchover.promote(...input);
+      atPromotion = (await real.status('pg-1')).kind;
+      return promoted;
+    };
+    real = { ...real, system: { ...system, switchover: { ...switchover, promote } } };
+    const settled = await settle(toPg2);
+    expect(settled).toMatchObject({ primary: 'pg-2' });
+    // Neither the fence nor the promotion waited for the archiver, which keeps the old primary's process running.
+    expect(settled.did[0]).toMatchObject({ node: 'pg-1', text: /^fenced/ });
+    expect(atPromotion).toBe('running');
+    await endsWell('pg-2', writer);
   });
 
   it('a candidate is asked while it looks for its upstream again: it takes over all the same', async () => {

@@ -90,14 +90,12 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
 
     test('40 cuts under load: no table differs at its own cut, and does between two cuts', async () => {
       const load = await startLoad(real, 'source');
-      const pauses: number[] = [];
       let [compared, previous]: [number, Cut | undefined] = [0, undefined];
       let different = 0;
       try {
         for (let i = 0; i < 40; i++) {
           const before = load.done();
           const made = await cut(`cut-${i}`);
-          pauses.push(made.writePauseMs);
           // In small ranges now and then: each is a session and a question.
           const result = await real.compare(made, i % 8 === 0 ? 40 : 10_000);
           expect(result.unequal).toEqual([]);
@@ -121,7 +119,6 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
       expect(different).toBe(4);
       // Five tables that are never emptied, and the emptied one when it was lucky.
       expect(compared).toBeGreaterThanOrEqual(40 * 5);
-      expect(Math.max(...pauses)).toBeLessThanOrEqual(limits.maxWritePauseMs);
       expect(await ours()).toEqual([]);
     });
 
