@@ -18,8 +18,8 @@ const unit = 'postgresql@17-main';
 const systemctl = `
 pid=$(cat "$desk/data/server.pid" 2>/dev/null)
 case "$*" in
-  *'is-failed '*) [ -e "$desk/failed" ] ;;
-  reset-failed*) rm "$desk/failed" ;;
+  reset-failed*) rm "$desk/state" ;;
+  *ActiveState*postgresql*) cat "$desk/state" 2>/dev/null || echo inactive ;;
   'start --no-block '*) cd "$desk/data"; setsid sleep 600 </dev/null >/dev/null 2>&1 & echo $! >"$desk/data/server.pid" ;;
   *MainPID*) [ -e "/proc/$pid/exe" ] && echo "$pid" || echo 0 ;;
   *'Job '*) echo; echo dead ;;
@@ -49,14 +49,21 @@ afterEach(async () => {
 });
 const changes = (): string[] => desk.calls('systemctl').filter((call) => /^(?:start|stop|reset)/.test(call));
 
-test('R-HOST-3: a unit that has failed is started, and stopped before anything could start it again', async () => {
-  desk.write('failed', '');
-  await host.start(node, launch, ctx(1));
-  expect(await host.status(node, launch, ctx())).toMatchObject({ kind: 'running' });
-  await host.stop(node, launch, { timeoutMs: 10_000, pollMs: 10 }, ctx(2));
-  expect(await host.status(node, launch, ctx())).toEqual({ kind: 'stopped', ours: true });
-  expect(changes()).toEqual([`reset-failed ${unit}`, `start --no-block ${unit}`, `stop --no-block ${unit}`]);
-});
+test.each(['failed', 'activating'])(
+  'R-HOST-3: a unit that is %s is reset and started, and stopped before systemd can restart it',
+  async (state) => {
+    desk.write('state', state);
+    await host.start(node, launch, ctx(1));
+    expect(await host.status(node, launch, ctx())).toMatchObject({ kind: 'running' });
+    await host.stop(node, launch, { timeoutMs: 10_000, pollMs: 10 }, ctx(2));
+    expect(await host.status(node, launch, ctx())).toEqual({ kind: 'stopped', ours: true });
+    expect(changes()).toEqual([
+      `reset-failed ${unit}`,
+      `start --no-block ${unit}`,
+      `stop --no-block ${unit}`,
+    ]);
+  },
+);
 
 test('R-HOST-2: timers that were active are stopped for the time of a run, and started again', async () => {
   const holder = { cluster: 'a', temporal: 't', runId: 'r-1', since: '2026-01-01T00:00:00Z' };

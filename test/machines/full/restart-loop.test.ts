@@ -1,0 +1,25 @@
+import { expect, it } from 'vitest';
+import { createEtcdMachines } from '../../../lab/machines/etcd-cluster.js';
+import { onMachine } from '../../../lab/machines/machine.js';
+import { sampleContext } from '../../../lab/postgres/sample-cluster.js';
+import { createHosts } from '../../../platforms/registry.js';
+import { launch } from '../../../systems/etcd/launch.js';
+
+it('R-HOST-3: a unit that restarts in a loop is started although it has reached its start limit', async () => {
+  const { cluster } = await createEtcdMachines({ name: 'loop', directory: '', single: true });
+  const [node] = cluster.nodes;
+  // etcd exits at startup while its data directory contains a regular file named `proxy`.
+  await onMachine(
+    1,
+    `systemctl stop etcd
+    printf '[Unit]\nStartLimitBurst=5\nStartLimitIntervalSec=1h\n[Service]\nRestartSec=15s\n' |
+      install -Dm 644 /dev/stdin /etc/systemd/system/etcd.service.d/limit.conf
+    systemctl daemon-reload; systemctl reset-failed etcd
+    touch /var/lib/etcd/proxy; for _ in 1 2 3 4 5; do systemctl restart etcd || true; done; rm /var/lib/etcd/proxy`,
+  );
+  expect(await onMachine(1, 'systemctl show -p SubState --value etcd')).toBe('auto-restart');
+
+  await createHosts()(node).start(node, launch(cluster, node.id), sampleContext);
+
+  await expect.poll(() => onMachine(1, 'systemctl show -p SubState --value etcd')).toBe('running');
+});
