@@ -23,7 +23,7 @@ const project = (name: string, needs: readonly string[], limit: number, options 
     include: [`test/${name}/**/*.test.ts`],
     ...options,
     globalSetup: ['leave-nothing', ...needs].map((file) => `test/setup/${file}.ts`),
-    setupFiles: ['test/setup/patterns.ts'],
+    setupFiles: ['test/setup/patterns.ts', ...(name === 'machines' ? ['test/setup/new-machines.ts'] : [])],
     // These limits only catch a hang. A busy host must not fail a test.
     testTimeout: limit,
     hookTimeout: limit,
@@ -62,7 +62,7 @@ export default defineConfig({
         env: { ROLLGATE_TEST_ENGINE: 'temporal' },
         maxConcurrency: 8,
       }),
-      // All files share the containers of lab/machines/with-machines.sh.
+      // The files take turns with the containers of lab/machines/with-machines.sh.
       ...(process.env['LAB_SSH_CONFIG'] === undefined
         ? []
         : [project('machines', ['temporal'], minutes(20), { fileParallelism: false })]),

@@ -56,6 +56,9 @@ export async function boot(number: number): Promise<void> {
 /** It is gone with all its files: the next one of that number is a new machine. */
 export const scrap = (number: number) => lab('scrap', String(number));
 
+/** Replace all machines by new ones, as they are at the start of `with-machines.sh`. */
+export const resetMachines = (): Promise<unknown> => lab('reset');
+
 /** Let the user `rollgate` log in there, with these rights and no others: a file for sudo. */
 export const letIn = (rights: string): string => `
   id rollgate >/dev/null 2>&1 || useradd -m -s /bin/sh rollgate
