@@ -1,4 +1,4 @@
-import { Client } from 'pg';
+import { Client, type ClientConfig } from 'pg';
 import { waitsFor, migrationIn, type Outcome, type Side } from '../../../core/index.js';
 import { createLocalHost } from '../../../platforms/local/host.js';
 import { type SampleCluster, sampleContext, sampleLaunch } from '../../postgres/sample-cluster.js';
@@ -86,7 +86,9 @@ const crashes: Readonly<Record<string, MigrationEnd & { readonly scenario: Migra
         const release = await writeForLong(sample.pair.source);
         try {
           await handle.approve({ by: 'the test', planHash: plan?.hash });
-          await until('the fence has been given up', (s) => s.status.kind === 'blocked');
+          const { failure } = (await until('the run is blocked', (s) => s.status.kind === 'blocked')).status;
+          if (failure?.code !== 'FENCE_LATE')
+            throw new Error(`expected FENCE_LATE, but the run is blocked by: ${failure?.message}`);
         } finally {
           await release();
         }
@@ -157,9 +159,12 @@ async function loseDestination({ pair }: MigrationSample): Promise<void> {
   if (status.kind === 'running') process.kill(status.pid, 'SIGKILL');
 }
 
-/** A transaction that has written and does not end, until it is released. */
+/**
+ * Keep a write transaction open until the returned function is called. The session uses the application's role, because a
+ * session of `settings.user` would block the cutover before the fence is attempted.
+ */
 async function writeForLong(sample: SampleCluster): Promise<() => Promise<void>> {
-  const client = await connect(sample);
+  const client = await connect(sample, { user: 'shop_app', password: 'app' });
   await client.query("BEGIN; UPDATE shop.customer SET name = name || ' of old'");
   return async () => {
     await client.query('ROLLBACK');
@@ -167,9 +172,9 @@ async function writeForLong(sample: SampleCluster): Promise<() => Promise<void>>
   };
 }
 
-async function connect(sample: SampleCluster): Promise<Client> {
+async function connect(sample: SampleCluster, login: ClientConfig = {}): Promise<Client> {
   const [first] = sample.cluster.nodes;
-  const client = new Client(sample.connection(first?.id ?? ''));
+  const client = new Client({ ...sample.connection(first?.id ?? ''), ...login });
   await client.connect();
   return client;
 }
