@@ -71,15 +71,15 @@ describe('something of a cluster under Patroni is lost while we move its primary
     readonly happens: (switchover: FencedSwitchover, who: Who) => Promise<unknown>;
     /** The machine that is gone meanwhile. */
     readonly gone?: 'from' | 'other';
-    /** The loss must not affect the switchover: rollgate promotes the candidate without waiting for a failover by Patroni. */
-    readonly promotes?: true;
+    /** The state of the lost member is unknown, so the switchover is rejected and the primary keeps accepting writes. */
+    readonly isRejected?: true;
   }>([
     { what: 'the server of the primary dies', happens: (_, { from }) => killServer(from) },
     {
       what: 'a third machine, before the fence',
       happens: (_, { other }) => cutPower(machineOf(other)),
       gone: 'other',
-      promotes: true,
+      isRejected: true,
     },
     {
       what: 'a third machine, after the fence',
@@ -95,7 +95,7 @@ describe('something of a cluster under Patroni is lost while we move its primary
       happens: (_, { from }) => cutPower(machineOf(from)),
       gone: 'from',
     },
-  ])('R-ROLL-7: $what', async ({ what, happens, gone, promotes }) => {
+  ])('R-ROLL-7: $what', async ({ what, happens, gone, isRejected }) => {
     await untilWhole(sample);
     const members = await sample.members();
     const named = (role: string): NodeId => members.find((m) => m.role === role)?.name ?? '';
@@ -112,7 +112,8 @@ describe('something of a cluster under Patroni is lost while we move its primary
       await until('writes go on', () => Promise.resolve(clients.confirmed() > before + 100));
       const settled = await settling;
       console.log(what, JSON.stringify(settled));
-      if (promotes) expect(settled).toMatchObject({ primary: who.to, promotedAt: expect.any(String) });
+      if (isRejected)
+        expect(settled).toMatchObject({ did: [], primary: who.from, refused: { code: 'HOST_UNKNOWN' } });
       if (gone) await boot(machineOf(who[gone]));
       await untilWhole(sample);
       expect(await askPatroni(who.to, 'config')).not.toHaveProperty('pause');
