@@ -94,11 +94,13 @@ function runVitest({ tier, needsMachines, repeatIn }: Part, files: readonly stri
     inCheckout('node_modules/vitest/vitest.mjs'),
     'run',
     `--project=${repeatIn ?? '!full-saga'}`,
-    // Each long run keeps a cluster under write load, so more of them at once only slow each other down.
-    ...(tier === 'full' ? ['--maxWorkers=2'] : []),
     ...files,
   ];
-  const options = { stdio: 'inherit', env: { ...process.env, ROLLGATE_TEST_RESULTS: path } } as const;
+  // Each long run keeps a cluster under write load, so more of them at once only slow each other down. Projects ignore
+  // `--maxWorkers`. The variable overrides all projects, so it is not set for the machine tests, which must run serially.
+  const workers = tier === 'full' && !needsMachines ? { VITEST_MAX_WORKERS: '2' } : {};
+  const env = { ...process.env, ...workers, ROLLGATE_TEST_RESULTS: path };
+  const options = { stdio: 'inherit', env } as const;
   const { error, status } = needsMachines
     ? spawnSync(withMachines, ['3', process.execPath, ...args], options)
     : spawnSync(process.execPath, args, options);
