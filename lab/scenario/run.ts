@@ -165,7 +165,7 @@ export async function runOn<S extends Sample>(
       until: (what, holds) => until(handle, what, holds, () => failure),
     };
     await steps.during?.(context);
-    await until(handle, 'the run has ended', isOver, () => failure, steps.faults?.length, endPollMs);
+    await until(handle, 'the run has ended', isOver, () => failure, endPollMs);
     // The outcome stands before the last effect, the report, has been written.
     const state = await handle.result();
     const result: ScenarioResult = {
@@ -201,9 +201,8 @@ const endOf = (state: RunState): string => {
   return `the run is ${phaseOf(state)}: ${failedWith(state)?.message ?? told ?? 'no failure'}`;
 };
 
-const patience = 600_000;
-/** For a worker to die and another to start, on a busy machine. */
-const perFault = 20_000;
+/** A run whose timeline does not grow for this long is stuck. A run that is only slow must not fail a test. */
+const stuckMs = 600_000;
 /** A run that stays blocked for this long is waiting for an operator, so further waiting is pointless. */
 const blockedMs = 180_000;
 /** The end of a run cannot be missed, so it is polled less often than a passing state. */
@@ -214,20 +213,21 @@ async function until(
   what: string,
   holds: (state: RunState) => boolean,
   failed: () => string | undefined,
-  faults = 0,
   pollMs = 250,
 ): Promise<RunState> {
-  const deadline = Date.now() + patience + faults * perFault;
   let last: RunState | undefined;
+  let progressAt = Date.now();
   let unblockedAt = Date.now();
   for (;;) {
+    const previous = last;
     last = (await statusOrNothing(handle)) ?? last;
+    if (last?.timeline.at(-1)?.at !== previous?.timeline.at(-1)?.at) progressAt = Date.now();
     if (last && holds(last)) return last;
     const failure = failed();
     if (failure !== undefined) throw new Error(failure);
     if (last && isOver(last)) throw new Error(`never: ${what}; ${endOf(last)}`);
     if (last?.status.kind !== 'blocked') unblockedAt = Date.now();
-    if (Date.now() > Math.min(deadline, unblockedAt + blockedMs)) {
+    if (Date.now() > Math.min(progressAt + stuckMs, unblockedAt + blockedMs)) {
       throw new Error(
         `never: ${what}; phase ${last ? phaseOf(last) : 'unknown'}, step ${last?.step ?? 'none'}, failure ${last?.status.failure?.message ?? 'none'}`,
       );
