@@ -15,15 +15,20 @@ const inProcess = {
 /** Files share a process, because loading the sources again for each file would double the duration. */
 const sharing = { isolate: false };
 
+const setupFiles = ['test/setup/patterns.ts'];
+
+/** Files run serially, because they all use the containers of `lab/machines/with-machines.sh`. */
+const onMachines = { fileParallelism: false, setupFiles: [...setupFiles, 'test/setup/new-machines.ts'] };
+
 /** @param needs files in `test/setup` that run once before the tests */
 const project = (name: string, needs: readonly string[], limit: number, options = {}) => ({
   extends: true as const,
   test: {
     name,
     include: [`test/${name}/**/*.test.ts`],
+    setupFiles,
     ...options,
     globalSetup: ['leave-nothing', ...needs].map((file) => `test/setup/${file}.ts`),
-    setupFiles: ['test/setup/patterns.ts', ...(name === 'machines' ? ['test/setup/new-machines.ts'] : [])],
     // These limits only catch a hang. A busy host must not fail a test.
     testTimeout: limit,
     hookTimeout: limit,
@@ -62,10 +67,9 @@ export default defineConfig({
         env: { ROLLGATE_TEST_ENGINE: 'temporal' },
         maxConcurrency: 8,
       }),
-      // The files take turns with the containers of lab/machines/with-machines.sh.
       ...(process.env['LAB_SSH_CONFIG'] === undefined
         ? []
-        : [project('machines', ['temporal'], minutes(20), { fileParallelism: false })]),
+        : [project('machines', ['temporal'], minutes(20), onMachines)]),
     ],
   },
 });

@@ -1,5 +1,5 @@
 import { afterAll } from 'vitest';
 import { resetMachines } from '../../lab/machines/machine.js';
 
-// Otherwise a file would inherit the packages and services of the previous one, or a machine that a failed test left off.
+// A test file must not inherit packages, services or a powered-off machine from the previous file.
 afterAll(resetMachines);
