@@ -78,11 +78,11 @@ export function createCompareDefinitions(sessions: Sessions): MigrationFacet['co
 const rewindRoles = (client: ClientBase): Promise<string[]> =>
   columnOf(client, `SELECT r.rolname::text FROM pg_roles r WHERE ${isForRewind}`);
 
-/** SQL: every setting that shows in the text of a default or a view. */
+/** SQL: every setting that shows in the text of a default or a view. JIT is off because it slows catalog queries. */
 const pinned = `
   SET LOCAL search_path = ''; SET LOCAL quote_all_identifiers = off; SET LOCAL DateStyle = ISO;
   SET LOCAL IntervalStyle = postgres; SET LOCAL TimeZone = 'UTC'; SET LOCAL extra_float_digits = 1;
-  SET LOCAL bytea_output = hex; SET LOCAL standard_conforming_strings = on`;
+  SET LOCAL bytea_output = hex; SET LOCAL standard_conforming_strings = on; SET LOCAL jit = off`;
 
 /** The definitions of the source in the words of the destination, where they mean the same. Nothing stays there. */
 const spelledAlike = (

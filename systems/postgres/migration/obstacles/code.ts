@@ -57,12 +57,15 @@ const called = `${typeParts},
        FROM pg_class c CROSS JOIN pg_partition_ancestors(c.oid) a JOIN pg_partitioned_table p ON p.partrelid = a.relid
       WHERE c.relkind = 'p' OR c.relispartition),
    called(relation, function, early) AS (
-     SELECT r.relation, f.oid, bool_or(l.lanname = 'sql' OR coalesce(f.proargdefaults::text ~ 'funcid', false) OR ${countOf(callsForRow)} < greatest(1, ${countOf(calls)}))
+     SELECT r.relation, f.oid, bool_or(f.lanname = 'sql' OR coalesce(f.proargdefaults::text ~ 'funcid', false) OR ${countOf(callsForRow)} < greatest(1, ${countOf(calls)}))
        FROM runs r
        JOIN pg_depend d ON d.classid = r.classid AND d.objid = r.objid AND d.objsubid = r.objsubid
-       LEFT JOIN pg_operator op ON d.refclassid = 'pg_operator'::regclass AND op.oid = d.refobjid
-       JOIN pg_proc f ON f.oid = CASE WHEN d.refclassid = 'pg_proc'::regclass THEN d.refobjid ELSE op.oprcode END
-       JOIN pg_language l ON l.oid = f.prolang
+        AND d.refclassid IN ('pg_proc'::regclass, 'pg_operator'::regclass)
+      -- OFFSET 0 forces one index lookup per dependency. Otherwise the planner can compare each with every function.
+      CROSS JOIN LATERAL (
+        SELECT f.oid, f.proargdefaults, l.lanname FROM pg_proc f JOIN pg_language l ON l.oid = f.prolang
+         WHERE f.oid = CASE WHEN d.refclassid = 'pg_proc'::regclass THEN d.refobjid
+                            ELSE (SELECT oprcode FROM pg_operator WHERE oid = d.refobjid) END OFFSET 0) f
       GROUP BY 1, 2)`;
 
 /** SQL: the user's tables `c` with what is {@link called} for them. */

@@ -132,6 +132,9 @@ export async function withLook<T>(
       // Names are shown with their schema, and quoted alike, whatever the server or role has set.
       await client.query(`SET search_path = pg_catalog, pg_temp; SET quote_all_identifiers = off;
         SET default_transaction_read_only = on; SET lock_timeout = ${lockTimeoutMs}`);
+      // The planner overestimates recursive catalog queries, so JIT compilation takes far longer than they do.
+      // Unsupported versions lack the setting, and must still reach the version check.
+      await client.query("SELECT set_config(name, 'off', false) FROM pg_settings WHERE name = 'jit'");
       return body({ side, cluster, node, client, ...(await serverOf(client)) });
     },
     { fresh: true, statementTimeoutMs: 30_000 },
