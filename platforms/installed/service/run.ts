@@ -282,12 +282,14 @@ export async function startNode(machine: Machine, launch: LaunchSpec, ctx: Effec
   if (await locate(machine, launch, ctx)) return requireOwnService(machine, launch, ctx);
   requireStartable(machine, await readMode(machine, ctx));
   const { runs } = machine;
+  // systemd merges our start into one that is in progress, which may fail for a cause that has since been removed.
+  const wasStarting = (await machine.asLogin(runs.comesBack.text, runs.comesBack.args, ctx)).code === 0;
   let begun = await asLatest(machine, runs.start, ctx, startMs);
   const deadline = performance.now() + startMs;
   const tellsBy = performance.now() + tellsWithinMs;
   const comesWithin = launch.supervisor === undefined ? runs.comesWithin : startMs;
   let mayCome = begun.code === 0 ? performance.now() + comesWithin : 0;
-  let mayRepeat = launch.supervisor === undefined && runs.comesWithin > 0 && begun.code === 0;
+  let mayRepeat = launch.supervisor === undefined && (runs.comesWithin > 0 || wasStarting) && begun.code === 0;
   for (;;) {
     const found = await locate(machine, launch, ctx);
     if (found) {
@@ -302,7 +304,7 @@ export async function startNode(machine: Machine, launch: LaunchSpec, ctx: Effec
       !(performance.now() < tellsBy && (await hasProcess(machine, ctx))) &&
       !(await locate(machine, launch, ctx));
     if (isOver && mayRepeat) {
-      // It may have taken the process that was just stopped for one that runs.
+      // A start command may also have taken the process that was just stopped for a running one.
       mayRepeat = false;
       begun = await asLatest(machine, runs.start, ctx, startMs);
       mayCome = performance.now() + comesWithin;

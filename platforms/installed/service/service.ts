@@ -57,7 +57,8 @@ function systemd(unit: string): Service {
     // A unit that is masked would have lost the command that stops it well.
     stop: script('as_root systemctl stop --no-block "$1"'),
     stopEnds: false,
-    words: script('journalctl -q --no-pager -o cat -n 20 -u "$1" 2>&1'),
+    // The login user often lacks permission to read the journal, but can always read the result.
+    words: script('journalctl -q --no-pager -o cat -n 20 -u "$1" 2>&1; systemctl show -p Result -p ExecMainStatus "$1"'),
   };
 }
 

@@ -23,3 +23,26 @@ it('R-HOST-3: a unit that restarts in a loop is started although it has reached 
 
   await expect.poll(() => onMachine(1, 'systemctl show -p SubState --value etcd')).toBe('running');
 });
+
+it('R-HOST-3: a unit is started again if the start that was in progress fails, and a second failure is reported', async () => {
+  const { cluster } = await createEtcdMachines({ name: 'merged', directory: '', single: true });
+  const [node] = cluster.nodes;
+  const start = () => createHosts()(node).start(node, launch(cluster, node.id), sampleContext);
+  const beginFailingStart = `systemctl stop etcd; touch /run/fail; systemctl start --no-block etcd
+    until pgrep -x sleep -u etcd >/dev/null; do sleep 0.1; done`;
+  await onMachine(
+    1,
+    `printf '[Service]\nRestart=no\nExecStartPre=/bin/sh -c "[ ! -e /run/fail ] || { sleep 10; exit 1; }"\n' |
+      install -Dm 644 /dev/stdin /etc/systemd/system/etcd.service.d/limit.conf
+    systemctl daemon-reload; ${beginFailingStart}`,
+  );
+  await expect(start()).rejects.toMatchObject({
+    code: 'HOST_START_FAILED',
+    message: expect.stringContaining('Result=exit-code') as string,
+  });
+
+  await onMachine(1, `${beginFailingStart}; rm /run/fail`);
+  await start();
+
+  await expect.poll(() => onMachine(1, 'systemctl show -p SubState --value etcd')).toBe('running');
+});
