@@ -1,6 +1,7 @@
 import type { RunCalendars } from '../schedule/calendar.js';
 import type { NodeId } from '../view.js';
 import type { ControlAction } from './state.js';
+import { ambiguityOf } from './unknown-keys.js';
 
 /** Names of updates and signals (each control exists as both), and of the queries. */
 export const controlActions = [
@@ -36,6 +37,32 @@ export interface ControlInput {
   /** reschedule: the windows and freezes of the run and of its cluster from now on; `{}` is always open. */
   readonly calendars?: RunCalendars;
 }
+
+const controlKeys: readonly string[] = [
+  'by',
+  'reason',
+  'step',
+  'planHash',
+  'node',
+  'withinMs',
+  'owner',
+  'token',
+  'calendars',
+] satisfies (keyof ControlInput)[];
+
+/** The keys that restrict what each control applies to. */
+const narrowingKeys: Partial<Record<ControlAction, readonly (keyof ControlInput)[]>> = {
+  approve: ['step', 'planHash'],
+  reject: ['step'],
+  skip: ['step'],
+  proceed: ['step'],
+  rejoin: ['node'],
+  resume: ['owner'],
+};
+
+/** See {@link ambiguityOf}. */
+export const ambiguityOfControl = (action: ControlAction, data: unknown): string | undefined =>
+  ambiguityOf(data, (key) => controlKeys.includes(key), narrowingKeys[action]);
 
 /** The reply of an update. `effect` says when the control takes effect: "at once", or at which safe point. */
 export interface ControlReply {

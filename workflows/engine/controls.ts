@@ -10,7 +10,13 @@ import {
 import type { RunState } from '../../core/kinds/registry.js';
 import { isOver } from '../../core/pipeline/chapter.js';
 import { ownCalendars } from '../../core/run/calendars.js';
-import { controlActions, type ControlInput, type ControlReply, statusQuery } from '../../core/run/control.js';
+import {
+  ambiguityOfControl,
+  controlActions,
+  type ControlInput,
+  type ControlReply,
+  statusQuery,
+} from '../../core/run/control.js';
 import { documentOf } from '../../core/run/documents.js';
 import { isPausedBy, type Pause, pausesOf, whosePause } from '../../core/run/pauses.js';
 import type { ControlAction } from '../../core/run/state.js';
@@ -36,22 +42,49 @@ export function installControls(run: Run): void {
   for (const action of controlActions) {
     setHandler(
       defineUpdate<ControlReply, [ControlInput?]>(action),
-      (input?: ControlInput) => decide(run, action, input ?? {}),
+      (given?: ControlInput) => {
+        const input = inputOf(action, given);
+        const ambiguity = ambiguityIn(action, given);
+        if (ambiguity === undefined) return decide(run, action, input);
+        // A validator cannot record anything, so this rejection is made here.
+        record(run, action, input, false, ambiguity);
+        throw ApplicationFailure.nonRetryable(ambiguity, 'CONTROL_REFUSED');
+      },
       {
-        validator: (input?: ControlInput) => {
-          const objection = objectionTo(run, action, input ?? {}, 'update');
+        validator: (given?: ControlInput) => {
+          if (ambiguityOfControl(action, given) !== undefined) return;
+          const objection = objectionTo(run, action, inputOf(action, given), 'update');
           if (objection !== undefined) throw ApplicationFailure.nonRetryable(objection, 'CONTROL_REFUSED');
         },
       },
     );
-    setHandler(defineSignal<[ControlInput?]>(action), (input?: ControlInput) => {
-      bySignal(run, action, input ?? {});
+    setHandler(defineSignal<[ControlInput?]>(action), (given?: ControlInput) => {
+      bySignal(run, action, given);
     });
   }
 }
 
-function bySignal(run: Run, action: ControlAction, input: ControlInput): void {
-  const objection = objectionTo(run, action, input, 'signal');
+const ambiguityIn = (action: ControlAction, given: unknown): string | undefined => {
+  const ambiguity = ambiguityOfControl(action, given);
+  return ambiguity !== undefined && patched('ambiguous-controls-are-rejected') ? ambiguity : undefined;
+};
+
+/** A pause is always safe, so invalid fields are dropped from it. With an invalid owner it is an operator's pause. */
+function inputOf(action: ControlAction, given: ControlInput | undefined): ControlInput {
+  if (action !== 'pause' || !given) return given ?? {};
+  const [by, reason, owner] = [given.by, given.reason, given.owner].map((text) =>
+    typeof text === 'string' ? text : undefined,
+  );
+  return { ...given, by, reason, owner: owner === '' ? undefined : owner };
+}
+
+function bySignal(run: Run, action: ControlAction, given: ControlInput | undefined): void {
+  const isInvalid = invalidField(action, given ?? {}) !== undefined;
+  const input =
+    isInvalid && action === 'pause' && patched('pause-always-counts')
+      ? inputOf(action, given)
+      : (given ?? {});
+  const objection = ambiguityIn(action, given) ?? objectionTo(run, action, input, 'signal');
   if (objection === undefined) decide(run, action, input);
   else record(run, action, input, false, objection);
 }
@@ -64,15 +97,14 @@ function objectionTo(
   by: 'update' | 'signal',
 ): string | undefined {
   const { state } = run;
-  const odd = (['by', 'reason', 'owner'] as const).find((key) => typeof (input[key] ?? '') !== 'string');
-  if (odd !== undefined) return `${odd} must be text`;
+  const invalid = invalidField(action, input);
+  if (invalid !== undefined) return invalid;
   const owner = ownerOf(input);
   // These count for the stages that follow, too.
   const lasts = action === 'reschedule' || (owner !== undefined && ['pause', 'resume'].includes(action));
   if (state.status.kind === 'ended' && (!lasts || isOver(state)))
     return `the run is over (${state.status.outcome})`;
   if (phaseOf(state) === 'finishing' && !lasts) return 'the run is finishing';
-  if (lasts && owner === '') return 'owner must be a name';
   switch (action) {
     case 'pause':
       return owner === undefined && isPausedBy(state, undefined) ? 'the run is paused already' : undefined;
@@ -115,6 +147,13 @@ function objectionTo(
         ? 'the run is being aborted already'
         : run.procedure.objectionTo?.(run, action);
   }
+}
+
+function invalidField(action: ControlAction, input: ControlInput): string | undefined {
+  const odd = (['by', 'reason', 'owner'] as const).find((key) => typeof (input[key] ?? '') !== 'string');
+  if (odd !== undefined) return `${odd} must be text`;
+  const usesOwner = ['pause', 'resume', 'reschedule'].includes(action);
+  return usesOwner && input.owner === '' ? 'owner must be a name' : undefined;
 }
 
 /** JSON has `null` for what is absent. */

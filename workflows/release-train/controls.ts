@@ -5,11 +5,13 @@ import {
   defineQuery,
   defineSignal,
   defineUpdate,
+  patched,
   setCurrentDetails,
   setHandler,
   workflowInfo,
 } from '@temporalio/workflow';
 import { type ControlReply, statusQuery } from '../../core/run/control.js';
+import { ambiguityOf } from '../../core/run/unknown-keys.js';
 import type { TrainControl, TrainControlInput } from '../../core/train/controls.js';
 import { objectionToTrain, recordRequest, takeControl, trainControls } from '../../core/train/controls.js';
 import {
@@ -67,7 +69,7 @@ export function installTrainControls(state: TrainState, loop: Loop): void {
     const input = textsIn(given);
     // It is sent in the Temporal UI, beside the hash that waits: it can only mean that one.
     const whole = action === 'approve' ? { planHash: state.progress.approval?.hash, ...input } : input;
-    const objection = objectionToTrain(state, action, whole);
+    const objection = ambiguityIn(action, given) ?? objectionToTrain(state, action, whole);
     if (objection === undefined) take(action, whole);
     else recordRequest(state, action, whole, now(), false, objection);
     // Signals that are refused fill the history too.
@@ -86,6 +88,13 @@ export function installTrainControls(state: TrainState, loop: Loop): void {
     setHandler(
       defineUpdate<ControlReply, [TrainControlInput?]>(action),
       async (given?: TrainControlInput) => {
+        const ambiguity = ambiguityIn(action, given);
+        if (ambiguity !== undefined) {
+          // A validator cannot record anything, so this rejection is made here.
+          recordRequest(state, action, checked(given), now(), false, ambiguity);
+          showTrain(state);
+          throw ApplicationFailure.nonRetryable(ambiguity, 'CONTROL_REFUSED');
+        }
         const effect = take(action, checked(given));
         const { revision } = state.wanted;
         // Whoever asks for the status next sees what came of it; and after a pause no start is on its way any more.
@@ -97,6 +106,7 @@ export function installTrainControls(state: TrainState, loop: Loop): void {
       },
       {
         validator(given?: TrainControlInput) {
+          if (ambiguityOfRequest(action, given) !== undefined) return;
           const input = checked(given);
           const objection =
             action === 'update' && input.documents && !areWhole(input.documents)
@@ -113,10 +123,24 @@ export function installTrainControls(state: TrainState, loop: Loop): void {
 /** What somebody has typed into the Temporal UI may be anything, and an error here would hold the workflow for ever. */
 function textsIn(given: unknown): TrainControlInput {
   const entries = typeof given === 'object' && given !== null ? Object.entries(given) : [];
-  const keys = ['by', 'reason', 'cluster', 'wave', 'planHash'];
   return Object.fromEntries(
-    entries.filter(([key, value]) => keys.includes(key) && typeof value === 'string'),
+    entries.filter(([key, value]) => textKeys.includes(key) && typeof value === 'string'),
   );
+}
+
+const textKeys = ['by', 'reason', 'cluster', 'wave', 'planHash'];
+
+/** Only an approval has defaults that widen it. {@link textsIn} drops a value that is not text, so its key counts as unknown. */
+const ambiguityOfRequest = (action: TrainControl, given: unknown): string | undefined =>
+  ambiguityOf(
+    given,
+    (key, value) => textKeys.includes(key) && typeof (value ?? '') === 'string',
+    action === 'approve' ? ['wave', 'planHash'] : [],
+  );
+
+function ambiguityIn(action: TrainControl, given: unknown): string | undefined {
+  const ambiguity = ambiguityOfRequest(action, given);
+  return ambiguity !== undefined && patched('ambiguous-controls-are-rejected') ? ambiguity : undefined;
 }
 
 /** As far as the workflow itself reads them. */

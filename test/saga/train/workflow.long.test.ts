@@ -150,6 +150,24 @@ describe('R-TRAIN-1: the workflow of a train lives for weeks', () => {
     await replayed('cancelled', train);
   });
 
+  it('an approval with unknown keys counts only if it names the wave and the plan hash', async ({
+    expect,
+  }) => {
+    const train = await stage.start([stage.cluster()], { waves: [{ clusters: 'others', approval: true }] });
+    const { wave, hash: planHash } = (await train.until(isWaitingForApproval)).progress.approval ?? {};
+    const ambiguous = [{ planhash: 'wrong' }, { wave: 2, planHash }, { wave, step: 'x' }, 'canary'];
+    for (const data of ambiguous) {
+      await train.handle.signal('approve', data);
+      await expect(train.handle.executeUpdate('approve', { args: [data] })).rejects.toMatchObject({
+        cause: { type: 'CONTROL_REFUSED' },
+      });
+    }
+    const { requests } = await train.until((t) => t.requests.length === 2 * ambiguous.length);
+    expect(requests.filter((r) => r.accepted)).toEqual([]);
+    await train.handle.signal('approve', { wave, planHash, ticket: 'OPS-1' });
+    expect((await train.result()).progress.status).toBe('completed');
+  });
+
   it('signals and updates with nonsense hold nothing up', async ({ expect }) => {
     const cluster = stage.cluster('1.1');
     const looks = cluster.holdLooks();

@@ -52,6 +52,46 @@ describe.concurrent('R-SAGA-3: controls', () => {
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
+  it('a request with unknown keys is rejected and recorded unless it names the step and the plan hash', async () => {
+    const model = new Model();
+    const run = await harness.start(model, waiting);
+    const { plan } = await run.until('waits', (s) => waitsFor(s) !== undefined);
+    const [step, planHash] = ['switchover/default', plan?.hash];
+    const ambiguous = [
+      { planhash: 'wrong', wave: 'x', stepId: 'replace/b' },
+      { step, planhash: 'wrong' },
+      { planHash, stepId: 'replace/b' },
+      'replace/b',
+    ];
+    for (const data of ambiguous) {
+      await run.handle.signal('approve', data);
+      await expect(run.handle.executeUpdate('approve', { args: [data] })).rejects.toThrow();
+    }
+    await run.handle.signal('reject', { stepId: 'replace/b' });
+    await run.handle.signal('approve', { step: 'replace/b', planHash, ticket: 'OPS-1' });
+    const rejected = await run.until('recorded', (s) => s.decisions.length === 2 * ambiguous.length + 2);
+    expect(rejected.decisions.filter((d) => d.accepted)).toEqual([]);
+    expect(rejected.decisions[0]?.note).toContain('planhash, wave, stepId');
+    expect(waitsFor(rejected)?.step).toBe(step);
+    await run.handle.signal('approve', { step, planHash, ticket: 'OPS-1' });
+    expect(outcomeOf(await run.result())).toBe('completed');
+  });
+
+  it.each([{ ownr: 'deploy' }, { by: 7, reason: [] }, { owner: '' }, 'now'])(
+    'a pause with the data %j counts, and a resume with a misspelled owner does not lift it',
+    async (data) => {
+      const run = await harness.start(new Model(), waiting);
+      await run.until('waits', (s) => waitsFor(s) !== undefined);
+      await run.handle.signal('pause', data);
+      await run.handle.signal('resume', { ownr: 'deploy' });
+      const state = await run.until('recorded', (s) => s.decisions.length === 2);
+      expect(state.decisions.map((d) => d.accepted)).toEqual([true, false]);
+      expect(state.pauses).toHaveLength(1);
+      await run.update('abort');
+      await run.result();
+    },
+  );
+
   it('a bare approve signal that comes before anything waits is not kept for later', async () => {
     const model = new Model();
     const run = await harness.start(model, waiting);
