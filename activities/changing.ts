@@ -1,8 +1,9 @@
 import { Context } from '@temporalio/activity';
 import { answers, healthy, notKnown } from '../core/gates/facts.js';
 import type { ClusterSpec, ClusterView, Drained, EffectContext, NodeId } from '../core/index.js';
-import { findNode, isAnothers, nodeSpec, otherServer, RollgateError, valueOf } from '../core/index.js';
+import { findNode, nodeSpec, otherServer, RollgateError, valueOf } from '../core/index.js';
 import { changeLevel } from './change-level.js';
+import { lockData } from './data-lock.js';
 import type { ActivityDependencies } from './effect.js';
 import { changing, needed, sleep, switchoverBy, versionSwitchBy } from './effect.js';
 import { outliveStart } from './outlive-start.js';
@@ -15,12 +16,7 @@ const handOverMs = 30_000;
 /** Activities that change something: each observes first, acts only if needed and verifies after. */
 export const createChangingActivities = (deps: ActivityDependencies) =>
   changing(deps, {
-    holdData: async ({ cluster, runId }, ctx) => {
-      const { temporal } = deps;
-      const holder = { cluster: cluster.name, temporal, runId, since: new Date().toISOString() };
-      await endLeftProbes(deps, cluster, runId, ctx);
-      await Promise.all(cluster.nodes.map((node) => deps.host(node).hold(node, holder, ctx)));
-    },
+    holdData: ({ cluster, runId }, ctx) => lockData(deps, cluster, runId, ctx),
     releaseData: async ({ cluster, runId, timersOnly }, ctx) => {
       const released = cluster.nodes.map(async (node) => {
         const host = deps.host(node);
@@ -170,19 +166,6 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       needed(deps.system(cluster), 'backup').save(cluster, await deps.backupFile(runId, name), ctx),
     writeReport: ({ state }) => deps.writeArtifacts(state),
   });
-
-/** End the probes of terminated runs. A probe on another machine ends by itself when its time is over. */
-async function endLeftProbes(
-  deps: ActivityDependencies,
-  cluster: ClusterSpec,
-  runId: string,
-  ctx: EffectContext,
-): Promise<void> {
-  const own = { cluster: cluster.name, temporal: deps.temporal };
-  const holders = await Promise.all(cluster.nodes.map((node) => deps.host(node).holder(node, ctx)));
-  const left = holders.flatMap((h) => (h && h.runId !== runId && !isAnothers(h, own) ? [h.runId] : []));
-  for (const former of new Set(left)) await deps.probe.stop(former, ctx);
-}
 
 /** Another node may be away for a moment since the gates passed: its service was restarted, or a connection was cut. */
 async function untilNotNeeded(

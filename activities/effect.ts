@@ -6,6 +6,7 @@ import {
   type ClusterSpec,
   type DataSystem,
   type EffectContext,
+  type Holder,
   type Host,
   messageOf,
   type NodeSpec,
@@ -154,6 +155,13 @@ export interface ActivityDependencies {
   readonly secrets: SecretResolver;
   /** The id of the Temporal namespace that gives out the work. */
   readonly temporal: string;
+  /** Absent where no Temporal server runs the activities. */
+  readonly workflows?: {
+    /** The workflow ID of the calling activity. */
+    ownId(): string;
+    /** The workflow ID of the lock's run, if that run is still open and is not the caller's own. */
+    otherRunning(lock: Holder): Promise<string | undefined>;
+  };
   /** See `findStandBys`; absent: there are none. */
   readonly standBys?: () => Promise<readonly string[]>;
   /** Where a backup of a run is to be, in a directory that exists. `name` is a plain word. */

@@ -5,12 +5,10 @@ import {
   type ClusterView,
   type DataSystem,
   declaredAside,
-  describeHolder,
   type EffectContext,
   type GroupId,
   groupsIn,
   type Host,
-  isAnothers,
   isCutOff,
   known,
   type MembersView,
@@ -30,6 +28,7 @@ import {
 import type { MigrationPlanInput } from '../core/kinds/storage-migration/plan.js';
 import type { PlanFacts } from '../core/plan/input.js';
 import type { StorageMigrationSpec } from '../core/spec.js';
+import { lockConflict } from './data-lock.js';
 import { type ActivityDependencies, needed, sleep } from './effect.js';
 import { observed } from './observed.js';
 import { pinArtifacts } from './pin-artifacts.js';
@@ -148,15 +147,14 @@ async function cutOffGroups(
 
 /** The same data under two cluster names is one cluster. A host that cannot tell is refused by `installedOn`. */
 async function heldByOthers(
-  { host, temporal }: ActivityDependencies,
+  deps: ActivityDependencies,
   cluster: ClusterSpec,
   node: NodeSpec,
   ctx: EffectContext,
 ): Promise<Obstacle[]> {
-  const holder = valueOf(await observed(() => host(node).holder(node, ctx), ctx));
-  const own = { cluster: cluster.name, temporal };
-  if (holder === undefined || !isAnothers(holder, own)) return [];
-  return [{ code: 'DATA_HELD', node: node.id, ...describeHolder(node.id, holder, own) }];
+  const holder = valueOf(await observed(() => deps.host(node).holder(node, ctx), ctx));
+  const conflict = holder && (await lockConflict(deps, cluster, node.id, holder));
+  return conflict ? [{ code: 'DATA_HELD', node: node.id, ...conflict }] : [];
 }
 
 /** A host that cannot tell what it has installed is one more refusal, and no failure of the planning. */

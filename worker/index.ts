@@ -23,6 +23,7 @@ import { lookAhead, standByQueue, standBysOf } from './stand-by.js';
 import { createTrainPorts } from './train/ports.js';
 import { workerIdentity } from './version.js';
 import { wire } from './wiring.js';
+import { createWorkflowLookup } from './workflow-lookup.js';
 
 export { testAdapter, type Tried } from './adapter-test/index.js';
 export { type Discovered, type DiscoveredUpgrade, discoverCluster, discoverUpgrade } from './discover.js';
@@ -86,6 +87,7 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
     const temporal = await namespaceId(connection, namespace);
     const deps = {
       ...wire({ artifacts: options.artifacts ?? 'artifacts', plugins, temporal }),
+      workflows: createWorkflowLookup(connection, namespace),
       standBys: () => standBysOf(connection, namespace, taskQueue),
     };
     const dataConverter = payloadCodecs && {

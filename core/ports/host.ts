@@ -100,20 +100,39 @@ export interface Holder {
   /** Which Temporal runs it: another one does not know whether it goes on. */
   readonly temporal: string;
   readonly runId: string;
+  /** The Temporal workflow ID of the run. Absent in locks of 0.1.0 and of `rollgate adapter test`. */
+  readonly workflowId?: string | undefined;
+  /** The run whose lock this one takes over, after it was found to have ended. */
+  readonly replaces?: string | undefined;
   /** ISO 8601. */
   readonly since: string;
 }
 
-/** Temporal lets one run of a cluster's name go on: what an earlier one of the same Temporal has left is taken over. */
-export const isAnothers = (found: Holder, { cluster, temporal }: Omit<Holder, 'runId' | 'since'>): boolean =>
-  found.cluster !== cluster || found.temporal !== temporal;
+/**
+ * Whether `wanted` must leave the lock `found` in place. A run with a workflow ID takes over only the lock that it
+ * names in `replaces`, because another run may have locked the node since that lock was checked.
+ */
+export const isAnothers = (
+  found: Holder,
+  wanted: Omit<Holder, 'runId' | 'since'> & { readonly runId?: string },
+): boolean =>
+  found.cluster !== wanted.cluster ||
+  found.temporal !== wanted.temporal ||
+  (wanted.workflowId !== undefined && ![wanted.runId, wanted.replaces].includes(found.runId));
 
 export const describeHolder = (
   node: NodeId,
-  { cluster, runId, since }: Holder,
-  own: Pick<Holder, 'cluster'>,
+  { cluster, temporal, runId, workflowId, since }: Holder,
+  own: Pick<Holder, 'cluster'> & { readonly temporal?: string },
 ): { readonly message: string; readonly remedy: string } => {
   const message = `run ${runId} of the cluster ${cluster} works on the data of ${node} since ${since}`;
+  if (cluster === own.cluster && temporal === own.temporal) {
+    return {
+      message: workflowId === undefined ? message : `${message}, as workflow ${workflowId}`,
+      remedy:
+        'A cluster has one run at a time. Wait until that workflow ends, or cancel it, then start again.',
+    };
+  }
   return cluster === own.cluster
     ? {
         message: `${message}, by another Temporal server or namespace`,
@@ -170,7 +189,7 @@ export interface Host {
   holder(node: NodeSpec, ctx: EffectContext): Promise<Holder | undefined>;
   /**
    * Note that a run works on the node's data. Idempotent.
-   * @throws DATA_HELD when one of another cluster, or of another Temporal, does
+   * @throws DATA_HELD if {@link isAnothers} is true of the existing lock
    */
   hold(node: NodeSpec, holder: Holder, ctx: EffectContext): Promise<void>;
   /** The run works on it no more. Idempotent. */

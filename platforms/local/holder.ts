@@ -9,6 +9,7 @@ const HolderFile = z.object({
   cluster: z.string(),
   temporal: z.string(),
   runId: z.string(),
+  workflowId: z.string().optional(),
   since: z.string(),
 }) satisfies z.ZodType<Holder>;
 
@@ -25,7 +26,7 @@ export async function holderOf(layout: Layout): Promise<Holder | undefined> {
   }
 }
 
-/** Idempotent. Temporal lets one run of a cluster's name be in progress: what an earlier one of it has left is taken over. */
+/** Idempotent. {@link isAnothers} decides whether an existing lock is taken over. */
 export async function holdData(layout: Layout, holder: Holder): Promise<void> {
   const own = `${layout.holder}.${holder.runId}`;
   await writeDurably(own, `${JSON.stringify(holder)}\n`, { mode: 0o644 });

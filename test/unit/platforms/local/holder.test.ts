@@ -33,6 +33,17 @@ test('R-SAGA-2: what a run that was terminated has left is taken over by the nex
   expect(await f.host.holder(f.node, f.ctx)).toMatchObject({ runId: 'r-2' });
 });
 
+test('R-SAGA-2: a run does not take over a lock that was acquired after it had checked the previous one', async () => {
+  await hold(run('orders', 'r-1'));
+  await hold({ ...run('orders', 'r-2'), workflowId: 'second', replaces: 'r-1' });
+  await expect(hold({ ...run('orders', 'r-3'), workflowId: 'third', replaces: 'r-1' })).rejects.toMatchObject(
+    {
+      code: 'DATA_HELD',
+    },
+  );
+  expect(await f.host.holder(f.node, f.ctx)).toMatchObject({ runId: 'r-2', workflowId: 'second' });
+});
+
 test('R-SAGA-2: what another Temporal has begun is not taken over: here nobody knows whether it goes on', async () => {
   await hold(run('orders', 'r-1'));
   await expect(hold(run('orders', 'r-2', 'another'))).rejects.toMatchObject({

@@ -1,0 +1,61 @@
+import { Context } from '@temporalio/activity';
+import { type Connection, isGrpcServiceError } from '@temporalio/client';
+import type { ActivityDependencies } from '../activities/index.js';
+import { runKinds } from '../core/kinds/registry.js';
+import { type Holder, workflowIdOf, workflowTypes } from '../core/index.js';
+
+const requestTimeoutMs = 10_000;
+const grpcNotFound = 5;
+
+/** The workflow types of runs, as opposed to standalone plans and inspections. */
+const runTypes: readonly string[] = [
+  workflowTypes.pipeline,
+  ...Object.values(runKinds).map((kind) => kind.workflow),
+];
+
+/** Asks Temporal whether the run that holds a lock has ended. If Temporal does not answer, the call fails. */
+export function createWorkflowLookup(
+  connection: Connection,
+  namespace: string,
+): NonNullable<ActivityDependencies['workflows']> {
+  const service = connection.workflowService;
+  const request = <T>(call: () => Promise<T>): Promise<T> =>
+    connection.withDeadline(Date.now() + requestTimeoutMs, call);
+  const ownId = (): string => Context.current().info.workflowExecution?.workflowId ?? '';
+
+  /** Locks of 0.1.0 record only the run ID. */
+  async function workflowIdOfLock(lock: Holder): Promise<string> {
+    if (lock.workflowId !== undefined) return lock.workflowId;
+    const query = `RunId = ${JSON.stringify(firstRunIdOf(lock))}`;
+    const { executions } = await request(() => service.listWorkflowExecutions({ namespace, query }));
+    return executions[0]?.execution?.workflowId ?? workflowIdOf(lock.cluster);
+  }
+
+  async function isOpen(workflowId: string, lock: Holder): Promise<boolean> {
+    try {
+      const { workflowExecutionInfo: info } = await request(() =>
+        service.describeWorkflowExecution({ namespace, execution: { workflowId } }),
+      );
+      // The workflow ID may have been reused. Older servers do not report the first run ID.
+      return !info?.closeTime && ['', firstRunIdOf(lock)].includes(info?.firstRunId ?? '');
+    } catch (error) {
+      if (isGrpcServiceError(error) && Number(error.code) === grpcNotFound) return false;
+      throw error;
+    }
+  }
+
+  return {
+    ownId,
+    async otherRunning(lock) {
+      const { workflowType = '' } = Context.current().info;
+      // A standalone plan describes the run that `rollgate start` would start.
+      const own = runTypes.includes(workflowType) ? ownId() : workflowIdOf(lock.cluster);
+      const workflowId = await workflowIdOfLock(lock);
+      // Temporal allows one open execution for a workflow ID, so any other run with the caller's ID has ended.
+      return workflowId !== own && (await isOpen(workflowId, lock)) ? workflowId : undefined;
+    },
+  };
+}
+
+/** The run ID of a pipeline stage is that of its workflow, followed by a suffix. */
+const firstRunIdOf = ({ runId }: Holder): string => runId.replace(/\..*/, '');
