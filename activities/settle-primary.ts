@@ -16,7 +16,7 @@ import {
 } from '../core/index.js';
 import { type Clients, clientsOf, isOfRouting } from './clients.js';
 import { type ActivityDependencies, sleep } from './effect.js';
-import { notMoved, type Refusal, silenceOf, split } from './switchover/refusals.js';
+import { notMoved, type Refusal, silenceOf, split, tooSlow } from './switchover/refusals.js';
 import { act, type Means, nothingDone, type Own, reportOf, type Step } from './switchover/steps.js';
 
 /** How much longer the first candidate is waited for when another one is there already, ms. */
@@ -29,6 +29,10 @@ const unsentMs = 1000;
 const reviveMs = 15_000;
 /** How long candidates that do not answer are waited for while nobody takes writes, ms. */
 const silentMs = 5000;
+/** A node counts as silent, or the cluster as too slow, only after this many checks in a row. */
+const confirmations = 3;
+/** From the fence to the promotion, a switchover takes about this many times as long as one check of all nodes. */
+const checksPerSwitchover = 10;
 /** After so many attempts to start the last primary any replica that has everything may lead. */
 const mostStarts = 3;
 /** Trouble that passes by itself within this time is not reported: it would fill the history, ms. */
@@ -107,7 +111,9 @@ async function byFence(
     own.did.push({ node, text: `has the clients, who have waited for at most ${waitedMs} ms` });
   };
   // A switchover that was taken back is not begun again, not even by the next attempt.
-  let { refused, waitedFor, back } = (ctx.resumed ?? {}) as Partial<Told>;
+  let { refused = input.refused, waitedFor, back } = (ctx.resumed ?? {}) as Partial<Told>;
+  let silentChecks = 0;
+  let slowChecks = 0;
   let unsentSince: number | undefined;
   let heardAt = performance.now();
   let trouble: string | undefined;
@@ -117,15 +123,18 @@ async function byFence(
     const { known } = own;
     // A closed primary is taken for granted once.
     own.known = known.filter((n) => n.kind === 'replica');
-    // A quick look takes a slow answer for none. That is right only while clients cannot write.
+    // Writes are blocked from the fence on, so use the short timeouts.
     const quick = own.fence !== undefined && own.promotedAt === undefined;
+    const checkedAt = performance.now();
     const nodes = await switchover.look(cluster, group, { quick, known }, ctx);
+    const checkMs = performance.now() - checkedAt;
     const fenced = (own.fenced ??= fenceIn(nodes));
     const patient = own.fencedAt !== undefined && performance.now() - own.fencedAt < preferenceMs;
     const hopeless = (ctx.spentMs ?? 0) + spent() >= reviveMs;
     const silence = wanted && silenceOf(nodes, wanted.candidates, hopeless);
+    silentChecks = silence === undefined ? 0 : silentChecks + 1;
     if (silence === undefined) heardAt = performance.now();
-    else if (move && performance.now() - heardAt >= silentMs)
+    else if (move && silentChecks >= confirmations && performance.now() - heardAt >= silentMs)
       refused ??= notMoved(move, nodes, fenced, undefined, silence);
     const unstartable = own.failedStarts >= mostStarts;
     const unasked = own.fence !== undefined && !own.asked;
@@ -138,6 +147,18 @@ async function byFence(
       switchover.handover?.(cluster),
     );
     const closesPrimary = next.kind === 'fence' || next.kind === 'handover';
+    if (closesPrimary && move && !back && !inPlace) {
+      // The primary accepts writes again after an outage in this switchover. Only `retry` may cause another one.
+      if (own.fence !== undefined || reported !== undefined) {
+        refused = notMoved(move, nodes, fenced, waitedFor, cause ?? reported);
+        continue;
+      }
+      const neededMs = checkMs * checksPerSwitchover;
+      slowChecks = neededMs > left() ? slowChecks + 1 : 0;
+      if (slowChecks >= confirmations || (slowChecks > 0 && checkMs >= left()))
+        refused = tooSlow(move, checkMs, neededMs, left());
+      if (slowChecks > 0) continue;
+    }
     if (next.kind === 'resume' && move && next.node === move.from)
       refused ??= notMoved(move, nodes, fenced, waitedFor, cause);
     ctx.heartbeat({ ...next, waitingFor: trouble, waitedFor, refused, back } satisfies Told);
@@ -221,7 +242,12 @@ async function byFence(
       : spent() >= reportAfterMs &&
         (input.waitMs === undefined ? !isSame(trouble, reported) : spent() >= input.waitMs);
     if ((!isMoving && isTime) || spent() >= attemptMs * partOfAttempt) {
-      return { ...report, ...(primary && { primary: primary.node, epoch: primary.epoch }), waiting: trouble };
+      return {
+        ...report,
+        ...(primary && { primary: primary.node, epoch: primary.epoch }),
+        ...(refused && !back && { refused }),
+        waiting: trouble,
+      };
     }
     await sleep(next.kind === 'wait' ? Math.min(pollMs, 5) : againMs, ctx.signal);
   }

@@ -10,7 +10,7 @@ import type {
   UndoableRunState,
 } from '../core/pipeline/state.js';
 import { documentOf } from '../core/run/documents.js';
-import { act } from './engine/activities.js';
+import { actToPlan } from './engine/activities.js';
 import { installControls } from './engine/controls.js';
 import { finish } from './engine/finish.js';
 import { outcome } from './engine/outcome.js';
@@ -34,7 +34,7 @@ export async function pipeline(input: PipelineInput): Promise<RunState> {
   let state = input.state ?? stateOf(stages, begin(input), 0);
   if (input.state === undefined && expectPlan !== undefined) {
     const what = { cluster, runId: workflowInfo().firstExecutionRunId, stages };
-    const { hash } = await act('makePipelinePlan', `plan the stages of ${spec.name}`, what);
+    const { hash } = await actToPlan('makePipelinePlan', `plan the stages of ${spec.name}`, what);
     if (hash !== expectPlan) return refused(runOf(state, stageOf(state).procedure, carry), hash, expectPlan);
   }
   for (;;) {

@@ -7,7 +7,7 @@ import type { MigrationInput } from '../core/kinds/storage-migration/run.js';
 import type { SwitchInput } from '../core/kinds/version-switch/run.js';
 import type { PipelineInput } from '../core/pipeline/state.js';
 import type { ClusterFormationSpec, ClusterSpec } from '../core/spec.js';
-import { act } from './engine/activities.js';
+import { act, actToPlan } from './engine/activities.js';
 
 /*
  * Workflows that change nothing: a plan, or one look, by a worker, which reaches the nodes.
@@ -16,25 +16,25 @@ import { act } from './engine/activities.js';
 const ofThisRun = () => ({ runId: workflowInfo().runId });
 
 export const planRollingUpgrade = ({ cluster, upgrade }: RunInput) =>
-  act('makePlan', `plan ${cluster.name} to ${upgrade.to}`, { cluster, upgrade, ...ofThisRun() });
+  actToPlan('makePlan', `plan ${cluster.name} to ${upgrade.to}`, { cluster, upgrade, ...ofThisRun() });
 
 export const planVersionSwitch = ({ cluster, versionSwitch }: SwitchInput) =>
-  act('makeSwitchPlan', `plan ${cluster.name}`, { cluster, versionSwitch, ...ofThisRun() });
+  actToPlan('makeSwitchPlan', `plan ${cluster.name}`, { cluster, versionSwitch, ...ofThisRun() });
 
 export const planFormation = ({ cluster, formation, stages }: FormationInput) =>
-  act('makeFormationPlan', `plan ${cluster.name}`, { cluster, formation, stages, ...ofThisRun() });
+  actToPlan('makeFormationPlan', `plan ${cluster.name}`, { cluster, formation, stages, ...ofThisRun() });
 
 export const planGrowth = ({ cluster, growth }: GrowthInput) =>
-  act('makeGrowthPlan', `plan ${cluster.name}`, { cluster, growth, ...ofThisRun() });
+  actToPlan('makeGrowthPlan', `plan ${cluster.name}`, { cluster, growth, ...ofThisRun() });
 
 export const planStorageChange = ({ cluster, storageChange }: StorageInput) =>
-  act('makeStoragePlan', `plan ${cluster.name}`, { cluster, storageChange, ...ofThisRun() });
+  actToPlan('makeStoragePlan', `plan ${cluster.name}`, { cluster, storageChange, ...ofThisRun() });
 
 export const planPipeline = ({ cluster, stages }: PipelineInput) =>
-  act('makePipelinePlan', `plan ${cluster.name}`, { cluster, stages, ...ofThisRun() });
+  actToPlan('makePipelinePlan', `plan ${cluster.name}`, { cluster, stages, ...ofThisRun() });
 
 export const planMigration = ({ cluster: source, destination, migration }: MigrationInput) =>
-  act('makeMigrationPlan', `plan ${source.name} → ${destination.name}`, {
+  actToPlan('makeMigrationPlan', `plan ${source.name} → ${destination.name}`, {
     ...{ pair: { source, destination }, migration },
     ...ofThisRun(),
   });

@@ -1,4 +1,11 @@
-import { listed, type NodeId, type NodeState, type SettledPrimary, type Settling } from '../../core/index.js';
+import {
+  listed,
+  type Move,
+  type NodeId,
+  type NodeState,
+  type SettledPrimary,
+  type Settling,
+} from '../../core/index.js';
 
 export type Refusal = NonNullable<SettledPrimary['refused']>;
 
@@ -6,6 +13,13 @@ export const split = (primaries: readonly NodeId[]): Refusal => ({
   code: 'PRIMARY_MOVED',
   message: `${primaries.join(' and ')} take writes at the same time`,
   remedy: 'Find out which one clients have written to, rebuild the other as its replica, then retry.',
+});
+
+export const tooSlow = ({ from }: Move, checkMs: number, neededMs: number, leftMs: number): Refusal => ({
+  code: 'SWITCHOVER_TIMED_OUT',
+  message: `${from} was not fenced: checking the nodes takes ${Math.round(checkMs)} ms, so the switchover would need about ${Math.round(neededMs)} ms, and ${Math.max(0, Math.round(leftMs))} ms of timeouts.switchover remain`,
+  remedy:
+    'Writes were not interrupted. Retry when the cluster responds faster, or start again with a higher timeouts.switchover.',
 });
 
 /** Why the time went by without a new primary. */

@@ -104,7 +104,8 @@ export const ofRuns: Readonly<Record<ErrorCode, Explained>> = {
     help: 'It is tried again by itself. If it stays, look at the directory of the node and at what the message says.',
   },
   DATA_HELD: {
-    means: 'A run of another cluster name, or of another Temporal server, works on the same data.',
+    means:
+      'Another run has locked the same data: one with another workflow ID or cluster name, or on another Temporal server.',
     help: 'Let that run end. If its Temporal is gone for good, remove `DATA-DIRECTORY.rollgate-run`.',
   },
   EFFECT_OVERTAKEN: {
@@ -257,7 +258,7 @@ export const ofRuns: Readonly<Record<ErrorCode, Explained>> = {
   },
   SWITCHOVER_TIMED_OUT: {
     means:
-      '`timeouts.switchover` was over before a replica was promoted. The old primary takes writes again.',
+      '`timeouts.switchover` expired before a replica was promoted, or the nodes respond too slowly for the switchover to start. The old primary accepts writes.',
     help: 'Choose a calmer time, or a longer timeout; then `rollgate retry`.',
   },
   NODE_UNHEALTHY: {

@@ -92,6 +92,8 @@ export interface Settling extends Target {
   pollMs: number;
   /** `waiting` of the call before this one. */
   reported?: string;
+  /** `refused` of an earlier call: the switchover has failed, and this call only continues to revert it. */
+  refused?: SettledPrimary['refused'];
   /** After so long without a primary a call returns, also with no news; default: as late as an attempt may. */
   waitMs?: number;
 }
@@ -103,7 +105,7 @@ export interface SettledPrimary {
   readonly epoch?: number;
   /** Why the group is not settled yet: the activity is to be called again. */
   readonly waiting?: string;
-  /** Why the primary was not moved: then everything is as it was. */
+  /** Why the switchover failed. It has been reverted completely, unless `waiting` is set. */
   readonly refused?: { readonly code: string; readonly message: string; readonly remedy: string };
   /** When the former primary took no more writes, and where its log ends. */
   readonly fenced?: { readonly at: string; readonly position: Position };

@@ -74,6 +74,11 @@ export const PostgresSettings = z.strictObject({
     .optional()
     .describe("TLS to the servers; absent: none. Paths are on the worker's host."),
   connectTimeout: Duration.default(2000).describe('How long one connection attempt may take. Default 2s.'),
+  responseTimeout: Duration.refine((ms) => ms > 0, 'a duration greater than zero')
+    .optional()
+    .describe(
+      'How long a node may take to answer a status query during a switchover. Default: four times its slowest recent response, from 200ms to 10s.',
+    ),
   scratchSchema: z
     .string()
     .regex(/^[a-z_][a-z0-9_]{0,62}$/, 'a plain lower-case identifier')

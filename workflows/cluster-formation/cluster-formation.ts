@@ -4,7 +4,7 @@ import type { RunState } from '../../core/kinds/registry.js';
 import type { FormationView } from '../../core/run/activities.js';
 import { failedWith } from '../../core/run/status.js';
 import { valueOf } from '../../core/view.js';
-import { act } from '../engine/activities.js';
+import { act, actToPlan } from '../engine/activities.js';
 import { type Answer, approvalFor, attempt, attemptDisturbing } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failStep } from '../engine/failure.js';
@@ -53,7 +53,7 @@ function begin({ cluster, formation, stages }: FormationInput): FormationRunStat
 async function plan(run: FormationRun, expected: string | undefined): Promise<void> {
   const { formation: spec } = run.state.spec;
   const { stages } = run.state.spec;
-  const made = await act('makeFormationPlan', `plan ${stages.join(', ')} of ${spec.cluster}`, {
+  const made = await actToPlan('makeFormationPlan', `plan ${stages.join(', ')} of ${spec.cluster}`, {
     ...run.target,
     formation: spec,
     stages,

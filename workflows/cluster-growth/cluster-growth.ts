@@ -3,7 +3,7 @@ import type { RunState } from '../../core/kinds/registry.js';
 import type { Plan } from '../../core/plan/plan.js';
 import type { ClusterView, NodeId } from '../../core/view.js';
 import { withOnly } from '../../core/with-only.js';
-import { act } from '../engine/activities.js';
+import { act, actToPlan } from '../engine/activities.js';
 import { type Answer, approvalFor, attempt, attemptDisturbing } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failStep } from '../engine/failure.js';
@@ -51,7 +51,7 @@ async function plan(run: GrowthRun, expected: string | undefined): Promise<void>
   const { state } = run;
   const { cluster, growth } = state.spec;
   const make = async (): Promise<Plan> => {
-    const made = await act('makeGrowthPlan', `plan the growth of ${cluster.name}`, {
+    const made = await actToPlan('makeGrowthPlan', `plan the growth of ${cluster.name}`, {
       ...run.target,
       cluster,
       growth,

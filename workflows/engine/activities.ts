@@ -12,6 +12,13 @@ const base: ActivityOptions = {
 
 const ordinary = proxyActivities<Activities>({ ...base, startToCloseTimeout: '15m', heartbeatTimeout: '3s' });
 
+/** No client waits for a plan, so a busy worker gets more time before it counts as dead. */
+const planning = proxyActivities<Activities>({
+  ...base,
+  startToCloseTimeout: '15m',
+  heartbeatTimeout: '20s',
+});
+
 /** While no node can take writes, a dead worker is noticed as soon as is safe. */
 const urgent = proxyActivities<Activities>({
   ...base,
@@ -77,6 +84,8 @@ const by =
 
 /** Call an activity. */
 export const act = by(ordinary);
+/** Call an activity that makes a plan. */
+export const actToPlan = by(planning);
 /** Call an activity with the shortest safe heartbeat timeout: between fence and release. */
 export const actUrgently = by(urgent);
 /** Call an urgent activity that is tried again for minutes. */

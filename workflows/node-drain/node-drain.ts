@@ -5,7 +5,7 @@ import type { DrainInput, DrainRunState } from '../../core/kinds/node-drain/run.
 import type { RunState } from '../../core/kinds/registry.js';
 import type { Plan } from '../../core/plan/plan.js';
 import type { ClusterView } from '../../core/view.js';
-import { act } from '../engine/activities.js';
+import { act, actToPlan } from '../engine/activities.js';
 import { type Answer, attempt } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { finish } from '../engine/finish.js';
@@ -41,7 +41,7 @@ export async function nodeDrain(input: DrainInput): Promise<RunState> {
 async function plan(run: DrainRun, expected: string | undefined): Promise<void> {
   const { cluster, drain } = run.state.spec;
   const make = (): Promise<Plan> =>
-    act('makeDrainPlan', `plan to drain ${drain.node} of ${cluster.name}`, { ...run.target, drain });
+    actToPlan('makeDrainPlan', `plan to drain ${drain.node} of ${cluster.name}`, { ...run.target, drain });
   let made = await make();
   if (made.cutOff) {
     await goOn(run, made, made.cutOff);

@@ -147,11 +147,13 @@ export async function settlePrimary(
   const waitMs = run.ending === undefined ? undefined : run.ending === 'aborted' ? 0 : timeouts.start;
   const before = failedWith(state);
   let reported: string | undefined;
+  let refused: SettledPrimary['refused'];
   let wanted = move;
   for (;;) {
     const ask = (): Promise<SettledPrimary> => {
       const input = {
         ...{ ...target, group, leave, reported, waitMs, asides: asidesIn(run) },
+        ...(refused && { refused }),
         // A switchover that has left the group without a primary has begun.
         ...(reported === undefined && wanted && limit),
         ...(wanted && { move: { ...wanted, timeoutMs: timeouts.switchover } }),
@@ -176,6 +178,10 @@ export async function settlePrimary(
       if (reported !== undefined) changeStatus(state, { ...openOf(state), failure: before });
       if (wanted !== move) throw new Interrupted(run.interrupt ?? '');
       return settled;
+    }
+    if (settled?.refused && !refused) {
+      ({ refused } = settled);
+      addEvent(run, 'switchover', `the switchover failed and is being reverted: ${refused.message}`);
     }
     const waiting = settled?.waiting ?? reported ?? state.stall?.what ?? '';
     const remedy = 'It goes on by itself when the cause is gone; abort leaves it as it is.';

@@ -8,7 +8,7 @@ import type { Plan } from '../../core/plan/plan.js';
 import { isOfSeries } from '../../core/plan/version-path.js';
 import { type Ending, failedWith } from '../../core/run/status.js';
 import type { ClusterView, NodeId } from '../../core/view.js';
-import { act } from '../engine/activities.js';
+import { actToPlan } from '../engine/activities.js';
 import { type Answer, approvalFor, attempt, attemptDisturbing } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failStep, now } from '../engine/failure.js';
@@ -66,7 +66,7 @@ const loopOf = (run: UpgradeRun): Promise<Ending> =>
 async function plan(run: UpgradeRun, expected: string | undefined): Promise<void> {
   const { cluster, upgrade } = run.state.spec;
   const make = (): Promise<Plan> =>
-    act('makePlan', `plan ${cluster.name} to ${upgrade.to}`, { ...run.target, upgrade });
+    actToPlan('makePlan', `plan ${cluster.name} to ${upgrade.to}`, { ...run.target, upgrade });
   let made = await make();
   if (made.cutOff) {
     await goOn(run, made, made.cutOff);

@@ -9,7 +9,7 @@ import {
 import type { Plan } from '../../core/plan/plan.js';
 import { type Ending, failedWith } from '../../core/run/status.js';
 import { type ClusterView, valueOf } from '../../core/view.js';
-import { act, actLong } from '../engine/activities.js';
+import { act, actLong, actToPlan } from '../engine/activities.js';
 import { type Answer, approvalFor, attempt, attemptApproved, attemptDisturbing } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failStep, now } from '../engine/failure.js';
@@ -46,7 +46,7 @@ export async function storageChange(input: StorageInput): Promise<RunState> {
 async function plan(run: StorageRun, expected: string | undefined): Promise<void> {
   const { state } = run;
   const make = (): Promise<Plan> =>
-    act('makeStoragePlan', `plan the change of ${state.run.cluster}`, { ...run.target, ...state.spec });
+    actToPlan('makeStoragePlan', `plan the change of ${state.run.cluster}`, { ...run.target, ...state.spec });
   let made = await make();
   if (made.cutOff) {
     for (const node of made.storage?.halfway ?? []) {

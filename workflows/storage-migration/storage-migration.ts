@@ -8,7 +8,7 @@ import {
 import type { MigrationInput, MigrationRunState } from '../../core/kinds/storage-migration/run.js';
 import { momentOfCutover } from '../../core/kinds/storage-migration/undo.js';
 import { failedWith } from '../../core/run/status.js';
-import { act, actLong } from '../engine/activities.js';
+import { actLong, actToPlan } from '../engine/activities.js';
 import { type Answer, approvalFor, attempt } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { now } from '../engine/failure.js';
@@ -55,7 +55,7 @@ async function runMigration(run: MigrationRun, expected?: string): Promise<void>
 async function plan(run: MigrationRun, expected: string | undefined): Promise<void> {
   const { spec, pair, target } = partsOf(run);
   const what = `plan ${pair.source.name} → ${pair.destination.name}`;
-  const made = await act('makeMigrationPlan', what, { ...target, migration: spec });
+  const made = await actToPlan('makeMigrationPlan', what, { ...target, migration: spec });
   run.state.nodes = made.nodes.map((n) => ({
     ...{ id: n.id, group: n.group, from: n.from, to: n.to, roleBefore: n.role, version: n.from },
     status: 'pending' as const,

@@ -5,7 +5,7 @@ import type { SwitchInput, SwitchRunState } from '../../core/kinds/version-switc
 import { hasSwitched, noWayBack } from '../../core/kinds/version-switch/undo.js';
 import type { Plan } from '../../core/plan/plan.js';
 import { failedWith } from '../../core/run/status.js';
-import { act } from '../engine/activities.js';
+import { act, actToPlan } from '../engine/activities.js';
 import { type Answer, approvalFor, attempt } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failStep } from '../engine/failure.js';
@@ -53,7 +53,7 @@ async function undoSwitch(run: SwitchRun): Promise<void> {
 
 async function plan(run: SwitchRun, expected: string | undefined): Promise<void> {
   const { cluster, versionSwitch: spec } = run.state.spec;
-  const made = await act('makeSwitchPlan', `plan ${cluster.name} to feature level ${spec.to}`, {
+  const made = await actToPlan('makeSwitchPlan', `plan ${cluster.name} to feature level ${spec.to}`, {
     ...run.target,
     versionSwitch: spec,
   });

@@ -1,10 +1,10 @@
 import type { ClusterSpec, WaitingWriter } from '../../../core/index.js';
 import { senders } from '../server/objects.js';
+import { queryInTime } from '../server/response-times.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
 import { counted, parseStandbyNames } from '../server/standby-names.js';
-import { within } from './switchover/node-state.js';
 
-/** A server that takes longer says nothing in this look, ms. */
+/** The shortest timeout of the query, ms. */
 const answerMs = 500;
 
 interface Answer {
@@ -22,7 +22,7 @@ interface Answer {
 export async function waiting(sessions: Sessions, cluster: ClusterSpec): Promise<WaitingWriter[]> {
   const answers = await Promise.all(
     cluster.nodes.map(async ({ id }) => {
-      const answer = await within(answerMs, () => ask(sessions, cluster, id));
+      const answer = await queryInTime(cluster, id, answerMs, () => ask(sessions, cluster, id));
       return typeof answer === 'string' ? [] : [{ id, ...answer }];
     }),
   );

@@ -111,6 +111,24 @@ describe.concurrent('R-SAGA-5: rolling back is the same code with the former ver
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
+  it('R-ROLL-7: a reverted switchover is not repeated when the old primary is slow to respond again', async () => {
+    const model = new Model();
+    model.stuckCandidates = true;
+    model.afterEffect = (e) => {
+      if (e === 'resume a') model.node('a').silent = true;
+    };
+    const run = await harness.start(model, { timeouts: { gate: '2s', switchover: '1s' } });
+    await run.until('no primary', (s) => failedWith(s)?.code === 'NO_PRIMARY');
+    model.stuckCandidates = false;
+    model.node('a').silent = false;
+    const state = await run.until('decided', (s) => s.switchovers[0]?.result !== 'in-progress');
+    expect(model.effects.filter((e) => /^(fence|promote)/.test(e))).toEqual(['fence a']);
+    expect(state.timeline.map((e) => e.text).join()).toContain('is being reverted: no candidate has applied');
+    await run.until('blocked', (s) => blockedBy(s)?.code === 'CANDIDATE_BEHIND');
+    await run.update('retry');
+    expect(outcomeOf(await run.result())).toBe('completed');
+  });
+
   it('R-TRUTH-2: as long as nobody takes writes the run goes on trying, asks nobody, and says why', async () => {
     const model = new Model();
     model.stuckCandidates = true;

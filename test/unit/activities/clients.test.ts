@@ -144,6 +144,16 @@ describe('R-ROUTE-2: around a switchover clients wait, and go on', () => {
     expect(model.effects).toEqual([]);
   });
 
+  it('R-ROLL-7: a cluster that responds too slowly for the time limit is not fenced', async () => {
+    const model = new Model();
+    const { settle } = routed(model, undefined, (own) => ({
+      look: async (...input) => delay(200, await own.look(...input)),
+    }));
+    const { primary, refused } = await settle({ timeoutMs: 1900 });
+    expect([primary, refused?.code]).toEqual(['a', 'SWITCHOVER_TIMED_OUT']);
+    expect(model.effects).toEqual([]);
+  });
+
   it('a fence that fails lets them go before it is tried again', async () => {
     const model = new Model();
     let fences = 0;

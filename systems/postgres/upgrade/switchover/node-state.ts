@@ -1,4 +1,3 @@
-import { afterAwake } from '../../server/patience.js';
 import {
   type ClusterSpec,
   type EffectContext,
@@ -13,14 +12,15 @@ import {
 } from '../../../../core/index.js';
 import { connectedTo, leadsTo, parseConninfo, targetsOf } from '../../server/conninfo.js';
 import { parseLsn, readTimeline, takesWrites } from '../../server/primary.js';
+import { queryInTime } from '../../server/response-times.js';
 import { readPidFile, whyNotOnHost } from '../../server/same-server.js';
 import type { ControlFile, SwitchoverDependencies } from './control-file.js';
 import { describeControl, hostUnknown, readControl } from './control-file.js';
 import { readResuming, readSignal } from './guard.js';
 
-/** A server that takes longer counts as silent for this look, ms. */
+/** The shortest timeout of a status query, ms. Slow nodes get more: see {@link queryInTime}. */
 const answerMs = 1000;
-/** The same time while clients wait for a primary, ms. */
+/** The same while writes are blocked, ms. */
 const quickMs = 200;
 
 export const look =
@@ -31,7 +31,9 @@ export const look =
       nodes.map(async (spec) => {
         const before = known.find((n) => n.node === spec.id);
         if (before?.kind === 'closed') return before;
-        const asked = within(quick ? quickMs : answerMs, () => ask(deps, cluster, spec.id));
+        const asked = queryInTime(cluster, spec.id, quick ? quickMs : answerMs, () =>
+          ask(deps, cluster, spec.id),
+        );
         if (before?.kind === 'replica') {
           const answer = await asked;
           if (typeof answer !== 'string' && answer.replica)
@@ -185,19 +187,6 @@ function ask({ sessions }: SwitchoverDependencies, cluster: ClusterSpec, node: s
   });
 }
 
-/** @returns the answer, or why there is none */
-export async function within<T extends object>(ms: number, ask: () => Promise<T>): Promise<T | string> {
-  let stop = (): void => undefined;
-  const late = new Promise<string>((resolve) => {
-    stop = afterAwake(ms, () => resolve(`no answer within ${ms} ms`));
-  });
-  try {
-    return await Promise.race([ask().catch((error: unknown) => messageOf(error)), late]);
-  } finally {
-    stop();
-  }
-}
-
 /** The node that a replica follows or, while it receives nothing, tries first; `undefined`: none of this cluster. */
 function upstreamOf(cluster: ClusterSpec, node: string, { sender, conninfo }: Answer): string | undefined {
   const target = sender ? connectedTo(sender, conninfo) : targetsOf(parseConninfo(conninfo))[0];
@@ -216,7 +205,7 @@ async function isPrimary(
   id: string,
   ctx: EffectContext,
 ): Promise<boolean> {
-  const answer = await within(quickMs, () =>
+  const answer = await queryInTime(cluster, id, quickMs, () =>
     deps.sessions.on(cluster, id, async (client) => ({ primary: await takesWrites(client) })),
   );
   if (typeof answer !== 'string') return answer.primary;

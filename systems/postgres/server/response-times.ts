@@ -1,0 +1,66 @@
+import { type ClusterSpec, messageOf, type NodeId, nodeSpec } from '../../../core/index.js';
+import { afterAwake } from './patience.js';
+import { settingsOf } from './sessions.js';
+
+/** A node gets this multiple of its slowest recent response. Opening a session takes several round trips. */
+const margin = 4;
+/** A response counts as recent for one to two periods, ms. */
+const periodMs = 60_000;
+/** The limit of a derived timeout, ms. Without it, one response from a frozen server would delay every later check. */
+const longestMs = 10_000;
+
+/** The slowest response of a node in the current period and in the one before it, ms. */
+interface Slowest {
+  readonly period: number;
+  readonly current: number;
+  readonly previous: number;
+}
+
+/** By node address. Each worker measures for itself, because response times depend on where it runs. */
+const measured = new Map<string, Slowest>();
+
+function slowestOf(address: string): Slowest {
+  const period = Math.floor(performance.now() / periodMs);
+  const found = measured.get(address);
+  if (found?.period === period) return found;
+  return { period, current: 0, previous: found?.period === period - 1 ? found.current : 0 };
+}
+
+/**
+ * Run a short status query, and stop waiting when the node is much slower than it has recently been.
+ *
+ * The query continues after the timeout, and a late response is measured too. A node that is slow but alive therefore
+ * gets a longer timeout at the next check, while a dead one keeps its short timeout.
+ *
+ * @param shortestMs the timeout for a node that responds quickly
+ * @returns the result, or the reason why there is none
+ */
+export async function queryInTime<T extends object>(
+  cluster: ClusterSpec,
+  node: NodeId,
+  shortestMs: number,
+  query: () => Promise<T>,
+): Promise<T | string> {
+  const { address } = nodeSpec(cluster, node);
+  const { current, previous } = slowestOf(address);
+  const derivedMs = Math.min(
+    longestMs,
+    Math.max(shortestMs, Math.ceil(margin * Math.max(current, previous))),
+  );
+  const timeoutMs = settingsOf(cluster).responseTimeout ?? derivedMs;
+  let cancel = (): void => undefined;
+  const timeout = new Promise<string>((resolve) => {
+    cancel = afterAwake(timeoutMs, () => resolve(`no answer within ${timeoutMs} ms`));
+  });
+  const startedAt = performance.now();
+  const response = query().then((result) => {
+    const slowest = slowestOf(address);
+    measured.set(address, { ...slowest, current: Math.max(slowest.current, performance.now() - startedAt) });
+    return result;
+  }, messageOf);
+  try {
+    return await Promise.race([response, timeout]);
+  } finally {
+    cancel();
+  }
+}
