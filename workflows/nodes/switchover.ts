@@ -180,8 +180,8 @@ export async function settlePrimary(
       return settled;
     }
     if (settled?.refused && !refused) {
-      ({ refused } = settled);
-      addEvent(run, 'switchover', `the switchover failed and is being reverted: ${refused.message}`);
+      refused = settled.refused;
+      addEvent(run, 'switchover', `the switchover failed and is being reverted: ${settled.refused.message}`);
     }
     const waiting = settled?.waiting ?? reported ?? state.stall?.what ?? '';
     const remedy = 'It goes on by itself when the cause is gone; abort leaves it as it is.';
