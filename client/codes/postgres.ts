@@ -160,6 +160,23 @@ export const ofPostgres: Codes = {
       '`max_connections`, `max_worker_processes`, `max_wal_senders`, `max_prepared_transactions` or `max_locks_per_transaction` differs between the nodes. A standby that has less than its primary stops.',
     help: 'Use one value on all nodes: raise it on the replicas first, lower it on the primary first.',
   },
+  PG_CANDIDATE_SETTING: {
+    means:
+      'A setting differs between the primary and a promotion candidate, so the switchover would change it. Per-node and tuning settings are exempt.',
+    help: 'Use the same value on all nodes, or acknowledge the difference with `--accept setting/NAME`, where NAME is the setting in lower case.',
+  },
+  PG_UNLOGGED_DATA: {
+    means:
+      'The primary has unlogged tables or sequences, or a database could not be checked for them. They are not replicated, and are empty after a switchover.',
+    help: 'Run `ALTER TABLE … SET LOGGED` to keep the data, or acknowledge its loss.',
+    accept: 'unlogged-data-lost',
+  },
+  PG_PENDING_RESTART: {
+    means:
+      'A node has changed settings that take effect at its next restart. If it cannot start with them, a rollback does not bring it back either.',
+    help: 'Revert the change, restart the node first, or acknowledge the risk.',
+    accept: 'pending-restart',
+  },
   PG_COLLATIONS: {
     means:
       'The C library, or ICU where something is sorted by it, is of another version on some nodes. Indexes over text would be silently wrong on another primary.',

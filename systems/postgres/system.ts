@@ -14,13 +14,15 @@ import { createGrowth } from './growth/growth.js';
 import { createMigration } from './migration/migration.js';
 import { withPatroni } from './patroni/system.js';
 import { createProbe } from './server/probe.js';
-import { createScratch, tryScratch } from './server/scratch.js';
-import { createSessions, type Sessions } from './server/sessions.js';
+import { createScratch, scratchNotes, tryScratch } from './server/scratch.js';
+import { createSessions, isManaged, type Sessions } from './server/sessions.js';
 import { writeSettings, writtenSetting } from './server/system-setting.js';
 import { archivesOf } from './upgrade/archiving.js';
 import { createIcuUse } from './upgrade/collations.js';
 import { requireCommits } from './upgrade/commits.js';
 import { observe } from './upgrade/observe.js';
+import { tuningNotes } from './upgrade/promotion/settings.js';
+import { pendingRestarts } from './upgrade/rehearsal/pending-restart.js';
 import { tryStarts } from './upgrade/rehearsal/starts.js';
 import { startAsReplica } from './upgrade/replica.js';
 import { liftGuard } from './upgrade/switchover/guard.js';
@@ -38,13 +40,22 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
     observe: (cluster: ClusterSpec, ctx: EffectContext) =>
       observe({ ...deps, sessions, usesIcu }, cluster, ctx),
     async rehearse(cluster: ClusterSpec, of: Rehearsed, ctx: EffectContext) {
-      const [scratch, starts] = await Promise.all([
+      const found = await Promise.all([
         tryScratch(sessions, cluster),
         tryStarts({ sessions, host: deps.host, launch }, cluster, of, ctx),
+        // Patroni reports pending restarts itself.
+        isManaged(cluster) ? [] : pendingRestarts(sessions, cluster, of.nodes),
       ]);
-      return [...scratch, ...starts];
+      return found.flat();
     },
-    dependents: (cluster: ClusterSpec) => archivesOf(sessions, cluster),
+    async dependents(cluster: ClusterSpec) {
+      const [archives, ...notes] = await Promise.all([
+        archivesOf(sessions, cluster),
+        tuningNotes(sessions, cluster),
+        scratchNotes(sessions, cluster),
+      ]);
+      return { ...archives, notes: [...archives.notes, ...notes.flat()] };
+    },
     waiting: (cluster: ClusterSpec) => waiting(sessions, cluster),
     launch,
     async startAsReplica(

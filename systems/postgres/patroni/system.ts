@@ -8,6 +8,8 @@ import type {
 import type { SystemDependencies } from '../../../core/ports/data-system.js';
 import type { GrowthFacet } from '../../../core/ports/growth.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
+import { settingObstacles } from '../upgrade/promotion/settings.js';
+import { unloggedObstacles } from '../upgrade/promotion/unlogged.js';
 import { createStandbyStart } from '../standby/standby-start.js';
 import { createPatroniClient } from './client.js';
 import { readPatroni } from './facts.js';
@@ -87,7 +89,14 @@ export function withPatroni(
       kind: 'fence',
       look: (cluster, ...input) => by(cluster).look(cluster, ...input),
       prepare: (cluster, ...input) => by(cluster).prepare(cluster, ...input),
-      rehearse: async (cluster, ...input) => (await by(cluster).rehearse?.(cluster, ...input)) ?? [],
+      async rehearse(cluster, candidates, ...input) {
+        const found = await Promise.all([
+          by(cluster).rehearse?.(cluster, candidates, ...input) ?? [],
+          settingObstacles(sessions, cluster, candidates),
+          unloggedObstacles(sessions, cluster),
+        ]);
+        return found.flat();
+      },
       handover: (cluster) => by(cluster).handover?.(cluster),
       makeReady: async (cluster, ...input) => by(cluster).makeReady?.(cluster, ...input),
       quicken: async (cluster, ctx) => (await by(cluster).quicken?.(cluster, ctx)) ?? [],

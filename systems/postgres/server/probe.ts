@@ -2,6 +2,7 @@ import { type Client, type ClientConfig, DatabaseError } from 'pg';
 import type { ClusterSpec, ProbeClient, ProbeFacet, ProbeKey, WriteOutcome } from '../../../core/index.js';
 import { messageOf } from '../../../core/index.js';
 import { primaryOf, takesWrites } from './primary.js';
+import { hasScratchDatabase, locateScratch, scratchDatabase } from './scratch-database.js';
 import { probeConfig } from './scratch.js';
 import { connect, type Sessions, settingsOf } from './sessions.js';
 
@@ -20,11 +21,14 @@ export function createProbe(sessions: Sessions): ProbeFacet {
     async *readBack(cluster, runId): AsyncIterable<ProbeKey> {
       const schema = settingsOf(cluster).scratchSchema;
       const primary = await primaryOf(sessions, cluster);
+      const place = await locateScratch(cluster, primary);
       const page = 20_000;
       let last = { writer: -1, seq: '-1' };
       for (;;) {
         const after = last;
-        const { rows } = await primary.on(
+        const { rows } = await sessions.on(
+          place,
+          primary.node,
           (client) =>
             client.query<{ writer: number; seq: string }>(
               `SELECT l.writer, l.seq::text AS seq FROM ${schema}.ledger l
@@ -48,6 +52,8 @@ interface ProbedNode {
   readonly schema: string;
   readonly connectTimeout: number;
   config(): Promise<ClientConfig>;
+  /** Whether the scratch tables are in their own database. The first session on the node finds out. */
+  usesScratchDatabase?: boolean;
 }
 
 /** The probe has rollgate's own role; where the writes may move, it has an ordinary one of both clusters. */
@@ -176,9 +182,18 @@ async function anyNode(nodes: readonly ProbedNode[], timeoutMs: number): Promise
 async function open(one: ProbedNode, timeoutMs: number): Promise<Session> {
   const { client, lost, end } = await connect({
     ...(await one.config()),
+    ...(one.usesScratchDatabase === true && { database: scratchDatabase }),
     connectionTimeoutMillis: Math.min(timeoutMs, one.connectTimeout),
     query_timeout: timeoutMs,
   });
+  if (one.usesScratchDatabase === undefined) {
+    try {
+      one.usesScratchDatabase = await hasScratchDatabase(client);
+    } finally {
+      if (one.usesScratchDatabase !== false) await end();
+    }
+    if (one.usesScratchDatabase) return open(one, timeoutMs);
+  }
   let ended = false;
   const session: Session = {
     client,

@@ -2,6 +2,7 @@ import { createHmac } from 'node:crypto';
 import type { ClientBase, ClientConfig } from 'pg';
 import {
   type ClusterSpec,
+  listed,
   messageOf,
   type NodeSpec,
   type Obstacle,
@@ -10,8 +11,17 @@ import {
 } from '../../../core/index.js';
 import { waitUntil } from '../../wait.js';
 import { passGuard, probeRole } from './objects.js';
-import { primaryIfThere, primaryOf } from './primary.js';
-import { finds, isOurSchema, scalar, sqlState } from './query.js';
+import { primaryIfThere, primaryOf, serverOf } from './primary.js';
+import { finds, isOurSchema, sqlState } from './query.js';
+import {
+  createScratchDatabase,
+  dropScratchDatabase,
+  hasScratchDatabase,
+  locateScratch,
+  publicationsOfAllTables,
+  scratchDatabase,
+  scratchDatabaseObstacles,
+} from './scratch-database.js';
 import { type Sessions, settingsOf } from './sessions.js';
 
 /** By this comment on the schema we know that it is ours to use and to drop. */
@@ -23,15 +33,18 @@ export function createScratch(sessions: Sessions): ScratchFacet {
     async create(cluster, ctx) {
       const schema = settingsOf(cluster).scratchSchema;
       const primary = await primaryOf(sessions, cluster);
-      await primary.on(async (client) => {
+      if (await primary.on((client) => needsOwnDatabase(client, schema)))
+        await createScratchDatabase(primary);
+      const place = await locateScratch(cluster, primary);
+      await sessions.on(place, primary.node, async (client) => {
         if (await exists(client, schema)) return;
         await client.query(`BEGIN; ${creation(schema)}; COMMIT`);
       });
-      const arrived = async (): Promise<boolean> => (await missing(sessions, cluster)).length === 0;
+      const arrived = async (): Promise<boolean> => (await missing(sessions, cluster, place)).length === 0;
       if (await waitUntil(arrived, { timeoutMs: 30_000, pollMs: 50 }, ctx)) return;
       throw new RollgateError(
         'CANARY_MISSING',
-        `the scratch schema ${schema} has not arrived on ${(await missing(sessions, cluster)).join(', ')}`,
+        `the scratch schema ${schema} has not arrived on ${(await missing(sessions, cluster, place)).join(', ')}`,
         'Find out why replication does not deliver, then retry.',
       );
     },
@@ -43,13 +56,15 @@ export function createScratch(sessions: Sessions): ScratchFacet {
         if (await exists(client, schema)) await client.query(`DROP SCHEMA ${schema} CASCADE`);
         await dropProbeRole(client);
       });
+      await dropScratchDatabase(primary);
     },
 
     async prove(cluster, { token, from, on, timeoutMs, pollMs }, ctx) {
       const canary = `${settingsOf(cluster).scratchSchema}.canary`;
       const began = Date.now();
       const bound = { statementTimeoutMs: timeoutMs };
-      const written = await sessions.on(cluster, from, (client) => write(client, canary, token), bound);
+      const place = await locateScratch(cluster, serverOf(sessions, cluster, from));
+      const written = await sessions.on(place, from, (client) => write(client, canary, token), bound);
       if (!written) return { seenOn: [], ms: Date.now() - began };
       const seenOn = new Set<string>();
       const isOn = (client: ClientBase): Promise<boolean> =>
@@ -57,7 +72,7 @@ export function createScratch(sessions: Sessions): ScratchFacet {
       await waitUntil(
         async () => {
           const looks = on.map(async (node) => {
-            if (!seenOn.has(node) && (await sessions.on(cluster, node, isOn))) seenOn.add(node);
+            if (!seenOn.has(node) && (await sessions.on(place, node, isOn))) seenOn.add(node);
           });
           await Promise.all(looks);
           return seenOn.size === on.length;
@@ -83,6 +98,8 @@ export async function tryScratch(sessions: Sessions, cluster: ClusterSpec): Prom
   // A cluster without a primary is refused for that.
   if (primary instanceof RollgateError) return [];
   try {
+    if (await primary.on((client) => needsOwnDatabase(client, schema)))
+      return await scratchDatabaseObstacles(sessions, cluster);
     await primary.on(async (client) => {
       if (!(await exists(client, schema))) await client.query(`BEGIN; ${creation(schema)}; ROLLBACK`);
     });
@@ -99,22 +116,38 @@ export async function tryScratch(sessions: Sessions, cluster: ClusterSpec): Prom
 const exists = (client: ClientBase, schema: string): Promise<boolean> =>
   isOurSchema(client, schema, mark, 'Set settings.scratchSchema of the cluster to a name that is free.');
 
-/** Nodes that do not have our schema yet, but for those that apply with a delay. */
-async function missing(sessions: Sessions, cluster: ClusterSpec): Promise<string[]> {
+/** Tables that an earlier run or release created in `settings.database` stay there. */
+const needsOwnDatabase = async (client: ClientBase, schema: string): Promise<boolean> =>
+  (await publicationsOfAllTables(client)).length > 0 && !(await exists(client, schema));
+
+/** A note for the plan if the run creates a database. */
+export async function scratchNotes(sessions: Sessions, cluster: ClusterSpec): Promise<string[]> {
+  const primary = await primaryIfThere(sessions, cluster);
+  if (primary instanceof RollgateError) return [];
+  const publications = await primary.on(publicationsOfAllTables);
+  return publications.length === 0
+    ? []
+    : [
+        `rollgate keeps its tables out of the publication ${listed(publications)}: it creates the database ${scratchDatabase} for them, and drops it at the end`,
+      ];
+}
+
+/**
+ * The nodes that do not have the scratch tables yet, except delayed replicas.
+ * @param place see {@link locateScratch}
+ */
+async function missing(sessions: Sessions, cluster: ClusterSpec, place: ClusterSpec): Promise<string[]> {
   const ledger = `${settingsOf(cluster).scratchSchema}.ledger`;
-  const there = await Promise.all(
-    cluster.nodes.map(({ id }) =>
-      sessions.on(cluster, id, (client) =>
-        scalar<boolean>(
-          client,
-          `SELECT to_regclass($1) IS NOT NULL OR pg_is_in_recovery() AND setting <> '0'
-             FROM pg_settings WHERE name = 'recovery_min_apply_delay'`,
-          [ledger],
-        ),
-      ),
-    ),
-  );
-  return cluster.nodes.filter((_, i) => there[i] !== true).map(({ id }) => id);
+  const isDelayed = `SELECT FROM pg_settings WHERE name = 'recovery_min_apply_delay' AND setting <> '0' AND pg_is_in_recovery()`;
+  const isReady = async (id: string): Promise<boolean> => {
+    if (await sessions.on(cluster, id, (client) => finds(client, isDelayed))) return true;
+    if (place !== cluster && !(await sessions.on(cluster, id, hasScratchDatabase))) return false;
+    return sessions.on(place, id, (client) =>
+      finds(client, 'SELECT WHERE to_regclass($1) IS NOT NULL', [ledger]),
+    );
+  };
+  const ready = await Promise.all(cluster.nodes.map(({ id }) => isReady(id)));
+  return cluster.nodes.filter((_, i) => ready[i] !== true).map(({ id }) => id);
 }
 
 /** False when the write was not acknowledged in time: no quorum, most likely. */

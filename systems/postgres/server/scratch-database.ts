@@ -1,0 +1,73 @@
+import type { ClientBase } from 'pg';
+import { type ClusterSpec, messageOf, type Obstacle } from '../../../core/index.js';
+import { ourPublications } from './objects.js';
+import type { Server } from './primary.js';
+import { columnOf, finds, sqlState } from './query.js';
+import { applicationName, connect, inDatabase, type Sessions, settingsOf } from './sessions.js';
+
+/*
+ * A `FOR ALL TABLES` publication includes every table of its database, and a subscriber stops at a table that it lacks.
+ * If `settings.database` has such a publication, the scratch tables go into a temporary database instead.
+ * https://www.postgresql.org/docs/18/sql-createpublication.html
+ */
+
+export const scratchDatabase = 'rollgate_temporary';
+
+/** `CREATE DATABASE` and `DROP DATABASE` can wait for a checkpoint. */
+const untilCheckpoint = { statementTimeoutMs: 300_000 };
+const undefinedDatabase = '3D000';
+
+/**
+ * The connection limit of 0 marks the database as rollgate's, and does not apply to superusers. The server changes it
+ * to -2 if `DROP DATABASE` is interrupted.
+ */
+export const hasScratchDatabase = (client: ClientBase): Promise<boolean> =>
+  finds(client, 'SELECT FROM pg_database WHERE datname = $1 AND datconnlimit IN (0, -2)', [scratchDatabase]);
+
+/** The user's publications that would include the scratch tables. */
+export const publicationsOfAllTables = (client: ClientBase): Promise<string[]> =>
+  columnOf(client, 'SELECT pubname::text FROM pg_publication WHERE puballtables AND pubname <> ALL ($1)', [
+    ourPublications,
+  ]);
+
+/** The cluster with its sessions in the database that has the scratch tables, according to `server`. */
+export const locateScratch = async (cluster: ClusterSpec, server: Server): Promise<ClusterSpec> =>
+  (await server.on(hasScratchDatabase)) ? inDatabase(cluster, scratchDatabase) : cluster;
+
+/** Idempotent. */
+export const createScratchDatabase = (primary: Server): Promise<void> =>
+  primary.on(async (client) => {
+    if (await hasScratchDatabase(client)) return;
+    await client.query(`CREATE DATABASE ${scratchDatabase} TEMPLATE template0 CONNECTION LIMIT 0`);
+  }, untilCheckpoint);
+
+/** Idempotent. */
+export const dropScratchDatabase = (primary: Server): Promise<void> =>
+  primary.on(async (client) => {
+    if (await hasScratchDatabase(client)) await client.query(`DROP DATABASE ${scratchDatabase} WITH (FORCE)`);
+  }, untilCheckpoint);
+
+/** Whether `pg_hba.conf` of every node admits rollgate to the database. The server checks that before it looks the database up. */
+export async function scratchDatabaseObstacles(
+  sessions: Sessions,
+  cluster: ClusterSpec,
+): Promise<Obstacle[]> {
+  const found = cluster.nodes.map(async (node): Promise<Obstacle[]> => {
+    try {
+      const config = await sessions.config(inDatabase(cluster, scratchDatabase), node, applicationName);
+      await (await connect(config)).end();
+      return [];
+    } catch (error) {
+      if (sqlState(error) === undefinedDatabase) return [];
+      return [
+        {
+          code: 'PG_SCRATCH',
+          node: node.id,
+          message: `rollgate needs the temporary database ${scratchDatabase} to keep its tables out of a FOR ALL TABLES publication, and cannot connect to it on ${node.id}: ${messageOf(error)}`,
+          remedy: `Allow ${settingsOf(cluster).user} to connect to ${scratchDatabase} in pg_hba.conf, or set settings.database to a database without such a publication.`,
+        },
+      ];
+    }
+  });
+  return (await Promise.all(found)).flat();
+}

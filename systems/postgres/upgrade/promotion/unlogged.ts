@@ -1,0 +1,64 @@
+import { type ClusterSpec, listed, messageOf, type Obstacle, RollgateError } from '../../../../core/index.js';
+import { isUnreachable, primaryIfThere } from '../../server/primary.js';
+import { columnOf } from '../../server/query.js';
+import { inDatabase, type Sessions } from '../../server/sessions.js';
+
+/** A connection limit of -2 marks a database whose `DROP DATABASE` was interrupted. */
+const databases = `SELECT datname::text FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 1`;
+
+/** A sequence that belongs to an unlogged table is unlogged with it, and is not listed separately. */
+const unlogged = `
+  SELECT format('%I.%I.%I', current_database(), n.nspname, c.relname)
+    FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+   WHERE c.relpersistence = 'u' AND c.relkind IN ('r', 'S') AND NOT EXISTS (
+           SELECT FROM pg_depend d JOIN pg_class t ON t.oid = d.refobjid AND t.relpersistence = 'u'
+            WHERE d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.refclassid = d.classid AND c.relkind = 'S')
+   ORDER BY 1`;
+
+const acceptAs = 'unlogged-data-lost';
+
+/**
+ * Unlogged relations are not replicated, so a promotion resets them. Empty ones count too, because they may have rows
+ * at the switchover. https://www.postgresql.org/docs/18/sql-createtable.html#SQL-CREATETABLE-UNLOGGED
+ */
+export async function unloggedObstacles(sessions: Sessions, cluster: ClusterSpec): Promise<Obstacle[]> {
+  const primary = await primaryIfThere(sessions, cluster);
+  // A cluster without a primary is rejected by another check.
+  if (primary instanceof RollgateError) return [];
+  const { node } = primary;
+  const [relations, unchecked]: [string[], string[]] = [[], []];
+  for (const database of await primary.on((client) => columnOf<string>(client, databases))) {
+    const read = (): Promise<string[]> =>
+      sessions.on(inDatabase(cluster, database), node, (client) => columnOf(client, unlogged), {
+        fresh: true,
+      });
+    try {
+      // A busy server may miss one connection timeout.
+      relations.push(...(await read().catch(read)));
+    } catch (error) {
+      if (!isUnreachable(error)) throw error;
+      unchecked.push(`${database} (${messageOf(error)})`);
+    }
+  }
+  const found: Obstacle[] = [];
+  if (relations.length > 0) {
+    found.push({
+      code: 'PG_UNLOGGED_DATA',
+      node,
+      message: `unlogged tables and sequences are not replicated, and would be empty after the switchover from ${node}: ${listed(relations)}`,
+      remedy:
+        'To keep their data, run ALTER TABLE … SET LOGGED (or ALTER SEQUENCE) for each. This rewrites and locks the table.',
+      acceptAs,
+    });
+  }
+  if (unchecked.length > 0) {
+    found.push({
+      code: 'PG_UNLOGGED_DATA',
+      node,
+      message: `databases on ${node} could not be checked for unlogged tables, which would be empty after the switchover: ${listed(unchecked)}`,
+      remedy: 'Allow settings.user to connect to every database in pg_hba.conf.',
+      acceptAs,
+    });
+  }
+  return found;
+}

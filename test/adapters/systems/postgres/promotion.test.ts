@@ -1,0 +1,98 @@
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { inDatabase } from '../../../../systems/postgres/server/sessions.js';
+import { treatmentOf } from '../../../../systems/postgres/upgrade/promotion/reviewed-settings.js';
+import { settingObstacles, tuningNotes } from '../../../../systems/postgres/upgrade/promotion/settings.js';
+import { unloggedObstacles } from '../../../../systems/postgres/upgrade/promotion/unlogged.js';
+import { pendingRestarts } from '../../../../systems/postgres/upgrade/rehearsal/pending-restart.js';
+import { createSessions } from '../../../../systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../worker/secrets.js';
+import { type Real, realCluster } from './fixture.js';
+
+let real: Real;
+beforeAll(async () => {
+  real = await realCluster();
+});
+afterAll(() => real.dispose());
+
+const sessions = createSessions(createSecretResolver());
+const compare = (candidates = ['pg-2', 'pg-3']) => settingObstacles(sessions, real.cluster, candidates);
+const poll = { timeout: 60_000 };
+
+async function withSettings(node: string, values: Record<string, string>, body: () => Promise<void>) {
+  for (const [name, value] of Object.entries(values))
+    await real.sql(node, `ALTER SYSTEM SET ${name} = '${value}'`);
+  await real.sql(node, 'SELECT pg_reload_conf()');
+  try {
+    await body();
+  } finally {
+    for (const name of Object.keys(values)) await real.sql(node, `ALTER SYSTEM RESET ${name}`);
+    await real.sql(node, 'SELECT pg_reload_conf()');
+    await expect.poll(compare, poll).toEqual([]);
+  }
+}
+
+it('R-PLAN-2: a differing setting blocks by name, a tuning setting gets a note, and free text is not shown', async () => {
+  expect(await compare()).toEqual([]);
+  const values = { ssl_passphrase_command: 'echo secret', lock_timeout: '5s', work_mem: '9MB' };
+  // The startup options of rollgate's sessions override these two.
+  await withSettings('pg-3', { ...values, statement_timeout: '1min', search_path: 'app' }, async () => {
+    await expect
+      .poll(async () => (await compare()).map((o) => o.acceptAs), poll)
+      .toEqual([
+        'setting/lock_timeout',
+        'setting/search_path',
+        'setting/ssl_passphrase_command',
+        'setting/statement_timeout',
+      ]);
+    const messages = (await compare()).map((o) => o.message).join('\n');
+    expect(messages).toContain("pg-1: '0'; pg-3: '5s'");
+    expect(messages).not.toContain('secret');
+    expect(await tuningNotes(sessions, real.cluster)).toEqual([expect.stringContaining('work_mem')]);
+    expect(await compare(['pg-2'])).toEqual([]);
+  });
+});
+
+it.each([1, 2, 3])(
+  'R-PLAN-2: seed %i: each changed setting blocks or is on the reviewed list',
+  async (seed) => {
+    // Changing these would stop the test's own sessions.
+    const unsafe = ['ssl', 'allow_alter_system', 'db_user_namespace', 'default_transaction_read_only'];
+    const chosen = await real.sql<{ name: string; value: string }>(
+      'pg-2',
+      `SELECT lower(name) AS name, (NOT setting::bool)::text AS value FROM pg_settings
+      WHERE vartype = 'bool' AND context IN ('user', 'superuser', 'sighup') AND source = 'default'
+        AND name <> ALL ('{${unsafe.join()}}') AND name !~ '^(transaction_|debug_|log_.*_stats|sync_replication|exit_on)'
+      ORDER BY md5(name || ${seed}) LIMIT 15`,
+    );
+    const blocking = chosen
+      .filter(({ name }) => treatmentOf(name) === 'block')
+      .map(({ name }) => `setting/${name}`);
+    expect(blocking).not.toEqual([]);
+    await withSettings('pg-2', Object.fromEntries(chosen.map((s) => [s.name, s.value])), async () => {
+      await expect.poll(async () => (await compare()).map((o) => o.acceptAs), poll).toEqual(blocking.sort());
+    });
+  },
+);
+
+it('R-PLAN-2: unlogged tables and sequences are found in every database', async () => {
+  expect(await unloggedObstacles(sessions, real.cluster)).toEqual([]);
+  await real.sql('pg-1', 'CREATE DATABASE "the shop"');
+  await sessions.on(inDatabase(real.cluster, 'the shop'), 'pg-1', (client) =>
+    client.query('CREATE UNLOGGED TABLE public.carts (id serial); CREATE UNLOGGED SEQUENCE public.tickets'),
+  );
+  expect(await unloggedObstacles(sessions, real.cluster)).toMatchObject([
+    {
+      code: 'PG_UNLOGGED_DATA',
+      message: expect.stringMatching(/: "the shop".public.carts, "the shop".public.tickets$/) as string,
+    },
+  ]);
+});
+
+it('R-PLAN-2: a setting that needs a restart is reported, although the files were not reloaded', async () => {
+  const pending = () => pendingRestarts(sessions, real.cluster, ['pg-1', 'pg-2']);
+  expect(await pending()).toEqual([]);
+  await real.sql('pg-2', 'ALTER SYSTEM SET huge_pages = on');
+  expect(await pending()).toMatchObject([
+    { code: 'PG_PENDING_RESTART', node: 'pg-2', message: expect.stringMatching(/: huge_pages$/) as string },
+  ]);
+});
