@@ -39,7 +39,7 @@ const switchovers: Readonly<Record<string, Way>> = {
   "Patroni's switchover": switchOver,
   "Patroni's switchover, PgBouncer held": heldSwitchover,
   "rollgate's switchover": switchOverByRollgate,
-  'the same without quickack': withRoutesAsTheyAre,
+  'the same with quickack': withQuickAcknowledgements,
 };
 
 /** Each needs a cluster in the older release; three times as long, so a third as often. */
@@ -212,10 +212,9 @@ async function switchOverByRollgate(sample: PatroniCluster): Promise<void> {
   });
 }
 
-/** As where etcd has machines of its own, or the right to change routes is not given. */
-function withRoutesAsTheyAre(sample: PatroniCluster): Promise<void> {
+function withQuickAcknowledgements(sample: PatroniCluster): Promise<void> {
   const { settings } = sample.cluster;
-  const patroni = { ...PostgresSettings.parse(settings).patroni, quickAcknowledgements: false };
+  const patroni = { ...PostgresSettings.parse(settings).patroni, quickAcknowledgements: true };
   return switchOverByRollgate({
     ...sample,
     cluster: { ...sample.cluster, settings: { ...settings, patroni } },

@@ -82,7 +82,11 @@ export const repackCommands = (artifact: PackageArtifact): readonly (readonly st
   restoreCommand(artifact),
 ];
 
-export const installRepack = ['apt-get', 'install', '-y', '--no-install-recommends', 'dpkg-repack'] as const;
+/** Without `NEEDRESTART_SUSPEND`, Ubuntu's needrestart restarts services after any installation, the database included. */
+export const installRepack = [
+  ...['env', 'DEBIAN_FRONTEND=noninteractive', 'NEEDRESTART_SUSPEND=1', 'apt-get', 'install', '-y'],
+  ...['--no-remove', '--no-install-recommends', '-o', 'DPkg::Lock::Timeout=300', 'dpkg-repack'],
+] as const;
 
 export const packageNames = (artifacts: Readonly<Record<string, ArtifactSpec>>): string[] => [
   ...new Set(Object.values(artifacts).flatMap(({ packages }) => Object.keys(packages ?? {}))),
@@ -170,9 +174,11 @@ export function sudoers(
     ([program = '', ...args]) =>
       `${login} ALL=(root) NOPASSWD: /usr/bin/${[program, ...args.map(escaped)].join(' ')}`,
   );
-  return [`${login} ALL=(${settings.user}) NOPASSWD: ALL`, ...root, ''].join('\n');
+  const warning = `# These rules can amount to root: package scripts run as root, and may write to files that ${settings.user} controls.`;
+  const asOwner = `${login} ALL=(${settings.user}) NOPASSWD: ALL`;
+  return [...('name' in installer ? [warning] : []), asOwner, ...root, ''].join('\n');
 }
 
 /** What `routes.ts` needs. A run goes without it, too. */
 export const routeRule = (login: string): string =>
-  `${login} ALL=(root) NOPASSWD: /usr/sbin/ip route change * quickack [01]\n`;
+  `# The next rule amounts to root: it permits changing any route and attaching BPF programs.\n${login} ALL=(root) NOPASSWD: /usr/sbin/ip route change * quickack [01]\n`;

@@ -30,9 +30,9 @@ const PatroniSettings = z.strictObject({
     ),
   quickAcknowledgements: z
     .boolean()
-    .default(true)
+    .default(false)
     .describe(
-      'Where etcd runs beside a node, the routes of its machine have quickack while the primary moves, for 10 s. Default true.',
+      'On hosts that also run etcd, set quickack on the kernel routes for 10 s during a switchover. Default false.',
     ),
   login: z
     .strictObject({

@@ -24,7 +24,8 @@ describe('PostgreSQL under Patroni', () => {
         expect(found.spec.nodes.map((n) => [n.id, n.address])).toEqual(
           cluster.nodes.map((n) => [n.id, n.address]),
         );
-        return cluster;
+        const patroni = { ...(cluster.settings['patroni'] as object), quickAcknowledgements: true };
+        return { ...cluster, settings: { ...cluster.settings, patroni } };
       },
       during: async ({ until, sample }) => {
         await until('the first replica is replaced', (s) => s.step === 'replace/n2');

@@ -5,7 +5,10 @@ is_kept() {
   for deb in "$kept/$1"/*.deb; do dpkg-deb -c "$deb" >/dev/null 2>&1 && return; done
   return 1
 }
-install_repack() { as_root apt-get install -y --no-install-recommends dpkg-repack; }
+install_repack() {
+  as_root env DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 apt-get install -y --no-remove --no-install-recommends \
+    -o DPkg::Lock::Timeout=300 dpkg-repack
+}
 is_offered() { apt-cache madison "$1" | cut -d '|' -f 2 | tr -d ' ' | grep -qxF "$2"; }
 # `$1` something where packages that a repository has are kept as well, then the names of packages that are to change.
 keep() {

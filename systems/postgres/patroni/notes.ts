@@ -5,7 +5,7 @@ import { settingsOf } from '../server/sessions.js';
 export function patroniNotes(cluster: ClusterSpec): string[] {
   const { switchover, quickAcknowledgements } = settingsOf(cluster).patroni;
   const routes =
-    'if the primary moves, machines that have etcd beside a node get quickack on their network routes for some seconds; settings.patroni.quickAcknowledgements: false leaves them alone';
+    'if the primary moves, machines that have etcd beside a node get quickack on their network routes for some seconds (settings.patroni.quickAcknowledgements)';
   return switchover === 'patroni'
     ? ["if the primary moves, it is by Patroni's own switchover, without a fence"]
     : [

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { ArtifactSpec, EffectContext, LaunchSpec, NodeSpec } from '../../../../core/index.js';
+import { installRepack } from '../../../../platforms/installed/access.js';
 import { createInstalledHost } from '../../../../platforms/installed/host.js';
 import { createDesk, type Desk } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
@@ -135,7 +136,7 @@ test('R-HOST-3: a repository that has dpkg-repack since is noticed, and the run 
   desk.write('offers-repack', '');
   expect(await stateOf('17.5', former)).toMatchObject({ kind: 'ok', fetch: true });
   await host.fetch?.(node, '17.5', former, ctx);
-  expect(desk.calls('apt-get')).toContain('install -y --no-install-recommends dpkg-repack');
+  expect(desk.calls('env')).toContain(installRepack.slice(1).join(' '));
   expect(await stateOf('17.5', former)).not.toHaveProperty('fetch');
 });
 

@@ -3,8 +3,8 @@ import { ClusterSpec } from '../../../../../core/index.js';
 import { patroniNotes } from '../../../../../systems/postgres/patroni/notes.js';
 
 test.each([
-  { patroni: {}, told: ['maintenance mode', 'network routes'] },
-  { patroni: { quickAcknowledgements: false }, told: ['maintenance mode'] },
+  { patroni: { quickAcknowledgements: true }, told: ['maintenance mode', 'network routes'] },
+  { patroni: {}, told: ['maintenance mode'] },
   { patroni: { switchover: 'patroni' }, told: ["Patroni's own switchover"] },
 ])('with $patroni a plan tells of $told', ({ patroni, told }) => {
   const cluster = ClusterSpec.parse({
