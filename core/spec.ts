@@ -435,6 +435,12 @@ export const ClusterGrowthSpec = z.strictObject({
   learnerLag: learnerLag.describe(
     "How far behind a learner may be when it gets its vote, in the log's own unit. Default 100.",
   ),
+  restart: z
+    .boolean()
+    .optional()
+    .describe(
+      'Restart every node at the end, which takes two switchovers. Default: only the new nodes, unless approvals.before names a switchover or restart step.',
+    ),
   ...runFields,
 });
 export type ClusterGrowthSpec = z.infer<typeof ClusterGrowthSpec>;

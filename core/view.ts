@@ -132,6 +132,8 @@ export interface Obstacle {
   readonly message: string;
   readonly remedy: string;
   readonly acceptAs?: string;
+  /** It does not apply to a growth that leaves the primary in place. */
+  readonly switchoverOnly?: true;
 }
 
 const untried = 'NOT_TRIED';

@@ -13,7 +13,12 @@ export type Gate =
   /** Exactly one node of the group is a writable primary. */
   | { readonly gate: 'one-primary'; readonly group: GroupId }
   /** Nothing that forbids a run (a base backup in progress, paused replay) has come up since the plan. */
-  | { readonly gate: 'no-obstacles'; readonly group: GroupId; readonly accepted: readonly string[] }
+  | {
+      readonly gate: 'no-obstacles';
+      readonly group: GroupId;
+      readonly accepted: readonly string[];
+      readonly primaryStays?: true | undefined;
+    }
   /** The system itself says that quorum and redundancy survive without this node, or the window is accepted. */
   | {
       readonly gate: 'quorum-without-node';

@@ -63,7 +63,7 @@ function judgeGroup(gate: GroupGate, group: GroupView, view: ClusterView): Findi
     case 'one-primary':
       return onePrimary(group);
     case 'no-obstacles':
-      return noObstacles(group, view, gate.accepted);
+      return noObstacles(group, view, gate);
     case 'version-skew':
       return everyNode(
         group,
@@ -166,8 +166,14 @@ const slowness = (nodes: readonly NodeView[]): string =>
   nodes.map(({ slow }) => (slow === undefined ? '' : `; but ${slow}`)).join('');
 
 /** A node that does not answer may hide what forbids the run. */
-function noObstacles(group: GroupView, view: ClusterView, accepted: readonly string[]): Finding {
-  const found = view.obstacles.filter((o) => o.acceptAs === undefined || !accepted.includes(o.acceptAs));
+function noObstacles(
+  group: GroupView,
+  view: ClusterView,
+  { accepted, primaryStays }: Extract<Gate, { gate: 'no-obstacles' }>,
+): Finding {
+  const found = view.obstacles
+    .filter((o) => o.acceptAs === undefined || !accepted.includes(o.acceptAs))
+    .filter((o) => !(primaryStays && o.switchoverOnly));
   if (found.length > 0) return hold(found.map((o) => `${o.code}: ${o.message}`).join('; '));
   return everyNode(group, [], answers, (ids) => `nothing on ${ids} forbids the run`);
 }

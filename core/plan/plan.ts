@@ -110,6 +110,8 @@ export interface Plan {
     readonly install: readonly NodeId[];
     /** Nodes that an earlier run has left half joined. */
     readonly begun?: readonly NodeId[];
+    /** Only the new nodes are restarted, so there is no switchover. */
+    readonly primaryStays?: true;
   };
   /** Of a change of storage. `halfway`: nodes whose cutover was cut off. */
   readonly storage?: { readonly stopsNode: boolean; readonly halfway: readonly NodeId[] };

@@ -28,7 +28,7 @@ export function restartSteps(input: PlanInput, group: GroupView, isMoved: boolea
         : 'the node that has led is restarted after this',
     ],
   };
-  const restarts = (ids: readonly NodeId[]): Draft[] => ids.map((id) => restart(input, group, id));
+  const restarts = (ids: readonly NodeId[]): Draft[] => ids.map((id) => restartStep(input, group, id));
   const ids = group.nodes.map((n) => n.id);
   if (isMoved) return [...restarts(ids), there];
   const back: Draft = {
@@ -39,7 +39,7 @@ export function restartSteps(input: PlanInput, group: GroupView, isMoved: boolea
   return [...restarts(ids.filter((id) => id !== home)), there, ...restarts(isFenced ? [] : [home]), back];
 }
 
-const restart = (input: PlanInput, group: GroupView, node: NodeId): Draft => ({
+export const restartStep = (input: PlanInput, group: GroupView, node: NodeId): Draft => ({
   ...{ id: `restart/${node}`, title: `Restart ${node}`, action: { kind: 'restart', node } },
   reversibility: 'free',
   gates: gateNames(restartGates(node, group.id, input.change)),

@@ -40,6 +40,7 @@ export function proofRefusals(
   input: PlanInput,
   nodes: readonly PlanNode[],
   steps: readonly PlanStep[],
+  movesPrimary = true,
 ): Refusal[] {
   const { change, capabilities, view } = input;
   const running = nodes.filter((n) => nodesOf(view).some((s) => s.id === n.id && s.version.kind === 'known'));
@@ -58,13 +59,13 @@ export function proofRefusals(
   const ofNodes = nodes.flatMap(({ id }) => ['add', 'rebuild', 'change'].map((what) => `${what}/${id}`));
   return [
     ...membershipRefusals(input),
-    ...(versions.length > 1 ? [mixed] : []),
-    ...(capabilities.switchover === undefined ? [immovable] : []),
+    ...(movesPrimary && versions.length > 1 ? [mixed] : []),
+    ...(movesPrimary && capabilities.switchover === undefined ? [immovable] : []),
     ...running.flatMap((n) => installedRefusal(input, n)),
     ...probeRefusals(change.probe.enabled, view.system, capabilities),
     ...unknownStepRefusals(
       change.approvals.before.filter((name) => !ofNodes.includes(name)),
-      new Set(['start', 'switchover', ...steps.map((s) => s.id)]),
+      new Set(['start', ...(movesPrimary ? ['switchover'] : []), ...steps.map((s) => s.id)]),
     ),
   ];
 }

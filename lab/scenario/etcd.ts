@@ -54,7 +54,7 @@ export async function runEtcdScenario(scenario: EtcdScenario): Promise<ScenarioR
           ...upgrade,
         });
       if (growth) {
-        const fields = { name: 'g', cluster: cluster.name, ...common, ...growth };
+        const fields = { name: 'g', cluster: cluster.name, ...common, restart: true, ...growth };
         return client.startGrowth({ cluster, growth: ClusterGrowthSpec.parse(fields) });
       }
       if (formation) {

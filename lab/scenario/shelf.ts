@@ -46,7 +46,10 @@ export async function runShelfScenario(scenario: ShelfScenario): Promise<Scenari
         const { upgrade, versionSwitch, growth, storageChange, drain: node } = scenario;
         if (node !== undefined) return client.drain({ cluster, node });
         if (growth && (starts++ === 0 || !storageChange))
-          return client.startGrowth({ cluster, growth: ClusterGrowthSpec.parse({ ...common, ...growth }) });
+          return client.startGrowth({
+            cluster,
+            growth: ClusterGrowthSpec.parse({ ...common, restart: true, ...growth }),
+          });
         if (storageChange) {
           const fields = { ...common, to: { engine: 'journal' }, feedFor: '500ms', ...storageChange };
           return client.startStorageChange({ cluster, storageChange: StorageChangeSpec.parse(fields) });

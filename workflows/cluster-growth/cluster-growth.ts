@@ -15,12 +15,18 @@ import { addEvent, progressOf, remember } from '../engine/record.js';
 import { newState, type Procedure, runOf } from '../engine/run.js';
 import { setWork } from '../engine/status.js';
 import { whileWritersAreWatched } from '../engine/writers.js';
-import { bringUp, movePrimary, proveRestarts, returnPrimary } from '../nodes/restarts.js';
+import {
+  bringUp,
+  movePrimary,
+  proveReplicaRestarts,
+  proveRestarts,
+  returnPrimary,
+} from '../nodes/restarts.js';
 import { astray, goOn, observeSettled, outOfService, settleGroups } from '../nodes/settle.js';
 import { goOnCommand, type GrowthRun, howOf, join, joinerId, withdraw } from './join.js';
 
 /**
- * Nodes join a running cluster or are made anew, one at a time; then every node is restarted. A rollback takes the added ones out
+ * Nodes join a running cluster or are made anew, one at a time; then they are restarted, or on request every node. A rollback takes the added ones out
  * again, the newest first.
  */
 export async function clusterGrowth(input: GrowthInput): Promise<RunState> {
@@ -67,14 +73,13 @@ async function plan(run: GrowthRun, expected: string | undefined): Promise<void>
     await goOn(run, made, made.cutOff);
     made = await make();
   }
-  const status = made.kind === 'done' ? 'complete' : 'pending';
-  state.nodes = made.nodes.map(({ id, group, from, to, role }) => ({
+  state.nodes = made.nodes.map(({ id, group, from, to, role, joins }) => ({
     id,
     group,
     from,
     to,
     roleBefore: role,
-    status,
+    status: made.kind === 'done' || (made.growth?.primaryStays && joins === 'no') ? 'complete' : 'pending',
   }));
   acceptPlan(run, made, expected, 'plan');
 }
@@ -119,7 +124,8 @@ async function observe(run: GrowthRun): Promise<ClusterView> {
 function forward(run: GrowthRun, view: ClusterView): Promise<Answer> | undefined {
   const { open } = run.state;
   const [node] = open;
-  if (node === undefined) return proveRestarts(run, view);
+  if (node === undefined)
+    return (run.state.plan?.growth?.primaryStays ? proveReplicaRestarts : proveRestarts)(run, view);
   return attemptDisturbing(run, `${howOf(run, node)}/${node}`, `Let ${node} join`, node, async () => {
     await join(run, node);
     open.shift();

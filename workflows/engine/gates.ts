@@ -52,7 +52,13 @@ export const waitFor = (
   ...run.target,
   ...on,
   gates: gates.map((gate) =>
-    gate.gate === 'no-obstacles' ? { ...gate, accepted: [...gate.accepted, ...opened(run)] } : gate,
+    gate.gate === 'no-obstacles'
+      ? {
+          ...gate,
+          accepted: [...gate.accepted, ...opened(run)],
+          primaryStays: run.state.plan?.growth?.primaryStays,
+        }
+      : gate,
   ),
   drained: drainedNodes(run),
   timeoutMs,

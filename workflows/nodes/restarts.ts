@@ -32,10 +32,7 @@ export function proveRestarts(run: Run, view: ClusterView): Promise<Answer> | un
   for (const { id, nodes, primaries } of view.groups) {
     const left = nodes.map((n) => n.id).filter((node) => progressOf(run, node).restartedAt === undefined);
     const replica = left.find((node) => !primaries.includes(node));
-    if (replica !== undefined)
-      return attemptDisturbing(run, `restart/${replica}`, `Restart ${replica}`, replica, () =>
-        restart(run, replica, view),
-      );
+    if (replica !== undefined) return restartReplica(run, replica, view);
     const [primary] = left;
     if (primary === undefined) continue;
     return attemptDisturbing(
@@ -55,6 +52,18 @@ export function proveRestarts(run: Run, view: ClusterView): Promise<Answer> | un
     );
   }
   return returnPrimary(run, view);
+}
+
+const restartReplica = (run: Run, node: NodeId, view: ClusterView): Promise<Answer> =>
+  attemptDisturbing(run, `restart/${node}`, `Restart ${node}`, node, () => restart(run, node, view));
+
+/** The same proof without a switchover, for the nodes that the plan restarts. One that has become the primary is left running. */
+export function proveReplicaRestarts(run: Run, view: ClusterView): Promise<Answer> | undefined {
+  const primaries = view.groups.flatMap((group) => group.primaries);
+  const next = (run.state.plan?.steps ?? [])
+    .flatMap(({ action }) => (action.kind === 'restart' ? [action.node] : []))
+    .find((node) => progressOf(run, node).restartedAt === undefined && !primaries.includes(node));
+  return bringUp(run, view) ?? (next === undefined ? undefined : restartReplica(run, next, view));
 }
 
 /** The same at the end of an upgrade whose document asks for it, when every node is on the target. */

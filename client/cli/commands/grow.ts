@@ -11,6 +11,7 @@ interface GrowOptions extends AskedOptions {
   readonly rebuild?: readonly string[];
   readonly synchronous?: boolean;
   readonly maxRate?: string;
+  readonly restart?: boolean;
 }
 
 export function growCommand(cli: Cli): Command {
@@ -26,18 +27,19 @@ export function growCommand(cli: Cli): Command {
       'commits wait for a replica as soon as there are two; the default for a single node',
     )
     .option('--no-synchronous', 'commits that wait for no replica go on so')
-    .option('--max-rate <size>', 'how much a copy may read from the primary in a second, such as 50MiB');
+    .option('--max-rate <size>', 'how much a copy may read from the primary in a second, such as 50MiB')
+    .option('--restart', 'restart every node at the end, with two switchovers; default: only the new nodes');
   return addAskedOptions(command).action(
     cli.action(
       async (run, file: string, options: GrowOptions) => {
         const cluster = await clusterIn(run, file, 'ClusterGrowth');
-        const { add = [], rebuild = [], synchronous, maxRate } = options;
+        const { add = [], rebuild = [], synchronous, maxRate, restart } = options;
         requireNodes(
           cluster,
           [...add, ...rebuild],
           `Write each new node into nodes of ${file}, like those that are there.`,
         );
-        const fields = { name: 'grow', add, rebuild, synchronous, maxRate };
+        const fields = { name: 'grow', add, rebuild, synchronous, maxRate, restart };
         const growth = documentOf(ClusterGrowthSpec, growthMistakes, cluster, fields, options);
         return runAsked(run, cluster, {
           ...{ question: 'Start this growth?', isAgreed: options.yes },

@@ -5,7 +5,7 @@ import { acceptedWindows, type PlanFacts, type PlanInput, planNodes, routersOf }
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
 import { refusalsOfDone, stateRefusals } from '../../plan/preconditions.js';
 import { artifactRefusals, notEmptyRefusals, unknownNodeRefusals } from '../../plan/refusals.js';
-import { restartSteps, withNodes } from '../../plan/restarts.js';
+import { restartStep, restartSteps, withNodes } from '../../plan/restarts.js';
 import { clientNotes, proofRefusals, sameSoftware } from '../../plan/same-software.js';
 import { approved, type Draft, finish, prepare } from '../../plan/steps.js';
 import type { GrowthProspect, WantedGrowth } from '../../ports/growth.js';
@@ -35,11 +35,15 @@ interface SeenGrowth extends JoinersView {
 export function planGrowth(seen: SeenGrowth): Plan {
   const { facts, cluster, growth, wanted, prospect, around, modes } = seen;
   const joining = [...wanted.rebuild, ...wanted.add];
+  const restartsAll = restartsEveryNode(growth);
   const input = sameSoftware(
-    facts,
+    restartsAll ? facts : { ...facts, rehearsed: [] },
     growth,
     [...around, ...(prospect?.obstacles ?? [])],
-    (o) => !joining.includes(o.node ?? '') && prospect?.cures.includes(o.code) !== true,
+    (o) =>
+      !joining.includes(o.node ?? '') &&
+      prospect?.cures.includes(o.code) !== true &&
+      (restartsAll || !o.switchoverOnly),
   );
   const install = joining.filter(
     (id) => (facts.installed[id] && valueOf(facts.installed[id])) !== wanted.version,
@@ -57,7 +61,7 @@ export function planGrowth(seen: SeenGrowth): Plan {
         : [
             ...joinerRefusals(seen, install),
             ...stateRefusals(input, []),
-            ...proofRefusals(input, nodes, steps),
+            ...proofRefusals(input, nodes, steps, restartsAll),
           ];
   // A primary is only seen to when all are asked that have data.
   const cutOff = wanted.rebuild.length + wanted.begun.length === 0 ? cutOffGroups(input, found) : undefined;
@@ -75,15 +79,27 @@ export function planGrowth(seen: SeenGrowth): Plan {
     },
     {
       ...{ target: growthWords(growth), cutOff },
-      notes: isPossible ? [...(facts.notes ?? []), ...(prospect?.notes ?? []), ...clientNotes(input)] : [],
+      notes: isPossible
+        ? [...(facts.notes ?? []), ...(prospect?.notes ?? []), ...(restartsAll ? clientNotes(input) : [])]
+        : [],
     },
   );
   const { begun } = wanted;
   return {
     ...plan,
-    growth: prospect && { joinsAs: prospect.joinsAs, before: prospect.before, install, begun },
+    growth: prospect && {
+      joinsAs: prospect.joinsAs,
+      before: prospect.before,
+      install,
+      begun,
+      ...(!restartsAll && { primaryStays: true }),
+    },
   };
 }
+
+/** Release 0.1.0 always restarted every node, so a document that names those steps still gets them. */
+const restartsEveryNode = ({ restart, approvals }: ClusterGrowthSpec): boolean =>
+  restart ?? approvals.before.some((step) => /^(switchover$|(restart|restart-primary|return)\/)/.test(step));
 
 const groupOf = ({ nodes }: ClusterSpec, id: NodeId): string => nodes.find((n) => n.id === id)?.group ?? '';
 
@@ -206,7 +222,15 @@ function stepsOf(
     prepare(input),
     ...wanted.rebuild.map((id) => join('rebuild', id)),
     ...wanted.add.map((id) => join('add', id)),
-    ...grown.flatMap((group) => restartSteps(input, group, false)),
+    ...grown.flatMap((group) =>
+      restartsEveryNode(growth)
+        ? restartSteps(input, group, false)
+        : group.nodes
+            .filter(
+              ({ id }) => [...growth.rebuild, ...growth.add].includes(id) && !group.primaries.includes(id),
+            )
+            .map(({ id }) => restartStep(input, group, id)),
+    ),
     finish(input),
   ]);
 }

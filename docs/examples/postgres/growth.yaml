@@ -14,6 +14,7 @@ spec:
   synchronous: true
   # The copies leave the primary's disk to its clients.
   maxRate: 100MiB
-  # At the end the primary moves away and back, so that it is restarted too.
+  # Restart every node at the end, not only the new ones. This takes a switchover and a switchback.
+  restart: true
   approvals:
     before: [switchover]

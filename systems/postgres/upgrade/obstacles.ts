@@ -48,6 +48,7 @@ function strangers(node: string, { replication }: NodeFacts, answers: readonly A
       remedy:
         'Add it to the nodes of the cluster file; where Patroni runs those and not this one, see to it that it follows the new primary.',
       acceptAs: 'replicas-left-out',
+      switchoverOnly: true,
     }));
 }
 

@@ -13,7 +13,7 @@ export function slotObstacles(answers: readonly Answer[], managed: boolean): Obs
     // Patroni cares for the physical ones. Otherwise a switchover makes them.
     ...(managed ? [] : copiesGivenUp(primary, replicas)),
     ...(managed ? archivesLeftBehind(primary, replicas) : subscribersHeld(primary, replicas)),
-  ];
+  ].map((obstacle) => ({ ...obstacle, switchoverOnly: true }));
 }
 
 type Node = NodeFacts & { readonly id: string };

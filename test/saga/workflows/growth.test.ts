@@ -56,6 +56,31 @@ describe.concurrent('R-FORM-5: a running cluster grows', () => {
     expect(model.effects).toHaveLength(before);
   });
 
+  it('by default only the new nodes are restarted, and what prevents a switchover does not matter', async () => {
+    const model = single();
+    model.obstacles = [{ code: 'SLOTS', message: 'slots would be lost', remedy: '', switchoverOnly: true }];
+    expect((await grown(model, { add })).plan?.refusals).toMatchObject([{ code: 'SLOTS' }]);
+    const state = await grown(model, { add, restart: undefined });
+    expect(outcomeOf(state)).toBe('completed');
+    expect(did(model, /^(stop|fence|promote)/)).toEqual(['stop b', 'stop c']);
+    expect(state.steps.map((s) => s.id)).toEqual(state.plan?.steps.map((s) => s.id));
+  });
+
+  it.each(['switchover', 'restart/b', 'restart-primary/default', 'return/default'])(
+    'a document with an approval before %s still restarts every node',
+    async (step) => {
+      const run = await harness.grow(single(), {
+        add,
+        restart: undefined,
+        approvals: { before: ['start', step] },
+      });
+      const { plan } = await run.until('planned', (s) => s.plan !== undefined);
+      expect(plan?.steps.map((s) => s.id)).toContain('restart-primary/default');
+      await run.handle.signal('abort');
+      await run.result();
+    },
+  );
+
   it('a replica that is down is made anew, and the run says where its data is', async () => {
     const model = new Model();
     Object.assign(model.node('c'), { running: false, inSync: false });

@@ -301,7 +301,7 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
     grow: async (model, fields) => {
       const cluster = clusterOf(model);
       const growth = ClusterGrowthSpec.parse({
-        ...{ name: 'g', cluster: cluster.name, soak: '0ms', poll: '10ms' },
+        ...{ name: 'g', cluster: cluster.name, soak: '0ms', poll: '10ms', restart: true },
         ...patient,
         ...fields,
       });
