@@ -271,6 +271,12 @@ export const ofMigrations: Codes = {
     means: 'The destination lacks tablespaces that the source uses.',
     help: '`CREATE TABLESPACE`, with its directory on every node.',
   },
+  PG_DEFAULT_TABLESPACE: {
+    means:
+      'The source database is in a tablespace, and the destination database is in its data directory, which may be on a smaller disk.',
+    help: 'Move the destination database with `ALTER DATABASE … SET TABLESPACE`, or acknowledge the difference.',
+    accept: 'default-tablespace',
+  },
   PG_SETTINGS_UNKNOWN: {
     means: 'The version of the destination does not know a setting of a role or of the database.',
     help: 'Reset it on the source.',

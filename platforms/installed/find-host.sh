@@ -44,8 +44,17 @@ echo "data $data"
 else [ "$(stat -c %U "$(dirname "$data")")" = "$owner" ]; fi || echo "apart $data"
 start=''
 [ -z "$unit" ] || [ -n "$5" ] || start=$(systemctl show -p ExecStart --value "$unit" | sed -n 's/^{ path=\([^;]*\) ;.*/\1/p' | head -n 1)
-directory=$(dirname "${start:-$exe}")
-if [ -L "$directory" ]; then
+# The unit may start a wrapper such as `/bin/bash -c`, so the command line of the process counts too. A system directory is never a
+# version link, although /bin is a symbolic link on most distributions.
+directory=''
+for path in "$start" "${start:+$(tr '\0' '\n' <"/proc/$pid/cmdline" | head -n 1)}"; do
+  case ${path%/*} in
+    /bin | /sbin | /usr/bin | /usr/sbin | /usr/local/bin | /usr/local/sbin | [!/]*) ;;
+    *) [ ! -L "${path%/*}" ] || directory=${path%/*} ;;
+  esac
+done
+[ "${start##*/}" = "$2" ] || [ "$(readlink -f "$start")" = "$exe" ] || start=''
+if [ -n "$directory" ]; then
   echo "link $directory"
   target=$(readlink "$directory")
   case $target in /*) ;; *) target=$(dirname "$directory")/$target ;; esac

@@ -28,7 +28,10 @@ const PackageSettings = z.discriminatedUnion('kind', [
   }),
   z.strictObject({
     kind: z.literal('directory').describe('A directory for each version, and a link to the one that counts.'),
-    link: AbsolutePath.describe('The link that the service starts its program by, e.g. /opt/etcd.'),
+    link: AbsolutePath.refine(
+      (path) => !/^\/(usr\/(local\/)?)?(s?bin|lib\d*)\/?$/.test(path),
+      'a link of its own, not a system directory; for a binary in such a directory, use kind: file or a package',
+    ).describe('The link that the service starts its program by, e.g. /opt/etcd.'),
   }),
   z.strictObject({
     kind: z

@@ -4,6 +4,7 @@ import type { FoundCluster, FoundNode } from '../../core/ports/discovery.js';
 import { Name, NodeName, NodeSpec } from '../../core/spec.js';
 import { senders } from './server/objects.js';
 import { type Conninfo, parseConninfo, targetsOf } from './server/conninfo.js';
+import { sqlState } from './server/query.js';
 import { readPidFile } from './server/same-server.js';
 import { createSessions, type Sessions } from './server/sessions.js';
 import { toName } from './upgrade/obstacles.js';
@@ -149,6 +150,8 @@ async function firstAnswer(sessions: Sessions, conninfo: Conninfo): Promise<Answ
   throw last;
 }
 
+const invalidAuthorization = '28000';
+
 /** As libpq does without `sslmode`: encrypted where the server wants it. */
 export async function settingsFor(
   sessions: Sessions,
@@ -161,7 +164,8 @@ export async function settingsFor(
     await ask(sessions, settings, address);
     return settings;
   } catch (error) {
-    if (!/no encryption|SSL off/.test(messageOf(error))) throw error;
+    // The text of the message depends on `lc_messages`. This SQLSTATE includes a rejection by pg_hba.conf.
+    if (!(error instanceof Error && sqlState(error.cause) === invalidAuthorization)) throw error;
     const encrypted = { ...settings, tls: { rejectUnauthorized: false } };
     await ask(sessions, encrypted, address).catch((other: unknown): never => {
       // It says the same of whoever has no rule at all.

@@ -43,7 +43,7 @@ export const createTransfer = (deps: AdapterDependencies, look: Look): TransferS
         if (now <= epoch || !candidates.includes(node)) {
           throw new RollgateError(
             'PRIMARY_MOVED',
-            `${node} is the primary in epoch ${now}; ${from} was in epoch ${epoch}, and ${candidates.join(', ')} should take over`,
+            `${node} is the primary in epoch ${now}; ${from} was in epoch ${epoch}, and ${candidates.join(', ')} should take over${said === undefined ? '' : `; ${said}`}`,
             'Nothing was changed; the run observes again and goes on from there.',
           );
         }

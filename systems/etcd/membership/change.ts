@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { z } from 'zod';
 import type { ClusterSpec, EffectContext, Host, NodeId, NodeSpec } from '../../../core/index.js';
-import { RollgateError } from '../../../core/index.js';
+import { messageOf, RollgateError } from '../../../core/index.js';
 import { type EtcdClient, settingsOf } from '../client.js';
 import { type ListedMember, readMembers } from '../member-list.js';
 import { asRollgateError, authRemedy, EtcdError, grpcCode, isAuthRefusal } from '../refusal.js';
@@ -125,17 +125,17 @@ export async function readAsPrimary(
     id,
     status: await readStatus(client, cluster, id, options),
   }));
-  const answers = (await Promise.allSettled(asked)).flatMap((a) =>
-    a.status === 'fulfilled' ? [a.value] : [],
-  );
+  const settled = await Promise.allSettled(asked);
+  const answers = settled.flatMap((a) => (a.status === 'fulfilled' ? [a.value] : []));
   ctx.signal.throwIfAborted();
   const leaders = answers.filter((a) => a.status.leads).sort((a, b) => b.status.term - a.status.term);
   const leader = leaders[0];
   if (leader === undefined) {
+    const errors = settled.flatMap((a) => (a.status === 'rejected' ? [`; ${messageOf(a.reason)}`] : []));
     throw new RollgateError(
       'SYSTEM_UNREACHABLE',
-      `no node of ${cluster.name} says that it leads; ${answers.length} of ${cluster.nodes.length} answered`,
-      'See that a quorum of the members runs and is reachable from the worker, then retry.',
+      `no node of ${cluster.name} says that it leads; ${answers.length} of ${cluster.nodes.length} answered${errors.join('')}`,
+      'See that a quorum of the members runs and is reachable from the worker, then retry. If the members are slow, raise settings.requestTimeout.',
     );
   }
   const { clusterId } = leader.status;

@@ -74,7 +74,9 @@ export async function sourceObstacles(
       );
     }
   }
-  const script = 'find "$1/" -ignore_readdir_race -mindepth 1 -maxdepth 1 ! -type l ! -readable';
+  // A base backup omits the contents of these directories, such as `lost+found` of a mounted `pg_wal`.
+  const omitted = ['wal', 'dynshmem', 'notify', 'replslot', 'serial', 'snapshots', 'stat_tmp', 'subtrans'];
+  const script = `find "$1/" -ignore_readdir_race -mindepth 1 ! -type l ! -readable -print -prune ${omitted.map((name) => `-o -path "$1/pg_${name}" -prune`).join(' ')}`;
   const unread = linesOf(await outputOf(machine, 'look at its data', { script, args: [machine.dataDir] }));
   if (unread.length > 0)
     add(

@@ -135,6 +135,7 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
       isAsked
         ? 'Give it in PGPASSWORD to rollgate discover, and as settings.password of the cluster file to the workers.'
         : `Check that ${id} runs, accepts connections from the worker, and that the role and its password are right.`,
+      { cause: error },
     );
   };
   const borrow = createPools();

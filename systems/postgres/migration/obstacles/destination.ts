@@ -15,6 +15,7 @@ export function destinationQuestions(source: Look, destination: Look): Question[
     { what: 'which roles it has', ask: () => roles(source, destination) },
     { what: 'which extensions it has', ask: () => extensions(source, destination) },
     { what: 'which tablespaces it has', ask: () => tablespaces(source, destination) },
+    { what: 'the default tablespace of its database', ask: () => defaultTablespace(source, destination) },
     { what: 'which settings it knows', ask: () => settings(source, destination) },
   ];
 }
@@ -32,6 +33,19 @@ async function tablespaces(source: Look, destination: Look): Promise<Obstacle[]>
     code: 'PG_TABLESPACES',
     message: `tablespaces that the source uses are not on ${placeOf(destination)}: ${listed(missing)}`,
     remedy: `CREATE TABLESPACE "${first.replaceAll('"', '""')}" LOCATION '…'; on the destination, with that directory on every node of it.`,
+  }));
+}
+
+/** Tables in the default tablespace of their database do not name it, so they are created in the destination's default. */
+async function defaultTablespace(source: Look, destination: Look): Promise<Obstacle[]> {
+  const statement = `SELECT quote_ident(t.spcname) FROM pg_database d JOIN pg_tablespace t ON t.oid = d.dattablespace
+                      WHERE d.datname = current_database() AND t.spcname <> 'pg_default'`;
+  if ((await namesOf(destination, statement)).length > 0) return [];
+  return obstaclesFrom(destination, await namesOf(source, statement), (name) => ({
+    code: 'PG_DEFAULT_TABLESPACE',
+    message: `the source database is in the tablespace ${name}, but its tables would be created in the data directory of ${placeOf(destination)}`,
+    remedy: `On the destination: CREATE TABLESPACE ${name} LOCATION '…'; then, from another database: ALTER DATABASE … SET TABLESPACE ${name};`,
+    acceptAs: 'default-tablespace',
   }));
 }
 

@@ -227,7 +227,11 @@ it('R-FORM-5: what a copy or its node would fail at is refused beforehand', asyn
   await real.start('pg-1');
   await real.ready('pg-1');
   writeFileSync(join(dataOf('pg-1'), 'postgresql.conf.bak'), '', { mode: 0 });
+  for (const directory of ['global', 'pg_wal'])
+    writeFileSync(join(dataOf('pg-1'), directory, 'core'), '', { mode: 0 });
   const found = await refusals();
+  expect(found).toContain('global/core');
+  expect(found).not.toContain('pg_wal/core');
   for (const words of ['wal_level', 'max_wal_senders .* needs 2', 'a base backup .*conf.bak'])
     expect(found).toMatch(new RegExp(`^PG_GROWTH_SOURCE: ${words}`, 'm'));
   expect(found).toMatch(/^PG_JOINER_DISK: .*pg_tblspc.* holds data/m);

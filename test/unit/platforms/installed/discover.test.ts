@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { EffectContext } from '../../../../core/index.js';
 import { lookAtMachine } from '../../../../platforms/installed/discover.js';
+import { InstalledHostSettings } from '../../../../platforms/installed/settings.js';
 import { createRandom } from '../../core/random.js';
 import { createDesk, type Desk } from '../../../support/machines/desk.js';
 
@@ -135,6 +136,16 @@ test('R-HOST-2: a program that was copied to its place is found, and one that ne
   expect((await found()).decide).toEqual([
     expect.stringContaining('neither a package nor a link') as unknown,
   ]);
+});
+
+test('R-HOST-2: a binary that its unit starts through /bin/bash is found from the process', async () => {
+  const shown = '{ path=/bin/bash ; argv[]=/bin/bash -c cat ; ignore_errors=no ; }';
+  desk.stand('systemctl', `case "$3" in MainPID) echo ${server.pid} ;; *) echo '${shown}' ;; esac`);
+  for (const name of ['dpkg', 'rpm', 'ldd']) desk.stand(name, 'exit 1');
+  const { host } = await found();
+  expect(host.package).toMatchObject({ kind: 'file', path: expect.stringMatching(/\/bin\/cat$/) as unknown });
+  const replacesBin = { ...host, package: { kind: 'directory', link: '/bin' } };
+  expect(InstalledHostSettings.safeParse(replacesBin).error?.message).toContain('system directory');
 });
 
 test('R-HOST-2: whoever may not look by sudo finds what everybody sees, and is told what hides the rest', async () => {

@@ -912,6 +912,22 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
     expect(found.remedy).toContain('SET max_locks_per_transaction = 14;');
   });
 
+  it('PG_DEFAULT_TABLESPACE: the source database is in a tablespace, and the destination database is not', async () => {
+    const move = (side: Side, to: string) =>
+      run(side, `ALTER DATABASE postgres SET TABLESPACE ${to}`, 'template1');
+    const sides = ['source', 'destination'] as const;
+    for (const side of sides)
+      await run(side, "SET allow_in_place_tablespaces = on\nCREATE TABLESPACE big LOCATION ''");
+    await move('source', 'big');
+    expect(only(await look())).toMatchObject({ code: 'PG_DEFAULT_TABLESPACE', node: 'new-1' });
+    await move('destination', 'big');
+    expect((await look()).obstacles).toEqual([]);
+    for (const side of sides) {
+      await move(side, 'pg_default');
+      await run(side, 'DROP TABLESPACE big');
+    }
+  });
+
   it('PG_WAL_ROOM: the disk of the source has no room for the changes that it keeps', async () => {
     const source = await primaryOf(sessions, sample.pair.source);
     const found = await walOfSource(source, () => Promise.resolve(10 * 1024 ** 2), sampleContext);
