@@ -9,7 +9,10 @@ export interface ServedCluster extends PatroniCluster {
 }
 
 /** A rolling upgrade of PostgreSQL 17.5 to 17.10 under Patroni, on the machines of `with-machines.sh`. */
-export const runPatroniScenario = (steps: ScenarioSteps<ServedCluster> = {}): Promise<ScenarioResult> =>
+export const runPatroniScenario = (
+  steps: ScenarioSteps<ServedCluster> = {},
+  upgrade: object = {},
+): Promise<ScenarioResult> =>
   runOn(
     {
       async make(where): Promise<ServedCluster> {
@@ -31,6 +34,7 @@ export const runPatroniScenario = (steps: ScenarioSteps<ServedCluster> = {}): Pr
           upgrade: RollingUpgradeSpec.parse({
             ...{ name: 'u', cluster: cluster.name, to: '17.10', soak: '500ms', onFailure: 'rollback' },
             probe: { writers: 2, interval: '50ms' },
+            ...upgrade,
           }),
         }),
     },

@@ -15,7 +15,8 @@ export const patroniCrashes = (): Record<string, CrashScenario> => ({
     },
     {
       // As it should be run: the other one goes on while the first is started again.
-      run: (steps) => runPatroniScenario({ ...steps, workers: 2 }),
+      // Every kill within the switchover counts against its time limit, and a busy host restarts workers slowly.
+      run: (steps) => runPatroniScenario({ ...steps, workers: 2 }, { timeouts: { switchover: '2m' } }),
       async judge(expect, { sample }) {
         await untilAlone(sample);
         expect('versions', await versionsOf(sample), ['17.10', '17.10', '17.10']);
