@@ -13,7 +13,7 @@ export function describePlan(plan: Plan, words: PlanWords = wordsOf(plan)): stri
     heading(plan, words),
     nodesOf(plan, words),
     ...plan.refusals.map(describeRefusal),
-    ...plan.steps.map(describeStep),
+    ...plan.steps.map((step, i) => describeStep(step, i, plan)),
     plan.windows.map((w) => `accepted: ${w.name}\n    ${w.risk}`),
     plan.notes.map((note) => `note: ${note}`),
     plan.kind === 'possible' ? [lastWord(plan)] : [],
@@ -73,22 +73,28 @@ const prices: Record<Reversibility, string> = {
   none: 'cannot be undone',
 };
 
-function describeStep(step: PlanStep, index: number): string[] {
+function describeStep(step: PlanStep, index: number, { rollback }: Plan): string[] {
   return [
     `${`${index + 1}.`.padEnd(4)}${step.title}`,
     `    step: ${step.id}`,
     ...step.effects.map((effect) => `    - ${effect}`),
     ...(step.gates.length > 0 ? wrapped('    gates: ', step.gates) : []),
-    `    reversible: ${step.reversibility}, ${prices[step.reversibility]}`,
+    rollback === 'unknown' && step.action.kind === 'replace'
+      ? `    reversible: unknown, ${step.action.from} may not start on data that ${step.action.to} has used`
+      : `    reversible: ${step.reversibility}, ${prices[step.reversibility]}`,
     ...(step.approval ? ['    waits for an approval'] : []),
   ];
 }
 
 function lastWord(plan: Plan): string {
   const waits = plan.steps.filter((s) => s.approval).map((s) => s.id);
+  const otherwise =
+    plan.rollback === 'unknown'
+      ? 'unknown, because the adapter does not declare releases.reversible. Treat the upgrade as irreversible'
+      : 'none, every step can be rolled back';
   return [
     `approvals: ${waits.length > 0 ? `before ${waits.join(', ')}; bound to plan ${plan.hash}` : 'none'}`,
-    `point of no return: ${plan.pointOfNoReturn ?? 'none, every step can be rolled back'}`,
+    `point of no return: ${plan.pointOfNoReturn ?? otherwise}`,
   ].join('\n');
 }
 

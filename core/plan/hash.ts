@@ -42,7 +42,7 @@ export function planHash(
 export function finished(
   input: PlanInput,
   decided: Parameters<typeof planHash>[1],
-  more: Pick<Plan, 'target' | 'notes' | 'levels' | 'understands' | 'cutOff'>,
+  more: Pick<Plan, 'target' | 'notes' | 'levels' | 'understands' | 'cutOff' | 'rollback'>,
 ): Plan {
   const plan = { ...decided, refusals: withoutEchoesOfRights(decided.refusals) };
   return {

@@ -117,6 +117,8 @@ export interface Plan {
   readonly storage?: { readonly stopsNode: boolean; readonly halfway: readonly NodeId[] };
   /** The first step that cannot be undone or, in a formation, only from a backup; absent: there is none. */
   readonly pointOfNoReturn?: StepId;
+  /** Set if an upgraded node is not known to run on its former version again. */
+  readonly rollback?: 'unknown' | 'impossible';
   /** ISO 8601. */
   readonly observedAt: string;
 }
@@ -182,6 +184,8 @@ export interface VersionRules {
   readonly seriesDepth: number;
   /** Whether a rolling upgrade may go to the next series or must stay in its own. */
   readonly step: 'same-series' | 'adjacent-series';
+  /** Whether an earlier release runs on data that a later one has used. Absent: unknown, which plans say. */
+  readonly reversible?: 'always' | 'within-series' | 'never';
   /** All series in their order, where one was left out; absent: the next one has the next number. */
   readonly order?: readonly string[];
   /** Said when the target is out of reach. */

@@ -47,7 +47,8 @@ export function approved(input: PlanInput, steps: readonly Draft[]): PlanStep[] 
 
 export type Draft = Omit<PlanStep, 'approval'>;
 
-export function prepare({ change, capabilities }: PlanInput): Draft {
+/** @param triesCanary whether the run stops nodes that serve today, so that a canary is tried first */
+export function prepare({ change, capabilities }: PlanInput, triesCanary = true): Draft {
   const { probe } = change;
   const { probedGroups } = capabilities;
   const crowd = probe.writers === 1 ? '1 writer' : `${probe.writers} writers`;
@@ -60,7 +61,7 @@ export function prepare({ change, capabilities }: PlanInput): Draft {
     title: 'Prepare',
     action: { kind: 'prepare' },
     reversibility: 'free',
-    gates: gateNames(savedGates(capabilities)),
+    gates: gateNames(savedGates(capabilities), triesCanary ? { canary: 'canary-replicated' } : {}),
     effects: [
       ...savingEffects(capabilities),
       'creates scratch objects of its own on the primary, for canaries and the write ledger',

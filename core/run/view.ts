@@ -1,5 +1,6 @@
 import type { GateVerdict } from '../gates/gate.js';
 import { kindOf, type RunState } from '../kinds/registry.js';
+import { isPastNoReturn } from '../kinds/rolling-upgrade/undo.js';
 import { chaptersOf, clusterOfRun, isOver } from '../pipeline/chapter.js';
 import { chapterName, stageText, undoAcrossStages } from '../pipeline/next-stage.js';
 import { lostByGroup } from './ledger.js';
@@ -108,7 +109,7 @@ function waysOut(state: RunState, relief: Stall['relief']): ViewLine[] {
   const how = relief
     ? `writers go on at once, and ${relief.price}`
     : 'what is under way is taken back, if it can be';
-  const command = state.direction === 'back' ? 'abort' : 'rollback';
+  const command = state.direction === 'back' || isPastNoReturn(state) ? 'abort' : 'rollback';
   return [
     line(`  by ${command} ${how}:`),
     line(`  rollgate ${command} ${clusterOfRun(state)} --reason "..."`),
@@ -263,7 +264,7 @@ function workOf({ nodes: all, direction }: RunState, id: string): string {
 export function decisionText(state: RunState): string | undefined {
   // Where no step has failed the run looks again by itself: a primary is waited for.
   if (state.status.kind !== 'blocked' || state.status.failure.step === undefined) return undefined;
-  const others = state.direction === 'back' ? 'skip|abort' : 'skip|rollback|abort';
+  const others = state.direction === 'back' || isPastNoReturn(state) ? 'skip|abort' : 'skip|rollback|abort';
   const cluster = clusterOfRun(state);
   return `waits for a decision: rollgate retry ${cluster}, or rollgate ${others} ${cluster}`;
 }

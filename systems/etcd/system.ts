@@ -77,6 +77,8 @@ const policy = 'https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/';
  */
 export const versionRules: VersionRules = {
   seriesDepth: 2,
+  // Across series, `levels` says how.
+  reversible: 'always',
   step: 'adjacent-series',
   beyond: {
     code: 'VERSION_TOO_FAR',

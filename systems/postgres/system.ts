@@ -118,6 +118,7 @@ const index = 'CREATE INDEX CONCURRENTLY and REINDEX CONCURRENTLY can silently c
 export const versionRules: VersionRules = {
   seriesDepth: 1,
   step: 'same-series',
+  reversible: 'always',
   beyond: {
     code: 'MAJOR_NEEDS_MIGRATION',
     reason:

@@ -59,7 +59,7 @@ async function ask(
 /** What a plan may count on. */
 export function offersOf(found: Description, { runs }: Pick<ProgramSettings, 'runs'>): OfferedCapabilities {
   const has = (verb: Verb): boolean => found.verbs.includes(verb);
-  const { series, order, understands } = found.releases;
+  const { series, order, understands, reversible } = found.releases;
   return {
     versionRules: {
       seriesDepth: series,
@@ -73,6 +73,7 @@ export function offersOf(found: Description, { runs }: Pick<ProgramSettings, 'ru
       },
       rows: [],
       ...(order && { order }),
+      ...(reversible && { reversible }),
       ...(understands && { understands }),
     },
     switchover: has('transfer') ? 'transfer' : undefined,

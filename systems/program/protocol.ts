@@ -63,6 +63,10 @@ export const answers = {
             .array(VersionText)
             .optional()
             .describe('All series from the oldest on, where numbers were left out. Default: 2 follows 1.'),
+          reversible: z
+            .enum(['always', 'within-series', 'never'])
+            .optional()
+            .describe('Whether an earlier release runs on data that a later one has used. Default: unknown.'),
           understands: z
             .record(VersionText, z.array(VersionText).min(1))
             .optional()

@@ -124,6 +124,7 @@ export const levelIn = ({ active, ofGroup }: CommandedLevel, group: string): str
 /** Expand and contract: a release that knows the old behaviour, one that knows both, one that knows the new one alone. */
 export const byCommand: VersionRules = {
   seriesDepth: 2,
+  reversible: 'always',
   step: 'adjacent-series',
   beyond: { code: 'TOO_FAR', reason: 'two series', remedy: 'one at a time', source: 'the model' },
   rows: [],

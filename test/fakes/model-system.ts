@@ -22,10 +22,17 @@ const beyond = {
   source: 'the model',
 };
 
-const inOneSeries: VersionRules = { seriesDepth: 1, step: 'same-series', beyond, rows: [] };
+const inOneSeries: VersionRules = {
+  seriesDepth: 1,
+  reversible: 'always',
+  step: 'same-series',
+  beyond,
+  rows: [],
+};
 
 const bySeries: VersionRules = {
   seriesDepth: 2,
+  reversible: 'always',
   step: 'adjacent-series',
   beyond,
   rows: [],
@@ -36,7 +43,11 @@ export function modelSystem(model: Model): DataSystem {
   const system: DataSystem = {
     name: 'model',
     positionUnit: 'entries',
-    versionRules: model.levels ? bySeries : model.command ? byCommand : inOneSeries,
+    versionRules: model.levels
+      ? bySeries
+      : model.command
+        ? byCommand
+        : { ...inOneSeries, reversible: model.reversible },
     observe: (cluster) => Promise.resolve().then(() => model.view(cluster)),
     ...(model.waiting && { waiting: () => Promise.resolve(model.waiting ?? []) }),
     launch: () => ({ executable: 'bin/model', args: [], env: {}, stopSignal: 'SIGTERM' }),

@@ -107,6 +107,7 @@ export class Model {
   dyingVersions = new Set<string>();
   /** Nodes on which no canary arrives. */
   deaf = new Set<string>();
+  reversible: 'always' | 'never' | undefined = 'always';
   /** Called before a canary is written on a node. */
   onCanary: (from: string) => void = () => undefined;
   /** Of a cluster file with a mistake: node → the node whose data its host has. */

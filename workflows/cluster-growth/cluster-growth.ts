@@ -1,3 +1,4 @@
+import { patched } from '@temporalio/workflow';
 import type { GrowthInput, GrowthRunState } from '../../core/kinds/cluster-growth/run.js';
 import type { RunState } from '../../core/kinds/registry.js';
 import type { Plan } from '../../core/plan/plan.js';
@@ -124,8 +125,10 @@ async function observe(run: GrowthRun): Promise<ClusterView> {
 function forward(run: GrowthRun, view: ClusterView): Promise<Answer> | undefined {
   const { open } = run.state;
   const [node] = open;
-  if (node === undefined)
-    return (run.state.plan?.growth?.primaryStays ? proveReplicaRestarts : proveRestarts)(run, view);
+  if (node === undefined) {
+    const primaryStays = run.state.plan?.growth?.primaryStays === true && patched('growth-keeps-the-primary');
+    return (primaryStays ? proveReplicaRestarts : proveRestarts)(run, view);
+  }
   return attemptDisturbing(run, `${howOf(run, node)}/${node}`, `Let ${node} join`, node, async () => {
     await join(run, node);
     open.shift();

@@ -4,6 +4,7 @@ import { nextStep, type NextStep, switchStepId } from '../../core/kinds/rolling-
 import type { RunInput, UpgradeRunState } from '../../core/kinds/rolling-upgrade/run.js';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
 import { isByCaller as isInstalledByCaller } from '../../core/plan/input.js';
+import { isPastNoReturn } from '../../core/kinds/rolling-upgrade/undo.js';
 import type { Plan } from '../../core/plan/plan.js';
 import { isOfSeries } from '../../core/plan/version-path.js';
 import { type Ending, failedWith } from '../../core/run/status.js';
@@ -209,6 +210,11 @@ function goBack(run: Run): void {
 const upgradeProcedure: Procedure<UpgradeRunState> = {
   goBack,
   giveUp,
+  mustWait: ({ state }) => isPastNoReturn(state),
+  objectionTo: ({ state }, request) =>
+    request === 'rollback' && isPastNoReturn(state)
+      ? 'the former version cannot run on the upgraded data: retry, or abort'
+      : undefined,
   settle: (run) => settleGroups(run),
   bringBack: (run) => settleGroups(run, leaveToCallers(run)),
   needed: ({ state }) =>

@@ -1,4 +1,5 @@
 import { Command } from 'commander';
+import type { Plan } from '../../../core/plan/plan.js';
 import { type ClusterSpec, RollgateError } from '../../../core/index.js';
 import { RollingUpgradeSpec, VersionText } from '../../../core/spec.js';
 import { hostSettings } from '../../../platforms/settings.js';
@@ -53,14 +54,16 @@ export async function upgradeAsked(
   upgrade: RollingUpgradeSpec,
   isAgreed = false,
 ): Promise<number> {
+  let plan: Plan | undefined;
   const ended = await runAsked(run, cluster, {
     question: upgrade.downgrade ? `Take it back to ${upgrade.to}?` : 'Start this upgrade?',
     isAgreed,
-    plan: () => run.client.plan(cluster, upgrade),
+    plan: async () => (plan = await run.client.plan(cluster, upgrade)),
     start: (expectPlan) => run.client.start({ cluster, upgrade, expectPlan }),
   });
   if (ended !== exitCodes.done) return ended;
-  if (!upgrade.downgrade) run.log(`to go back, also days later: rollgate rollback ${cluster.name}`);
+  if (!upgrade.downgrade && plan?.rollback === undefined && plan?.pointOfNoReturn === undefined)
+    run.log(`to go back, also days later: rollgate rollback ${cluster.name}`);
   const holds = upgrade.downgrade ? holdsOf(cluster) : [];
   if (holds.length > 0)
     run.log(

@@ -219,7 +219,7 @@ function stepsOf(
     ),
   );
   return approved(input, [
-    prepare(input),
+    prepare(input, false),
     ...wanted.rebuild.map((id) => join('rebuild', id)),
     ...wanted.add.map((id) => join('add', id)),
     ...grown.flatMap((group) =>

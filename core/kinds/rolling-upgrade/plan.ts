@@ -12,6 +12,7 @@ import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
 import { refusalsOf, refusalsOfDone, stateRefusals } from '../../plan/preconditions.js';
 import { withRestarts } from '../../plan/restarts.js';
 import { severalGroupsRefusals } from '../../plan/refusals.js';
+import { asIrreversible, irreversibleRefusals, rollbackOf } from '../../plan/reversibility.js';
 import { levelsOf, stepsOf } from '../../plan/steps.js';
 import { understoodLevels } from '../../plan/understands.js';
 import { knownBad, series } from '../../plan/version-path.js';
@@ -31,7 +32,9 @@ export function planRollingUpgrade({ upgrade, ...seen }: UpgradePlanInput): Plan
   const nodes = planNodes(facts);
   const changes = nodes.filter((n) => n.from !== n.to);
   const onTarget = changes.length === 0;
-  const steps = onTarget ? [] : withRestarts(facts, stepsOf(facts), facts.view.groups);
+  const rollback = onTarget ? undefined : rollbackOf(facts, changes);
+  const drafted = onTarget ? [] : withRestarts(facts, stepsOf(facts), facts.view.groups);
+  const steps = rollback === 'impossible' ? asIrreversible(drafted) : drafted;
   const input = withRehearsal(
     facts,
     steps.some((s) => s.action.kind === 'switchover'),
@@ -39,7 +42,11 @@ export function planRollingUpgrade({ upgrade, ...seen }: UpgradePlanInput): Plan
   const { change } = input;
   const found = onTarget
     ? refusalsOfDone(input)
-    : [...risingRefusals(input), ...refusalsOf(input, changes, steps)];
+    : [
+        ...risingRefusals(input),
+        ...irreversibleRefusals(input, changes),
+        ...refusalsOf(input, changes, steps),
+      ];
   const cutOff = cutOffGroups(input, found);
   const refusals = cutOff ? [cutOffRefusal(cutOff)] : found;
   const kind = refusals.length > 0 ? 'refused' : onTarget ? 'done' : 'possible';
@@ -57,6 +64,7 @@ export function planRollingUpgrade({ upgrade, ...seen }: UpgradePlanInput): Plan
     levels: kind === 'possible' ? levelsOf(input) : undefined,
     understands: kind === 'possible' ? understoodLevels(input, changes) : undefined,
     cutOff,
+    ...(kind === 'possible' && rollback && { rollback }),
   });
 }
 

@@ -44,9 +44,14 @@ export function undoOutlook(state: Pick<RunRecord, 'nodes' | 'switchovers' | 'pl
 const isOut = (status: NodeProgress['status']): boolean =>
   status === 'upgrading' || status === 'rejoining' || status === 'failed';
 
+/** Whether an upgrade that is declared irreversible has started on a node. */
+export const isPastNoReturn = ({ plan, nodes }: Pick<RunRecord, 'nodes' | 'plan'>): boolean =>
+  plan?.rollback === 'impossible' && nodes.some((n) => n.from !== n.to && n.status !== 'pending');
+
 /** The outlook in one line for people. */
 export function undoOfUpgrade(state: Parameters<typeof undoOutlook>[0]): string {
+  if (isPastNoReturn(state)) return 'impossible: the former version cannot run on the upgraded data';
   const { steps, price, pointOfNoReturn } = undoOutlook(state);
   const what = steps.length === 0 ? 'nothing to undo, the run ends' : `${price}: ${steps.join('; ')}`;
-  return `${what}; point of no return: ${pointOfNoReturn ?? 'none'}`;
+  return `${what}; point of no return: ${pointOfNoReturn ?? (state.plan?.rollback === 'unknown' ? 'unknown' : 'none')}`;
 }

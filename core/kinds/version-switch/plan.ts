@@ -29,7 +29,7 @@ export function planVersionSwitch({ versionSwitch, ...seen }: SwitchPlanInput): 
   const { view } = input;
   const { to } = versionSwitch;
   const from = levelOf(view.groups, to);
-  const steps = approved(input, [prepare(input), command(input, from), finish(input)]);
+  const steps = approved(input, [prepare(input, false), command(input, from), finish(input)]);
   const unfit = unfitRefusals(input);
   const isDone = unfit.length === 0 && view.groups.every((g) => levelActive(g, to).verdict === 'pass');
   const found = isDone

@@ -2,6 +2,7 @@ import { failedWith, outcomeOf } from '../../../core/run/status.js';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RollgateError } from '../../../core/index.js';
+import { describePlan } from '../../../core/plan/describe.js';
 import { Model } from '../../fakes/model.js';
 import { blockedBy } from '../../support/status.js';
 import { createHarness, type Harness } from './harness.js';
@@ -78,6 +79,40 @@ describe.concurrent('R-SAGA-5: rolling back is the same code with the former ver
     const state = await (await harness.start(model, { onFailure: 'rollback' })).result();
     expect(outcomeOf(state)).toBe('failed');
     expect(state.leftUndone.map((l) => l.what).join()).toContain('c is not back');
+  });
+
+  it('an upgrade that is declared irreversible is not rolled back once a node has been changed', async () => {
+    const model = new Model();
+    model.reversible = 'never';
+    model.dyingVersions.add('1.1');
+    const run = await harness.start(model, { onFailure: 'rollback', timeouts: { start: '1s' } });
+    const blocked = await run.until('blocked', (s) => s.status.kind === 'blocked');
+    expect(blocked.plan?.pointOfNoReturn).toBe('replace/b');
+    await expect(run.update('rollback')).rejects.toThrow();
+    await run.update('abort');
+    await run.result();
+    expect(model.effects).not.toContain('install b 1.0');
+
+    const upgraded = Object.assign(new Model(), { reversible: 'never' });
+    await (await harness.start(upgraded)).result();
+    const { plan } = await (await harness.start(upgraded, { to: '1.0', downgrade: true })).result();
+    expect(plan?.refusals[0]?.code).toBe('VERSION_DOWNGRADE');
+  });
+
+  it('without a declaration the plan says that reversibility is unknown, and needs no approval', async () => {
+    const model = new Model();
+    model.reversible = undefined;
+    const state = await (await harness.start(model)).result();
+    expect(outcomeOf(state)).toBe('completed');
+    expect(state.plan && describePlan(state.plan)).toContain('point of no return: unknown');
+  });
+
+  it('a replica that shows no canary fails the run before any node is stopped', async () => {
+    const model = new Model();
+    model.deaf.add('c');
+    const state = await (await harness.start(model, { onFailure: 'rollback' })).result();
+    expect(state.cause).toMatchObject({ code: 'CANARY_MISSING', step: 'prepare' });
+    expect(model.effects.filter((e) => /^(drain|stop) [abc]/.test(e))).toEqual([]);
   });
 
   it('R-ROLL-7: a switchover without a candidate at the fence restores both sides', async () => {

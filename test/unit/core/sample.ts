@@ -79,6 +79,7 @@ export function sampleView(
 
 export const sampleRules: VersionRules = {
   seriesDepth: 1,
+  reversible: 'always',
   step: 'same-series',
   beyond: {
     code: 'MAJOR_NEEDS_MIGRATION',
@@ -100,6 +101,7 @@ export const sampleRules: VersionRules = {
 /** Two components name a series, one series may be taken at a time, and the nodes agree on one as their feature level. */
 export const levelRules: VersionRules = {
   seriesDepth: 2,
+  reversible: 'always',
   step: 'adjacent-series',
   beyond: {
     code: 'TOO_FAR',

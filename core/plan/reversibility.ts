@@ -1,0 +1,28 @@
+import type { PlanInput } from './input.js';
+import type { Plan, PlanNode, PlanStep, Refusal } from './plan.js';
+import { compareVersions, series } from './version-path.js';
+
+/** Whether the former versions can run on the data after these changes, according to the system's rules. */
+export function rollbackOf({ rules }: PlanInput, changes: readonly PlanNode[]): Plan['rollback'] {
+  if (rules.reversible === undefined) return 'unknown';
+  const crossesSeries = changes.some(({ from, to }) => series(from, rules) !== series(to, rules));
+  const isReversible =
+    rules.reversible === 'always' || (rules.reversible === 'within-series' && !crossesSeries);
+  return isReversible ? undefined : 'impossible';
+}
+
+/** Mark the upgrade of each node as irreversible, which makes the first one the point of no return. */
+export const asIrreversible = (steps: readonly PlanStep[]): PlanStep[] =>
+  steps.map((step) => (step.action.kind === 'replace' ? { ...step, reversibility: 'none' } : step));
+
+/** A downgrade is the rollback of an earlier upgrade, so an irreversible step cannot be taken downwards. */
+export const irreversibleRefusals = (input: PlanInput, changes: readonly PlanNode[]): Refusal[] =>
+  changes
+    .filter((node) => input.change.downgrade === true && rollbackOf(input, [node]) === 'impossible')
+    .filter(({ from, to }) => compareVersions(to, from) < 0)
+    .map(({ id, from, to }) => ({
+      code: 'VERSION_DOWNGRADE',
+      node: id,
+      message: `${input.view.system} declares that ${to} cannot run on data that ${from} has used`,
+      remedy: `Restore a backup that ${to} made, or stay on ${from}.`,
+    }));

@@ -1,0 +1,37 @@
+import { patched } from '@temporalio/workflow';
+import { valueOf } from '../../core/view.js';
+import { act } from './activities.js';
+import { now } from './failure.js';
+import { requirePass } from './gates.js';
+import type { Run } from './run.js';
+
+/**
+ * Every node must show a canary after its restart. Try one before any node is stopped, so that a cluster whose
+ * replicas cannot show it fails while it is unchanged. Replicas that are down or behind are left to the gates.
+ */
+export async function firstCanary(run: Run): Promise<void> {
+  const isPlanned = run.state.plan?.steps
+    .find((step) => step.id === 'prepare')
+    ?.gates.includes('canary-replicated');
+  if (isPlanned !== true || !patched('canary-before-the-first-stop')) return;
+  const { timeouts, poll } = run.settings;
+  const view = await act('observeCluster', 'observe the cluster', run.target);
+  for (const { id, nodes, primaries } of view.groups) {
+    const [from] = primaries;
+    const on = nodes
+      .filter((n) => valueOf(n.role) === 'replica' && valueOf(n.inSync) === true && !n.aside)
+      .map((n) => n.id);
+    if (from === undefined || primaries.length > 1 || on.length === 0) continue;
+    const canary = await act('proveReplication', `a canary from ${from} is read on ${on.join(', ')}`, {
+      ...run.target,
+      token: `prepare/${id}/${now()}`,
+      from,
+      on,
+      timeoutMs: timeouts.rejoin,
+      pollMs: poll,
+    });
+    const remedy =
+      'No node has been stopped. Make sure that replicas receive writes and serve reads, then retry.';
+    requirePass(run, canary, 'CANARY_MISSING', remedy);
+  }
+}
