@@ -1,5 +1,5 @@
 import { Context } from '@temporalio/activity';
-import { type Connection, isGrpcServiceError } from '@temporalio/client';
+import type { Connection } from '@temporalio/client';
 import type { ActivityDependencies } from '../activities/index.js';
 import { runKinds } from '../core/kinds/registry.js';
 import { type Holder, workflowIdOf, workflowTypes } from '../core/index.js';
@@ -39,7 +39,7 @@ export function createWorkflowLookup(
       // The workflow ID may have been reused. Older servers do not report the first run ID.
       return !info?.closeTime && ['', firstRunIdOf(lock)].includes(info?.firstRunId ?? '');
     } catch (error) {
-      if (isGrpcServiceError(error) && Number(error.code) === grpcNotFound) return false;
+      if (error instanceof Error && 'code' in error && error.code === grpcNotFound) return false;
       throw error;
     }
   }

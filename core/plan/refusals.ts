@@ -1,5 +1,6 @@
 import type { ClusterSpec } from '../spec.js';
-import { isNotTried, machineUnasked, type NodeId, type Observed, type Obstacle, valueOf } from '../view.js';
+import { machineUnasked, type NodeId, type Observed, type Obstacle, valueOf } from '../view.js';
+import { distinctObstacles } from './distinct-obstacles.js';
 import { groupsIn } from '../with-only.js';
 import { orAccept } from './input.js';
 import type { ArtifactReport, Refusal } from './plan.js';
@@ -74,10 +75,8 @@ function problemOf(
 
 /** Whatever forbids the run, and was not accepted by name. */
 export const obstacleRefusals = (obstacles: readonly Obstacle[], accepted: readonly string[]): Refusal[] =>
-  obstacles
+  distinctObstacles(obstacles)
     .filter((o) => o.acceptAs === undefined || !accepted.includes(o.acceptAs))
-    // Several rehearsals may have met the same silence.
-    .filter((o, i, all) => !isNotTried(o) || all.findIndex((p) => isNotTried(p) && p.node === o.node) === i)
     .map((o) => ({
       code: o.code,
       node: o.node,

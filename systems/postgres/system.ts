@@ -7,6 +7,7 @@ import type {
   SettingsFacet,
 } from '../../core/index.js';
 import { nodeSpec, RollgateError } from '../../core/index.js';
+import { distinctObstacles } from '../../core/plan/distinct-obstacles.js';
 import type { VersionRules } from '../../core/plan/plan.js';
 import type { SystemDependencies } from '../../core/ports/data-system.js';
 import { DataDirectory } from '../data-directory.js';
@@ -46,7 +47,7 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
         // Patroni reports pending restarts itself.
         isManaged(cluster) ? [] : pendingRestarts(sessions, cluster, of.nodes),
       ]);
-      return found.flat();
+      return distinctObstacles(found.flat());
     },
     async dependents(cluster: ClusterSpec) {
       const [archives, ...notes] = await Promise.all([

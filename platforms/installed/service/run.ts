@@ -289,7 +289,8 @@ export async function startNode(machine: Machine, launch: LaunchSpec, ctx: Effec
   const tellsBy = performance.now() + tellsWithinMs;
   const comesWithin = launch.supervisor === undefined ? runs.comesWithin : startMs;
   let mayCome = begun.code === 0 ? performance.now() + comesWithin : 0;
-  let mayRepeat = launch.supervisor === undefined && (runs.comesWithin > 0 || wasStarting) && begun.code === 0;
+  let mayRepeat =
+    launch.supervisor === undefined && (runs.comesWithin > 0 || wasStarting) && begun.code === 0;
   for (;;) {
     const found = await locate(machine, launch, ctx);
     if (found) {

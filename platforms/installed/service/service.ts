@@ -58,7 +58,9 @@ function systemd(unit: string): Service {
     stop: script('as_root systemctl stop --no-block "$1"'),
     stopEnds: false,
     // The login user often lacks permission to read the journal, but can always read the result.
-    words: script('journalctl -q --no-pager -o cat -n 20 -u "$1" 2>&1; systemctl show -p Result -p ExecMainStatus "$1"'),
+    words: script(
+      'journalctl -q --no-pager -o cat -n 20 -u "$1" 2>&1; systemctl show -p Result -p ExecMainStatus "$1"',
+    ),
   };
 }
 

@@ -5,6 +5,7 @@ import type {
   MigrationFacet,
   Obstacle,
 } from '../../../core/index.js';
+import { distinctObstacles } from '../../../core/plan/distinct-obstacles.js';
 import type { SystemDependencies } from '../../../core/ports/data-system.js';
 import type { GrowthFacet } from '../../../core/ports/growth.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
@@ -95,7 +96,7 @@ export function withPatroni(
           settingObstacles(sessions, cluster, candidates),
           unloggedObstacles(sessions, cluster),
         ]);
-        return found.flat();
+        return distinctObstacles(found.flat());
       },
       handover: (cluster) => by(cluster).handover?.(cluster),
       makeReady: async (cluster, ...input) => by(cluster).makeReady?.(cluster, ...input),

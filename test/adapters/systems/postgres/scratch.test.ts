@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, assert, beforeAll, expect, it } from 'vitest';
 import { type Real, realCluster } from './fixture.js';
 
 let real: Real;
@@ -19,12 +19,13 @@ it('the scratch tables work outside a FOR ALL TABLES publication, and their data
   const on = ['pg-2', 'pg-3'];
   const canary = { token: 't', from: 'pg-1', on, timeoutMs: 60_000, pollMs: 20 };
   expect(await system.scratch.prove(cluster, canary, ctx)).toMatchObject({ seenOn: on });
-  const probe = system.probe!.connect(cluster, { name: 'probe' });
+  assert(system.probe);
+  const probe = system.probe.connect(cluster, { name: 'probe' });
   const key = { runId: 'r', writer: 1, seq: 1 };
   expect(await probe.write(key, 60_000)).toEqual({ kind: 'acknowledged' });
   await probe.read(60_000);
   const stored = [];
-  for await (const found of system.probe!.readBack(cluster, 'r', ctx)) stored.push(found);
+  for await (const found of system.probe.readBack(cluster, 'r', ctx)) stored.push(found);
   expect(stored).toEqual([key]);
   expect(await real.sql('pg-1', 'SELECT FROM pg_publication_tables')).toEqual([]);
 
