@@ -150,7 +150,9 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
         ),
         requireRehearsed(deps, cluster, back, { nodes: [from], versions: [] }, ctx),
       ]);
+      const consumers = await deps.system(cluster).consumers?.list(cluster, from, ctx);
       await switchover.prepare(cluster, from, candidates, ctx, staying);
+      return consumers && { consumers };
     },
     settlePrimary: (input, ctx) =>
       settlePrimary(deps, input, ctx, Context.current().info.startToCloseTimeoutMs),
@@ -218,7 +220,8 @@ async function requireNotNeeded(
   }
   if (role !== undefined) requireSameIdentity(view, node);
   const accepted = stop?.window !== undefined && accept.includes(stop.window.name);
-  if (role !== undefined && stop?.verdict !== 'pass' && !accepted) {
+  // A node that does not answer the worker may still be the standby that acknowledges commits.
+  if ((role !== undefined || stop?.acknowledgesWrites) && stop?.verdict !== 'pass' && !accepted) {
     throw new RollgateError(
       'GATE_HELD',
       `${node} cannot be taken down any more: ${stop?.evidence ?? 'it was not observed'}`,

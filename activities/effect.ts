@@ -170,7 +170,8 @@ export interface ActivityDependencies {
   readonly writeArtifacts: (state: RunState) => Promise<{ directory: string }>;
 }
 
-type Facet = 'backup' | 'membership' | 'formation' | 'migration' | 'standbyStart' | 'growth' | 'storage';
+type Facet =
+  'backup' | 'consumers' | 'membership' | 'formation' | 'migration' | 'standbyStart' | 'growth' | 'storage';
 
 /** A facet that the plan has found. @throws SYSTEM_REFUSED */
 export function needed<F extends Facet>(system: DataSystem, facet: F): NonNullable<DataSystem[F]> {

@@ -44,6 +44,9 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
 
     findStandBys: async () => (await deps.standBys?.()) ?? [],
 
+    findStalledConsumers: ({ cluster, consumers, ...options }, ctx) =>
+      needed(deps.system(cluster), 'consumers').findStalled(cluster, consumers, options, ctx),
+
     verifyArtifact: async (input, ctx) => {
       const node = nodeSpec(input.cluster, input.node);
       const artifact = input.cluster.artifacts[input.version];

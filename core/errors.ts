@@ -52,6 +52,7 @@ export const errorCatalogue = {
   CANDIDATE_BEHIND: { exit: 1, retryable: false },
   PROMOTION_UNVERIFIED: { exit: 1, retryable: false },
   CANARY_MISSING: { exit: 1, retryable: false },
+  CONSUMER_STALLED: { exit: 1, retryable: false },
   FORMAT_UNKNOWN: { exit: 1, retryable: false },
   BACKUP_UNVERIFIED: { exit: 1, retryable: false },
   // the run

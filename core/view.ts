@@ -42,6 +42,8 @@ export interface StopSafety {
   readonly verdict: 'pass' | 'hold' | 'unknown';
   /** What was seen, in one sentence. */
   readonly evidence: string;
+  /** The primary reports that commits depend on the node now, whether or not the node answers the worker. */
+  readonly acknowledgesWrites?: true;
   readonly window?: {
     readonly name: string;
     readonly risk: string;

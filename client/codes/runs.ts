@@ -221,6 +221,11 @@ export const ofRuns: Readonly<Record<ErrorCode, Explained>> = {
     means: 'A row or key that was just written on one node cannot be read on another one in time.',
     help: 'Find out why replication does not deliver; then `rollgate retry`.',
   },
+  CONSUMER_STALLED: {
+    means:
+      'WAL archiving or a logical subscriber worked before the switchover, and makes no progress on the new primary.',
+    help: 'Fix `archive_command` on the new primary, or point the subscriber at it; then `rollgate retry`.',
+  },
   FORMAT_UNKNOWN: {
     means:
       'Something answers or lies there in a form that this release does not know: `pg_control` of another version, an answer that is not that of etcd or Patroni.',

@@ -21,6 +21,7 @@ import type { MigrationFacet } from './migration.js';
 import type { ProbeFacet } from './probe.js';
 import type { StandbyStart } from './standby-start.js';
 import type { StorageFacet } from './storage.js';
+import type { ConsumersFacet } from './consumers.js';
 
 /** One data system, in facets: what it lacks, the planner refuses. */
 export interface DataSystem {
@@ -65,6 +66,8 @@ export interface DataSystem {
    * @param targets the versions that the cluster is to run
    */
   dependents?(cluster: ClusterSpec, targets: readonly string[], ctx: EffectContext): Promise<Dependents>;
+  /** Absent: nothing but replicas is known to receive the primary's changes. */
+  readonly consumers?: ConsumersFacet;
   /**
    * Try what a run needs of the system to stop, change and start nodes, and for its own objects there, up to where something
    * would change. Asked when a plan is made, and for one node again directly before it is taken out. It is tried the way in which

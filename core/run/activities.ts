@@ -39,6 +39,7 @@ import type { BorrowRequest, ClusterView, GroupId, NodeId, Observed, Obstacle, P
 import type { BorrowedSetting, WriteLedger } from './ledger.js';
 import type { NodeChangingActivities, NodeReadingActivities } from './node-activities.js';
 import type { Stall, Takeover } from './state.js';
+import type { Consumer } from '../ports/consumers.js';
 
 /** Every activity gets the cluster and the run it works for; nothing else is shared. */
 export interface Target {
@@ -168,6 +169,10 @@ export interface ReadingActivities extends NodeReadingActivities {
   lookAtCalendars(input: { runId: string; calendars: readonly Calendar[] }): Promise<CalendarLook>;
   /** Returns who leads and who follows whom, in words, as soon as that is not what is `known`. */
   watchPrimaries(input: Target & { known?: string; pollMs: number }): Promise<string>;
+  /** See `ConsumersFacet.findStalled`. It may complete a WAL segment, and changes no data. */
+  findStalledConsumers(
+    input: Target & { consumers: readonly Consumer[]; accept: readonly string[]; timeoutMs: number },
+  ): Promise<readonly string[]>;
   verifyArtifact(input: Target & { node: NodeId; version: string }): Promise<GateVerdict>;
   /** What the router says of the node now. */
   readRouting(input: Target & { node: NodeId }): Promise<RoutingState>;
@@ -221,9 +226,10 @@ export interface ChangingActivities extends NodeChangingActivities {
    * `replica`: it starts as a replica of whoever is the primary then, or of `upstream` as long as that one is there.
    */
   startNode(input: Target & { node: NodeId; replica?: boolean; upstream?: NodeId }): Promise<void>;
+  /** @returns the consumers that work on `from`; workers of 0.1.0 return nothing */
   prepareSwitchover(
     input: Target & { from: NodeId; candidates: readonly NodeId[]; staying?: readonly NodeId[] },
-  ): Promise<void>;
+  ): Promise<{ readonly consumers?: readonly Consumer[] } | undefined>;
   /**
    * Bring a group to one primary that is followed by everything that was stopped for a switchover; with
    * `move` to another primary, if a candidate can take over in time. Each call goes on from how things are.

@@ -12,6 +12,7 @@ import type { Compensation } from './compensation.js';
 import type { BorrowedSetting, WriteLedger } from './ledger.js';
 import type { Pause } from './pauses.js';
 import type { RunFailure, RunStatus } from './status.js';
+import type { Consumer } from '../ports/consumers.js';
 
 /**
  * In place of `upgrading`, where the version stays: `joining`, it gets its data; `copying`, it runs while its new storage is made;
@@ -234,6 +235,8 @@ export interface RunRecord {
   /** The latest verdict of each gate and node, in the order in which they were first asked. */
   gates: GateVerdict[];
   switchovers: SwitchoverRecord[];
+  /** What worked before the first switchover, and is verified at the end. */
+  consumers?: readonly Consumer[] | undefined;
   /** The pipeline that the run is a stage of. */
   pipeline?: PipelineState;
   /** Runs of the pipeline before this one, oldest first, each as it ended, with a thinner record. */

@@ -22,6 +22,7 @@ import { archivesOf } from './upgrade/archiving.js';
 import { createIcuUse } from './upgrade/collations.js';
 import { requireCommits } from './upgrade/commits.js';
 import { observe } from './upgrade/observe.js';
+import { createConsumers } from './upgrade/promotion/consumers.js';
 import { tuningNotes } from './upgrade/promotion/settings.js';
 import { pendingRestarts } from './upgrade/rehearsal/pending-restart.js';
 import { tryStarts } from './upgrade/rehearsal/starts.js';
@@ -57,6 +58,7 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
       ]);
       return { ...archives, notes: [...archives.notes, ...notes.flat()] };
     },
+    consumers: createConsumers(sessions),
     waiting: (cluster: ClusterSpec) => waiting(sessions, cluster),
     launch,
     async startAsReplica(

@@ -43,6 +43,11 @@ export function modelSystem(model: Model): DataSystem {
   const system: DataSystem = {
     name: 'model',
     positionUnit: 'entries',
+    consumers: {
+      list: () => Promise.resolve(model.brokenArchives ? [{ kind: 'archive' }] : []),
+      findStalled: () =>
+        Promise.resolve(model.brokenArchives?.has(model.primary?.id ?? '') ? ['no archiving'] : []),
+    },
     versionRules: model.levels
       ? bySeries
       : model.command

@@ -107,6 +107,8 @@ export class Model {
   dyingVersions = new Set<string>();
   /** Nodes on which no canary arrives. */
   deaf = new Set<string>();
+  /** The nodes on which archiving fails; `undefined`: the cluster does not archive. */
+  brokenArchives: Set<string> | undefined;
   reversible: 'always' | 'never' | undefined = 'always';
   /** Called before a canary is written on a node. */
   onCanary: (from: string) => void = () => undefined;

@@ -9,6 +9,7 @@ import type { Stall } from '../../core/run/state.js';
 import { type Ending, failedWith, isToPause } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
 import { act } from './activities.js';
+import { hasConsumersToVerify, verifyConsumers } from './consumers.js';
 import { failStep, failureOf, now } from './failure.js';
 import { passGates } from './gates.js';
 import { publish } from './publish.js';
@@ -39,6 +40,7 @@ export async function verifyEnd(
   );
   await passGates(run, { what: 'the cluster at the end', timeoutMs: settings.timeouts.gate, gates });
   await compareAtEnd(run);
+  if (hasConsumersToVerify(run)) await verifyConsumers(run);
   const { stall } = run.state;
   // A run can still be rolled back as long as it has not begun to end.
   if (stall) {

@@ -5,15 +5,15 @@ import { now } from './failure.js';
 import { requirePass } from './gates.js';
 import type { Run } from './run.js';
 
+export const hasFirstCanary = ({ state }: Run): boolean =>
+  state.plan?.steps.some(({ id, gates }) => id === 'prepare' && gates.includes('canary-replicated')) ===
+    true && patched('canary-before-the-first-stop');
+
 /**
  * Every node must show a canary after its restart. Try one before any node is stopped, so that a cluster whose
  * replicas cannot show it fails while it is unchanged. Replicas that are down or behind are left to the gates.
  */
 export async function firstCanary(run: Run): Promise<void> {
-  const isPlanned = run.state.plan?.steps
-    .find((step) => step.id === 'prepare')
-    ?.gates.includes('canary-replicated');
-  if (isPlanned !== true || !patched('canary-before-the-first-stop')) return;
   const { timeouts, poll } = run.settings;
   const view = await act('observeCluster', 'observe the cluster', run.target);
   for (const { id, nodes, primaries } of view.groups) {

@@ -7,7 +7,7 @@ import { counted } from '../../core/train/words.js';
 import { act } from './activities.js';
 import { type Answer, attempt } from './attempt.js';
 import { now } from './failure.js';
-import { firstCanary } from './first-canary.js';
+import { firstCanary, hasFirstCanary } from './first-canary.js';
 import { addEvent } from './record.js';
 import type { Run } from './run.js';
 import { holdData, runProbe, saveAndCompare } from './safeguards.js';
@@ -27,7 +27,7 @@ async function prepare(run: Run): Promise<void> {
   await fetchArtifacts(run);
   await saveAndCompare(run, 'before-start');
   await makeScratch(run);
-  await firstCanary(run);
+  if (hasFirstCanary(run)) await firstCanary(run);
   await startProbe(run);
 }
 

@@ -117,10 +117,11 @@ async function makeReady(run: Run, { from, candidates }: Switchover, view: Clust
   // Without the probe the switchover would not be measured.
   if (settings.probe.enabled) await runProbe(run, 'make sure that the probe writes');
   if (seesToPrimary(run.state.plan?.means)) {
-    await act('prepareSwitchover', `prepare the switchover from ${from}`, {
+    const prepared = await act('prepareSwitchover', `prepare the switchover from ${from}`, {
       ...{ ...target, from, candidates },
       ...{ staying: staying(asidesIn(run)) },
     });
+    if (prepared?.consumers) run.state.consumers ??= prepared.consumers;
   }
   await prove(run, `switchover/${from}`, from, candidates);
 }

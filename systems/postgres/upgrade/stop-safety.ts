@@ -40,6 +40,7 @@ function replicaStop(node: Answer, primary: Answer, streaming: readonly string[]
   return {
     verdict: 'hold',
     evidence,
+    ...(streaming.includes(node.spec.id) && { acknowledgesWrites: true }),
     window: { name: windowName, risk, borrow: [{ node: primary.spec.id, setting, value: '' }] },
   };
 }

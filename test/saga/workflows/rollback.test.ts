@@ -115,6 +115,19 @@ describe.concurrent('R-SAGA-5: rolling back is the same code with the former ver
     expect(model.effects.filter((e) => /^(drain|stop) [abc]/.test(e))).toEqual([]);
   });
 
+  it.each([
+    ['retry', 'completed'],
+    ['rollback', 'rolled-back'],
+  ])('a run whose new primary does not archive is blocked until a %s', async (answer, outcome) => {
+    const model = new Model();
+    model.brokenArchives = new Set(['b', 'c']);
+    const run = await harness.start(model);
+    await run.until('blocked', (s) => blockedBy(s)?.code === 'CONSUMER_STALLED');
+    if (answer === 'retry') model.brokenArchives.clear();
+    await run.update(answer);
+    expect(outcomeOf(await run.result())).toBe(outcome);
+  });
+
   it('R-ROLL-7: a switchover without a candidate at the fence restores both sides', async () => {
     const model = new Model();
     model.stuckCandidates = true;

@@ -32,3 +32,19 @@ it('R-SAFE-4: a node that does not tell its role is stopped only where its own g
   await stopped();
   expect(model.effects).toContain('stop b');
 });
+
+it('R-SAFE-4: a node that does not answer the worker is not stopped while commits depend on it', async () => {
+  const model = new Model();
+  model.node('b').silent = true;
+  const view = model.view(model.cluster('c'));
+  const stop = { verdict: 'hold', evidence: 'it is the last standby', acknowledgesWrites: true } as const;
+  const groups = view.groups.map((g) => ({ ...g, nodes: g.nodes.map((n) => ({ ...n, stop })) }));
+  const { stopNode } = createActivities({
+    ...modelDependencies(model),
+    system: () => ({ ...modelSystem(model), observe: () => Promise.resolve({ ...view, groups }) }),
+  });
+  const input = { cluster: model.cluster('c'), runId: 'r', node: 'b', accept: [], timeoutMs: 0, pollMs: 5 };
+  const activity = new MockActivityEnvironment(undefined, { logger: new DefaultLogger('ERROR') });
+  await expect(activity.run(stopNode, input)).rejects.toMatchObject({ type: 'GATE_HELD' });
+  expect(model.effects).not.toContain('stop b');
+});

@@ -1,0 +1,99 @@
+import type { Consumer, ConsumersFacet } from '../../../../core/ports/consumers.js';
+import { waitUntil } from '../../../wait.js';
+import { primaryOf, type Server } from '../../server/primary.js';
+import { columnOf, finds, scalar } from '../../server/query.js';
+import type { Sessions } from '../../server/sessions.js';
+
+/**
+ * An `archive_command` that hangs reports no failure, so an old backlog counts as one.
+ * https://www.postgresql.org/docs/18/monitoring-stats.html#MONITORING-PG-STAT-ARCHIVER-VIEW
+ */
+const archivingWorks = `
+  SELECT FROM pg_stat_archiver
+   WHERE current_setting('archive_mode') <> 'off' AND last_archived_time >= coalesce(last_failed_time, '-infinity')
+     AND NOT EXISTS (SELECT FROM pg_ls_archive_statusdir()
+                      WHERE name LIKE '%.ready' AND modification < now() - interval '1 minute')`;
+
+/** The slots of initial table copies end by themselves. */
+const activeSlots = `
+  SELECT slot_name::text FROM pg_replication_slots
+   WHERE slot_type = 'logical' AND active AND NOT temporary AND slot_name !~ '^pg_[0-9]+_sync_' ORDER BY 1`;
+
+/** A subscriber that fails and reconnects in a loop also receives WAL, but does not stay connected for this long, ms. */
+const connectedMs = 2000;
+
+/** Returns why the consumer has not made progress yet, or `undefined` once it has. */
+type Check = () => Promise<string | undefined>;
+
+async function watchArchiving({ node, on }: Server, accept: readonly string[]): Promise<Check> {
+  const read = (statement: string) => on((client) => scalar<string>(client, statement));
+  if ((await read('SHOW archive_mode')) === 'off') {
+    return () =>
+      Promise.resolve(accept.includes('setting/archive_mode') ? undefined : `archive_mode is off on ${node}`);
+  }
+  const archived = 'SELECT archived_count::text FROM pg_stat_archiver';
+  const before = await read(archived);
+  // An idle server completes no segment. The restore point gives pg_switch_wal a record to close the segment with.
+  await on((client) => client.query("SELECT pg_create_restore_point('rollgate'); SELECT pg_switch_wal()"));
+  return async () =>
+    (await read(archived)) === before
+      ? `${node} archives no WAL (${(await read('SELECT failed_count::text FROM pg_stat_archiver')) ?? '0'} failed attempts)`
+      : undefined;
+}
+
+async function watchSubscriber(
+  { node, on }: Server,
+  slot: string,
+  accept: readonly string[],
+): Promise<Check> {
+  const target = await on((client) => scalar<string>(client, 'SELECT pg_current_wal_flush_lsn()::text'));
+  let first: string | null | undefined;
+  return async () => {
+    // Some subscribers confirm nothing while their tables are idle, so having been sent all WAL counts too.
+    const { rows } = await on((client) =>
+      client.query<{ confirmed: string | null; active: boolean; current: boolean | null }>(
+        `SELECT s.confirmed_flush_lsn::text AS confirmed, s.active,
+                r.sent_lsn >= $2::pg_lsn AND r.backend_start < now() - interval '${connectedMs} ms' AS current
+           FROM pg_replication_slots s LEFT JOIN pg_stat_replication r ON r.pid = s.active_pid WHERE s.slot_name = $1`,
+        [slot, target],
+      ),
+    );
+    const [row] = rows;
+    if (!row)
+      return accept.includes('logical-slots-lost') ? undefined : `the slot ${slot} does not exist on ${node}`;
+    first ??= row.confirmed;
+    if (row.current === true || row.confirmed !== first) return undefined;
+    return `the subscriber of the slot ${slot} ${row.active ? 'does not advance on' : 'is not connected to'} ${node}`;
+  };
+}
+
+/** WAL archiving and logical subscribers. */
+export const createConsumers = (sessions: Sessions): ConsumersFacet => ({
+  list: (cluster, primary) =>
+    sessions.on(cluster, primary, async (client): Promise<Consumer[]> => {
+      const slots = await columnOf<string>(client, activeSlots);
+      const subscribers = slots.map((slot) => ({ kind: 'subscriber', slot }) as const);
+      return (await finds(client, archivingWorks)) ? [{ kind: 'archive' }, ...subscribers] : subscribers;
+    }),
+
+  async findStalled(cluster, consumers, { timeoutMs, accept }, ctx) {
+    const primary = await primaryOf(sessions, cluster);
+    const stalled = new Map<Check, string>();
+    for (const consumer of consumers) {
+      const check = await (consumer.kind === 'archive'
+        ? watchArchiving(primary, accept)
+        : watchSubscriber(primary, consumer.slot, accept));
+      stalled.set(check, '');
+    }
+    const allAdvanced = async (): Promise<boolean> => {
+      for (const check of stalled.keys()) {
+        const reason = await check();
+        if (reason === undefined) stalled.delete(check);
+        else stalled.set(check, reason);
+      }
+      return stalled.size === 0;
+    };
+    await waitUntil(allAdvanced, { timeoutMs, pollMs: 250 }, ctx);
+    return [...stalled.values()];
+  },
+});

@@ -1,0 +1,59 @@
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { createSessions } from '../../../../systems/postgres/server/sessions.js';
+import { createConsumers } from '../../../../systems/postgres/upgrade/promotion/consumers.js';
+import { createSecretResolver } from '../../../../worker/secrets.js';
+import { type Real, realCluster } from './fixture.js';
+
+let real: Real;
+beforeAll(async () => {
+  real = await realCluster({ nodes: 1, synchronous: null, logical: true });
+});
+afterAll(() => real.dispose());
+
+const sessions = createSessions(createSecretResolver());
+const facet = createConsumers(sessions);
+const list = () => facet.list(real.cluster, 'pg-1', real.ctx);
+const stalled = (
+  consumer: Parameters<typeof facet.findStalled>[1][number],
+  timeoutMs: number,
+  accept: string[] = [],
+) => facet.findStalled(real.cluster, [consumer], { timeoutMs, accept }, real.ctx);
+
+async function archiveWith(command: string): Promise<void> {
+  await real.sql('pg-1', 'ALTER SYSTEM SET archive_mode = on');
+  await real.sql('pg-1', `ALTER SYSTEM SET archive_command = '${command}'`);
+  await real.stop('pg-1');
+  await real.start('pg-1');
+  await real.ready('pg-1');
+}
+
+it('archiving is verified by archiving a segment', async () => {
+  const archive = { kind: 'archive' } as const;
+  expect(await stalled(archive, 0)).toEqual(['archive_mode is off on pg-1']);
+  expect(await stalled(archive, 0, ['setting/archive_mode'])).toEqual([]);
+  await archiveWith('false');
+  expect(await stalled(archive, 1000)).toEqual([expect.stringContaining('pg-1 archives no WAL')]);
+  expect(await list()).toEqual([]);
+  await archiveWith('true');
+  expect(await stalled(archive, 60_000)).toEqual([]);
+  expect(await list()).toEqual([archive]);
+});
+
+it('a subscriber counts while it is connected and receives WAL', async () => {
+  const subscriber = { kind: 'subscriber', slot: 'cdc' } as const;
+  expect(await stalled(subscriber, 0)).toEqual(['the slot cdc does not exist on pg-1']);
+  expect(await stalled(subscriber, 0, ['logical-slots-lost'])).toEqual([]);
+  await real.sql('pg-1', 'CREATE PUBLICATION nothing');
+  await real.sql('pg-1', "SELECT pg_create_logical_replication_slot('cdc', 'pgoutput')");
+  expect(await stalled(subscriber, 0)).toEqual(['the subscriber of the slot cdc is not connected to pg-1']);
+
+  const { client, end } = await sessions.open(real.cluster, 'pg-1', { config: { replication: 'database' } });
+  const streaming = client.query(
+    "START_REPLICATION SLOT cdc LOGICAL 0/0 (proto_version '1', publication_names 'nothing')",
+  );
+  const ended = expect(streaming).rejects.toThrow();
+  expect(await stalled(subscriber, 60_000)).toEqual([]);
+  expect(await list()).toContainEqual(subscriber);
+  await end();
+  await ended;
+});
