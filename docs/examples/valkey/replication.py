@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""rollgate's adapter for one primary of Valkey or Redis with replicas: no cluster mode, no Sentinel. It needs resp.py beside it.
+"""rollgate's adapter for one primary of Valkey, or of Redis 7.0 or later, with replicas: no cluster mode, no Sentinel. It needs resp.py beside it.
 
 The servers have neither an id of their group nor an epoch, so both are kept in a key that is replicated. Make it once, on the primary of each shard:
 
@@ -29,6 +29,10 @@ def offset(node):
     return int(node.info('replication')['master_repl_offset'])
 
 
+def setting(node, name):
+    return node.call('CONFIG', 'GET', name)[1]
+
+
 def observe(question):
     node = connect(question['node']['address'])
     info = node.info('server', 'replication', 'persistence')
@@ -45,13 +49,13 @@ def observe(question):
         'inSync': info.get('master_link_status', 'up') == 'up',
         'obstacles': [],
     }
-    if info['aof_enabled'] == '0' and node.call('CONFIG', 'GET', 'save')[1] == '':
+    if info['aof_enabled'] == '0' and setting(node, 'save') == '':
         message = f'{question["node"]["id"]} saves nothing, and would start empty'
         answer['obstacles'].append({'code': 'NO_PERSISTENCE', 'message': message, 'remedy': 'Set appendonly or save.'})
     if not info['config_file']:
         message = f'{question["node"]["id"]} has no configuration file to keep its role in, and would start as a second primary'
         answer['obstacles'].append({'code': 'NO_CONFIG_FILE', 'message': message, 'remedy': 'Start it with one that it may write.'})
-    if node.call('CONFIG', 'GET', 'aclfile')[1] == '':
+    if setting(node, 'aclfile') == '':
         answer['obstacles'].append({
             'code': 'NO_ACL_FILE',
             'message': 'without an aclfile CONFIG REWRITE writes the users in the words of the release that runs, '
@@ -60,10 +64,17 @@ def observe(question):
             'acceptAs': 'users-in-config',
         })
     primary = info
+    # Any node may become the primary, so each node's own setting counts too.
+    needed = int(setting(node, 'min-replicas-to-write'))
     if address := upstream(info):
         answer['follows'] = next((n['id'] for n in question['cluster']['nodes'] if n['address'] == address), address)
         try:
-            primary = connect(address, within=left() / 3).info('replication', within=left() / 3)
+            source = connect(address, within=left() / 3)
+            primary = source.info('replication', within=left() / 3)
+            needed = max(needed, int(setting(source, 'min-replicas-to-write')))
+            if setting(node, 'masterauth') and not setting(source, 'masterauth'):
+                message = f'{answer["follows"]} has no masterauth, and could not replicate from a new primary'
+                answer['obstacles'].append({'code': 'NO_MASTERAUTH', 'message': message, 'remedy': 'Set it as on the replicas.'})
         except OSError:
             return answer  # without its primary nobody knows its lag, nor whether it may stop
         if answer['inSync']:  # the primary's offset first: 0 then means that it has all that the primary had
@@ -72,7 +83,9 @@ def observe(question):
     # The primary stops after it has moved, as one of the replicas.
     others = online - (1 if answer['inSync'] else 0)
     answer['stop'] = {'safe': others > 0, 'why': f'without it the primary has {max(0, others)} replicas in sync'}
-    if answer['role'] == 'replica' or online:
+    if others < needed:
+        answer['stop'] = {'safe': False, 'why': f'{answer["stop"]["why"]}, and rejects all writes: min-replicas-to-write is {needed}'}
+    elif answer['role'] == 'replica' or online:
         answer['stop']['acceptAs'] = 'sole-replica-down'
     return answer
 
@@ -142,6 +155,8 @@ def transfer(question):
         raise Refused(f'{question["to"]} follows {new_follows or "no node"}, and {here} follows {old_follows or "no node"}')
     try:
         if old_follows is None:
+            # The old primary raises the epoch: with min-replicas-to-write, the new one rejects writes until a replica has attached.
+            old.call('HINCRBY', GROUP, 'epoch', 1)
             due = time.monotonic() + min(HOLD, left()) / 2
             old.call('CLIENT', 'PAUSE', HOLD * 1000, 'WRITE')  # hold
             last = offset(old)
@@ -153,7 +168,7 @@ def transfer(question):
         if offset(new) < offset(old):  # the pause was over before the fence, or the primary has sent its PING
             old.call('REPLICAOF', 'NO', 'ONE')
             raise Refused(f'{question["to"]} lacks the last of what the primary wrote')
-        new.pipeline([['REPLICAOF', 'NO', 'ONE'], ['HINCRBY', GROUP, 'epoch', 1]])  # promote
+        new.call('REPLICAOF', 'NO', 'ONE')  # promote
     finally:
         old.call('CLIENT', 'UNPAUSE')  # release: writes that have waited are refused now, and go to the new primary
     return keep_roles(new, old)

@@ -6,9 +6,19 @@ import { toldOf } from '../../machines/upgrade.js';
 import { createValkeyReplication } from '../../support/valkey-replication.js';
 
 it('R-OWN-1: a Valkey whose replicas have to be told of their primary goes a version up and back, and loses no write', async () => {
+  let needReplicas: (count: number) => Promise<void>;
   const { state } = await runOn(
     {
-      make: createValkeyReplication,
+      async make(where) {
+        const sample = await createValkeyReplication(where);
+        needReplicas = async (count) => {
+          for (const { id } of sample.cluster.nodes) {
+            await sample.call(id, 'CONFIG', 'SET', 'min-replicas-to-write', String(count));
+            await sample.call(id, 'CONFIG', 'REWRITE');
+          }
+        };
+        return sample;
+      },
       start: async (client, cluster) => {
         const fields = {
           ...{ name: 'u', cluster: cluster.name, to: '9.1.0', soak: '200ms', onFailure: 'rollback' },
@@ -20,6 +30,11 @@ it('R-OWN-1: a Valkey whose replicas have to be told of their primary goes a ver
           { code: 'ASYNCHRONOUS_STORE', acceptAs: 'asynchronous-replication' },
         ]);
         const upgrade = RollingUpgradeSpec.parse({ ...fields, accept: ['asynchronous-replication'] });
+        await needReplicas(2);
+        expect((await client.plan(cluster, upgrade)).refusals[0]?.message).toContain(
+          'min-replicas-to-write is 2',
+        );
+        await needReplicas(1);
         return client.start({ cluster, upgrade });
       },
     },
