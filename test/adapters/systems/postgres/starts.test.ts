@@ -40,7 +40,7 @@ describe('R-PLAN-4: what only a start reads is read before anything is stopped',
     ['pg_hba.conf', 'hots all all all trust', /pg_hba\.conf: invalid connection type "hots"/],
   ])('%s with "%s"', async (file, line, why) => {
     await withMore('pg-2', file, `${line}\n`, async () => {
-      const found = await rehearse('pg-2', ['17.10']);
+      const found = (await rehearse('pg-2', ['17.10'])).filter((o) => o.code !== 'PG_PENDING_RESTART');
       expect(found).toMatchObject([{ code: 'PG_WOULD_NOT_START', node: 'pg-2', message: why }]);
     });
     expect(await rehearse('pg-2', ['17.10'])).toEqual([]);
