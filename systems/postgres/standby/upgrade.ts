@@ -109,6 +109,8 @@ const forgetting = (database: string, others: readonly string[]): string =>
     ]),
     `\\connect -reuse-previous=on ${escapeIdentifier(`dbname='${database.replaceAll(/[\\']/g, '\\$&')}'`)}`,
     `SET ${guardPass} = on;`,
+    // The copy runs without the source's preloaded libraries, which event triggers such as pgaudit's need.
+    'SET session_replication_role = replica;',
     `DROP PUBLICATION IF EXISTS ${ourPublications.join(', ')};`,
     `DROP SCHEMA IF EXISTS ${bookkeeping} CASCADE;`,
   ].join('\n');

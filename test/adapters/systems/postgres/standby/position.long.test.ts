@@ -15,6 +15,13 @@ beforeAll(async () => {
   // 15 has it no more.
   await stage.ask('pg-1', "ALTER SYSTEM SET stats_temp_directory = 'pg_stat_tmp'");
   await stage.ask('pg-1', 'SELECT pg_reload_conf(); CREATE TABLE entry (no serial PRIMARY KEY, what text)');
+  // Like pgaudit's, this event trigger fails on a server that lacks the source's configuration.
+  await stage.ask(
+    'pg-1',
+    `CREATE FUNCTION audit() RETURNS event_trigger LANGUAGE plpgsql
+       AS $$ BEGIN ASSERT current_setting('listen_addresses') <> '', 'the library must be preloaded'; END $$;
+     CREATE EVENT TRIGGER audit ON ddl_command_end WHEN TAG IN ('DROP PUBLICATION') EXECUTE FUNCTION audit()`,
+  );
   await stage.standby.prepare(stage.pair, ctx);
 });
 afterAll(() => stage.dispose());
