@@ -37,7 +37,7 @@ export async function obstaclesOf(
         code: 'PROCESS_UNPROVEN',
         node: spec.id,
         message: `the adapter does not say which process answers at ${spec.address}, so it may be another one than the host would stop`,
-        remedy: 'Let it say the pid, or accept this by name once you have looked.',
+        remedy: 'Report pid in the answer to observe.',
         acceptAs: 'process-unproven',
       },
     ];

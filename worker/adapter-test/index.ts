@@ -6,7 +6,10 @@ import { type RunChecks, runChecks, type Tried } from './run-checks.js';
 
 export type { Tried };
 
-export type AdapterTestOptions = Pick<RunChecks, 'breakNodes' | 'signal' | 'onTried' | 'announce'> & {
+export type AdapterTestOptions = Pick<
+  RunChecks,
+  'breakNodes' | 'signal' | 'onTried' | 'announce' | 'accept'
+> & {
   readonly cluster: ClusterSpec;
   /** As for a worker. */
   readonly plugins?: readonly string[];

@@ -1,7 +1,7 @@
 import { follows, healthy } from '../../core/gates/facts.js';
 import type { NodeView, Observed } from '../../core/index.js';
 import { findNode, nodesOf, nodeSpec, otherServer, valueOf, wrongGroup } from '../../core/index.js';
-import { type Check, fails, holds } from './check.js';
+import { type Check, fails, holds, notTried } from './check.js';
 
 const notForged = 'Let the adapter say what the node itself says now, and nothing that it remembers.';
 
@@ -99,10 +99,15 @@ export const oneCluster: Check = {
 export const sameProcess: Check = {
   name: 'same-process',
   claim: 'the process that answers is the one that the host would stop',
-  async run({ look, cluster, host, system, ctx }) {
+  async run({ look, cluster, host, system, ctx, accept = [] }) {
     const { view } = await look();
-    const [wrong] = view.obstacles.filter((o) => [otherServer, 'PROCESS_UNPROVEN'].includes(o.code));
-    if (wrong) return fails(wrong.message, wrong.remedy);
+    const found = view.obstacles.filter((o) => [otherServer, 'PROCESS_UNPROVEN'].includes(o.code));
+    const wrong = found.find(({ acceptAs = '' }) => !accept.includes(acceptAs));
+    if (wrong) {
+      const orAccept =
+        wrong.acceptAs === undefined ? '' : ` Or acknowledge the risk with --accept ${wrong.acceptAs}.`;
+      return fails(wrong.message, wrong.remedy + orAccept);
+    }
     const pids: string[] = [];
     for (const { id } of cluster.nodes) {
       const spec = nodeSpec(cluster, id);
@@ -113,6 +118,6 @@ export const sameProcess: Check = {
       }
       pids.push(`${id} ${status.pid}`);
     }
-    return holds(pids.join(', '));
+    return found[0] ? notTried(`acknowledged: ${found[0].message}`) : holds(pids.join(', '));
   },
 };

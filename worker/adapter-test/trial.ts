@@ -38,6 +38,8 @@ export interface Tested {
   readonly system: DataSystem;
   readonly host: (node: NodeSpec) => Host;
   readonly patience: Patience;
+  /** The risks that are acknowledged, as for a run. */
+  readonly accept?: readonly string[] | undefined;
   /** Told before it is done. */
   readonly announce: (line: string) => void;
 }

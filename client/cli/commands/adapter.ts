@@ -21,6 +21,7 @@ export function adapterCommand(cli: Cli): Command {
 interface TestOptions {
   readonly file: readonly string[];
   readonly breakNodes?: boolean;
+  readonly accept?: readonly string[];
 }
 
 function testCommand(cli: Cli): Command {
@@ -33,6 +34,7 @@ function testCommand(cli: Cli): Command {
       '--break-nodes',
       'also freeze and kill nodes, one at a time, and move the primary; it says what it could not put back',
     )
+    .option('--accept <name...>', 'a risk that you accept, by the name that is printed here')
     .action(
       cli.action(
         async (run, options: TestOptions) => {
@@ -47,6 +49,7 @@ function testCommand(cli: Cli): Command {
           try {
             const checks = await testAdapter({
               ...{ cluster, plugins, signal, breakNodes: options.breakNodes === true, announce: run.log },
+              accept: options.accept,
               onTried: (tried) => {
                 if (run.output !== 'json') run.data(tried, triedLines(tried, run.paint).join('\n'));
               },

@@ -6,7 +6,12 @@ import { type Flaws, SmallService } from '../../../fakes/small-service.js';
 
 const run = async (
   service: SmallService,
-  options: { breakNodes?: boolean; signal?: AbortSignal; announce?: (line: string) => void } = {},
+  options: {
+    accept?: string[];
+    breakNodes?: boolean;
+    signal?: AbortSignal;
+    announce?: (line: string) => void;
+  } = {},
 ): Promise<readonly Tried[]> =>
   runChecks({
     ...{ cluster: service.cluster, system: service.system, host: () => service.host },
@@ -178,4 +183,18 @@ describe('R-OWN-2: what a test may do', () => {
       seen: expect.stringContaining('c does not start') as string,
     });
   });
+});
+
+it('R-OWN-2: a service that reports no process ID fails until the risk is acknowledged', async () => {
+  const service = new SmallService({});
+  const observe = service.system.observe.bind(service.system);
+  const unproven = { code: 'PROCESS_UNPROVEN', message: 'no pid', remedy: '', acceptAs: 'process-unproven' };
+  service.system.observe = async (...input) => ({ ...(await observe(...input)), obstacles: [unproven] });
+  expect((await run(service, { breakNodes: false })).find((t) => t.name === 'same-process')).toMatchObject({
+    kind: 'fails',
+    remedy: /--accept process-unproven/,
+  });
+  const tried = await run(service, { breakNodes: false, accept: ['process-unproven'] });
+  expect(ended(tried, 'fails')).toEqual([]);
+  expect(ended(tried, 'not-tried')).toContain('same-process');
 });
