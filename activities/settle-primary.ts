@@ -123,8 +123,9 @@ async function byFence(
     const { known } = own;
     // A closed primary is taken for granted once.
     own.known = known.filter((n) => n.kind === 'replica');
-    // Writes are blocked from the fence on, so use the short timeouts.
-    const quick = own.fence !== undefined && own.promotedAt === undefined;
+    // Writes are blocked from the fence on, so use the short timeouts. They also apply when a slow check is repeated,
+    // because a node that hangs delays the switchover only by its short timeout.
+    const quick = (own.fence !== undefined && own.promotedAt === undefined) || slowChecks > 0;
     const checkedAt = performance.now();
     const nodes = await switchover.look(cluster, group, { quick, known }, ctx);
     const checkMs = performance.now() - checkedAt;
