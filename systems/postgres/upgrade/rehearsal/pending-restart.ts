@@ -1,21 +1,18 @@
-import type { ClientBase } from 'pg';
 import { type ClusterSpec, listed, type NodeId, type Obstacle } from '../../../../core/index.js';
 import { columnOf } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { toldBy } from './told.js';
 
 /**
- * The server sets `pending_restart` only when it reads its configuration files. Querying `pg_file_settings` makes this
- * session read them, so changes that were never reloaded count too. A command-line option overrides the files.
- * https://www.postgresql.org/docs/18/view-pg-file-settings.html
+ * Settings that need a restart, and whose entry in the files has changed or was removed. A command-line option overrides
+ * the files. `pg_settings.pending_restart` is not used: it misses changes that were never reloaded, and can stay set
+ * after a change was reverted. https://www.postgresql.org/docs/18/view-pg-file-settings.html
  */
-async function readPending(client: ClientBase): Promise<string[]> {
-  await client.query('SELECT FROM pg_file_settings');
-  return columnOf(
-    client,
-    `SELECT name FROM pg_settings WHERE pending_restart AND source <> 'command line' ORDER BY 1`,
-  );
-}
+const statement = `
+  WITH files AS (SELECT lower(name) AS name, bool_or(error IS NOT NULL) AS differs FROM pg_file_settings GROUP BY 1)
+  SELECT s.name FROM pg_settings s LEFT JOIN files f ON f.name = lower(s.name)
+   WHERE s.context = 'postmaster' AND s.source <> 'command line' AND coalesce(f.differs, s.source = 'configuration file')
+   ORDER BY 1`;
 
 /** Settings that a restart would apply for the first time. The trial start ends too early to test most of them. */
 export async function pendingRestarts(
@@ -23,7 +20,9 @@ export async function pendingRestarts(
   cluster: ClusterSpec,
   nodes: readonly NodeId[],
 ): Promise<Obstacle[]> {
-  const { told, silent } = await toldBy(sessions, cluster, nodes, readPending);
+  const { told, silent } = await toldBy(sessions, cluster, nodes, (client) =>
+    columnOf<string>(client, statement),
+  );
   const pending = told.filter(([, names]) => names.length > 0);
   return [
     ...silent,

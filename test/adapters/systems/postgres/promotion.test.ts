@@ -95,4 +95,15 @@ it('R-PLAN-2: a setting that needs a restart is reported, although the files wer
   expect(await pending()).toMatchObject([
     { code: 'PG_PENDING_RESTART', node: 'pg-2', message: expect.stringMatching(/: huge_pages$/) as string },
   ]);
+  await real.sql('pg-2', 'SELECT pg_reload_conf()');
+  await real.sql('pg-2', 'ALTER SYSTEM RESET huge_pages');
+  expect(await pending()).toEqual([]);
+
+  await real.sql('pg-2', 'ALTER SYSTEM SET huge_pages = off');
+  await real.stop('pg-2');
+  await real.start('pg-2');
+  await real.ready('pg-2');
+  expect(await pending()).toEqual([]);
+  await real.sql('pg-2', 'ALTER SYSTEM RESET huge_pages');
+  expect(await pending()).toMatchObject([{ code: 'PG_PENDING_RESTART', node: 'pg-2' }]);
 });
