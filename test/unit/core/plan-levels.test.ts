@@ -316,7 +316,7 @@ describe('R-ROLL-7: switchover by a committed operation of the system', () => {
 describe('R-PLAN-1: backups', () => {
   it('are saved and verified before the start and before the feature level changes', () => {
     const made = plan();
-    expect(step(made, 'prepare').gates).toEqual(['copies-identical', 'backup-verified']);
+    expect(step(made, 'prepare').gates).toEqual(['copies-identical', 'backup-verified', 'canary-replicated']);
     for (const id of ['prepare', 'switch/default']) {
       expect(step(made, id).effects).toContain('compares the copies of all nodes');
       expect(step(made, id).effects).toContain('saves a backup and verifies that it can be restored');

@@ -79,7 +79,7 @@ describe('R-PLAN-1: the steps, in order', () => {
 
   it('names the gates in the order in which they are asked', () => {
     const gates = Object.fromEntries(plan().steps.map((s) => [s.id, s.gates]));
-    expect(gates['prepare']).toEqual([]);
+    expect(gates['prepare']).toEqual(['canary-replicated']);
     expect(gates['replace/pg-2']).toEqual([
       'cluster-healthy',
       'one-primary',
