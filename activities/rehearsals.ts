@@ -18,6 +18,7 @@ import {
   staying,
 } from '../core/index.js';
 import { answers } from '../core/gates/facts.js';
+import { distinctObstacles } from '../core/plan/distinct-obstacles.js';
 import { type ActivityDependencies, sleep } from './effect.js';
 import { observed } from './observed.js';
 import { inRouting } from './routing-obstacles.js';
@@ -181,10 +182,10 @@ export async function rehearseAll(
 
 /** A node that was not there when the cluster was observed is refused for that, and one that was busy is named once. */
 export const withoutEchoes = (view: ClusterView, obstacles: readonly Obstacle[]): readonly Obstacle[] =>
-  obstacles.filter((o, i) => {
+  distinctObstacles(obstacles).filter((o) => {
     if (!isNotTried(o)) return true;
     const node = nodesOf(view).find((n) => n.id === o.node);
-    return !(node && answers(node)) && obstacles.findIndex((p) => isNotTried(p) && p.node === o.node) === i;
+    return !(node && answers(node));
   });
 
 /**

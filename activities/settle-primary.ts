@@ -31,7 +31,7 @@ const reviveMs = 15_000;
 const silentMs = 5000;
 /** A node counts as silent, or the cluster as too slow, only after this many checks in a row. */
 const confirmations = 3;
-/** From the fence to the promotion, a switchover takes about this many times as long as one check of all nodes. */
+/** An estimate of the time from the fence to the promotion, as a multiple of one check of all nodes. */
 const checksPerSwitchover = 10;
 /** After so many attempts to start the last primary any replica that has everything may lead. */
 const mostStarts = 3;

@@ -1,6 +1,7 @@
 import { follows, healthy } from '../../core/gates/facts.js';
 import type { NodeView, Observed } from '../../core/index.js';
 import { findNode, nodesOf, nodeSpec, otherServer, valueOf, wrongGroup } from '../../core/index.js';
+import { obstacleRefusals } from '../../core/plan/refusals.js';
 import { type Check, fails, holds, notTried } from './check.js';
 
 const notForged = 'Let the adapter say what the node itself says now, and nothing that it remembers.';
@@ -102,12 +103,8 @@ export const sameProcess: Check = {
   async run({ look, cluster, host, system, ctx, accept = [] }) {
     const { view } = await look();
     const found = view.obstacles.filter((o) => [otherServer, 'PROCESS_UNPROVEN'].includes(o.code));
-    const wrong = found.find(({ acceptAs = '' }) => !accept.includes(acceptAs));
-    if (wrong) {
-      const orAccept =
-        wrong.acceptAs === undefined ? '' : ` Or acknowledge the risk with --accept ${wrong.acceptAs}.`;
-      return fails(wrong.message, wrong.remedy + orAccept);
-    }
+    const [wrong] = obstacleRefusals(found, accept);
+    if (wrong) return fails(wrong.message, wrong.remedy);
     const pids: string[] = [];
     for (const { id } of cluster.nodes) {
       const spec = nodeSpec(cluster, id);

@@ -27,8 +27,8 @@ import { astray, goOn, observeSettled, outOfService, settleGroups } from '../nod
 import { goOnCommand, type GrowthRun, howOf, join, joinerId, withdraw } from './join.js';
 
 /**
- * Nodes join a running cluster or are made anew, one at a time; then they are restarted, or on request every node. A rollback takes the added ones out
- * again, the newest first.
+ * Adds or rebuilds nodes one at a time, then restarts them, or every node on request. A rollback removes the added nodes,
+ * the newest first.
  */
 export async function clusterGrowth(input: GrowthInput): Promise<RunState> {
   const { cluster, growth } = input;

@@ -3,6 +3,7 @@ import { valueOf } from '../../core/view.js';
 import { act } from './activities.js';
 import { now } from './failure.js';
 import { requirePass } from './gates.js';
+import { addEvent } from './record.js';
 import type { Run } from './run.js';
 
 export const hasFirstCanary = ({ state }: Run): boolean =>
@@ -21,7 +22,10 @@ export async function firstCanary(run: Run): Promise<void> {
     const on = nodes
       .filter((n) => valueOf(n.role) === 'replica' && valueOf(n.inSync) === true && !n.aside)
       .map((n) => n.id);
-    if (from === undefined || primaries.length > 1 || on.length === 0) continue;
+    if (from === undefined || primaries.length > 1 || on.length === 0) {
+      addEvent(run, 'step', `no canary was tried in ${id}: it has no single primary with a replica in sync`);
+      continue;
+    }
     const canary = await act('proveReplication', `a canary from ${from} is read on ${on.join(', ')}`, {
       ...run.target,
       token: `prepare/${id}/${now()}`,

@@ -1,5 +1,5 @@
 import type { ClientBase } from 'pg';
-import { type ClusterSpec, messageOf, type Obstacle } from '../../../core/index.js';
+import { type ClusterSpec, messageOf, notTried, type Obstacle } from '../../../core/index.js';
 import { ourPublications } from './objects.js';
 import type { Server } from './primary.js';
 import { columnOf, finds, sqlState } from './query.js';
@@ -16,6 +16,8 @@ export const scratchDatabase = 'rollgate_temporary';
 /** `CREATE DATABASE` and `DROP DATABASE` can wait for a checkpoint. */
 const untilCheckpoint = { statementTimeoutMs: 300_000 };
 const undefinedDatabase = '3D000';
+/** A class of SQLSTATEs. */
+const invalidAuthorization = '28';
 
 /**
  * The connection limit of 0 marks the database as rollgate's, and does not apply to superusers. The server changes it
@@ -59,6 +61,8 @@ export async function scratchDatabaseObstacles(
       return [];
     } catch (error) {
       if (sqlState(error) === undefinedDatabase) return [];
+      // A node that is down must not block a rollback, which repeats this check.
+      if (!sqlState(error).startsWith(invalidAuthorization)) return [notTried(node.id, messageOf(error))];
       return [
         {
           code: 'PG_SCRATCH',

@@ -37,8 +37,8 @@ it('R-ROLL-4, 6, 7: the primary is drained, updated by others, and rejoins as a 
       // The worker dies on both sides of the wait.
       faults: [
         { activity: 'drainNode', nth: 1, at: 'after' },
-        // Before and after the switchover, and now.
-        { activity: 'proveReplication', nth: 3, at: 'before' },
+        // In prepare, before and after the switchover, and now.
+        { activity: 'proveReplication', nth: 4, at: 'before' },
       ],
       during,
       after: async ({ sample }) => {

@@ -1,10 +1,11 @@
-import { type ClusterSpec, listed, messageOf, type Obstacle, RollgateError } from '../../../../core/index.js';
-import { isUnreachable, primaryIfThere } from '../../server/primary.js';
+import { type ClusterSpec, listed, messageOf, type NodeId, type Obstacle } from '../../../../core/index.js';
+import { isUnreachable } from '../../server/primary.js';
 import { columnOf } from '../../server/query.js';
 import { inDatabase, type Sessions } from '../../server/sessions.js';
+import { toldBy } from '../rehearsal/told.js';
 
-/** A connection limit of -2 marks a database whose `DROP DATABASE` was interrupted. */
-const databases = `SELECT datname::text FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 1`;
+/** The databases of a primary; a replica returns none. A connection limit of -2 marks a database whose `DROP DATABASE` was interrupted. */
+const databases = `SELECT datname::text FROM pg_database WHERE NOT pg_is_in_recovery() AND datallowconn AND datconnlimit <> -2 ORDER BY 1`;
 
 /** A sequence that belongs to an unlogged table is unlogged with it, and is not listed separately. */
 const unlogged = `
@@ -22,12 +23,22 @@ const acceptAs = 'unlogged-data-lost';
  * at the switchover. https://www.postgresql.org/docs/18/sql-createtable.html#SQL-CREATETABLE-UNLOGGED
  */
 export async function unloggedObstacles(sessions: Sessions, cluster: ClusterSpec): Promise<Obstacle[]> {
-  const primary = await primaryIfThere(sessions, cluster);
-  // A cluster without a primary is rejected by another check.
-  if (primary instanceof RollgateError) return [];
-  const { node } = primary;
+  const ids = cluster.nodes.map((node) => node.id);
+  const { told, silent } = await toldBy(sessions, cluster, ids, (client) =>
+    columnOf<string>(client, databases),
+  );
+  const found = told.map(([node, names]) => checkDatabases(sessions, cluster, node, names));
+  return [...silent, ...(await Promise.all(found)).flat()];
+}
+
+async function checkDatabases(
+  sessions: Sessions,
+  cluster: ClusterSpec,
+  node: NodeId,
+  names: readonly string[],
+): Promise<Obstacle[]> {
   const [relations, unchecked]: [string[], string[]] = [[], []];
-  for (const database of await primary.on((client) => columnOf<string>(client, databases))) {
+  for (const database of names) {
     const read = (): Promise<string[]> =>
       sessions.on(inDatabase(cluster, database), node, (client) => columnOf(client, unlogged), {
         fresh: true,

@@ -88,6 +88,13 @@ it('R-PLAN-2: unlogged tables and sequences are found in every database', async 
   ]);
 });
 
+it('R-PLAN-2: the check for unlogged tables does not pass if the primary does not answer', async () => {
+  const nodes = real.cluster.nodes.map((n) => (n.id === 'pg-1' ? { ...n, address: '127.0.0.1:1' } : n));
+  expect(await unloggedObstacles(sessions, { ...real.cluster, nodes })).toMatchObject([
+    { code: 'NOT_TRIED', node: 'pg-1' },
+  ]);
+});
+
 it('R-PLAN-2: a setting that needs a restart is reported, although the files were not reloaded', async () => {
   const pending = () => pendingRestarts(sessions, real.cluster, ['pg-1', 'pg-2']);
   expect(await pending()).toEqual([]);
