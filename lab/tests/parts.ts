@@ -43,9 +43,11 @@ export const parts: readonly Part[] = [
 /** These tests execute the shell scripts for database hosts, which need `/proc` and GNU tools. */
 export const hostScriptTests: readonly string[] = [
   'machines/errand',
+  'machines/flush',
   'machines/scripts',
   'machines/shell',
   'platforms/installed',
+  'platforms/local/holder',
   'platforms/local/obstacles',
   'platforms/local/overtaken',
   'platforms/routing',

@@ -17,7 +17,7 @@ export const recordInside = ({ dataDir, record }: Machine): string =>
 /** For the node's user alone, as database servers require of it. */
 export function makeDataDirectory(machine: Machine, ctx: EffectContext): Promise<void> {
   const path = machine.dataDir;
-  const script = '[ -d "$1" ] || { mkdir -m 700 "$1" && sync "${1%/*}/" && note "$line"; }';
+  const script = '[ -d "$1" ] || { mkdir -m 700 "$1" && flush "${1%/*}/" && note "$line"; }';
   return change(machine, { action: 'make-data', detail: { path } }, script, [path], ctx);
 }
 

@@ -2,7 +2,8 @@ import { basename } from 'node:path';
 import { type EffectContext, RollgateError } from '../../core/index.js';
 import { program } from '../../machines/program.js';
 import type { Answer } from '../../machines/shell.js';
-import { effectOvertaken, overtaken } from '../local/last-step.js';
+import type { LockFile } from '../run-lock.js';
+import { contentDiffers, effectOvertaken, overtaken } from '../local/last-step.js';
 import type { Machine } from './machine.js';
 import { must, unknownHost } from './unknown.js';
 
@@ -39,9 +40,9 @@ export const escaped = (content: string | Buffer): string =>
 
 const claim = program(import.meta.url, './claim.sh');
 const changing = program(import.meta.url, './change.sh');
-export const removeFile = 'file=$1/$2; rm -f "$file" && sync "${file%/*}" && note "$line"';
+export const removeFile = 'file=$1/$2; rm -f "$file" && flush "${file%/*}" && note "$line"';
 export const writeFile = program(import.meta.url, './write-file.sh');
-const link = program(import.meta.url, './link-holder.sh');
+const swap = program(import.meta.url, './swap-holder.sh');
 
 /** What stands before a script of whoever logs in that changes something; its arguments are {@link loginClaims}. */
 export const asOwnerClaims = program(import.meta.url, './as-owner-claims.sh');
@@ -141,25 +142,27 @@ function requirePlain({ node, dataDir }: Machine, path: string): void {
 }
 
 /** The file that says which run works on the data; `undefined`: none does. */
-export async function readHolder(machine: Machine, ctx: EffectContext): Promise<string | undefined> {
+async function readHolder(machine: Machine, ctx: EffectContext): Promise<string | undefined> {
   const script = `cd "\${2%/*}/" || exit 1; [ -e "$1" ] || exit ${absent}; cat "$1"`;
   const answer = await machine.asOwner(script, [besides(machine).holder, machine.dataDir], ctx);
   if (answer.code === absent) return undefined;
   return must(machine, 'to read which run works on its data', answer).stdout.toString('utf8');
 }
 
-/** @returns false where there is such a file already */
-export async function linkHolder(machine: Machine, content: string, ctx: EffectContext): Promise<boolean> {
-  const answer = await machine.asOwner(link, [besides(machine).holder, escaped(content), ctx.runId], ctx);
-  if (answer.code === absent) return false;
-  must(machine, `to write ${besides(machine).holder}`, answer);
-  return true;
+export function lockFileOf(machine: Machine, ctx: EffectContext): LockFile {
+  const { holder, token } = besides(machine);
+  return {
+    node: machine.node,
+    path: holder,
+    read: () => readHolder(machine, ctx),
+    async swap(expected = '', content = '') {
+      const answer = await machine.asOwner(swap, [holder, token, escaped(expected), escaped(content)], ctx);
+      if (answer.code === contentDiffers) return false;
+      must(machine, `to change ${holder}`, answer);
+      return true;
+    },
+    unknown: (reason, cause) => unknownHost(machine.node, reason, cause),
+  };
 }
 
-export async function removeHolder(machine: Machine, ctx: EffectContext): Promise<void> {
-  const script = 'rm -f "$1" && sync "${1%/*}"';
-  must(machine, 'to release its data', await machine.asOwner(script, [besides(machine).holder], ctx));
-}
-
-export const holderPath = (machine: Machine): string => besides(machine).holder;
 export const journalPath = (machine: Machine): string => besides(machine).journal;

@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import {
   type EffectContext,
   type Host,
-  isAnothers,
   type LaunchSpec,
   machineUnasked,
   messageOf,
@@ -15,19 +14,10 @@ import { callOffErrand, lasts, setErrand } from '../../machines/errand.js';
 import { program } from '../../machines/program.js';
 import type { RunScript } from '../../machines/scripts.js';
 import { ConnectionLost } from '../../machines/shell.js';
-import { dataHeld, parseHolder } from '../local/holder.js';
+import { acquireLock, holderOf, releaseLock } from '../run-lock.js';
 import { rootCommands } from './access.js';
 import { makeDataDirectory, moveDataAside, recordInside } from './data-directory.js';
-import {
-  claimNode,
-  holderPath,
-  linkHolder,
-  readDataFile,
-  readHolder,
-  removeDataFile,
-  removeHolder,
-  writeDataFile,
-} from './data-files.js';
+import { claimNode, lockFileOf, readDataFile, removeDataFile, writeDataFile } from './data-files.js';
 import { createMachines, type Machine } from './machine.js';
 import { changeMode, readMode } from './mode.js';
 import { holdRestarts, releaseRestarts, restartObstacles } from './restarts.js';
@@ -71,15 +61,7 @@ export function createInstalledHost({
   scratch = join(tmpdir(), `rollgate-copies-${userInfo().username}`),
 }: InstalledHostDeps = {}): Host {
   const machineOf = createMachines();
-  const holder = async (machine: Machine, ctx: EffectContext) => {
-    const text = await readHolder(machine, ctx);
-    if (text === undefined) return undefined;
-    try {
-      return parseHolder(text);
-    } catch (error) {
-      throw unknownHost(machine.node, `${holderPath(machine)} cannot be understood`, error);
-    }
-  };
+  const holder = (machine: Machine, ctx: EffectContext) => holderOf(lockFileOf(machine, ctx));
 
   return {
     startsAsBefore: true,
@@ -96,20 +78,14 @@ export function createInstalledHost({
     holder: (node, ctx) => look(() => holder(machineOf(node), ctx)),
     async hold(node, wanted, ctx) {
       const machine = machineOf(node);
-      for (;;) {
-        const found = await holder(machine, ctx);
-        if (found && isAnothers(found, wanted)) throw dataHeld(node.id, holderPath(machine), found, wanted);
-        if (found?.runId === wanted.runId) break;
-        if (found) await removeHolder(machine, ctx);
-        if (await linkHolder(machine, `${JSON.stringify(wanted)}\n`, ctx)) break;
-      }
+      await acquireLock(lockFileOf(machine, ctx), wanted);
       await holdRestarts(machine, ctx);
     },
     async release(node, runId, ctx) {
       const machine = machineOf(node);
       if ((await holder(machine, ctx))?.runId !== runId) return;
       await releaseRestarts(machine, ctx);
-      await removeHolder(machine, ctx);
+      await releaseLock(lockFileOf(machine, ctx), runId);
     },
     async releaseTimers(node, runId, ctx) {
       const machine = machineOf(node);

@@ -7,9 +7,9 @@ entries() { find "$data/" -mindepth 1 -maxdepth 1 ! -name .rollgate ! -name lost
 found=$(entries -print -quit) || exit 1
 [ -n "$found" ] || [ -d "$part" ] || exit 0
 [ ! -e "$to" ] && [ ! -L "$to" ] || exit 46
-if [ "$3" = whole ]; then mv -T "$data" "$to" && sync "${to%/*}/" && note "$line"; exit; fi
+if [ "$3" = whole ]; then mv -T "$data" "$to" && flush "${to%/*}/" && note "$line"; exit; fi
 # It gets its name when it has everything. Files go first: by them a server knows a directory as its own, so that none starts on the rest.
 umask 077
-mkdir -p "$part" && entries -type f -exec mv -n -t "$part" {} + && sync "$part" "$data/" && entries -exec mv -n -t "$part" {} + || exit 1
+mkdir -p "$part" && entries -type f -exec mv -n -t "$part" {} + && flush "$part" "$data/" && entries -exec mv -n -t "$part" {} + || exit 1
 [ -z "$(entries -print -quit)" ] || { echo "$data and $part have entries of the same name" >&2; exit 1; }
-sync "$part" "$data/" && mv -T "$part" "$to" && sync "${to%/*}/" && note "$line"
+flush "$part" "$data/" && mv -T "$part" "$to" && flush "${to%/*}/" && note "$line"

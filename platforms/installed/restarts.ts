@@ -17,13 +17,14 @@ const managers = ['puppet', 'chef-client', 'chef-client.timer', 'salt-minion', '
 const failovers: readonly string[] = ['pacemaker', 'repmgrd', 'pgautofailover', 'stolon-keeper'];
 
 const stopTimers = program(import.meta.url, './stop-timers.sh');
+const recordTimers = program(import.meta.url, './record-timers.sh');
 const startTimers = program(import.meta.url, './start-timers.sh');
 
 /** Idempotent. @throws HOST_UNKNOWN */
 export async function holdRestarts(machine: Machine, ctx: EffectContext): Promise<void> {
   const timers = timersOf(machine.package);
   if (timers.length === 0) return;
-  const answer = await machine.asLogin(stopTimers, [besides(machine).timers, ...timers], ctx);
+  const answer = await machine.asLogin(stopTimers, [recordTimers, besides(machine).timers, ...timers], ctx);
   must(machine, `to stop ${timers.join(' and ')}`, answer);
 }
 

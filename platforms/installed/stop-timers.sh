@@ -1,9 +1,8 @@
-# `$1` the record, then the timers. The record comes first, so that whoever comes next knows of them.
+# `$1` the text of `record-timers.sh`, `$2` the record, then the timers. Recording them first lets a later run restart them.
 command -v systemctl >/dev/null || exit 0
-record=$1; shift
+append=$1 record=$2; shift 2
 active=''
 for unit; do ! systemctl is-active -q "$unit" || active="$active $unit"; done
 [ -n "$active" ] || exit 0
-# shellcheck disable=SC2016 # It is for the shell of the owner.
-as_owner /bin/sh -c 'for unit in $2; do echo "$unit"; done >>"$1" && sync "$1"' rollgate "$record" "$active" || exit
+as_owner /bin/sh -c "$append" rollgate "$record" "$active" || exit
 for unit in $active; do as_root systemctl stop "$unit" || exit; done

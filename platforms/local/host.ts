@@ -19,7 +19,8 @@ import {
 import { adoptData, copyData } from './copy-data.js';
 import { dataFacts, makeDataDirectory, moveDataAside } from './data-directory.js';
 import { readDataFile, readHead, removeDataFile, writeDataFile } from './data-file.js';
-import { holdData, holderOf, releaseData } from './holder.js';
+import { acquireLock, holderOf, releaseLock } from '../run-lock.js';
+import { lockFileOf } from './holder.js';
 import { appendToJournal, stoppedByUs } from './journal.js';
 import { lastStep } from './last-step.js';
 import { type Layout, layoutOf, unknownState } from './layout.js';
@@ -56,9 +57,9 @@ export function createLocalHost(deps: LocalHostDeps = {}): Host {
 
     claim: (node, ctx) => onHost(node, ctx, (layout) => lastStep(layout, ctx).claim()),
 
-    holder: (node, ctx) => onHost(node, ctx, holderOf),
-    hold: (node, holder, ctx) => onHost(node, ctx, (layout) => holdData(layout, holder)),
-    release: (node, runId, ctx) => onHost(node, ctx, (layout) => releaseData(layout, runId)),
+    holder: (node, ctx) => onHost(node, ctx, (layout) => holderOf(lockFileOf(layout))),
+    hold: (node, holder, ctx) => onHost(node, ctx, (layout) => acquireLock(lockFileOf(layout), holder)),
+    release: (node, runId, ctx) => onHost(node, ctx, (layout) => releaseLock(lockFileOf(layout), runId)),
 
     obstacles: (node, launch, _artifacts, ctx) =>
       onHost(node, ctx, async (layout) => [

@@ -16,9 +16,15 @@ import { processFacts, type ProcessFacts } from './running-process.js';
 /** The exit code of what comes too late. */
 export const overtaken = 75;
 const unreadable = 74;
+/** The exit code of a compare-and-swap that has found other content. */
+export const contentDiffers = 44;
 
 const script = program(import.meta.url, './last-step.sh');
+const ifUnchanged = program(import.meta.url, './if-unchanged.sh');
 const startScript = program(import.meta.url, './start.sh');
+
+/** Neither option follows a link at the destination: -T of GNU and BusyBox, -h of BSD. */
+const move = ['mv', process.platform === 'darwin' ? '-fh' : '-fT'];
 
 export const startArguments = (
   { token }: Pick<Layout, 'token'>,
@@ -41,7 +47,9 @@ export function lastStep(layout: Layout, ctx: EffectContext): LastStep {
   const run = async (...argv: string[]): Promise<string | undefined> => {
     ctx.signal.throwIfAborted();
     const args = ['-c', script, 'rollgate', String(ctx.token ?? ''), ...argv];
-    const { code, stderr } = await withToken(layout, ctx, (files) => runShell(args, files));
+    const { code, stderr } = await (ctx.token === undefined
+      ? runShell(args, [])
+      : withToken(layout, (files) => runShell(args, files)));
     if (code === 0) return undefined;
     if (code === overtaken) throw effectOvertaken(layout.node, ctx);
     if (code === unreadable) throw unknownState(layout, `its token cannot be compared: ${stderr}`);
@@ -53,8 +61,7 @@ export function lastStep(layout: Layout, ctx: EffectContext): LastStep {
   };
   return {
     claim: () => must('true'),
-    // Neither follows a link at the place: -T of GNU and BusyBox, -h of BSD.
-    move: (from, to) => must('mv', process.platform === 'darwin' ? '-fh' : '-fT', from, to),
+    move: (from, to) => must(...move, from, to),
     remove: (path) => must('rm', '-f', path),
     async signal(target, signal) {
       const failure = await run('kill', '-s', signal.replace('SIG', ''), String(target.pid));
@@ -69,15 +76,28 @@ export function lastStep(layout: Layout, ctx: EffectContext): LastStep {
 }
 
 /**
+ * Atomically renames `replacement` to `path`, or removes `path` if there is no replacement. The fencing token is not
+ * advanced, so a run that fails to lock a node does not supersede the run that has the lock.
+ * @returns false if `path` does not have the expected content
+ */
+export async function replaceIfUnchanged(
+  layout: Layout,
+  path: string,
+  expected: string,
+  replacement: string | undefined,
+): Promise<boolean> {
+  const command = replacement === undefined ? ['rm', '-f', path] : [...move, replacement, path];
+  const args = ['-c', ifUnchanged, 'rollgate', path, expected, ...command];
+  const { code, stderr } = await withToken(layout, (files) => runShell(args, files));
+  if (code === 0 || code === contentDiffers) return code === 0;
+  throw unknownState(layout, `${path} cannot be changed (exit code ${code}): ${stderr}`);
+}
+
+/**
  * The data may belong to the servers' user, whose links must not lead us anywhere.
  * @throws HOST_UNKNOWN when it cannot be opened, or is a link
  */
-async function withToken<T>(
-  layout: Layout,
-  { token }: EffectContext,
-  body: (files: readonly number[]) => Promise<T>,
-): Promise<T> {
-  if (token === undefined) return body([]);
+async function withToken<T>(layout: Layout, body: (files: readonly number[]) => Promise<T>): Promise<T> {
   const { O_RDWR, O_CREAT, O_NOFOLLOW, O_WRONLY } = constants;
   const files: FileHandle[] = [];
   try {

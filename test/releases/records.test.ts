@@ -6,7 +6,8 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { type NodeSpec, type ProbeKey } from '../../core/index.js';
 import { ClusterSpec } from '../../core/spec.js';
 import type { Train } from '../../core/train/state.js';
-import { holderOf } from '../../platforms/local/holder.js';
+import { lockFileOf } from '../../platforms/local/holder.js';
+import { holderOf } from '../../platforms/run-lock.js';
 import { createLocalHost } from '../../platforms/local/host.js';
 import { readJournal } from '../../platforms/local/journal.js';
 import { lastStep } from '../../platforms/local/last-step.js';
@@ -54,7 +55,7 @@ describe.each(recorded)(
     const node = (id: string): NodeSpec => nodeIn(upgrade, id);
 
     it('name the run that holds the lock', async () => {
-      expect(await holderOf(layoutOf(node('pg-1')))).toMatchObject({ runId, cluster });
+      expect(await holderOf(lockFileOf(layoutOf(node('pg-1'))))).toMatchObject({ runId, cluster });
     });
 
     it('keep the old primary fenced', async () => {

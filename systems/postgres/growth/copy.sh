@@ -5,7 +5,7 @@ bin=$1; shift
 [ ! -e "$work/whole" ] || exit 0
 discard || exit
 while [ "$1" != -- ]; do printf '%s\0' "$1"; shift; done >"$work/staged"; shift
-sync "$work/staged" || exit
+flush "$work/staged" || exit
 "$bin/pg_basebackup" --pgdata "$work/copy" --checkpoint fast --no-password "$@" && touch "$work/copy/standby.signal" || exit
 [ ! -x "$bin/pg_verifybackup" ] || "$bin/pg_verifybackup" --quiet "$work/copy" || exit
 touch "$work/whole"

@@ -6,4 +6,4 @@ configuration -exec cp -a --parents -t "$work/own.new" {} + && mkdir "$work/own.
 for link in pg_wal pg_tblspc/*; do
   [ ! -L "$link" ] || ln -s "$(readlink -m "$link")" "$work/own.new/$link" || exit
 done
-find "$work/own.new" ! -type l -exec sync {} + && mv -T "$work/own.new" "$work/own" && sync "$work"
+flush_listed find "$work/own.new" ! -type l -print && mv -T "$work/own.new" "$work/own" && flush "$work"

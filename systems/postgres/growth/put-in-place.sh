@@ -9,6 +9,6 @@ cat >postgresql.auto.conf && chmod --reference=PG_VERSION postgresql.auto.conf s
 for link in pg_wal pg_tblspc/*; do
   staged=$(readlink "$link"); place=${staged%.rollgate-growth}
   [ "$place" != "$staged" ] || continue
-  { [ ! -e "$staged" ] || mv -T "$staged" "$place"; } && sync "${place%/*}/" && ln -sfn "$place" "$link" || exit
+  { [ ! -e "$staged" ] || mv -T "$staged" "$place"; } && flush "${place%/*}/" && ln -sfn "$place" "$link" || exit
 done
-configuration -type f -exec sync {} + && sync standby.signal pg_tblspc . && mv -T "$work/copy" "$data" && sync "${data%/*}/"
+flush_listed configuration -type f -print && flush standby.signal pg_tblspc . && mv -T "$work/copy" "$data" && flush "${data%/*}/"

@@ -16,6 +16,6 @@ if [ -z "$(noted identity)" ]; then
 fi
 if [ -d "$new" ]; then
   unknown=$(configure) && note unknown "$(printf '%s\n' "$(noted unknown)" "$unknown" | sort -u)" || exit
-  find "$new" -maxdepth 3 -type f -name '*.conf' -exec sync {} + && mv -T "$new" "$data" && sync "${data%/*}/" || exit
+  flush_listed find "$new" -maxdepth 3 -type f -name '*.conf' -print && mv -T "$new" "$data" && flush "${data%/*}/" || exit
 fi
 rm -rf "$old" && clear_places "$(places_of "$former")" && noted unknown

@@ -6,5 +6,5 @@
 halt "$old" QUIT; halt "$new" QUIT
 # By one rename it is no data any more.
 is_empty "$data" || { rm -rf "$work/gone" && mv -T "$data" "$work/gone" && mkdir -m 700 "$data"; } || exit
-rm -f "$work/copied" && sync "$work" && rm -rf "$work/gone" "$old" "$new" "$work/carried" && clear_places '*' || exit
-cd "$work" && rm -f position promoted upgraded identity logins unknown whole password && sync "$work"
+rm -f "$work/copied" && flush "$work" && rm -rf "$work/gone" "$old" "$new" "$work/carried" && clear_places '*' || exit
+cd "$work" && rm -f position promoted upgraded identity logins unknown whole password && flush "$work"

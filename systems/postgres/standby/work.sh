@@ -1,12 +1,13 @@
 # `$1` the data directory, which may be a link. Beside it, in `$work`, lie the `old` copy of the source, the `new` data that is made
 # of it, and a note for each thing that is known or done.
 # shellcheck disable=SC2034
+. ../../../machines/flush.sh
 data=$(readlink -m "$1") && shift && cd / || exit
 work=$data.rollgate-major; old=$work/old new=$work/new
 export LC_ALL=C
 fail() { echo "$*" >&2; exit 1; }
 noted() { [ ! -e "$work/$1" ] || cat "$work/$1"; }
-note() { printf '%s\n' "$2" >"$work/$1.new" && sync "$work/$1.new" && mv "$work/$1.new" "$work/$1" && sync "$work" || exit; }
+note() { printf '%s\n' "$2" >"$work/$1.new" && flush "$work/$1.new" && mv "$work/$1.new" "$work/$1" && flush "$work" || exit; }
 # The directories of the programs of both versions.
 former=$(noted former) later=$(noted later)
 control() { "$1/pg_controldata" "$2" 2>/dev/null | sed -n "s/^$3: *//p"; }

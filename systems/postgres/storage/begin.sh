@@ -12,5 +12,5 @@ note bin "$bin"; note libraries "$libraries"; note configuration "$4"; note want
 [ "$place" = "$other" ] || ln -s "$place" "$other" || exit
 # Debian starts a server with the group of its directory.
 mkdir -p "$place" && { chgrp --reference="$real" "$place" || chgrp "$(id -g)" "$place"; } || exit
-chmod --reference="$real" "$place" && sync "${other%/*}/" "${state%/*}/" || exit
+chmod --reference="$real" "$place" && flush "${other%/*}/" "${state%/*}/" || exit
 note run "$3"

@@ -5,5 +5,5 @@
 find "$other/" -mindepth 1 -delete && cd "$data" || exit
 PGPASSFILE=$state/password "$bin/pg_basebackup" -w -d "$1" -D "$other/" -X stream -S "$2" -c fast || exit
 "$bin/pg_verifybackup" -q "$other/" && rm "$other/backup_manifest" || exit
-touch "$other/standby.signal" "$other/rollgate-new" && sync "$other/" || exit
+touch "$other/standby.signal" "$other/rollgate-new" && flush "$other/" || exit
 note copied yes

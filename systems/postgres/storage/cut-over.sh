@@ -2,14 +2,14 @@
 . ./shadow.sh
 . ./exchange.sh
 is_cut_over && serves=new || serves=old
-[ "$serves" != "$1" ] || exec sync "${other%/*}/"
+[ "$serves" != "$1" ] || { flush "${other%/*}/"; exit; }
 [ -n "$(noted made)" ] && [ -e "$other/standby.signal" ] || fail "$other is no whole copy of a replica"
 last_start() { stat -c %y "$data/postmaster.opts" 2>&1; }
 started=$(last_start)
 stands() { ! server_in "$data" >/dev/null && [ "$(last_start)" = "$started" ] || fail 'the node has been started'; }
 stands; stop_shadow
 [ -e "$data/standby.signal" ] || fail 'the node is no replica'
-put() { cp -p "$1" "$other/pg_wal/xlogtemp.rollgate" && sync "$other/pg_wal/xlogtemp.rollgate" && mv "$other/pg_wal/xlogtemp.rollgate" "$other/pg_wal/${1##*/}" || exit; }
+put() { cp -p "$1" "$other/pg_wal/xlogtemp.rollgate" && flush "$other/pg_wal/xlogtemp.rollgate" && mv "$other/pg_wal/xlogtemp.rollgate" "$other/pg_wal/${1##*/}" || exit; }
 
 # All that the node has confirmed is in its log. A segment that waits to be used again has another address in its first page than in
 # its name: xlp_pageaddr in src/include/access/xlog_internal.h.
@@ -49,6 +49,6 @@ if [ "$1" = new ] || is_sound >/dev/null; then
   cp -a "$data/pg_logical/mappings" "$other/pg_logical" || exit
 else take postmaster.opts; fi
 cp -p "$data/standby.signal" "$other" && rm -f "$other/postmaster.pid" && touch "$data/rollgate-$serves" || exit
-sync -f "$other/" && sync "$data/" || exit
+sync -f "$other/" && flush "$data/" || exit
 stands
-exchange "$pivot" "$other" && sync "${other%/*}/"
+exchange "$pivot" "$other" && flush "${other%/*}/"

@@ -4,7 +4,7 @@
 is_cut_over && serves=new || serves=old
 place=$(readlink -m "$other")
 [ "$serves" != "$1" ] && [ "$place" != "$real" ] || fail "the node serves from its $1 storage"
-rm -f "$state/made" "$state/copied" "$state/run" && touch "$data/rollgate-$serves" && sync "$state" "$data/" || exit
+rm -f "$state/made" "$state/copied" "$state/run" && touch "$data/rollgate-$serves" && flush "$state" "$data/" || exit
 stop_shadow QUIT
 # Without its control file nobody can start what is left.
 [ ! -d "$place" ] || { rm -f "$place/global/pg_control" && find "$place" -xdev -mindepth 1 -delete; } || exit

@@ -1,9 +1,10 @@
 # `$1` the data directory, which is taken from the arguments. `$state` beside it has the checkpoints of a change. The storage that
 # serves is at `$pivot`, the other one at `$other`; each is a directory or a link to one, and a cutover exchanges the two.
+. ../../../machines/flush.sh
 data=$1 state=$1.rollgate-storage; shift
 fail() { echo "$*" >&2; exit 1; }
 noted() { [ ! -e "$state/$1" ] || cat "$state/$1"; }
-note() { printf '%s\n' "$2" >"$state/$1.new" && sync "$state/$1.new" && mv "$state/$1.new" "$state/$1" && sync "$state" || exit; }
+note() { printf '%s\n' "$2" >"$state/$1.new" && flush "$state/$1.new" && mv "$state/$1.new" "$state/$1" && flush "$state" || exit; }
 real=$(cd "$data" && pwd -P) || exit
 pivot=$(noted pivot); other=${pivot:-$data}.rollgate-other
 # Either storage tells, for the other may be half removed or broken.

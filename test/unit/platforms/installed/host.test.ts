@@ -15,6 +15,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type EffectContext, type LaunchSpec, type NodeSpec, RollgateError } from '../../../../core/index.js';
 import { digestDirectory } from '../../../../platforms/artifact-digest.js';
 import { createInstalledHost } from '../../../../platforms/installed/host.js';
+import { expectAtomicTakeover } from '../../../support/platforms/lock-contract.js';
 
 const ctx = (token?: number): EffectContext => ({
   ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r-1' },
@@ -171,8 +172,11 @@ describe("an installed node on the worker's own machine, run by commands", () =>
     await host.release(node, 'r-1', ctx(4));
     expect(await host.holder(node, ctx())).toMatchObject({ runId: 'r-2' });
     await host.release(node, 'r-2', ctx(5));
-    expect((await readdir(directory)).sort()).toEqual(['data']);
+    expect((await readdir(directory)).sort()).toEqual(['data', 'data.rollgate-token']);
   });
+
+  it('R-SAGA-2: a stale lock is taken over by exactly one of several concurrent runs', () =>
+    expectAtomicTakeover(host, node, ctx()));
 
   it('R-PLAN-2: a directory there has the digest that `rollgate digest` prints', async () => {
     const path = join(directory, 'thing-1.2.3');

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { Holder } from '../../../../core/index.js';
+import { expectAtomicTakeover } from '../../../support/platforms/lock-contract.js';
 import { serverFixture, type ServerFixture } from './server-fixture.js';
 
 let f: ServerFixture;
@@ -57,3 +58,6 @@ test('R-SAGA-2: of two that come at the same time one has it', async () => {
   const both = await Promise.allSettled([hold(run('orders', 'r-1')), hold(run('payments', 'r-2'))]);
   expect(both.map((b) => b.status).sort()).toEqual(['fulfilled', 'rejected']);
 });
+
+test('R-SAGA-2: a stale lock is taken over by exactly one of several concurrent runs', () =>
+  expectAtomicTakeover(f.host, f.node, f.ctx));

@@ -1,0 +1,57 @@
+import { z } from 'zod';
+import { describeHolder, type Holder, isAnothers, RollgateError } from '../core/index.js';
+
+/** The file next to a node's data directory that names the run which has locked the node. */
+export interface LockFile {
+  readonly node: string;
+  readonly path: string;
+  read(): Promise<string | undefined>;
+  /**
+   * Atomically replaces the content if it is still `expected`. In both arguments, `undefined` means no file.
+   * @returns false if the content has changed since it was read
+   */
+  swap(expected: string | undefined, content: string | undefined): Promise<boolean>;
+  /** Creates the host's HOST_UNKNOWN error. */
+  unknown(reason: string, cause: unknown): RollgateError;
+}
+
+const HolderFile = z.object({
+  cluster: z.string(),
+  temporal: z.string(),
+  runId: z.string(),
+  workflowId: z.string().optional(),
+  since: z.string(),
+}) satisfies z.ZodType<Holder>;
+
+function parseHolder(file: LockFile, text: string | undefined): Holder | undefined {
+  try {
+    return text === undefined ? undefined : HolderFile.parse(JSON.parse(text));
+  } catch (error) {
+    throw file.unknown(`${file.path} cannot be understood`, error);
+  }
+}
+
+export const holderOf = async (file: LockFile): Promise<Holder | undefined> =>
+  parseHolder(file, await file.read());
+
+/**
+ * Idempotent. {@link isAnothers} decides whether an existing lock is taken over.
+ * @throws DATA_HELD
+ */
+export async function acquireLock(file: LockFile, wanted: Holder): Promise<void> {
+  for (;;) {
+    const text = await file.read();
+    const found = parseHolder(file, text);
+    if (found && isAnothers(found, wanted)) {
+      const { message, remedy } = describeHolder(file.node, found, wanted);
+      throw new RollgateError('DATA_HELD', message, `${remedy} The lock file is ${file.path}.`);
+    }
+    if (found?.runId === wanted.runId || (await file.swap(text, `${JSON.stringify(wanted)}\n`))) return;
+  }
+}
+
+/** Idempotent. A lock that another run has taken over stays in place. */
+export async function releaseLock(file: LockFile, runId: string): Promise<void> {
+  const text = await file.read();
+  if (parseHolder(file, text)?.runId === runId) await file.swap(text, undefined);
+}
