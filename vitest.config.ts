@@ -58,7 +58,7 @@ export default defineConfig({
       project('adapters', ['programs'], minutes(20)),
       project('runs', ['programs', 'temporal'], minutes(20)),
       project('full', ['programs', 'temporal'], minutes(40), { maxConcurrency: 2 }),
-      project('full-random', ['programs', 'temporal'], minutes(20), {
+      project('full-random', [], minutes(20), {
         include: ['test/random/cluster.long.test.ts'],
       }),
       project('full-saga', ['temporal'], minutes(10), {

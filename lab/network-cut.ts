@@ -37,8 +37,11 @@ interface Pair {
   untold: boolean;
 }
 
-/** A way to the server at `address` (`host:port`), as a TCP proxy on a free port of this machine. */
-export async function openLink(address: string): Promise<Link> {
+/**
+ * Open a TCP proxy on a free local port to the server at `address` (`host:port`).
+ * @param latencyMs how long each response of the server is delayed
+ */
+export async function openLink(address: string, latencyMs = 0): Promise<Link> {
   const at = address.lastIndexOf(':');
   const target = { host: address.slice(0, at), port: Number(address.slice(at + 1)) };
   const pairs = new Set<Pair>();
@@ -82,6 +85,12 @@ export async function openLink(address: string): Promise<Link> {
     }
   };
 
+  // Timers of equal duration fire in order, so the stream stays intact.
+  const delayed = (act: () => void): void => {
+    if (latencyMs === 0) act();
+    else setTimeout(act, latencyMs);
+  };
+
   const listener = createServer({ noDelay: true }, (client) => {
     const server = connect({ ...target, noDelay: true });
     const pair: Pair = { client, server, tail: Buffer.alloc(0), untold: false };
@@ -96,7 +105,7 @@ export async function openLink(address: string): Promise<Link> {
       look(pair, chunk);
     });
     server.on('data', (chunk) => {
-      pass(pair, server, client, chunk);
+      delayed(() => pass(pair, server, client, chunk));
     });
     for (const [one, other] of [
       [client, server],
@@ -104,14 +113,16 @@ export async function openLink(address: string): Promise<Link> {
     ] as const) {
       // An error is followed by its close.
       one.on('error', () => undefined);
-      one.on('close', (broken) => {
-        if (isCut(pair)) pair.untold = true;
-        else if (broken) reset(pair);
-        else {
-          pairs.delete(pair);
-          other.end();
-        }
-      });
+      one.on('close', (broken) =>
+        delayed(() => {
+          if (isCut(pair)) pair.untold = true;
+          else if (broken) reset(pair);
+          else {
+            pairs.delete(pair);
+            other.end();
+          }
+        }),
+      );
     }
     apply(pair);
   });

@@ -1,6 +1,13 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { mortalTemporal, type MortalTemporal } from '../support/mortal-temporal.js';
-import { askedKinds, askedShapes, describeRun, generate, generateShards } from './generate.js';
+import {
+  askedInPlaceKinds,
+  askedKinds,
+  askedShapes,
+  describeRun,
+  generate,
+  generateShards,
+} from './generate.js';
 import { runOnCluster } from './on-cluster.js';
 import { runOnShelf } from './on-shelf.js';
 
@@ -17,11 +24,15 @@ const seeds = Array.from({ length: count }, (_, i) => first + i);
 
 it.each(
   askedShapes.flatMap((shape) =>
-    askedKinds.flatMap((kind) => seeds.map((seed) => [kind, shape, seed] as const)),
+    (shape === 'shards' ? askedInPlaceKinds : askedKinds).flatMap((kind) =>
+      seeds.map((seed) => [kind, shape, seed] as const),
+    ),
   ),
 )('R-SAGA-1: a random run on real servers, %s, %s, seed %i', async (kind, shape, seed) => {
   const run =
     shape === 'shards' ? { ...generateShards(seed, kind, 2), transfers: undefined } : generate(seed, kind);
   process.stderr.write(`${describeRun(run)}\n`);
-  expect(await (shape === 'shards' ? runOnShelf : runOnCluster)(run, temporal)).toEqual([]);
+  const { summary, violations } = await (shape === 'shards' ? runOnShelf : runOnCluster)(run, temporal);
+  process.stderr.write(`  result: ${summary}\n`);
+  expect(violations).toEqual([]);
 });

@@ -1,3 +1,4 @@
+import type { SourceVersion } from '../../lab/postgres/sample-pair.js';
 import { random } from '../../lab/random.js';
 
 /*
@@ -30,11 +31,20 @@ export type Mishap =
 /** A run that was terminated is started again so many times. */
 export const mostRefusals = 20;
 
-const kindsOfRun = ['upgrade', 'growth', 'storage'] as const;
+const kindsOfRun = ['upgrade', 'growth', 'storage', 'major'] as const;
 export type KindOfRun = (typeof kindsOfRun)[number];
 
 /** Those that `--kind` leaves. */
 export const askedKinds = kindsOfRun.filter((kind) => (process.env['ROLLGATE_KIND'] ?? kind) === kind);
+
+/** How the independent client of a run on real servers behaves. */
+export interface ClientProfile {
+  readonly role: 'ordinary' | 'superuser' | 'settings.user';
+  /** The indexes of the nodes, in the order in which the client tries them. */
+  readonly order: readonly number[];
+  /** How long the client waits after an error. */
+  readonly reconnectMs: number;
+}
 
 export interface RandomRun {
   readonly seed: number;
@@ -55,19 +65,28 @@ export interface RandomRun {
   readonly onFailure: 'wait' | 'rollback';
   /** The cluster file names the data directories of two replicas the other way round. */
   readonly swapped: boolean;
+  readonly client: ClientProfile;
+  /** The response delay of each real node, as rollgate and the other nodes see it. */
+  readonly latencyMs: readonly number[];
+  /** In a major upgrade, the first `sourceNodes` nodes form the source and the others the target. */
+  readonly major?: {
+    readonly sourceNodes: number;
+    readonly version: SourceVersion;
+    readonly from: 'rows' | 'standby';
+  };
   /** Each before the effect of this number on the cluster. */
   readonly mishaps: readonly (Mishap & { readonly before: number })[];
 }
 
 /** Four effects take a node out and back, and three move the primary. To join, or to change its storage, takes more. */
 const effectsOf = (kind: KindOfRun, nodes: number): number =>
-  ({ upgrade: 5, growth: 9, storage: 16 })[kind] * nodes + 3;
+  kind === 'major' ? 20 : { upgrade: 5, growth: 9, storage: 16 }[kind] * nodes + 3;
 
 export function generate(seed: number, kind: KindOfRun = 'upgrade'): RandomRun {
   const next = random(seed);
   const upTo = (n: number): number => Math.floor(next() * n);
   const oneOf = <T>(choices: readonly [T, ...T[]]): T => choices[upTo(choices.length)] ?? choices[0];
-  const nodes = 2 + upTo(4);
+  const nodes = 2 + upTo(kind === 'major' ? 3 : 4);
   const mishap = (): Mishap => {
     const node = upTo(nodes);
     const ms = 10 + upTo(200);
@@ -103,7 +122,19 @@ export function generate(seed: number, kind: KindOfRun = 'upgrade'): RandomRun {
   const members = kind === 'growth' ? 1 + upTo(nodes) : nodes;
   // Commits that wait for a replica need another one than that which is made anew.
   const rebuilds = kind === 'growth' && (members === nodes || (members > 2 && next() < 0.5));
-  return {
+  // New draws go last, so that the seeds of regression tests keep their faults.
+  const remaining = Array.from({ length: nodes }, (_, i) => i);
+  const client: ClientProfile = {
+    role: oneOf(['ordinary', 'superuser', 'settings.user']),
+    order: Array.from({ length: nodes }, () => remaining.splice(upTo(remaining.length), 1)).flat(),
+    reconnectMs: oneOf([10, 200, 1000, 5000]),
+  };
+  // The other kinds need many more round trips, and would take too long on distant nodes.
+  const slowestMs = oneOf([0, 0, 2, 5, 20, kind === 'upgrade' ? 250 : 40]);
+  const latencyMs = Array.from({ length: nodes }, () => oneOf([0, slowestMs, slowestMs]));
+  const run: RandomRun = {
+    client,
+    latencyMs,
     seed,
     kind,
     add: Array.from({ length: nodes - members }, (_, i) => members + i),
@@ -116,6 +147,22 @@ export function generate(seed: number, kind: KindOfRun = 'upgrade'): RandomRun {
     onFailure,
     mishaps,
     swapped,
+  };
+  if (kind !== 'major') return run;
+  return {
+    ...run,
+    major: {
+      sourceNodes: 1 + upTo(nodes - 1),
+      version: oneOf<SourceVersion>(['14.23', '17.10']),
+      from: oneOf(['rows', 'rows', 'standby']),
+    },
+    commits: 'any',
+    settings: {},
+    approvals: approvals.length > 0 ? ['cutover', 'accept'] : [],
+    // The sample pair has no small disks, and a cluster of one node has no manual switchover.
+    mishaps: mishaps.map((m) =>
+      m.kind === 'full-disk' || m.kind === 'moved-by-hand' ? { ms: 10, ...m, kind: 'killed-node' } : m,
+    ),
   };
 }
 
@@ -151,11 +198,15 @@ export const askedShapes = (['one group', 'shards'] as const).filter(
   (shape) => (process.env['ROLLGATE_SHAPE'] ?? shape) === shape,
 );
 
+/** Models and the sharded sample service have no major upgrade. */
+export const askedInPlaceKinds = askedKinds.filter((kind) => kind !== 'major');
+
 /** Why the plan of a run may be refused: a mistake in its file, or what a terminated run has left. */
 export const mayBeRefused = ({ swapped }: RandomRun, terminated: boolean): boolean => swapped || terminated;
 
 export const describeRun = ({ seed, nodes, commits, settings, ...run }: RandomRun): string =>
   [
     `${run.kind}, seed ${seed}: ${nodes} nodes in ${[...new Set(run.groups)].join(', ')}${run.transfers ? ` ${JSON.stringify(run.transfers)}` : ''}${run.kind === 'growth' ? ` (added [${run.add.join()}], made anew [${run.rebuild.join()}])` : ''}, commits wait for ${commits}, ${JSON.stringify(settings)}, on failure ${run.onFailure}, approvals before ${run.approvals.join(', ') || 'nothing'}${run.swapped ? ', two directories swapped' : ''}`,
+    `  ${JSON.stringify({ client: run.client, latencyMs: run.latencyMs, major: run.major })}`,
     ...run.mishaps.map(({ before, ...what }) => `  before effect ${before}: ${JSON.stringify(what)}`),
   ].join('\n');

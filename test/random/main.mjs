@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { parseArgs } from 'node:util';
 
 /*
- * npm run test:random -- --seed 7 [--seeds 20] [--model] [--kind upgrade|growth|storage] [--shards | --no-shards]
+ * npm run test:random -- --seed 7 [--seeds 20] [--model] [--kind upgrade|growth|storage|major] [--shards | --no-shards]
  * Runs made from a number, on real servers, or with --model on models: see generate.ts.
  */
 const { values } = parseArgs({

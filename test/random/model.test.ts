@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { createHarness, type Harness } from '../saga/workflows/harness.js';
 import {
-  askedKinds,
+  askedInPlaceKinds,
   askedShapes,
   describeRun,
   generate,
@@ -42,7 +42,7 @@ async function all(runs: readonly RandomRun[], options: Options = {}, enough = I
 
 const upgrades = (seeds: readonly number[]): RandomRun[] => seeds.map((seed) => generate(seed));
 
-it.each(askedShapes.flatMap((shape) => askedKinds.map((kind) => [kind, shape] as const)))(
+it.each(askedShapes.flatMap((shape) => askedInPlaceKinds.map((kind) => [kind, shape] as const)))(
   `R-SAGA-1: random runs on models, %s, %s, seeds from ${first}`,
   async (kind, shape) => {
     const length = Number(process.env['ROLLGATE_SEEDS'] ?? (shape === 'shards' ? 20 : 100));

@@ -1,8 +1,8 @@
-import { statfs } from 'node:fs/promises';
+import { readFile, statfs } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
-import { Client, Pool } from 'pg';
-import type { ClusterSpec } from '../../core/index.js';
-import { type Link, openLink } from '../../lab/network-cut.js';
+import { Pool } from 'pg';
+import { changingMigrationActivities, migrationIn, type RunState } from '../../core/index.js';
+import type { Link } from '../../lab/network-cut.js';
 import {
   freezeNode,
   loseNode,
@@ -13,6 +13,7 @@ import {
 } from '../../lab/postgres/sample-cluster.js';
 import { runOn, type ScenarioContext } from '../../lab/scenario/run.js';
 import { makeSmallDisk, type SmallDisk } from '../../lab/small-disk.js';
+import { unlessAbsent } from '../../platforms/local/durable-file.js';
 import { createLocalHost } from '../../platforms/local/host.js';
 import { readJournal } from '../../platforms/local/journal.js';
 import { layoutOf } from '../../platforms/local/layout.js';
@@ -21,9 +22,11 @@ import { createPostgresSystem } from '../../systems/postgres/system.js';
 import { createSwitchover } from '../../systems/postgres/upgrade/switchover/switchover.js';
 import { createSecretResolver } from '../../worker/secrets.js';
 import type { MortalTemporal } from '../support/mortal-temporal.js';
+import { findLost, type IndependentClient, startClient } from './client.js';
 import type { RandomRun } from './generate.js';
-import { stageOf } from './stage.js';
-import { judgeEnd, type Servers, succeeds, World } from './world.js';
+import { judgeEnd, type Verdict } from './judge.js';
+import { type RandomSample, stageOf } from './stage.js';
+import { type Servers, succeeds, World } from './world.js';
 
 const MiB = 1024 ** 2;
 
@@ -34,8 +37,8 @@ interface Surroundings {
   readonly temporal: MortalTemporal;
 }
 
-/** The same run on real PostgreSQL servers. @returns what should never happen and did, in words */
-export async function runOnCluster(plan: RandomRun, temporal: MortalTemporal): Promise<string[]> {
+/** The same run on real PostgreSQL servers. */
+export async function runOnCluster(plan: RandomRun, temporal: MortalTemporal): Promise<Verdict> {
   const around: Surroundings = { links: new Map(), disks: new Map(), temporal };
   for (const mishap of plan.mishaps) {
     if (mishap.kind !== 'full-disk') continue;
@@ -50,94 +53,101 @@ export async function runOnCluster(plan: RandomRun, temporal: MortalTemporal): P
   }
 }
 
-async function runAmong(plan: RandomRun, around: Surroundings): Promise<string[]> {
+type Context = ScenarioContext<RandomSample>;
+
+/** The cluster of each node, by node ID. The nodes of the source come first. */
+const clustersByNode = ({ source, target }: RandomSample): Map<string, SampleCluster> =>
+  new Map(
+    (target ? [source, target] : [source]).flatMap((side) =>
+      side.cluster.nodes.map(({ id }) => [id, side] as const),
+    ),
+  );
+
+async function runAmong(plan: RandomRun, around: Surroundings): Promise<Verdict> {
   const found = new Set<string>();
-  let world: World | undefined;
-  const { state } = await runOn(
-    stageOf(plan, (id) => around.disks.get(id)?.path),
+  let summary = '';
+  const losesWorker = plan.mishaps.some(({ kind }) =>
+    ['lost-reply', 'killed-worker', 'frozen-worker'].includes(kind),
+  );
+  await runOn(
+    stageOf(plan, around.links, (id) => around.disks.get(id)?.path),
     {
-      before: async (sample) => {
-        const cluster = await prepared(sample, plan, around.links);
-        return plan.swapped ? swapped(cluster) : cluster;
-      },
-      workers: 2,
+      workers: losesWorker ? 2 : 1,
       async during(context) {
-        world = new World(context, plan, around.temporal, serversOf(context, around));
-        const watch = watchPrimaries(context);
+        const { sample } = context;
+        const world = new World(context, plan, around.temporal, serversOf(context, around));
+        const servers = new Map([...clustersByNode(sample)].map(([id, side]) => [id, side.connection(id)]));
+        const client = startClient(plan.client, servers);
+        const watch = watchPrimaries(sample.source);
         try {
           while (!(await world.isOver())) {
-            const primaries = await watch.now();
+            // A major upgrade promotes no node of the source, and would count these sessions as application clients.
+            const primaries = sample.target ? [] : await watch.now();
             if (primaries.length > 1) found.add(`${primaries.join(' and ')} take writes at the same time`);
             await world.goOn();
             await delay(100);
           }
+          const state = await context.handle.result();
+          const { violations, lost } = await checkLedger(client, sample, state);
+          const verdict = judgeEnd(plan, state, {
+            ...world.interventions,
+            acknowledged: client.ledger.size,
+            lost,
+            fences: await countFences(context),
+            plannedFences: sample.target ? 1 : world.plannedSwitchovers,
+          });
+          summary = verdict.summary;
+          for (const violation of [...violations, ...verdict.violations]) found.add(violation);
         } finally {
           watch.end();
+          await client.stop();
         }
-      },
-      async after(context) {
-        const primaries = await primariesOf(context);
-        if (primaries.length !== 1) found.add(`primaries at the end: ${primaries.join(', ') || 'none'}`);
       },
     },
   );
-  return [...found, ...judgeEnd(plan, state, world?.terminated === true)];
+  return { summary, violations: [...found] };
 }
 
-/** Everybody reaches the nodes by links that can be cut. */
-async function prepared(
-  sample: SampleCluster,
-  { settings, add }: RandomRun,
-  links: Surroundings['links'],
-): Promise<ClusterSpec> {
-  const { cluster } = sample;
-  // A node that joins takes its port from its address, which is therefore its own.
-  const members = cluster.nodes.filter((_, i) => !add.includes(i));
-  for (const { id, address } of members) links.set(id, await openLink(address));
-  const upstream = links.get(cluster.nodes[0]?.id ?? '')?.address.split(':')[1] ?? '';
-  for (const { id } of members) {
-    const client = new Client(sample.connection(id));
-    await client.connect();
-    try {
-      const { rows } = await client.query<{ now: string }>(
-        "SELECT current_setting('primary_conninfo') AS now",
-      );
-      const now = rows[0]?.now ?? '';
-      const all = {
-        ...settings,
-        ...(now !== '' && { primary_conninfo: now.replace(/port=\d+/, `port=${upstream}`) }),
-      };
-      for (const [name, value] of Object.entries(all)) {
-        await client.query(`ALTER SYSTEM SET ${name} = ${client.escapeLiteral(value)}`);
-      }
-      await client.query('SELECT pg_reload_conf()');
-      if (now === '') continue;
-      await until(`${id} streams through the link`, async () => {
-        const found = await client.query(
-          'SELECT FROM pg_stat_wal_receiver WHERE status = $1 AND sender_port = $2',
-          ['streaming', Number(upstream)],
-        );
-        return found.rows.length === 1;
-      });
-    } finally {
-      await client.end();
-    }
-  }
-  return {
-    ...cluster,
-    nodes: cluster.nodes.map((n) => ({ ...n, address: links.get(n.id)?.address ?? n.address })),
-  };
+/** At the end, exactly one node accepts writes. It belongs to the cluster that the run names, and has every acknowledged row. */
+async function checkLedger(
+  client: IndependentClient,
+  { source, target }: RandomSample,
+  state: RunState,
+): Promise<{ violations: string[]; lost: number }> {
+  const active = target && migrationIn(state)?.authority === 'destination' ? target : source;
+  const writable = new Set<string>();
+  // A node may still be recovering from the last fault.
+  await until(
+    'a node accepts writes after the run',
+    async () => {
+      for (const node of await client.writeToAll()) writable.add(node);
+      if (writable.size === 0) throw new Error([...client.errors].join('; '));
+      return true;
+    },
+    90_000,
+  );
+  const primary = active.cluster.nodes.find(({ id }) => writable.has(id));
+  if (!primary) throw new Error(`only the inactive cluster accepts writes: ${[...writable].join(', ')}`);
+  const lost = await findLost(client.ledger, active.connection(primary.id));
+  const primaries = new Set([...writable, ...(await primariesOf(active))]);
+  const violations = lost
+    .slice(0, 5)
+    .map(([id, node]) => `${node} acknowledged row ${id}, which ${primary.id} lacks`);
+  if (primaries.size > 1) violations.push(`primaries at the end: ${[...primaries].join(', ')}`);
+  return { violations, lost: lost.length };
 }
 
-function swapped(cluster: ClusterSpec): ClusterSpec {
-  const [a, b, c, ...rest] = cluster.nodes;
-  return a && b && c
-    ? { ...cluster, nodes: [a, { ...b, host: c.host }, { ...c, host: b.host }, ...rest] }
-    : cluster;
+/** A switchover fences by shutting the primary down. Only a primary logs a shutdown checkpoint; a replica logs a restartpoint. */
+async function countFences(context: Context): Promise<number> {
+  if (context.sample.target) return context.calls().filter(({ activity }) => activity === 'fenceSide').length;
+  const logs = await Promise.all(
+    context.cluster.nodes.map((node) => unlessAbsent(() => readFile(layoutOf(node).log, 'utf8'))),
+  );
+  return logs.join().match(/checkpoint starting: shutdown/g)?.length ?? 0;
 }
 
 /** Who takes writes, by sessions that are kept: ten log-ins a second on each node would cost more than the run. */
-function watchPrimaries({ sample }: ScenarioContext) {
+function watchPrimaries(sample: SampleCluster) {
   const pools = sample.cluster.nodes.map(({ id }) => {
     const pool = new Pool({ ...sample.connection(id), connectionTimeoutMillis: 500, query_timeout: 1000 });
     pool.on('error', () => undefined);
@@ -158,17 +168,22 @@ function watchPrimaries({ sample }: ScenarioContext) {
   };
 }
 
-function primariesOf(context: ScenarioContext): Promise<string[]> {
-  const primaries = watchPrimaries(context);
+function primariesOf(sample: SampleCluster): Promise<string[]> {
+  const primaries = watchPrimaries(sample);
   return primaries.now().finally(primaries.end);
 }
 
-const serversOf = (context: ScenarioContext, around: Surroundings): Servers => ({
+const serversOf = (context: Context, around: Surroundings): Servers => ({
+  nodes: [...clustersByNode(context.sample).keys()],
   async effects() {
+    const changing: readonly string[] = changingMigrationActivities;
+    if (context.sample.target)
+      return context.calls().filter(({ activity }) => changing.includes(activity)).length;
     return (await Promise.all(context.cluster.nodes.map((n) => readJournal(layoutOf(n))))).flat().length;
   },
   async suffer(mishap, node, later) {
-    const { sample } = context;
+    const sample = clustersByNode(context.sample).get(node);
+    if (!sample) throw new Error(`unknown node ${node}`);
     switch (mishap.kind) {
       case 'killed-node':
         // Rollgate may have stopped it, or somebody else may be quicker.
@@ -209,13 +224,13 @@ const serversOf = (context: ScenarioContext, around: Surroundings): Servers => (
 });
 
 /** By the book, with the same tools: the old primary is stopped first, and everything follows the new one. */
-async function move(context: ScenarioContext, to: string): Promise<void> {
+async function move(context: Context, to: string): Promise<void> {
   const { cluster } = context;
   const host = createLocalHost();
   const secrets = createSecretResolver();
   const { launch } = createPostgresSystem({ host: () => host, secrets });
   const by = createSwitchover({ sessions: createSessions(secrets), host: () => host, launch });
-  const [from] = await primariesOf(context);
+  const [from] = await primariesOf(context.sample.source);
   const ctx = { ...sampleContext, runId: 'by-hand' };
   const nodes = await by.look(cluster, 'default', { quick: false }, ctx);
   const primary = nodes.find((n) => n.node === from);

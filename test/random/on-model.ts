@@ -30,6 +30,7 @@ export async function runOnModel(
   plan: RandomRun,
   options: Options = {},
 ): Promise<string[]> {
+  if (plan.kind === 'major') throw new Error('major upgrades run only on real servers');
   const model = new Model('1.0', 'abcdefghij'.slice(0, plan.nodes).split(''), {
     groups: plan.groups,
     ...{ transfers: plan.transfers !== undefined, handsOver: plan.transfers?.handsOver === true },

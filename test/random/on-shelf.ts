@@ -7,10 +7,12 @@ import { runShelfScenario } from '../../lab/scenario/shelf.js';
 import type { ShelfCluster } from '../../lab/shelf/cluster.js';
 import type { MortalTemporal } from '../support/mortal-temporal.js';
 import type { RandomRun } from './generate.js';
-import { judgeEnd, type Servers, succeeds, World } from './world.js';
+import { judgeEnd, type Verdict } from './judge.js';
+import { type Servers, succeeds, World } from './world.js';
 
-/** The same run on shards of the sample service. @returns what should never happen and did, in words */
-export async function runOnShelf(plan: RandomRun, temporal: MortalTemporal): Promise<string[]> {
+/** The same run on shards of the sample service. */
+export async function runOnShelf(plan: RandomRun, temporal: MortalTemporal): Promise<Verdict> {
+  if (plan.kind === 'major') throw new Error('the sample service has no major upgrade');
   const [add = [], rebuild = []] = [plan.add, plan.rebuild].map((some) => some.map((i) => `n${i + 1}`));
   const fields = {
     ...{ approvals: { before: plan.approvals }, onFailure: plan.onFailure, soak: '0ms' },
@@ -62,7 +64,16 @@ export async function runOnShelf(plan: RandomRun, temporal: MortalTemporal): Pro
           found.add(wrong);
       },
     });
-    return [...found, ...judgeEnd(plan, state, world?.terminated === true)];
+    if (!world) throw new Error('the run did not start');
+    // The independent client speaks only PostgreSQL, so these counts come from the run itself.
+    const { summary, violations } = judgeEnd(plan, state, {
+      ...world.interventions,
+      acknowledged: state.writes?.acknowledged ?? 0,
+      lost: state.writes?.lost ?? 0,
+      fences: state.switchovers.length,
+      plannedFences: world.plannedSwitchovers,
+    });
+    return { summary, violations: [...found, ...violations] };
   } finally {
     await Promise.all([...links.values()].map((link) => link.close()));
   }
@@ -140,6 +151,7 @@ function serversOf(
   /** A spare node is for its run to start. */
   const hasData = async (node: string) => (await sample.storages(node).catch(() => [])).length > 0;
   return {
+    nodes: sample.cluster.nodes.map((node) => node.id),
     effects: () =>
       Promise.resolve(
         context.calls().filter((c) => c.node !== undefined && changing.includes(c.activity)).length,

@@ -1,51 +1,164 @@
-import { StorageChangeSpec } from '../../core/index.js';
+import { Client } from 'pg';
+import { type ClusterSpec, StorageChangeSpec, StorageMigrationSpec } from '../../core/index.js';
+import { type Link, openLink } from '../../lab/network-cut.js';
 import { createSampleCluster } from '../../lab/postgres/cluster.js';
-import type { SampleCluster } from '../../lab/postgres/sample-cluster.js';
+import { type SampleCluster, until } from '../../lab/postgres/sample-cluster.js';
 import { withSpareNodes } from '../../lab/postgres/spare-nodes.js';
+import { makeMigrationSample } from '../../lab/scenario/migration.js';
 import { sampleGrowth } from '../../lab/scenario/postgres-growth.js';
-import { sampleUpgrade, type Stage } from '../../lab/scenario/run.js';
+import { type Sample, sampleUpgrade, type Stage } from '../../lab/scenario/run.js';
+import { createRole, createTable } from './client.js';
 import type { RandomRun } from './generate.js';
 
 const rules = { any: undefined, first: 'FIRST 1 (*)', nobody: null };
+const probe = { writers: 2, interval: '200ms' };
+const timeouts = { gate: '30s', drain: '20s', start: '30s', rejoin: '30s' };
 
-/** The real cluster of a random run, and how that run is started. @param dataOf the disk of a node that has one of its own */
-export function stageOf(plan: RandomRun, dataOf: (node: string) => string | undefined): Stage<SampleCluster> {
+/** `cluster` has the addresses of the proxies. `source` and `target` have those of the servers. */
+export interface RandomSample extends Sample {
+  readonly source: SampleCluster;
+  /** Present in a major upgrade. */
+  readonly target?: SampleCluster;
+}
+
+/**
+ * The real clusters of a random run, and how that run is started.
+ * @param links receives the proxy of each node
+ * @param dataOf the disk of a node that has one of its own
+ */
+export function stageOf(
+  plan: RandomRun,
+  links: Map<string, Link>,
+  dataOf: (node: string) => string | undefined,
+): Stage<RandomSample> {
+  if (plan.major) return majorStage(plan, plan.major, links);
   const { kind, nodes, commits, approvals, onFailure } = plan;
   const [add = [], rebuild = []] = [plan.add, plan.rebuild].map((some) => some.map((i) => `pg-${i + 1}`));
   const fields = {
-    ...{ approvals: { before: approvals }, onFailure },
-    timeouts: { gate: '30s', drain: '20s', start: '30s', rejoin: '30s' },
+    approvals: { before: approvals },
+    onFailure,
+    timeouts,
+    probe,
+    soak: '200ms',
     accept: { any: [], first: ['old-storage-rests'], nobody: ['asynchronous-replication'] }[commits],
   };
   return {
     async make(where) {
       const shape = { nodes: nodes - add.length, synchronous: rules[commits], checksums: kind !== 'storage' };
-      const sample = await createSampleCluster({ ...where, ...shape, dataOf });
-      return kind === 'upgrade' ? sample : withSpareNodes(sample, add);
+      const members = await createSampleCluster({ ...where, ...shape, dataOf });
+      const source = kind === 'upgrade' ? members : await withSpareNodes(members, add);
+      await createRole(source.connection('pg-1'), plan.client);
+      await createTable(source.connection('pg-1'));
+      const cluster = await behindProxies(source, plan, links);
+      return { ...source, source, cluster: plan.swapped ? swapped(cluster) : cluster };
     },
     start(client, cluster) {
-      switch (kind) {
-        case 'upgrade':
-          return client.start({ cluster, upgrade: sampleUpgrade(cluster, fields) });
-        case 'growth':
-          return client.startGrowth({
-            cluster,
-            growth: sampleGrowth(cluster, { ...fields, add, rebuild, catchUp: '30s' }),
-          });
-        case 'storage': {
-          const change = {
-            name: 's',
-            cluster: cluster.name,
-            to: { checksums: true },
-            feedFor: '500ms',
-            soak: '500ms',
-          };
-          return client.startStorageChange({
-            cluster,
-            storageChange: StorageChangeSpec.parse({ ...change, ...fields }),
-          });
-        }
+      if (kind === 'upgrade') return client.start({ cluster, upgrade: sampleUpgrade(cluster, fields) });
+      if (kind === 'growth') {
+        const growth = sampleGrowth(cluster, { ...fields, add, rebuild, catchUp: '30s' });
+        return client.startGrowth({ cluster, growth });
       }
+      const change = { name: 's', cluster: cluster.name, to: { checksums: true }, feedFor: '500ms' };
+      return client.startStorageChange({
+        cluster,
+        storageChange: StorageChangeSpec.parse({ ...change, ...fields }),
+      });
     },
   };
+}
+
+function majorStage(
+  plan: RandomRun,
+  { sourceNodes, version, from }: NonNullable<RandomRun['major']>,
+  links: Map<string, Link>,
+): Stage<RandomSample> {
+  let destination: ClusterSpec;
+  return {
+    async make(where) {
+      const shape = { nodes: sourceNodes, destinationNodes: plan.nodes - sourceNodes, version, from };
+      const sample = await makeMigrationSample({ ...where, ...shape }, 200);
+      const { source, destination: target } = sample.pair;
+      await createRole(source.connection('pg-1'), plan.client);
+      await createTable(source.connection('pg-1'));
+      destination = sample.destination;
+      if (from === 'rows') {
+        // Provisioning tools create the same superusers on both clusters.
+        if (plan.client.role === 'superuser') await createRole(target.connection('new-1'), plan.client);
+        const latencyMs = plan.latencyMs.slice(sourceNodes);
+        destination = await behindProxies({ ...target, cluster: destination }, { ...plan, latencyMs }, links);
+      }
+      const cluster = await behindProxies({ ...source, cluster: sample.cluster }, plan, links);
+      return { ...sample, cluster, source, target };
+    },
+    start(client, cluster) {
+      const migration = StorageMigrationSpec.parse({
+        name: 'm',
+        source: cluster.name,
+        destination: destination.name,
+        onFailure: plan.onFailure,
+        copy: { from },
+        cutover: { approval: plan.approvals.includes('cutover'), maxWritePause: '10s' },
+        // The client must reconnect between the cutover and the finalization.
+        observe: {
+          for: `${plan.client.reconnectMs + 1000}ms`,
+          acceptance: plan.approvals.includes('accept'),
+        },
+        timeouts,
+        probe,
+      });
+      return client.startMigration({ cluster, destination, migration });
+    },
+  };
+}
+
+/** Apply the run's settings, and route rollgate and replication through proxies that add latency and can be cut. */
+async function behindProxies(
+  sample: SampleCluster,
+  { settings, add, latencyMs }: RandomRun,
+  links: Map<string, Link>,
+): Promise<ClusterSpec> {
+  const { cluster } = sample;
+  // A node that joins takes its port from its address, which is therefore its own.
+  const members = cluster.nodes.filter((_, i) => !add.includes(i));
+  for (const [i, { id, address }] of members.entries()) links.set(id, await openLink(address, latencyMs[i]));
+  const upstream = links.get(cluster.nodes[0]?.id ?? '')?.address.split(':')[1] ?? '';
+  for (const { id } of members) {
+    const client = new Client(sample.connection(id));
+    await client.connect();
+    try {
+      const { rows } = await client.query<{ now: string }>(
+        "SELECT current_setting('primary_conninfo') AS now",
+      );
+      const now = rows[0]?.now ?? '';
+      const all = {
+        ...settings,
+        ...(now !== '' && { primary_conninfo: now.replace(/port=\d+/, `port=${upstream}`) }),
+      };
+      for (const [name, value] of Object.entries(all)) {
+        await client.query(`ALTER SYSTEM SET ${name} = ${client.escapeLiteral(value)}`);
+      }
+      await client.query('SELECT pg_reload_conf()');
+      if (now === '') continue;
+      await until(`${id} streams through the link`, async () => {
+        const found = await client.query(
+          'SELECT FROM pg_stat_wal_receiver WHERE status = $1 AND sender_port = $2',
+          ['streaming', Number(upstream)],
+        );
+        return found.rows.length === 1;
+      });
+    } finally {
+      await client.end();
+    }
+  }
+  return {
+    ...cluster,
+    nodes: cluster.nodes.map((n) => ({ ...n, address: links.get(n.id)?.address ?? n.address })),
+  };
+}
+
+function swapped(cluster: ClusterSpec): ClusterSpec {
+  const [a, b, c, ...rest] = cluster.nodes;
+  return a && b && c
+    ? { ...cluster, nodes: [a, { ...b, host: c.host }, { ...c, host: b.host }, ...rest] }
+    : cluster;
 }

@@ -1,21 +1,20 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import {
-  type ControlInput,
-  failedWith,
-  isOver,
-  outcomeOf,
-  type RunState,
-  waitsFor,
-} from '../../core/index.js';
+import { type ControlInput, failedWith, isOver, type RunState, waitsFor } from '../../core/index.js';
 import type { Sample, ScenarioContext } from '../../lab/scenario/run.js';
 import type { MortalTemporal } from '../support/mortal-temporal.js';
-import { mayBeRefused, type Mishap, mostRefusals, type RandomRun } from './generate.js';
+import { type Mishap, mostRefusals, type RandomRun } from './generate.js';
+import type { Interventions } from './judge.js';
+
+/** Each status query costs the worker a workflow task, so the status is polled less often than the nodes. */
+const statusIntervalMs = 1000;
 
 /** Real servers and workers take about as many times longer than models. */
 const slower = 20;
 
 /** What differs between the real systems that random runs are made on. */
 export interface Servers {
+  /** The node IDs that the indexes of a fault refer to. */
+  readonly nodes: readonly string[];
   /** How many there have been on the nodes. */
   effects(): Promise<number>;
   /** @param later does something when the time of the mishap is over */
@@ -28,28 +27,16 @@ export interface Servers {
   bringUp?(): Promise<unknown>;
 }
 
-/** What holds at the end of every random run on real servers. @returns what should never happen and did, in words */
-export function judgeEnd(plan: RandomRun, state: RunState, terminated: boolean): string[] {
-  const found = new Set<string>();
-  const refusals = state.plan?.refusals.map((r) => `${r.code} (${r.message})`) ?? [];
-  if (refusals.length > 0 && !mayBeRefused(plan, terminated))
-    found.add(`the plan is refused: ${refusals.join(', ')}`);
-  const { writes, borrowed, leftUndone } = state;
-  if (writes && writes.lost > 0)
-    found.add(`${writes.lost} of ${writes.acknowledged} acknowledged writes are lost`);
-  const why = (failedWith(state) ?? state.cause)?.message ?? '';
-  process.stderr.write(`  ${outcomeOf(state)}, ${writes?.acknowledged ?? 0} writes ${why}\n`);
-  // A second storage outlasts a run that has neither accepted it nor gone back.
-  const isSettled = ['completed', 'rolled-back'].includes(outcomeOf(state));
-  if (borrowed.some((b) => b.kind !== 'storage' || isSettled) && leftUndone.length === 0)
-    found.add(`borrowed: ${borrowed.map((b) => b.id).join(', ')}`);
-  if (outcomeOf(state) === 'running') found.add('the run does not end');
-  return [...found];
-}
-
 /** What goes wrong, at its time, and what an operator does about it. */
 export class World {
   terminated = false;
+  readonly #injected: Interventions['injected'][number][] = [];
+  #retries = 0;
+  #loggedUntil = '';
+  #queriedAt = -Infinity;
+  #isPlanned = false;
+  /** The most switchovers that any plan of this run contained. */
+  plannedSwitchovers = 0;
   readonly #left;
   readonly #pending = new Set<Promise<unknown>>();
   #tries = 0;
@@ -68,8 +55,20 @@ export class World {
     this.#left = [...plan.mishaps];
   }
 
+  get interventions(): Interventions {
+    return { injected: this.#injected, retries: this.#retries };
+  }
+
   async isOver(): Promise<boolean> {
+    this.#state = undefined;
+    if (performance.now() - this.#queriedAt < statusIntervalMs) return false;
     const state = (this.#state = await this.#status());
+    this.#queriedAt = performance.now();
+    this.#log(state);
+    this.#isPlanned = state?.plan?.kind === 'possible';
+    const switchovers =
+      state?.plan?.steps.filter(({ action }) => ['switchover', 'return'].includes(action.kind)) ?? [];
+    this.plannedSwitchovers = Math.max(this.plannedSwitchovers, switchovers.length);
     if (!state || !isOver(state)) return false;
     const isRefused = this.terminated && failedWith(state)?.code === 'PLAN_REFUSED';
     if (isRefused && ++this.#refusals <= mostRefusals) {
@@ -88,13 +87,22 @@ export class World {
     this.#before ??= all;
     const effects = all - this.#before;
     // What goes wrong before the plan would only have it refused.
-    const isPlanned = this.#state?.plan?.kind === 'possible';
-    while (isPlanned && (this.#left[0]?.before ?? Infinity) <= effects) {
+    while (this.#isPlanned && (this.#left[0]?.before ?? Infinity) <= effects) {
       const mishap = this.#left.shift();
       if (mishap) await this.#happen(mishap);
       this.#state = undefined;
     }
     await this.#operate(this.#state);
+  }
+
+  /** Vitest prints this output only if the test fails. */
+  #log(state: RunState | undefined): void {
+    const events = state?.timeline.filter(({ at }) => at > this.#loggedUntil) ?? [];
+    if (events.length > 0)
+      console.error(
+        events.map(({ at, kind, node = '', text }) => `${at} ${kind} ${node} ${text}`).join('\n'),
+      );
+    this.#loggedUntil = events.at(-1)?.at ?? this.#loggedUntil;
   }
 
   async #status(): Promise<RunState | undefined> {
@@ -109,6 +117,7 @@ export class World {
     else if (status.kind === 'blocked' && failedWith(state)?.code !== 'NO_PRIMARY') {
       this.#tries++;
       await delay(1000);
+      if (this.#tries < 5) this.#retries++;
       await this.#ask(this.#tries < 5 ? 'retry' : this.#tries < 8 ? 'rollback' : 'abort');
     }
   }
@@ -123,6 +132,9 @@ export class World {
 
   async #happen(mishap: Mishap): Promise<void> {
     const { worker, cluster } = this.context;
+    const at = new Date().toISOString();
+    this.#injected.push({ ...mishap, at });
+    console.error(`${at} injected ${JSON.stringify(mishap)}`);
     switch (mishap.kind) {
       case 'lost-reply':
       case 'killed-worker':
@@ -142,6 +154,7 @@ export class World {
         return;
       case 'terminated':
         this.terminated = true;
+        this.#isPlanned = false;
         await this.temporal.terminate(cluster.name);
         await succeeds(() => this.context.startAgain());
         return;
@@ -154,7 +167,7 @@ export class World {
       case 'full-disk':
       case 'restart-by-hand':
       case 'moved-by-hand':
-        await this.servers.suffer(mishap, cluster.nodes[mishap.node]?.id ?? '', (happens) => {
+        await this.servers.suffer(mishap, this.servers.nodes[mishap.node] ?? '', (happens) => {
           if ('ms' in mishap) this.#later(mishap.ms, happens);
         });
     }

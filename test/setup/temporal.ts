@@ -10,7 +10,7 @@ declare module 'vitest' {
 }
 
 /** Fewer steps from a task to the worker that takes it: a third of the server's work for a run. */
-const settings = {
+export const settings = {
   'system.enableActivityEagerExecution': 'true',
   'matching.numTaskqueueReadPartitions': '1',
   'matching.numTaskqueueWritePartitions': '1',

@@ -8,6 +8,7 @@ import { workflowIdOf } from '../../core/run/control.js';
 import { freePort } from '../../lab/free-port.js';
 import { startTemporal } from '../../lab/temporal.js';
 import { connectTemporal, registerSearchAttributes } from '../../worker/connection.js';
+import { settings } from '../setup/temporal.js';
 
 /** A Temporal server of a test's own, which this process and its children use: that of all tests must not die. */
 export interface MortalTemporal {
@@ -20,7 +21,7 @@ export interface MortalTemporal {
 
 export async function mortalTemporal(): Promise<MortalTemporal> {
   const directory = await mkdtemp(join(tmpdir(), 'rollgate-temporal-'));
-  const options = { port: await freePort(), dbFile: join(directory, 'temporal.db') };
+  const options = { port: await freePort(), dbFile: join(directory, 'temporal.db'), settings };
   const start = async () => {
     vi.stubEnv('TEMPORAL_ADDRESS', undefined);
     try {
