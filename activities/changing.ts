@@ -136,7 +136,7 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       await outliveStart(deps, cluster, node, ctx);
     },
 
-    prepareSwitchover: async ({ cluster, from, candidates, staying }, ctx) => {
+    prepareSwitchover: async ({ cluster, from, candidates, staying, accept }, ctx) => {
       const switchover = switchoverBy('fence', deps.system(cluster));
       // The old primary comes back as a replica.
       const back = ['drainNode', 'stopNode', 'startNode'] as const;
@@ -145,7 +145,7 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
           deps,
           cluster,
           ['prepareSwitchover'],
-          { nodes: candidates, versions: [], staying },
+          { nodes: candidates, versions: [], staying, accept },
           ctx,
         ),
         requireRehearsed(deps, cluster, back, { nodes: [from], versions: [] }, ctx),

@@ -44,6 +44,8 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
 
     findStandBys: async () => (await deps.standBys?.()) ?? [],
 
+    findAbandonedConsumers: async ({ cluster, ...options }, ctx) =>
+      (await deps.system(cluster).consumers?.findAbandoned?.(cluster, options, ctx)) ?? [],
     findStalledConsumers: ({ cluster, consumers, ...options }, ctx) =>
       needed(deps.system(cluster), 'consumers').findStalled(cluster, consumers, options, ctx),
 

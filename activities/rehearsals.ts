@@ -197,21 +197,27 @@ export async function requireRehearsed(
   deps: Dependencies,
   cluster: ClusterSpec,
   effects: readonly Effect[],
-  of: Planned,
+  of: Planned & { readonly accept?: readonly string[] },
   ctx: EffectContext,
 ): Promise<void> {
-  await requireNone(() => rehearse(deps, cluster, of, waysOf(effects), ctx), ctx);
+  await requireNone(() => rehearse(deps, cluster, of, waysOf(effects), ctx), ctx, of.accept);
 }
 
-/** @throws REHEARSAL_FAILED, or the code of what would fail */
+/**
+ * @param accept the acknowledged risks, before a switchover that new risks should block
+ * @throws REHEARSAL_FAILED, or the code of what would fail
+ */
 export async function requireNone(
   tried: () => Promise<readonly Obstacle[]>,
   ctx: EffectContext,
+  accept?: readonly string[],
 ): Promise<void> {
+  const blocks = ({ acceptAs, blocksSwitchover }: Obstacle): boolean =>
+    acceptAs === undefined || (blocksSwitchover === true && accept?.includes(acceptAs) === false);
   const look = async (): Promise<readonly Obstacle[]> => {
     const found = await tried();
     // The gates of the step know who is there; what is tried here was tried before the run, too.
-    return found.filter((o) => o.acceptAs === undefined && !isNotTried(o));
+    return found.filter((o) => blocks(o) && !isNotTried(o));
   };
   const began = performance.now();
   const seen = new Set<string>();

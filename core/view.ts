@@ -136,6 +136,8 @@ export interface Obstacle {
   readonly acceptAs?: string;
   /** It does not apply to a growth that leaves the primary in place. */
   readonly switchoverOnly?: true;
+  /** Unless acknowledged, this risk also blocks a switchover if it appears after the plan. */
+  readonly blocksSwitchover?: true;
 }
 
 const untried = 'NOT_TRIED';

@@ -177,6 +177,17 @@ export const ofPostgres: Codes = {
     help: 'Revert the change, restart the node first, or acknowledge the risk.',
     accept: 'pending-restart',
   },
+  PG_FOREIGN_TIMELINE: {
+    means:
+      'The WAL archive contains the history file of a later timeline than that of the primary. A restarted replica would try to follow it.',
+    help: 'Turn archiving off on the server that created the timeline, and move its files out of the archive.',
+  },
+  PG_FEW_CONNECTIONS: {
+    means:
+      'Applications leave fewer free connections on a node than a run needs. A step could fail, or the run could use connections that applications need.',
+    help: 'Shrink the connection pools, or raise `max_connections` and `superuser_reserved_connections`.',
+    accept: 'few-connections',
+  },
   PG_COLLATIONS: {
     means:
       'The C library, or ICU where something is sorted by it, is of another version on some nodes. Indexes over text would be silently wrong on another primary.',

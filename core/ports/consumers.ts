@@ -5,7 +5,19 @@ import type { EffectContext } from './context.js';
 /** Something other than a replica that receives the primary's changes, and must continue after a switchover. */
 export type Consumer = { readonly kind: 'archive' } | { readonly kind: 'subscriber'; readonly slot: string };
 
+/** A task that remains for the operator after a run. It does not affect the outcome. */
+export interface FollowUp {
+  readonly what: string;
+  readonly command: string;
+}
+
 export interface ConsumersFacet {
+  /** What consumers whose loss was acknowledged have left on the previous primaries `nodes`. Changes nothing. */
+  findAbandoned?(
+    cluster: ClusterSpec,
+    options: { readonly nodes: readonly NodeId[]; readonly accept: readonly string[] },
+    ctx: EffectContext,
+  ): Promise<readonly FollowUp[]>;
   /** The consumers that work on `primary` now. Changes nothing. */
   list(cluster: ClusterSpec, primary: NodeId, ctx: EffectContext): Promise<readonly Consumer[]>;
   /**

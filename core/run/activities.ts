@@ -39,7 +39,7 @@ import type { BorrowRequest, ClusterView, GroupId, NodeId, Observed, Obstacle, P
 import type { BorrowedSetting, WriteLedger } from './ledger.js';
 import type { NodeChangingActivities, NodeReadingActivities } from './node-activities.js';
 import type { Stall, Takeover } from './state.js';
-import type { Consumer } from '../ports/consumers.js';
+import type { Consumer, FollowUp } from '../ports/consumers.js';
 
 /** Every activity gets the cluster and the run it works for; nothing else is shared. */
 export interface Target {
@@ -173,6 +173,10 @@ export interface ReadingActivities extends NodeReadingActivities {
   findStalledConsumers(
     input: Target & { consumers: readonly Consumer[]; accept: readonly string[]; timeoutMs: number },
   ): Promise<readonly string[]>;
+  /** See `ConsumersFacet.findAbandoned`. */
+  findAbandonedConsumers(
+    input: Target & { nodes: readonly NodeId[]; accept: readonly string[] },
+  ): Promise<readonly FollowUp[]>;
   verifyArtifact(input: Target & { node: NodeId; version: string }): Promise<GateVerdict>;
   /** What the router says of the node now. */
   readRouting(input: Target & { node: NodeId }): Promise<RoutingState>;
@@ -228,7 +232,13 @@ export interface ChangingActivities extends NodeChangingActivities {
   startNode(input: Target & { node: NodeId; replica?: boolean; upstream?: NodeId }): Promise<void>;
   /** @returns the consumers that work on `from`; workers of 0.1.0 return nothing */
   prepareSwitchover(
-    input: Target & { from: NodeId; candidates: readonly NodeId[]; staying?: readonly NodeId[] },
+    input: Target & {
+      from: NodeId;
+      candidates: readonly NodeId[];
+      staying?: readonly NodeId[];
+      /** The acknowledged risks. If absent, new risks do not block. */
+      accept?: readonly string[];
+    },
   ): Promise<{ readonly consumers?: readonly Consumer[] } | undefined>;
   /**
    * Bring a group to one primary that is followed by everything that was stopped for a switchover; with

@@ -12,7 +12,7 @@ import type { Compensation } from './compensation.js';
 import type { BorrowedSetting, WriteLedger } from './ledger.js';
 import type { Pause } from './pauses.js';
 import type { RunFailure, RunStatus } from './status.js';
-import type { Consumer } from '../ports/consumers.js';
+import type { Consumer, FollowUp } from '../ports/consumers.js';
 
 /**
  * In place of `upgrading`, where the version stays: `joining`, it gets its data; `copying`, it runs while its new storage is made;
@@ -237,6 +237,7 @@ export interface RunRecord {
   switchovers: SwitchoverRecord[];
   /** What worked before the first switchover, and is verified at the end. */
   consumers?: readonly Consumer[] | undefined;
+  followUps?: readonly FollowUp[];
   /** The pipeline that the run is a stage of. */
   pipeline?: PipelineState;
   /** Runs of the pipeline before this one, oldest first, each as it ended, with a thinner record. */

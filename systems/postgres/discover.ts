@@ -182,6 +182,8 @@ const sslModeIn = (conninfo: Conninfo): string =>
 function settingsIn(conninfo: Conninfo): Record<string, unknown> {
   const mode = sslModeIn(conninfo);
   const ca = conninfo.get('sslrootcert') ?? process.env['PGSSLROOTCERT'];
+  // libpq also verifies with `sslmode=require` if it has a CA file, and always with `sslrootcert=system`.
+  const verifies = mode.startsWith('verify') || ca === 'system' || (mode === 'require' && ca !== undefined);
   const database = conninfo.get('dbname') ?? process.env['PGDATABASE'];
   return {
     user: conninfo.get('user') ?? process.env['PGUSER'] ?? userInfo().username,
@@ -189,8 +191,8 @@ function settingsIn(conninfo: Conninfo): Record<string, unknown> {
       password: 'env:PGPASSWORD',
     }),
     ...(database !== undefined && { database }),
-    ...(mode.startsWith('verify') && { tls: ca === undefined ? {} : { ca } }),
     ...(mode === 'require' && { tls: { rejectUnauthorized: false } }),
+    ...(verifies && { tls: ca === undefined || ca === 'system' ? {} : { ca } }),
   };
 }
 

@@ -61,6 +61,13 @@ export const PostgresSettings = z.strictObject({
       password: SecretRef.optional().describe(
         'A reference to its password; absent: the machines have it, or need none.',
       ),
+      sslrootcert: z
+        .string()
+        .regex(/^\//, 'an absolute path')
+        .optional()
+        .describe(
+          'CA file on the database hosts, with which a new replica verifies its upstream. Default: the path in tls.ca.',
+        ),
     })
     .optional()
     .describe("Whom the first replica that a growth adds logs in as. Default: rollgate's own role."),

@@ -24,6 +24,8 @@ import { requireCommits } from './upgrade/commits.js';
 import { observe } from './upgrade/observe.js';
 import { createConsumers } from './upgrade/promotion/consumers.js';
 import { tuningNotes } from './upgrade/promotion/settings.js';
+import { foreignTimelines } from './upgrade/rehearsal/archived-timelines.js';
+import { connectionObstacles } from './upgrade/rehearsal/connections.js';
 import { pendingRestarts } from './upgrade/rehearsal/pending-restart.js';
 import { tryStarts } from './upgrade/rehearsal/starts.js';
 import { startAsReplica } from './upgrade/replica.js';
@@ -42,13 +44,16 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
     observe: (cluster: ClusterSpec, ctx: EffectContext) =>
       observe({ ...deps, sessions, usesIcu }, cluster, ctx),
     async rehearse(cluster: ClusterSpec, of: Rehearsed, ctx: EffectContext) {
+      // This check comes first, because the others use several connections concurrently.
+      const shortages = await connectionObstacles(sessions, cluster, of.nodes);
       const found = await Promise.all([
         tryScratch(sessions, cluster),
         tryStarts({ sessions, host: deps.host, launch }, cluster, of, ctx),
+        foreignTimelines({ sessions, host: deps.host }, cluster, of.nodes, ctx),
         // Patroni reports pending restarts itself.
         isManaged(cluster) ? [] : pendingRestarts(sessions, cluster, of.nodes),
       ]);
-      return distinctObstacles(found.flat());
+      return distinctObstacles([...shortages, ...found.flat()]);
     },
     async dependents(cluster: ClusterSpec) {
       const [archives, ...notes] = await Promise.all([

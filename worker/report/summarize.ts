@@ -65,6 +65,7 @@ export function summarize(state: RunState): Summary {
     decisions: state.decisions,
     borrowed: state.borrowed,
     leftUndone: state.leftUndone,
+    followUps: state.followUps,
     windows: plan?.windows ?? [],
     failure: failedWith(state),
     cause: state.cause,

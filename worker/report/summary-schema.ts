@@ -456,6 +456,11 @@ export const Summary = z.strictObject({
   leftUndone: z
     .array(z.strictObject({ what: z.string(), command: z.string(), error: z.string() }))
     .describe('What compensation could not undo, with the command that does.'),
+  followUps: z
+    .array(z.strictObject({ what: z.string(), command: z.string() }))
+    .readonly()
+    .optional()
+    .describe('Tasks that remain for the operator, each with its command.'),
   windows: z
     .array(z.strictObject({ name: z.string(), risk: z.string() }))
     .describe('Windows of possible loss that the spec accepted.'),

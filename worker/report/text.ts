@@ -92,6 +92,7 @@ export function renderText(summary: Summary): string {
       'undone?',
       summary.leftUndone.flatMap((l) => [`NOT undone: ${l.what} (${l.error})`, `  to undo it: ${l.command}`]),
     ),
+    labelled('to do', summary.followUps?.flatMap(({ what, command }) => [`${what}:`, `  ${command}`]) ?? []),
     summary.resumeHint === '' ? [] : labelled('go on', [summary.resumeHint]),
   ];
   return `${blocks

@@ -1,6 +1,6 @@
 import { patched } from '@temporalio/workflow';
 import { act } from './activities.js';
-import { failStep } from './failure.js';
+import { failStep, failureOf } from './failure.js';
 import { addEvent } from './record.js';
 import { interruptible, type Run } from './run.js';
 
@@ -10,6 +10,30 @@ export const hasConsumersToVerify = ({ state: { consumers = [], direction, switc
   direction === 'forward' &&
   switchovers.some((s) => s.result === 'done') &&
   patched('consumers-are-verified');
+
+/** Only an acknowledged risk lets a switchover abandon a consumer. */
+export const mayHaveAbandonedConsumers = ({ state, settings }: Run): boolean =>
+  state.consumers !== undefined && settings.accept.length > 0 && patched('abandoned-consumers-are-reported');
+
+/** Record what the operator has to clean up on previous primaries. A failure of this check does not fail the run. */
+export async function reportAbandonedConsumers(run: Run): Promise<void> {
+  const { state, settings, target } = run;
+  const nodes = [...new Set(state.switchovers.map(({ from }) => from))];
+  try {
+    state.followUps = await act(
+      'findAbandonedConsumers',
+      'check previous primaries for abandoned subscribers',
+      { ...target, nodes, accept: settings.accept },
+    );
+    for (const { what, command } of state.followUps) addEvent(run, 'step', `${what}: ${command}`);
+  } catch (error) {
+    addEvent(
+      run,
+      'failure',
+      `${nodes.join(', ')} could not be checked for abandoned subscribers: ${failureOf(error).message}`,
+    );
+  }
+}
 
 /** The consumers that worked before the first switchover must work on the final primary. */
 export async function verifyConsumers(run: Run): Promise<void> {

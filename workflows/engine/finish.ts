@@ -9,7 +9,12 @@ import type { Stall } from '../../core/run/state.js';
 import { type Ending, failedWith, isToPause } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
 import { act } from './activities.js';
-import { hasConsumersToVerify, verifyConsumers } from './consumers.js';
+import {
+  hasConsumersToVerify,
+  mayHaveAbandonedConsumers,
+  reportAbandonedConsumers,
+  verifyConsumers,
+} from './consumers.js';
 import { failStep, failureOf, now } from './failure.js';
 import { passGates } from './gates.js';
 import { publish } from './publish.js';
@@ -107,6 +112,7 @@ export async function finish(run: Run, wanted: Ending): Promise<void> {
       if (!failedWith(state)) setFailure(state, failure);
     }
     await compensate(run);
+    if (mayHaveAbandonedConsumers(run)) await reportAbandonedConsumers(run);
     if (state.stall && outcome === 'completed') {
       outcome = 'failed';
       setFailure(state, { ...waitingWriters(state.stall), at: now() });

@@ -119,7 +119,9 @@ async function makeReady(run: Run, { from, candidates }: Switchover, view: Clust
   if (seesToPrimary(run.state.plan?.means)) {
     const prepared = await act('prepareSwitchover', `prepare the switchover from ${from}`, {
       ...{ ...target, from, candidates },
-      ...{ staying: staying(asidesIn(run)) },
+      staying: staying(asidesIn(run)),
+      // A rollback must remain possible, and a running workflow cannot acknowledge a new risk.
+      ...(run.state.direction === 'forward' && { accept: settings.accept }),
     });
     if (prepared?.consumers) run.state.consumers ??= prepared.consumers;
   }

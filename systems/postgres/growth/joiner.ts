@@ -10,6 +10,7 @@ import type { Login } from './login.js';
 import { isBelow, type Machine } from './machine.js';
 import type { Members } from './members.js';
 import { findPrograms, usualPlaces } from './needs.js';
+import { tlsOptionsFor } from './tls.js';
 
 export interface GrowthDependencies extends ReplicaDependencies {
   readonly secrets: SecretResolver;
@@ -52,7 +53,7 @@ export async function lookAtJoiner(
   if (typeof bin !== 'string') return bin;
   const disks = await lookAtDisks(machine, primary.tablespaces);
   const configuration = await configurationOf(machine, primary, { bin, next, own: disks.own });
-  const { whose, options } = await loginOf(secrets, cluster, configuration, members);
+  const { whose, options } = await loginOf(secrets, cluster, machine, configuration, members);
   const conninfo = redirect(options, spec, primary.spec);
   const meanwhile = [...conninfo].map(([key, value]): [string, string] => {
     const path = resolve(dataDir, value);
@@ -66,6 +67,7 @@ export async function lookAtJoiner(
 async function loginOf(
   secrets: SecretResolver,
   cluster: ClusterSpec,
+  machine: Machine,
   own: Configuration,
   { replicas }: Members,
 ): Promise<{ readonly whose: string; readonly options: Conninfo }> {
@@ -82,8 +84,7 @@ async function loginOf(
   const options = {
     user,
     ...(password !== undefined && { password: await secrets.resolve(password) }),
-    // The worker's certificates are not on that machine.
-    ...(settings.tls && { sslmode: 'require' }),
+    ...(await tlsOptionsFor(machine, settings)),
   };
   const role = settings.replication
     ? user

@@ -26,7 +26,7 @@ export function connectionFor({ conninfo, env }: Login, to: Member) {
   ]);
   const password = conninfo.get('password');
   const given = Object.entries(env).filter(([name]) =>
-    /^(HOME|PG[A-Z]*|KRB5\w*|LD_LIBRARY_PATH)$/.test(name),
+    /^(HOME|PG[A-Z]*|KRB5\w*|SSL_CERT_\w*|OPENSSL_CONF|LD_LIBRARY_PATH)$/.test(name),
   );
   // Without HOME libpq asks the system: after a change of user, ours is that of the former one.
   return {

@@ -165,6 +165,7 @@ const loginOptions = [
   'sslkey',
   'sslrootcert',
   'sslcrl',
+  'sslcrldir',
   'gssencmode',
   'channel_binding',
 ];

@@ -9,6 +9,7 @@ import { distinctObstacles } from '../../../core/plan/distinct-obstacles.js';
 import type { SystemDependencies } from '../../../core/ports/data-system.js';
 import type { GrowthFacet } from '../../../core/ports/growth.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
+import { withSlotLimit } from '../growth/with-slot-limit.js';
 import { settingObstacles } from '../upgrade/promotion/settings.js';
 import { unloggedObstacles } from '../upgrade/promotion/unlogged.js';
 import { createStandbyStart } from '../standby/standby-start.js';
@@ -85,7 +86,7 @@ export function withPatroni(
       manager: patroniAsManager({ client, sessions }),
     }),
     storage: storageUnderPatroni({ client, sessions, host: deps.host }),
-    growth: anyGrowth,
+    growth: withSlotLimit(anyGrowth, { sessions, host: deps.host }),
     switchover: {
       kind: 'fence',
       look: (cluster, ...input) => by(cluster).look(cluster, ...input),

@@ -7,6 +7,7 @@ import { askPrimary, without } from '../growth/members.js';
 import { ruleOf } from '../growth/rule.js';
 import { isUnreachable } from '../server/primary.js';
 import { isManaged } from '../server/sessions.js';
+import { limitSlots, removeSlotLimits } from '../server/slot-limit.js';
 import { machinesOf, type StandbyDependencies } from './site.js';
 import { endStandbySlots } from './slots.js';
 import { install } from './upgrade.js';
@@ -31,7 +32,9 @@ export const createAddReplicas =
     );
     await endStandbySlots(deps, pair, ctx);
 
-    const { identity } = await askPrimary(sessions, destination);
+    const primary = await askPrimary(sessions, destination);
+    const { identity } = primary;
+    if (joining.length > 0) await limitSlots(deps.host, primary, ctx);
     for (const [at, { machine, identity: begun }] of joining.entries()) {
       const { id: node } = machine;
       const cluster = without(destination, ...joining.slice(at + 1).map((n) => n.machine.id));
@@ -51,6 +54,7 @@ export const createAddReplicas =
       await growth.start(cluster, joiner, ctx);
       await untilItAnswers(deps, destination, machine);
     }
+    await removeSlotLimits(sessions, destination);
     const commits = ruleOf(await askPrimary(sessions, pair.source)) ? 'synchronous' : 'asynchronous';
     for (const machine of machines) await notesOf(machine, 'whole', commits);
     return isManaged(destination) ? notAtBoot(machines) : [];

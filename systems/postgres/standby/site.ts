@@ -10,6 +10,7 @@ import type { Login } from '../growth/login.js';
 import { isBelow, type Machine } from '../growth/machine.js';
 import type { Member } from '../growth/members.js';
 import { programsIn, usualPlaces } from '../growth/needs.js';
+import { tlsOptionsFor } from '../growth/tls.js';
 import type { Conninfo } from '../server/conninfo.js';
 import { isManaged, settingsOf } from '../server/sessions.js';
 
@@ -125,8 +126,7 @@ export async function lookAtSite(
   const own = {
     user,
     ...(password !== undefined && { password: await secrets.resolve(password) }),
-    // The worker's certificates are not on that machine.
-    ...(settingsOf(source).tls && { sslmode: 'require' }),
+    ...(await tlsOptionsFor(machine, { ...settings, tls: settingsOf(source).tls })),
   };
   const conninfo = managed?.conninfo ?? new Map(Object.entries(own));
   const named = managed ? undefined : fileNamedBy(next);

@@ -4,6 +4,7 @@ import type { ClusterSpec, EffectContext, Obstacle } from '../../../core/index.j
 import type { ChangingNode, StorageProspect } from '../../../core/ports/storage.js';
 import type { WantedStorage } from '../../../core/spec.js';
 import { endpointOf } from '../server/conninfo.js';
+import { slotLimitNote } from '../server/slot-limit.js';
 import { shadowName } from '../server/objects.js';
 import { scalar } from '../server/query.js';
 import { isManaged } from '../server/sessions.js';
@@ -12,6 +13,7 @@ import { groupsOf, withReaders } from './read-node.js';
 import { countsAnybody, factsOf, logIn, type ServerFacts } from './shadow.js';
 
 const notes = [
+  slotLimitNote,
   'do not run pg_rewind until the change is accepted: it would mix pages with and without checksums, and leave the old storage of a node on another history.',
   "until the old storage is removed, a second server with 128 MB of buffers keeps it current on each node's machine.",
 ];

@@ -5,6 +5,7 @@ import { waitUntil } from '../../wait.js';
 import { shadowName } from '../server/objects.js';
 import { isUnreachable, parseLsn } from '../server/primary.js';
 import { finds, scalar } from '../server/query.js';
+import { limitSlots, removeSlotLimit } from '../server/slot-limit.js';
 import { ensureSlot } from '../upgrade/carry-slots.js';
 import {
   checksumsOf,
@@ -39,7 +40,7 @@ export function createStorage(
   };
   const feed = async (site: Site): Promise<void> => {
     const shadow = await shadowOf(site);
-    await site.on((client) => ensureSlot(client, shadowName));
+    await retainWal(deps, site);
     await site.job('feed', [(await factsOf(site)).replayed ?? '', ...shadow]);
     if (await waitUntil(() => site.on((client) => finds(client, `${slot} AND active`)), soon, site.ctx))
       return;
@@ -54,7 +55,7 @@ export function createStorage(
       inspect(deps, cluster, { nodes, isStrict: await isStrict(cluster) }, ctx),
     look: async (cluster, { node, to }, ctx) => (await readDisks(siteOf(deps, cluster, node, ctx), to)).view,
     wire: async (cluster, node, ctx) => wire(await answering(siteOf(deps, cluster, node, ctx))),
-    export: (cluster, { node, to }, ctx) => exportNode(siteOf(deps, cluster, node, ctx), to),
+    export: (cluster, { node, to }, ctx) => exportNode(deps, siteOf(deps, cluster, node, ctx), to),
     async make(cluster, { node, to }, at, ctx) {
       const site = siteOf(deps, cluster, node, ctx);
       await site.job('make', [at.text, checksumsOf(to), ...(await shadowOf(site, at))]);
@@ -158,8 +159,13 @@ async function connectionOf(site: Site, facts: ServerFacts): Promise<string> {
   throw connection;
 }
 
+async function retainWal({ host }: StorageDependencies, site: Site): Promise<void> {
+  await site.on((client) => ensureSlot(client, shadowName));
+  await limitSlots(host, site, site.ctx);
+}
+
 /** The export is the base backup, the log from there on, which the slot keeps, and the sums at its position. */
-async function exportNode(site: Site, to: WantedStorage): Promise<Position> {
+async function exportNode(deps: StorageDependencies, site: Site, to: WantedStorage): Promise<Position> {
   const { view, run, wanted, position } = await readDisks(site, to);
   if (view.serves === 'new') throw inUse(site.node, 'new');
   const isBegun = run === site.ctx.runId && wanted === wantedOf(to);
@@ -174,7 +180,7 @@ async function exportNode(site: Site, to: WantedStorage): Promise<Position> {
       facts.settings['config_file'] ?? '',
     ]);
   }
-  await site.on((client) => ensureSlot(client, shadowName));
+  await retainWal(deps, site);
   await site.job('copy', [await connectionOf(site, facts), shadowName]);
   const taken = await takeSums(site);
   if (taken.why === undefined) return taken.position;
@@ -200,6 +206,7 @@ async function drop(site: Site, which: WhichStorage): Promise<void> {
     // Its sender ends a moment after its reader.
     await waitUntil(async () => !(await finds(client, `${slot} AND active`)), soon, site.ctx);
     if (await finds(client, slot)) await client.query('SELECT pg_drop_replication_slot($1)', [shadowName]);
+    await removeSlotLimit(client);
   });
   await site.change('forget', []);
 }

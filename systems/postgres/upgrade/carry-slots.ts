@@ -5,6 +5,7 @@ import { shadowName } from '../server/objects.js';
 import { isUnreachable, primaryIfThere } from '../server/primary.js';
 import { columnOf, finds, scalar } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
+import { hasRemovableSlotLimit, removeSlotLimit } from '../server/slot-limit.js';
 import { settingBelow, writtenSetting } from '../server/system-setting.js';
 
 /**
@@ -102,11 +103,14 @@ export async function tidy(
   // Mostly there is nothing, and each other node need not be asked for each replica.
   const hasLeftovers = async (client: ClientBase): Promise<boolean> =>
     (await finds(client, 'SELECT FROM pg_replication_slots WHERE NOT active')) ||
+    (await hasRemovableSlotLimit(client)) ||
     (await writtenSetting(client, slotSync)) === pausedSync;
   if (!(await sessions.on(cluster, node, hasLeftovers))) return;
   const moving = cluster.nodes.filter((n) => !staying.includes(n.id));
   const own = await slotNames(sessions, { ...cluster, nodes: moving });
   const primary = await primaryIfThere(sessions, cluster);
+  // This comes before the slots are dropped, so that a repeated call still gets here.
+  if (!(primary instanceof RollgateError)) await primary.on(removeSlotLimit);
   const used =
     primary instanceof RollgateError
       ? []
@@ -118,6 +122,7 @@ export async function tidy(
         );
   await sessions.on(cluster, node, async (client) => {
     await dropIdle(client, "slot_type = 'physical'", own);
+    await removeSlotLimit(client);
     // A standby cannot make one that is not a copy.
     const stale = "(to_jsonb(s)->>'failover')::bool AND NOT (to_jsonb(s)->>'synced')::bool";
     await dropIdle(client, `slot_type = 'logical' AND ${stale}`, used);

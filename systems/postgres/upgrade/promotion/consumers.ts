@@ -3,6 +3,7 @@ import { waitUntil } from '../../../wait.js';
 import { primaryOf, type Server } from '../../server/primary.js';
 import { columnOf, finds, scalar } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
+import { findAbandonedSlots } from './abandoned-slots.js';
 
 /**
  * An `archive_command` that hangs reports no failure, so an old backlog counts as one.
@@ -75,6 +76,9 @@ export const createConsumers = (sessions: Sessions): ConsumersFacet => ({
       const subscribers = slots.map((slot) => ({ kind: 'subscriber', slot }) as const);
       return (await finds(client, archivingWorks)) ? [{ kind: 'archive' }, ...subscribers] : subscribers;
     }),
+
+  findAbandoned: async (cluster, { nodes, accept }) =>
+    accept.includes('logical-slots-lost') ? findAbandonedSlots(sessions, cluster, nodes) : [],
 
   async findStalled(cluster, consumers, { timeoutMs, accept }, ctx) {
     const primary = await primaryOf(sessions, cluster);

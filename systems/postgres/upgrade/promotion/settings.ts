@@ -9,6 +9,9 @@ interface Setting {
   /** The value for messages. `null` for free text, which may contain credentials. */
   readonly shown: string | null;
   readonly isDefault: boolean;
+  /** The entry in the configuration files, and whether it awaits a restart. */
+  readonly configured: string | null;
+  readonly isPending: boolean;
 }
 
 interface NodeSettings {
@@ -23,9 +26,11 @@ interface NodeSettings {
  */
 const statement = `
   WITH files AS (
-    SELECT DISTINCT ON (1) lower(name) AS name, setting FROM pg_file_settings WHERE name IS NOT NULL ORDER BY 1, seqno DESC),
+    SELECT DISTINCT ON (1) lower(name) AS name, setting, error FROM pg_file_settings WHERE name IS NOT NULL ORDER BY 1, seqno DESC),
   effective AS (
-    SELECT coalesce(lower(s.name), f.name) AS name, s.context,
+    SELECT coalesce(lower(s.name), f.name) AS name, s.context, f.setting AS configured,
+           (s.context = 'postmaster' AND s.source <> 'command line'
+            AND (f.error IS NOT NULL OR f.name IS NULL AND s.source = 'configuration file')) IS TRUE AS is_pending,
            s.vartype <> 'string' OR s.name LIKE '%\\_libraries' AS is_public,
            CASE WHEN hidden THEN f.name IS NULL ELSE s.source = 'default' END AS is_default,
            CASE WHEN hidden THEN coalesce(f.setting, s.boot_val, '') ELSE current_setting(s.name) END AS value
@@ -33,6 +38,7 @@ const statement = `
            LATERAL (SELECT s.name IS NULL OR s.source IN ('global', 'database', 'user', 'database user', 'client', 'session')) h(hidden))
   SELECT NOT pg_is_in_recovery() AS "isPrimary",
          json_object_agg(name, json_build_object('value', value, 'isDefault', is_default,
+           'configured', configured, 'isPending', is_pending,
            'shown', CASE WHEN is_public OR value IN ('', '(disabled)') THEN value END)) AS settings
     FROM effective WHERE context IS DISTINCT FROM 'internal'`;
 
@@ -48,9 +54,14 @@ interface Difference {
   readonly values: readonly (readonly [NodeId, Setting | undefined])[];
 }
 
-/** A setting that only one node knows, because of its minor version or its libraries, counts only if it was changed. */
-const differ = (a: Setting | undefined, b: Setting | undefined): boolean =>
-  a && b ? a.value !== b.value : (a ?? b)?.isDefault === false;
+function differ(primary: Setting | undefined, candidate: Setting | undefined): boolean {
+  // A setting that only one node knows, because of its minor version or its libraries, counts only if it was changed.
+  if (!primary || !candidate) return (primary ?? candidate)?.isDefault === false;
+  if (primary.value === candidate.value) return false;
+  // An upgraded candidate may have a new default, or have applied a change that is still pending on the primary.
+  if (primary.isDefault && candidate.isDefault) return false;
+  return !(primary.isPending && !candidate.isPending && primary.configured === candidate.configured);
+}
 
 async function findDifferences(sessions: Sessions, cluster: ClusterSpec, candidates: readonly NodeId[]) {
   const ids = cluster.nodes.map((node) => node.id);
@@ -89,6 +100,7 @@ export async function settingObstacles(
       message: `${name} differs between the primary and a promotion candidate, and would change at the switchover (${values.map(([id, setting]) => `${id}: ${describeValue(setting)}`).join('; ')})`,
       remedy: `Set ${name} to the same value on all nodes, then reload or restart them.`,
       acceptAs: `setting/${name}`,
+      blocksSwitchover: true as const,
     })),
   ];
 }

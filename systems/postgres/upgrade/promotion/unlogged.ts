@@ -60,6 +60,7 @@ async function checkDatabases(
       remedy:
         'To keep their data, run ALTER TABLE … SET LOGGED (or ALTER SEQUENCE) for each. This rewrites and locks the table.',
       acceptAs,
+      blocksSwitchover: true,
     });
   }
   if (unchecked.length > 0) {

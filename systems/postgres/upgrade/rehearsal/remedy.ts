@@ -52,6 +52,12 @@ export async function remedyOf(
         : `Correct the password that ${machine} has for ${host}:${port}, in ${file} or in primary_conninfo.`,
     );
   }
+  if (/root certificate file .* does not exist/.test(words)) {
+    const file = conninfo.get('sslrootcert') ?? '~/.postgresql/root.crt';
+    return here(
+      `Copy the CA certificate of ${heir.id} to ${file} on the host of ${follower.id}, readable by the server's user. If that path comes from settings.tls.ca, settings.replication.sslrootcert overrides it.`,
+    );
+  }
   if (/verify failed|root certificate|does not match host name/.test(words)) {
     const file = conninfo.get('sslrootcert') ?? '~/.postgresql/root.crt of its user';
     return here(

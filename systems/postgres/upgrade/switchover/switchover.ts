@@ -1,5 +1,6 @@
 import type { ClusterSpec, EffectContext, FencedSwitchover, NodeId } from '../../../../core/index.js';
-import type { Sessions } from '../../server/sessions.js';
+import { serverOf } from '../../server/primary.js';
+import { limitSlots } from '../../server/slot-limit.js';
 import { awaitCopies, ensureSlot, primarySlotName, slotOf, slotsOfOthers, tidy } from '../carry-slots.js';
 import { rehearse } from '../rehearsal/rehearse.js';
 
@@ -20,7 +21,7 @@ export const createSwitchover = (deps: SwitchoverDependencies): FencedSwitchover
   kind: 'fence',
   look: look(deps),
   rehearse: (...input) => rehearse(deps, ...input),
-  prepare: (...input) => prepare(deps.sessions, ...input),
+  prepare: (...input) => prepare(deps, ...input),
   callsBeforeStop: true,
   fence: fence(deps),
   promote: promote(deps),
@@ -41,7 +42,7 @@ const patient = { statementTimeoutMs: 300_000 };
  * segment is a short one.
  */
 async function prepare(
-  sessions: Sessions,
+  { sessions, host }: SwitchoverDependencies,
   cluster: ClusterSpec,
   from: string,
   candidates: readonly string[],
@@ -61,6 +62,9 @@ async function prepare(
     id,
     slot: slot ?? (id === from && replicasUseSlots ? slotOf(id) : undefined),
   }));
+  // These slots have no reader until the promotion. `tidy` removes the limit.
+  if (replicasUseSlots)
+    await Promise.all(candidates.map((id) => limitSlots(host, serverOf(sessions, cluster, id), ctx)));
   await Promise.all(
     candidates.map((candidate) =>
       sessions.on(

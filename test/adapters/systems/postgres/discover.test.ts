@@ -58,6 +58,9 @@ it('R-HOST-2: a server that wants encryption gets it, and a subscriber is no nod
     const at = `host=127.0.0.1 port=${real.sample.connection('pg-1').port} password=x`;
     expect((await discover(at)).settings).toMatchObject({ tls: { rejectUnauthorized: false } });
     await expect(discover(`${at} sslmode=disable`)).rejects.toThrow('no encryption');
+    await expect(discover(`${at} sslrootcert=system`)).rejects.toThrow('certificate');
+    // The certificate is trusted, but names another host.
+    await expect(discover(`${at} sslmode=require sslrootcert=${certificate}`)).rejects.toThrow('certificate');
   } finally {
     await writeFile(rules, was);
     await real.stop('pg-1');

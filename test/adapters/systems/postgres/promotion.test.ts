@@ -74,6 +74,32 @@ it.each([1, 2, 3])(
   },
 );
 
+it('R-PLAN-2: a random setting of any type blocks the switchover check, or is on the reviewed list', async () => {
+  // Changing these would stop the test's own sessions, or needs a value of a particular form.
+  const chosen = await real.sql<{ name: string; value: string }>(
+    'pg-2',
+    `SELECT name, value FROM (
+       SELECT lower(name) AS name, row_number() OVER (PARTITION BY vartype ORDER BY md5(name || $1)) AS rank,
+              CASE vartype WHEN 'enum' THEN (array_remove(enumvals, setting))[1] WHEN 'string' THEN 'changed'
+                           ELSE (setting::numeric + CASE WHEN setting::numeric + 1 > max_val::numeric THEN -1 ELSE 1 END)::text END AS value
+         FROM pg_settings
+        WHERE context IN ('user', 'superuser', 'sighup') AND source = 'default'
+          AND name !~ '^(transaction_|debug_|ssl_m|archive_|tcp_|log_min|temp_file|max_stack)|_timeout$|_delay$'
+          AND CASE vartype WHEN 'string' THEN name ~ '_command$|^syslog' WHEN 'enum' THEN cardinality(enumvals) > 1
+                           WHEN 'bool' THEN false ELSE max_val::numeric - min_val::numeric >= 2 END) ranked
+      WHERE rank <= 2`,
+    [process.env['ROLLGATE_SEED'] ?? '1'],
+  );
+  expect(chosen).toHaveLength(8);
+  const risks = async () =>
+    (await real.switchover.rehearse?.(real.cluster, ['pg-2'], real.ctx))?.map((o) => o.acceptAs);
+  for (const { name, value } of chosen) {
+    await withSettings('pg-2', { [name]: value }, async () => {
+      await expect.poll(risks, poll).toEqual(treatmentOf(name) === 'block' ? [`setting/${name}`] : []);
+    });
+  }
+});
+
 it('R-PLAN-2: unlogged tables and sequences are found in every database', async () => {
   expect(await unloggedObstacles(sessions, real.cluster)).toEqual([]);
   await real.sql('pg-1', 'CREATE DATABASE "the shop"');

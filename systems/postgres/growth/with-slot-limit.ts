@@ -1,0 +1,32 @@
+import type { GrowthFacet } from '../../../core/ports/growth.js';
+import { primaryOf } from '../server/primary.js';
+import { limitSlots, removeSlotLimit, removeSlotLimits, slotLimitNote } from '../server/slot-limit.js';
+import type { GrowthDependencies } from './joiner.js';
+import { without } from './members.js';
+
+/** Limit the WAL that the primary retains for a joining node, until that node is admitted or withdrawn. */
+export const withSlotLimit = (
+  growth: GrowthFacet,
+  { sessions, host }: Pick<GrowthDependencies, 'sessions' | 'host'>,
+): GrowthFacet => ({
+  ...growth,
+  async inspect(...input) {
+    const prospect = await growth.inspect(...input);
+    return { ...prospect, notes: [...prospect.notes, slotLimitNote] };
+  },
+  async fill(cluster, joining, ctx) {
+    await limitSlots(host, await primaryOf(sessions, without(cluster, joining.node)), ctx);
+    return growth.fill(cluster, joining, ctx);
+  },
+  async admit(cluster, joining, ctx) {
+    await growth.admit(cluster, joining, ctx);
+    // The base backup has copied the primary's limit.
+    await sessions.on(cluster, joining.node, removeSlotLimit);
+    await removeSlotLimits(sessions, without(cluster, joining.node));
+  },
+  async retire(cluster, joining, ...input) {
+    const kept = await growth.retire(cluster, joining, ...input);
+    await removeSlotLimits(sessions, without(cluster, joining.node));
+    return kept;
+  },
+});

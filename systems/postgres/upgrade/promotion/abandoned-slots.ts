@@ -1,0 +1,36 @@
+import type { ClusterSpec, NodeId } from '../../../../core/index.js';
+import type { FollowUp } from '../../../../core/ports/consumers.js';
+import { columnOf } from '../../server/query.js';
+import type { Sessions } from '../../server/sessions.js';
+import { toldBy } from '../rehearsal/told.js';
+
+const unsynchronized = `
+  SELECT slot_name::text FROM pg_replication_slots s
+   WHERE pg_is_in_recovery() AND slot_type = 'logical' AND NOT temporary AND NOT active
+     AND (to_jsonb(s)->>'synced')::bool IS NOT TRUE ORDER BY 1`;
+
+/**
+ * The idle logical slots on previous primaries. They are reported instead of dropped, because a subscriber can still
+ * read its remaining changes from them: after a failback, or from the standby in version 16 and later.
+ */
+export async function findAbandonedSlots(
+  sessions: Sessions,
+  cluster: ClusterSpec,
+  nodes: readonly NodeId[],
+): Promise<FollowUp[]> {
+  const { told, silent } = await toldBy(sessions, cluster, nodes, (client) =>
+    columnOf<string>(client, unsynchronized),
+  );
+  return [
+    ...told.flatMap(([node, slots]) =>
+      slots.map((slot) => ({
+        what: `The logical slot ${slot} retains WAL on the previous primary ${node}. Unless it is still used, drop it there`,
+        command: `SELECT pg_drop_replication_slot('${slot}');`,
+      })),
+    ),
+    ...silent.map(({ node = '' }) => ({
+      what: `The previous primary ${node} was unreachable. Check it for logical slots that retain WAL`,
+      command: "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT active;",
+    })),
+  ];
+}

@@ -1,0 +1,40 @@
+import type { ClusterSpec, NodeId, Obstacle } from '../../../../core/index.js';
+import { isUnreachable } from '../../server/primary.js';
+import { scalar, sqlState } from '../../server/query.js';
+import { applicationName, type Sessions } from '../../server/sessions.js';
+
+/** The connections that a run uses on one node, with one worker and the default probe. */
+const needed = 16;
+const tooManyConnections = '53300';
+
+const available = `
+  SELECT current_setting('max_connections')::int - count(*)::int FROM pg_stat_activity
+   WHERE backend_type = 'client backend' AND application_name NOT LIKE '${applicationName}%'`;
+
+/** Nodes on which applications leave too few connections for a run. Other checks report nodes that are unreachable. */
+export async function connectionObstacles(
+  sessions: Sessions,
+  cluster: ClusterSpec,
+  nodes: readonly NodeId[],
+): Promise<Obstacle[]> {
+  const found = nodes.map(async (node) => {
+    try {
+      const free = (await sessions.on(cluster, node, (client) => scalar<number>(client, available))) ?? 0;
+      return free < needed
+        ? [shortage(node, `only ${free} free connections, including the superuser reserve`)]
+        : [];
+    } catch (error) {
+      if (!isUnreachable(error)) throw error;
+      return sqlState(error.cause) === tooManyConnections ? [shortage(node, 'no free connection')] : [];
+    }
+  });
+  return (await Promise.all(found)).flat();
+}
+
+const shortage = (node: NodeId, observed: string): Obstacle => ({
+  code: 'PG_FEW_CONNECTIONS',
+  node,
+  message: `${node} has ${observed}. A run needs ${needed}, and one more for each additional probe writer`,
+  remedy: `Shrink the applications' connection pools until ${needed} connections are free. Alternatively, set superuser_reserved_connections to ${needed} and raise max_connections accordingly, which requires a restart.`,
+  acceptAs: 'few-connections',
+});
