@@ -76,7 +76,9 @@ function majorStage(
   return {
     async make(where) {
       const shape = { nodes: sourceNodes, destinationNodes: plan.nodes - sourceNodes, version, from };
-      const sample = await makeMigrationSample({ ...where, ...shape }, 200);
+      // A quorum of standbys cannot be combined with synchronous reverse replication, so the plan would reject it.
+      const destinationSynchronous = shape.destinationNodes > 2 ? null : undefined;
+      const sample = await makeMigrationSample({ ...where, ...shape, destinationSynchronous }, 200);
       const { source, destination: target } = sample.pair;
       await createRole(source.connection('pg-1'), plan.client);
       await createTable(source.connection('pg-1'));
