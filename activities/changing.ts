@@ -3,7 +3,7 @@ import { answers, healthy, notKnown } from '../core/gates/facts.js';
 import type { ClusterSpec, ClusterView, Drained, EffectContext, NodeId } from '../core/index.js';
 import { findNode, nodeSpec, otherServer, RollgateError, valueOf } from '../core/index.js';
 import { changeLevel } from './change-level.js';
-import { lockData } from './data-lock.js';
+import { lockData, unlockData } from './data-lock.js';
 import type { ActivityDependencies } from './effect.js';
 import { changing, needed, sleep, switchoverBy, versionSwitchBy } from './effect.js';
 import { outliveStart } from './outlive-start.js';
@@ -16,14 +16,8 @@ const handOverMs = 30_000;
 /** Activities that change something: each observes first, acts only if needed and verifies after. */
 export const createChangingActivities = (deps: ActivityDependencies) =>
   changing(deps, {
-    holdData: ({ cluster, runId }, ctx) => lockData(deps, cluster, runId, ctx),
-    releaseData: async ({ cluster, runId, timersOnly }, ctx) => {
-      const released = cluster.nodes.map(async (node) => {
-        const host = deps.host(node);
-        await (timersOnly ? host.releaseTimers?.(node, runId, ctx) : host.release(node, runId, ctx));
-      });
-      await Promise.all(released);
-    },
+    holdData: (input, ctx) => lockData(deps, input, ctx),
+    releaseData: (input, ctx) => unlockData(deps, input, ctx),
 
     createScratch: ({ cluster }, ctx) => deps.system(cluster).scratch.create(cluster, ctx),
     dropScratch: ({ cluster }, ctx) => deps.system(cluster).scratch.drop(cluster, ctx),

@@ -5,8 +5,10 @@ import {
   type Holder,
   isAnothers,
   type NodeId,
+  type NodeSpec,
   RollgateError,
 } from '../core/index.js';
+import type { Activities, LockScope, SkippedNode, Target } from '../core/run/activities.js';
 import type { ActivityDependencies } from './effect.js';
 
 /** Why the lock that was found on a node cannot be taken over, or `undefined` if its run is known to have ended. */
@@ -28,24 +30,25 @@ export async function lockConflict(
  */
 export async function lockData(
   deps: ActivityDependencies,
-  cluster: ClusterSpec,
-  runId: string,
+  { cluster, runId, accessibleOnly }: Target & LockScope,
   ctx: EffectContext,
-): Promise<void> {
-  const locks = await Promise.all(
-    cluster.nodes.map(async (node) => {
-      const found = await deps.host(node).holder(node, ctx);
-      if (!found || found.runId === runId) return { node };
-      // The host rejects this case itself, and its error names the lock file that an operator may have to remove.
-      if (isAnothers(found, { cluster: cluster.name, temporal: deps.temporal })) return { node };
-      const conflict = await lockConflict(deps, cluster, node.id, found);
-      if (conflict) throw new RollgateError('DATA_HELD', conflict.message, conflict.remedy);
-      return { node, replaces: found.runId };
-    }),
-  );
+): Promise<SkippedNode[]> {
+  const { skipped, onEach } = createHostCalls(deps, { accessibleOnly }, ctx);
+  const existing = new Map<NodeId, Holder | undefined>();
+  await onEach(cluster.nodes, async (node) => {
+    existing.set(node.id, await deps.host(node).holder(node, ctx));
+  });
+  const stale = new Map<NodeId, string>();
+  for (const [node, found] of existing) {
+    if (!found || found.runId === runId) continue;
+    // The host rejects this case itself, and its error names the lock file that an operator may have to remove.
+    if (isAnothers(found, { cluster: cluster.name, temporal: deps.temporal })) continue;
+    const conflict = await lockConflict(deps, cluster, node, found);
+    if (conflict) throw new RollgateError('DATA_HELD', conflict.message, conflict.remedy);
+    stale.set(node, found.runId);
+  }
   // A terminated run leaves its probe running. A probe on another host stops when its time limit expires.
-  for (const ended of new Set(locks.flatMap((lock) => lock.replaces ?? [])))
-    await deps.probe.stop(ended, ctx);
+  for (const ended of new Set(stale.values())) await deps.probe.stop(ended, ctx);
   const holder = {
     cluster: cluster.name,
     temporal: deps.temporal,
@@ -53,7 +56,54 @@ export async function lockData(
     workflowId: deps.workflows?.ownId(),
     since: new Date().toISOString(),
   };
-  await Promise.all(
-    locks.map(({ node, replaces }) => deps.host(node).hold(node, { ...holder, replaces }, ctx)),
-  );
+  const hold = (node: NodeSpec): Promise<void> =>
+    deps
+      .host(node)
+      .hold(node, { ...holder, replaces: stale.get(node.id) }, ctx, { lockOnly: accessibleOnly });
+  // Concurrent runs compete for one node first. Otherwise each could lock some nodes, and both would fail.
+  const nodes = cluster.nodes.filter(({ id }) => existing.has(id)).sort((a, b) => (a.id < b.id ? -1 : 1));
+  await onEach(nodes.slice(0, 1), hold);
+  await onEach(nodes.slice(1), hold);
+  return skipped;
+}
+
+export async function unlockData(
+  deps: ActivityDependencies,
+  { cluster, runId, timersOnly, accessibleOnly }: Parameters<Activities['releaseData']>[0],
+  ctx: EffectContext,
+): Promise<SkippedNode[]> {
+  const { skipped, onEach } = createHostCalls(deps, { accessibleOnly }, ctx);
+  await onEach(cluster.nodes, async (node) => {
+    const host = deps.host(node);
+    await (timersOnly ? host.releaseTimers?.(node, runId, ctx) : host.release(node, runId, ctx));
+  });
+  return skipped;
+}
+
+interface HostCalls {
+  readonly skipped: SkippedNode[];
+  /** Waits for every call before it throws, so that a compensation cannot overtake one. */
+  readonly onEach: (nodes: readonly NodeSpec[], call: (node: NodeSpec) => Promise<void>) => Promise<void>;
+}
+
+function createHostCalls(
+  { secrets }: ActivityDependencies,
+  { accessibleOnly }: LockScope,
+  ctx: EffectContext,
+): HostCalls {
+  const skipped: SkippedNode[] = [];
+  return {
+    skipped,
+    async onEach(nodes, call) {
+      const calls = nodes.map((node) =>
+        call(node).catch((error: unknown) => {
+          ctx.signal.throwIfAborted();
+          if (!accessibleOnly || !(error instanceof RollgateError) || error.code === 'DATA_HELD') throw error;
+          skipped.push({ node: node.id, reason: secrets.redact(error.message) });
+        }),
+      );
+      await Promise.allSettled(calls);
+      await Promise.all(calls);
+    },
+  };
 }

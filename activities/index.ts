@@ -4,6 +4,7 @@ import type { ActivityDependencies } from './effect.js';
 import { createFormationChanging, createFormationReading } from './formation.js';
 import { createGrowthActivities } from './growth.js';
 import { createMigrationChanging, createMigrationReading } from './migration.js';
+import { createProbeStallActivities } from './probe-stalls.js';
 import { createReadingActivities } from './reading.js';
 import { createStorageActivities } from './storage.js';
 import { createWindowActivities } from './windows.js';
@@ -12,6 +13,7 @@ export { type ActivityDependencies, effectInProgress } from './effect.js';
 
 export const createActivities = (deps: ActivityDependencies): Activities => ({
   ...createReadingActivities(deps),
+  ...createProbeStallActivities(deps),
   ...createWindowActivities(deps),
   ...createChangingActivities(deps),
   ...createFormationReading(deps),

@@ -184,6 +184,11 @@ export async function seePair(
   const facet = from === 'rows' ? system?.migration : system?.standbyStart;
   const running = from === 'rows' ? [source, destination] : [source];
   const views = await Promise.all(running.map((cluster) => deps.system(cluster).observe(cluster, ctx)));
+  const locks = await Promise.all(
+    [source, destination].flatMap((cluster) =>
+      cluster.nodes.map((node) => heldByOthers(deps, cluster, node, ctx)),
+    ),
+  );
   // A router cannot try nodes that do not run yet: it does before the cutover.
   const routed = bothSides(
     deps,
@@ -192,7 +197,11 @@ export async function seePair(
   return {
     pair,
     view: await facet?.inspect(pair, ctx),
-    obstacles: [...views.flatMap(unwell), ...(routed ? await inRouting(deps, routed, ctx, true) : [])],
+    obstacles: [
+      ...locks.flat(),
+      ...views.flatMap(unwell),
+      ...(routed ? await inRouting(deps, routed, ctx, true) : []),
+    ],
     takesClients: routed !== undefined,
     observedAt: new Date().toISOString(),
     digest: sha256,

@@ -8,6 +8,7 @@ import {
   type Member,
   type MembershipFacet,
   type NodeId,
+  nodesOf,
   nodeSpec,
   type NodeSpec,
   type Obstacle,
@@ -102,7 +103,19 @@ function requireSpare(seen: Seen, node: NodeId): void {
     );
   }
   const why = whyNeeded(seen, node);
-  if (why !== undefined) throw new RollgateError('GATE_HELD', why, bringBack);
+  if (why === undefined) return;
+  const voters = seen.listed.filter((m) => m.role === 'voter');
+  const others = voters.filter((m) => m.node !== node);
+  const isUp = (member: Member): boolean =>
+    nodesOf(seen.view).some(({ id, reachable }) => id === member.node && valueOf(reachable) === true);
+  const quorum = Math.floor(voters.length / 2) + 1;
+  if (others.length >= quorum || !others.every(isUp) || serves(seen, node))
+    throw new RollgateError('GATE_HELD', why, bringBack);
+  throw new RollgateError(
+    'GATE_HELD',
+    `${node} is a voter and is not serving, so the cluster has no quorum (${quorum} of ${voters.length} voters): it can neither accept writes nor remove ${node}`,
+    `Bring ${node} up so that it catches up, or force its removal with the system's quorum recovery procedure. Then retry.`,
+  );
 }
 
 /** How often one run may set the data of a node aside, as it begins with it anew. */

@@ -63,7 +63,7 @@ const shutdownGrace = '20s';
 const stickyTimeout = '1s';
 
 /**
- * Activities wait far more than they compute, and a run has two at a time. With the SDK's 100 the watches of a wide wave of a train would
+ * Activities wait far more than they compute, and a run has three at a time. With the SDK's 100 the watches of a wide wave of a train would
  * take every place, and a promotion would wait for one.
  */
 const activitiesAtOnce = 1000;

@@ -189,9 +189,15 @@ export interface Host {
   holder(node: NodeSpec, ctx: EffectContext): Promise<Holder | undefined>;
   /**
    * Note that a run works on the node's data. Idempotent.
+   * @param options.lockOnly leave the host's update timers running
    * @throws DATA_HELD if {@link isAnothers} is true of the existing lock
    */
-  hold(node: NodeSpec, holder: Holder, ctx: EffectContext): Promise<void>;
+  hold(
+    node: NodeSpec,
+    holder: Holder,
+    ctx: EffectContext,
+    options?: { readonly lockOnly?: true },
+  ): Promise<void>;
   /** The run works on it no more. Idempotent. */
   release(node: NodeSpec, runId: string, ctx: EffectContext): Promise<void>;
   /** The run waits for long: what `hold` has stopped on the machine runs again, until the next `hold`. Idempotent. */

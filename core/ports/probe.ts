@@ -68,6 +68,16 @@ export interface ProbePlace {
   readonly directory: string;
 }
 
+/** A replication group that does not acknowledge the probe's writes. */
+export interface UnwritableGroup {
+  /** Absent if the probe does not distinguish groups. */
+  readonly group?: GroupId;
+  /** ISO 8601. The stall may have started earlier. */
+  readonly since: string;
+  /** The error of the last attempt, if it is known. */
+  readonly reason?: string;
+}
+
 /**
  * Runs the probe as a process of its own, so that it measures on while a worker is dead. Its journal is on the
  * disk of the host that started it; every acknowledged write is in it before the next one is sent.
@@ -82,4 +92,18 @@ export interface ProbeRunner {
    * @throws PROBE_FAILED when the journal is absent or unreadable: nothing is then claimed
    */
   ledger(cluster: ClusterSpec, runId: string, ctx: EffectContext, place?: ProbePlace): Promise<WriteLedger>;
+  /**
+   * The groups in which no writer has had an acknowledgement for `forMs`, or `undefined` if the probe is not running.
+   * @throws PROBE_FAILED if the probe runs on another host
+   */
+  stalled?(runId: string, place: ProbePlace, forMs: number): Promise<readonly UnwritableGroup[] | undefined>;
+  /**
+   * Writes to each group until it acknowledges, and returns the groups that did not within `timeoutMs`. The scratch
+   * objects must exist. The probe must not be running, because these writes would invalidate its history.
+   */
+  tryWrites?(
+    cluster: ClusterSpec,
+    timeoutMs: number,
+    ctx: EffectContext,
+  ): Promise<readonly UnwritableGroup[]>;
 }

@@ -131,6 +131,17 @@ export interface StandByActivities {
   standBy(input: Settling): Promise<StoodIn | undefined>;
 }
 
+export interface LockScope {
+  /** For a run that needs no host access: skip the hosts that are not accessible, and leave update timers running. */
+  readonly accessibleOnly?: true;
+}
+
+/** A node whose lock could not be acquired or released, because its host is not accessible. */
+export interface SkippedNode {
+  readonly node: NodeId;
+  readonly reason: string;
+}
+
 /** `unwatched`: neither the system nor its router says who waits. */
 export type WatchedWriters =
   | { readonly kind: 'stalled'; readonly stall: Stall }
@@ -163,6 +174,15 @@ export interface ReadingActivities extends NodeReadingActivities {
   ): Promise<GateWait>;
   /** Returns when writers have waited too long, when more is known of why, and when they go on. */
   watchWriters(input: Target & { known?: Stall }): Promise<WatchedWriters>;
+  /** Returns when the probe's writes stall, or when the `known` stall changes. `unwatched`: the probe is not running. */
+  watchProbe(input: {
+    runId: string;
+    place: ProbePlace;
+    forMs: number;
+    known?: Stall;
+  }): Promise<WatchedWriters>;
+  /** Writes to the scratch objects of each group. Returns a stall if a group does not acknowledge in time. */
+  tryWrites(input: Target & { timeoutMs: number }): Promise<{ readonly stall?: Stall }>;
   /** The task queues of some workers that could stand by, the likeliest first; none where a worker is alone. */
   findStandBys(input: { runId: string }): Promise<readonly string[]>;
   /** By the clock of the worker, and its rules of time zones. */
@@ -199,9 +219,9 @@ export interface ReadingActivities extends NodeReadingActivities {
  */
 export interface ChangingActivities extends NodeChangingActivities {
   /** No run of another cluster name works on the same data from here on. */
-  holdData(input: Target): Promise<void>;
+  holdData(input: Target & LockScope): Promise<readonly SkippedNode[] | undefined>;
   /** `timersOnly`: the data stays the run's, and only the machines' own updates may run again. */
-  releaseData(input: Target & { timersOnly?: true }): Promise<void>;
+  releaseData(input: Target & LockScope & { timersOnly?: true }): Promise<readonly SkippedNode[] | undefined>;
   createScratch(input: Target): Promise<void>;
   dropScratch(input: Target): Promise<void>;
   /** `also`: a second cluster to which the writes may move; the probe follows them as an ordinary client. */

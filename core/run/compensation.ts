@@ -8,6 +8,7 @@ export type MigrationCompensation =
   | { readonly id: string; readonly kind: 'discard-migration' }
   | { readonly id: string; readonly kind: 'stop-stream'; readonly direction: Direction }
   | { readonly id: string; readonly kind: 'unfence-side'; readonly direction: Direction }
+  | { readonly id: string; readonly kind: 'unlock-clusters' }
   | { readonly id: string; readonly kind: 'release-cut'; readonly name: string };
 
 /** What the kind of run takes back that has recorded it. */

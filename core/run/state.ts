@@ -257,6 +257,8 @@ export interface RunRecord {
   writes?: WriteLedger;
   /** Writers that wait. Absent: writes pass, as far as somebody looks. */
   stall?: Stall;
+  /** The cluster does not acknowledge test writes. Reported unless `stall` gives a more specific explanation. */
+  probeStall?: Stall;
   probePlace?: ProbePlace;
   /** What compensation could not undo, each with the command that does. */
   leftUndone: { what: string; command: string; error: string }[];

@@ -92,7 +92,7 @@ export function windowTexts(state: RunState): string[] {
 
 /** Nothing matters more: who waits for what, why, and the way out. */
 function stall(state: RunState): ViewLine[] {
-  const { stall: stalled } = state;
+  const stalled = state.stall ?? state.probeStall;
   if (!stalled) return [];
   const { since, what, causes, relief } = stalled;
   return [
@@ -101,7 +101,7 @@ function stall(state: RunState): ViewLine[] {
       line(`  ${code}: ${message}`, 'bad'),
       line(`  remedy: ${remedy}`),
     ]),
-    ...(state.status.kind === 'ended' ? [] : waysOut(state, relief)),
+    ...(state.status.kind === 'ended' || !state.stall ? [] : waysOut(state, relief)),
   ];
 }
 

@@ -76,10 +76,10 @@ export function createInstalledHost({
     nextStart: (node, ctx) => look(() => nextStart(machineOf(node), ctx)),
     claim: (node, ctx) => claimNode(machineOf(node), ctx),
     holder: (node, ctx) => look(() => holder(machineOf(node), ctx)),
-    async hold(node, wanted, ctx) {
+    async hold(node, wanted, ctx, options) {
       const machine = machineOf(node);
       await acquireLock(lockFileOf(machine, ctx), wanted);
-      await holdRestarts(machine, ctx);
+      if (!options?.lockOnly) await holdRestarts(machine, ctx);
     },
     async release(node, runId, ctx) {
       const machine = machineOf(node);

@@ -92,13 +92,34 @@ function ofOneGroup(deps: Dependencies): GrowthFacet {
       const spec = nodeSpec(cluster, joining.node);
       // An attempt before this one may have started it, and beside a second primary the members are not known.
       await follows(deps, cluster, spec.id, ctx);
+      const isEarlyVoter = await votesBeforePromotion(deps, cluster, spec.id, ctx);
+      // Start it in either case: the quorum may depend on it now.
       await growth.start(cluster, joining, ctx);
       const isSettled = async (): Promise<boolean> =>
         (await follows(deps, cluster, spec.id, ctx)) ||
         (await deps.host(spec).status(spec, launch(cluster, spec.id), ctx)).kind === 'stopped';
       await waitUntil(isSettled, limits, ctx);
+      if (!isEarlyVoter) return;
+      throw new RollgateError(
+        'SYSTEM_REFUSED',
+        `the adapter's "add" made ${spec.id} a voter before it had any data. The node was started; if the quorum depends on it, writes are blocked until it has caught up`,
+        `Roll back when the cluster has a quorum, which removes ${spec.id}. Then change "add" to create a learner, and verify it with rollgate adapter test.`,
+      );
     },
   };
+}
+
+/** A growth records a later checkpoint than `filled` before it promotes a node. */
+async function votesBeforePromotion(
+  deps: Dependencies,
+  cluster: ClusterSpec,
+  node: NodeId,
+  ctx: EffectContext,
+): Promise<boolean> {
+  const members = await deps.membership.members(cluster, ctx);
+  if (!members.some((member) => member.node === node && member.role === 'voter')) return false;
+  const spec = nodeSpec(cluster, node);
+  return (await deps.host(spec).readMode(spec, ctx))?.checkpoint === 'filled';
 }
 
 /**

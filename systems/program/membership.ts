@@ -83,7 +83,7 @@ export function createMembership(
     throw new RollgateError(
       'SYSTEM_REFUSED',
       `${node} is not as it should be after "${verb}": ${seen}`,
-      'Remove the cause, then retry: what has been done is not done again.',
+      `${verb === 'add' ? `If "add" made ${node} a voter instead of a learner, the cluster may have no quorum until that node runs. ` : ''}Remove the cause, then retry: what has been done is not done again.`,
     );
   };
 

@@ -1,4 +1,5 @@
 import { RollgateError, type Host } from '../../core/index.js';
+import { isAnothers } from '../../core/ports/host.js';
 import { canStart } from './model-disks.js';
 import { diesOnItsData } from './model-levels.js';
 import { refuseIfPreparing, statusOf } from './model-members.js';
@@ -17,9 +18,20 @@ export function modelHost(model: Model): Host {
       return Promise.resolve(statusOf(at(node)));
     },
     claim: () => Promise.resolve(),
-    holder: () => Promise.resolve(undefined),
-    hold: ({ id }) => Promise.resolve(void model.timersStopped.add(id)),
-    release: ({ id }) => Promise.resolve(void model.timersStopped.delete(id)),
+    holder: ({ id }) => ifAccessible(model, id, () => model.locks.get(id)),
+    hold: ({ id }, holder, _ctx, options) =>
+      ifAccessible(model, id, () => {
+        const found = model.locks.get(id);
+        if (found && isAnothers(found, holder))
+          throw new RollgateError('DATA_HELD', `${id} is locked`, 'Wait.');
+        model.locks.set(id, holder);
+        if (!options?.lockOnly) model.timersStopped.add(id);
+      }),
+    release: ({ id }, runId) =>
+      ifAccessible(model, id, () => {
+        if (model.locks.get(id)?.runId === runId) model.locks.delete(id);
+        model.timersStopped.delete(id);
+      }),
     releaseTimers: ({ id }) => Promise.resolve(void model.timersStopped.delete(id)),
     verifyArtifact: (node, version, artifact) =>
       Promise.resolve({
@@ -98,3 +110,8 @@ export function modelHost(model: Model): Host {
     runTool: noFiles,
   };
 }
+
+const ifAccessible = <T>(model: Model, node: string, call: () => T): Promise<T> =>
+  model.inaccessible.has(node)
+    ? Promise.reject(new RollgateError('HOST_UNKNOWN', 'no route to host', 'Check SSH.'))
+    : Promise.resolve().then(call);

@@ -23,6 +23,8 @@ import {
   type WaitingWriter,
   type WriteLedger,
 } from '../../core/index.js';
+import type { Holder } from '../../core/ports/host.js';
+import type { UnwritableGroup } from '../../core/ports/probe.js';
 import { ClusterSpec as ClusterSchema } from '../../core/spec.js';
 import { type ModelDisks, newDisks } from './model-disks.js';
 import { modelHost } from './model-host.js';
@@ -140,6 +142,11 @@ export class Model {
   calendar: Pick<ClusterSpec, 'windows' | 'freezes'> = {};
   /** Who writes and waits; `undefined`: nobody looks. */
   waiting: WaitingWriter[] | undefined;
+  /** The groups that do not acknowledge test writes. */
+  unwritable: UnwritableGroup[] = [];
+  /** Lock calls fail on the hosts of these nodes. */
+  readonly inaccessible = new Set<string>();
+  readonly locks = new Map<string, Holder>();
   /** Of a router that can hold them: where they write, whether they wait, and whom alone it can send them to. */
   clients: { at: string; wait: boolean; only?: string } | undefined;
   observeFailure: string | undefined;
@@ -485,6 +492,8 @@ function modelProbe(model: Model, ledger: Partial<WriteLedger>): ProbeRunner {
       model.probing = false;
       return Promise.resolve();
     },
+    stalled: () => Promise.resolve(model.probing ? model.unwritable : undefined),
+    tryWrites: () => Promise.resolve(model.unwritable),
     ledger: () =>
       Promise.resolve({
         acknowledged: 10,

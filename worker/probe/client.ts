@@ -73,7 +73,10 @@ export async function runClient(loop: ClientLoop): Promise<void> {
 }
 
 /** A client that throws has not said what became of its request. */
-async function withinTime(attempt: Promise<AttemptOutcome>, ms: number): Promise<AttemptOutcome | 'stuck'> {
+export async function withinTime(
+  attempt: Promise<AttemptOutcome>,
+  ms: number,
+): Promise<AttemptOutcome | 'stuck'> {
   const timer = new AbortController();
   const late = pause(ms, timer.signal).then(() => 'stuck' as const);
   try {

@@ -29,6 +29,7 @@ import type { HistoryChecker } from './history.js';
 import { computeLedger } from './ledger.js';
 import { readRecord, silentGroups } from './record.js';
 import { latestSession, type Session } from './sessions.js';
+import { stalledGroups, tryWrites } from './stalls.js';
 
 export interface ProbeRunnerDependencies {
   readonly system: (name: string) => Pick<DataSystem, 'probe'>;
@@ -74,6 +75,13 @@ export function createProbeRunner(deps: ProbeRunnerDependencies): ProbeRunner {
       if (!(await mark(layout.stopped, String(now())))) return;
       await mark(layout.stop, '');
       await untilGone(layout, ctx);
+    },
+
+    stalled: async (runId, place, forMs) => stalledGroups(layoutAt(place, runId), forMs),
+
+    async tryWrites(cluster, timeoutMs, { signal }) {
+      const { probe } = deps.system(cluster.system);
+      return probe ? tryWrites(probe, cluster, timeoutMs, signal) : [];
     },
 
     async ledger(cluster, runId, ctx, place) {

@@ -55,10 +55,7 @@ export function summarize(state: RunState): Summary {
     gates: state.gates,
     measurement: measurementOf(state),
     writes: state.writes && writesOf(state.writes, state, asOf),
-    stall: state.stall && {
-      ...{ since: state.stall.since, what: state.stall.what },
-      causes: state.stall.causes.map(({ code, message, remedy }) => ({ code, message, remedy })),
-    },
+    stall: stallOf(state),
     waiting: waitsFor(state),
     waitingForWindow: windowAwaited(state),
     windowWaits: state.waits,
@@ -126,4 +123,11 @@ function latestTime(state: RunState): string {
     migrationIn(state)?.validations.at(-1)?.endedAt,
   ].filter((t) => t !== undefined);
   return times.reduce((a, b) => (Date.parse(b) > Date.parse(a) ? b : a));
+}
+
+function stallOf(state: RunState): Summary['stall'] {
+  const stall = state.stall ?? state.probeStall;
+  if (!stall) return undefined;
+  const causes = stall.causes.map(({ code, message, remedy }) => ({ code, message, remedy }));
+  return { since: stall.since, what: stall.what, causes };
 }

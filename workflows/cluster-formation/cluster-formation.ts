@@ -3,7 +3,9 @@ import type { FormationInput, FormationRunState } from '../../core/kinds/cluster
 import type { RunState } from '../../core/kinds/registry.js';
 import type { FormationView } from '../../core/run/activities.js';
 import { failedWith } from '../../core/run/status.js';
+import type { ClusterSpec } from '../../core/spec.js';
 import { valueOf } from '../../core/view.js';
+import { withOnly } from '../../core/with-only.js';
 import { act, actToPlan } from '../engine/activities.js';
 import { type Answer, approvalFor, attempt, attemptDisturbing } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
@@ -35,9 +37,19 @@ export async function clusterFormation(input: FormationInput): Promise<RunState>
 
 function createRun(input: FormationInput): FormationRun {
   const { cluster, formation, stages } = input;
-  return runOf(input.state ?? begin(input), { goBack, giveUp, isHalfDone, isResumable: true }, (state) => ({
-    ...{ cluster, formation, stages, state },
-  }));
+  return runOf(
+    input.state ?? begin(input),
+    { goBack, giveUp, isHalfDone, probed, isResumable: true },
+    (state) => ({
+      ...{ cluster, formation, stages, state },
+    }),
+  );
+}
+
+/** The probe starts before the new members join, and must keep writing if the seed is removed. */
+function probed({ state: { spec }, target }: FormationRun): { readonly cluster: ClusterSpec } {
+  const joining = spec.stages.includes('expand') ? spec.formation.expand : [];
+  return { cluster: withOnly(spec.cluster, [...target.cluster.nodes.map(({ id }) => id), ...joining]) };
 }
 
 /** From the stop of the standalone until the seed serves, clients have nobody. */

@@ -17,6 +17,7 @@ import {
 } from './consumers.js';
 import { failStep, failureOf, now } from './failure.js';
 import { passGates } from './gates.js';
+import { tryFinalWrite } from './probe-stalls.js';
 import { publish } from './publish.js';
 import { addEvent } from './record.js';
 import { type Run, writable } from './run.js';
@@ -56,7 +57,9 @@ export async function verifyEnd(
 
 const waitingWriters = ({ what: message, causes }: Stall) => ({
   ...({ code: 'WRITES_WAIT', message } as const),
-  remedy: causes.map((c) => c.remedy).join(' ') || 'Find out why, before anything else.',
+  remedy:
+    causes.map((c) => c.remedy).join(' ') ||
+    'Check that each group has a primary and a quorum, and read the server log of the primary.',
 });
 
 /**
@@ -111,11 +114,13 @@ export async function finish(run: Run, wanted: Ending): Promise<void> {
       };
       if (!failedWith(state)) setFailure(state, failure);
     }
+    await tryFinalWrite(run);
     await compensate(run);
     if (mayHaveAbandonedConsumers(run)) await reportAbandonedConsumers(run);
-    if (state.stall && outcome === 'completed') {
+    const stall = state.stall ?? state.probeStall;
+    if (stall && outcome === 'completed') {
       outcome = 'failed';
-      setFailure(state, { ...waitingWriters(state.stall), at: now() });
+      setFailure(state, { ...waitingWriters(stall), at: now() });
     }
     if (state.leftUndone.length > 0 && outcome === 'completed') outcome = 'failed';
     await end(run, outcome);

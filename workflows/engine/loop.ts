@@ -4,11 +4,15 @@ import { type NodeId, valueOf } from '../../core/view.js';
 import { withOnly } from '../../core/with-only.js';
 import { type Answer, turn } from './attempt.js';
 import { Interrupted } from './failure.js';
+import { whileProbeIsWatched } from './probe-stalls.js';
 import type { Run } from './run.js';
 import { safePoint } from './safe-point.js';
 
 /** Turn after turn, with a safe point before each, until nothing is left to do or nothing more can be done. */
-export async function loop<R extends Run>(
+export const loop: typeof takeTurns = (run, forward, turnOnce) =>
+  whileProbeIsWatched(run, () => takeTurns(run, forward, turnOnce));
+
+async function takeTurns<R extends Run>(
   run: R,
   forward: Work,
   turnOnce: (run: R) => Promise<Answer | 'complete'>,

@@ -9,10 +9,11 @@ import { failedWith, outcomeOf } from '../../core/run/status.js';
 export function outcome(state: RunState): RunState {
   const ended = state.pipeline?.outcome ?? outcomeOf(state);
   if (ended === 'completed') return state;
-  const why = (failedWith(state) ?? state.cause)?.message;
+  const reasons = [(failedWith(state) ?? state.cause)?.message, (state.stall ?? state.probeStall)?.what];
+  const why = [...new Set(reasons)].filter(Boolean).join('; ');
   throw ApplicationFailure.create({
     type: ended,
-    message: why === undefined ? `the run is ${ended}` : `the run is ${ended}: ${why}`,
+    message: why === '' ? `the run is ${ended}` : `the run is ${ended}: ${why}`,
     nonRetryable: true,
     details: [state],
   });

@@ -58,7 +58,7 @@ export async function wakeIfItCan(run: Run): Promise<void> {
   await unlessItFails(run, 'the run goes on unmeasured, or beside the updates of a machine', () => wake(run));
 }
 
-async function unlessItFails(run: Run, otherwise: string, body: () => Promise<void>): Promise<void> {
+async function unlessItFails(run: Run, otherwise: string, body: () => Promise<unknown>): Promise<void> {
   try {
     await body();
   } catch (error) {

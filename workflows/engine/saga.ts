@@ -206,6 +206,7 @@ async function undo(run: Run, compensation: Compensation): Promise<void> {
     case 'stop-stream':
     case 'unfence-side':
     case 'release-cut':
+    case 'unlock-clusters':
     case 'withdraw-node':
     case 'drop-storage':
       return run.procedure.undo?.(run, compensation);
@@ -229,6 +230,7 @@ function byHand(compensation: Compensation): string {
     case 'drop-scratch':
       return 'drop the scratch schema on the primary';
     case 'release-data':
+    case 'unlock-clusters':
       return 'remove the file <data directory>.rollgate-run on the host of each node';
     case 'discard-migration':
     case 'stop-stream':

@@ -26,6 +26,7 @@ import { awaitWindow, isProceeding } from '../engine/windows.js';
 import { goOnAlone, requireBothSides } from './alone.js';
 import { compareAtCut } from './compare.js';
 import { bootstrap, compareExport, dualWrite, exportSource } from './copy.js';
+import { lockClusters } from './locks.js';
 import type { MigrationRun } from './migration-run.js';
 import { bookkeeping, createMigrationRun, enter, newMigration, partsOf, streamId } from './migration-run.js';
 import { endStream, isHalfMoved, moveWrites, releaseFenceCut, settleCutover } from './move-writes.js';
@@ -133,6 +134,7 @@ const step = (run: MigrationRun, id: string, title: string, body: () => Promise<
 
 async function begin(run: MigrationRun): Promise<void> {
   const { target } = partsOf(run);
+  await lockClusters(run);
   // Scratch objects come before definitions are guarded, so that the copy has them too.
   await makeScratch(run);
   borrow(run, bookkeeping(), { kind: 'discard-migration' });

@@ -2,6 +2,7 @@ import type { Compensation, MigrationCompensation } from '../../core/run/compens
 import { failedWith } from '../../core/run/status.js';
 import { actLong, actPatiently } from '../engine/activities.js';
 import type { Run } from '../engine/run.js';
+import { unlockClusters } from './locks.js';
 import { enter, type MigrationRun, partsOf } from './migration-run.js';
 import { tellOfClients } from './move-writes.js';
 
@@ -23,6 +24,8 @@ export async function undoInMigration(run: MigrationRun, compensation: Migration
       // In preflight only a preparation that failed was undone: it may be tried again.
       if (state.phase !== 'preflight') enter(run, 'discarded');
       return;
+    case 'unlock-clusters':
+      return unlockClusters(run);
     case 'stop-stream': {
       const { direction } = compensation;
       await actLong('stopStream', `end the stream ${direction}`, { ...target, direction });

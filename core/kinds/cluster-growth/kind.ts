@@ -33,8 +33,13 @@ export const clusterGrowth: RunKind<GrowthRunState> = {
     ],
     isOf: (nodes) => nodes.some((n) => n.joins !== undefined),
   },
-  aim: ({ direction, spec }) =>
-    direction === 'forward' ? `grows: ${growthWords(spec.growth)}` : 'back to its former members',
+  aim({ direction, spec, status, leftUndone }) {
+    if (direction === 'forward') return `grows: ${growthWords(spec.growth)}`;
+    if (status.kind !== 'ended') return 'is rolling back to its previous members';
+    return status.outcome === 'rolled-back' && leftUndone.length === 0
+      ? 'was rolled back to its previous members'
+      : `did not finish the rollback of: ${growthWords(spec.growth)}`;
+  },
   undo({ plan, nodes }) {
     const begun = (how: string): string[] =>
       nodes

@@ -39,6 +39,8 @@ const crashes: Readonly<Record<string, MigrationEnd & { readonly scenario: Migra
   migration: {
     title: 'a migration that is cut over, cut back, cut over again and accepted',
     activities: [
+      'holdData',
+      'releaseData',
       'createScratch',
       'prepareMigration',
       'startProbe',

@@ -254,6 +254,9 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
             return of(cluster).probe.start(cluster, runId, opts, ctx);
           },
           stop: (runId, ctx) => byRun(runId).probe.stop(runId, ctx),
+          stalled: async (runId, ...rest) => byRun(runId).probe.stalled?.(runId, ...rest),
+          tryWrites: async (cluster, ...rest) =>
+            (await of(cluster).probe.tryWrites?.(cluster, ...rest)) ?? [],
           ledger: (cluster, runId, ctx) => of(cluster).probe.ledger(cluster, runId, ctx),
         },
         backupFile: (runId, name) => Promise.resolve(`/backups/${runId}/${name}`),

@@ -48,6 +48,37 @@ it.each(['add', 'promote', 'remove'])('R-FORM-5: an adapter without "%s" is refu
   ]);
 });
 
+it('R-FORM-5: a node that "add" makes a voter is started and reported, and a lost quorum is attributed to it', async () => {
+  const growth = facet();
+  const joining = { node: 'n2', before: {} };
+  const node = nodeSpec(shelf.cluster, 'n2');
+  const observedAs = async (edit: string) =>
+    withOnly(
+      await adapterWith(shelf, `if [ "$verb" = observe ]; then honest "$@" | sed -E '${edit}'; exit; fi`),
+      ['n1', 'n2'],
+    );
+  const allVote = String.raw`s/"voters": [^]]*\], "members": ([^]]*\])/"voters": \1, "members": \1/`;
+  const cluster = await observedAs(allVote);
+  await growth.fill(cluster, joining, ctx);
+  const record = { checkpoint: 'filled', runId: 'r', at: new Date().toISOString(), resumeHint: '' };
+  await host(node).writeMode(node, { ...record, mode: 'seeded' }, ctx);
+  await expect(growth.start(cluster, joining, ctx)).rejects.toMatchObject({
+    code: 'SYSTEM_REFUSED',
+    message: expect.stringContaining('made n2 a voter') as string,
+  });
+  expect(await shelf.node('n2', 'status')).not.toBe('');
+
+  const removal = { suffix: 'voter', forGood: true, stopMs: 10_000 };
+  const noQuorum = await observedAs(`${allVote}; s/"serving": true/"serving": false/`);
+  await expect(growth.retire(noQuorum, joining, removal, ctx)).rejects.toMatchObject({
+    code: 'GATE_HELD',
+    message: expect.stringContaining('n2 is a voter and is not serving') as string,
+  });
+  await growth.retire(await observedAs(allVote), joining, removal, ctx);
+  await host(node).writeMode(node, undefined, ctx);
+  expect(await shelf.admin('n1', 'status')).toContain('members=n1\n');
+});
+
 it.each([
   ['id', ''],
   [

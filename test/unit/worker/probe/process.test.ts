@@ -479,3 +479,37 @@ test('R-SPEC-3: what the probe writes is for its user alone, and holds reference
   }
   expect(await readFile(layout.config, 'utf8')).toContain('env:PROBE_TEST_PASSWORD');
 });
+
+describe('R-SAGA-7: stalls', () => {
+  const nodes = ['a', 'b'].map((id) => ({ id, group: id, address: '127.0.0.1:1', host: { kind: 'local' } }));
+  const twoShards: ClusterSpec = { ...cluster, nodes };
+
+  test('rejected and hanging writes are reported for each shard, until the probe stops', async () => {
+    const place = await runner().start(twoShards, runId, options, ctx);
+    const stalled = async () => (await runner().stalled?.(runId, place, 300))?.map(({ group }) => group);
+    for (const [fault, groups] of Object.entries({ 'outage-b': ['b'], hang: ['a', 'b'] })) {
+      await create(fault);
+      await expect.poll(stalled, { timeout: 60_000 }).toEqual(groups);
+      expect(await runner().stalled?.(runId, place, 3_600_000)).toEqual([]);
+      await remove(fault);
+      await expect.poll(stalled, { timeout: 60_000 }).toEqual([]);
+    }
+    await stop();
+    expect(await stalled()).toBeUndefined();
+  });
+
+  test('the final write is retried, and reports the error of a shard that never acknowledges it', async () => {
+    const connect: ProbeFacet['connect'] = (_, { group }) => ({
+      write: ({ seq }) =>
+        Promise.resolve(
+          group === 'a' && seq > 1 ? { kind: 'acknowledged' } : { kind: 'refused', reason: 'NOREPLICAS' },
+        ),
+      read: () => Promise.resolve(undefined),
+      close: () => Promise.resolve(),
+    });
+    const probe = { ...facet, connect, byGroup: true } as const;
+    expect(await runner({ system: () => ({ probe }) }).tryWrites?.(twoShards, 100, ctx)).toMatchObject([
+      { group: 'b', reason: 'NOREPLICAS' },
+    ]);
+  });
+});

@@ -1,0 +1,47 @@
+import type { EffectContext, ReadingActivities, WatchedWriters } from '../core/index.js';
+import type { UnwritableGroup } from '../core/ports/probe.js';
+import type { Stall } from '../core/run/state.js';
+import { type ActivityDependencies, effect, looking, sleep } from './effect.js';
+
+type WatchInput = Parameters<ReadingActivities['watchProbe']>[0];
+
+const pollMs = 500;
+/** The watch lasts as long as the run, and Temporal Cloud bills each heartbeat. */
+const heartbeatMs = 2000;
+
+export const createProbeStallActivities = (
+  deps: ActivityDependencies,
+): Pick<ReadingActivities, 'watchProbe' | 'tryWrites'> => ({
+  watchProbe: (input) =>
+    effect(input.runId, deps.secrets, (ctx) => watchProbe(deps, input, ctx), heartbeatMs),
+  ...looking(deps, {
+    tryWrites: async ({ cluster, timeoutMs }, ctx) => {
+      const stall = stallOf((await deps.probe.tryWrites?.(cluster, timeoutMs, ctx)) ?? []);
+      return { stall: stall && { ...stall, what: deps.secrets.redact(stall.what) } };
+    },
+  }),
+});
+
+/** This fails on any host but the probe's, and Temporal retries it until a worker on that host takes it. */
+async function watchProbe(
+  { probe }: ActivityDependencies,
+  { runId, place, forMs, known }: WatchInput,
+  { signal }: EffectContext,
+): Promise<WatchedWriters> {
+  for (;;) {
+    const groups = await probe.stalled?.(runId, place, forMs);
+    const stall = stallOf(groups ?? []);
+    if (stall?.what !== known?.what)
+      return stall ? { kind: 'stalled', stall } : { kind: groups ? 'pass' : 'unwatched' };
+    await sleep(pollMs, signal);
+  }
+}
+
+function stallOf(groups: readonly UnwritableGroup[]): Stall | undefined {
+  const [since] = groups.map((group) => group.since).sort();
+  if (since === undefined) return undefined;
+  const shards = groups.flatMap(({ group }) => group ?? []);
+  const where = shards.length === 0 ? '' : ` in shard ${shards.join(', ')}`;
+  const reason = groups[0]?.reason ?? "the probe's writes are not acknowledged";
+  return { since, what: `the cluster accepts no writes${where}: ${reason}`, causes: [] };
+}

@@ -1,0 +1,66 @@
+import { condition, isCancellation, patched } from '@temporalio/workflow';
+import { act, watch } from './activities.js';
+import { beside } from './beside.js';
+import { failureOf } from './failure.js';
+import { addEvent } from './record.js';
+import { type Run, writable } from './run.js';
+import { compensate } from './saga.js';
+
+/** Longer than a normal switchover or leader election. */
+const stallAfterMs = 5000;
+/** The final write gets this time, or three times `probe.timeout` if that is longer. */
+const finalWriteMs = 15_000;
+
+/** Keeps `probeStall` current while `body` runs. */
+export const whileProbeIsWatched = <T>(run: Run, body: () => Promise<T>): Promise<T> =>
+  patched('probe-is-watched') ? beside(() => watchProbe(run), body) : body();
+
+async function watchProbe(run: Run): Promise<void> {
+  const { state } = run;
+  try {
+    await condition(() => state.probePlace !== undefined);
+    while (state.probePlace) {
+      const seen = await watch('watchProbe', "watch the probe's writes", {
+        runId: run.target.runId,
+        place: state.probePlace,
+        forMs: stallAfterMs,
+        known: state.probeStall,
+      });
+      state.probeStall = seen.kind === 'stalled' ? seen.stall : undefined;
+      if (seen.kind === 'stalled') addEvent(run, 'failure', seen.stall.what);
+      else if (seen.kind === 'pass') addEvent(run, 'probe', 'the cluster accepts writes again');
+      else addEvent(run, 'probe', 'the probe has stopped: it is unknown whether writes have resumed');
+    }
+  } catch (error) {
+    if (!isCancellation(error))
+      addEvent(run, 'failure', `stalled writes are no longer detected: ${failureOf(error).message}`);
+  }
+}
+
+/**
+ * Records in `probeStall` whether the run leaves the cluster writable. Compensations can start or end a stall, so they
+ * run first, up to the one that drops the scratch objects. A run without scratch objects has nowhere to write.
+ */
+export async function tryFinalWrite(run: Run): Promise<void> {
+  const { state } = run;
+  const scratch = state.compensations.findIndex(({ kind }) => kind === 'drop-scratch');
+  if (scratch < 0 || !patched('final-write')) return;
+  await compensate(run, state.compensations.slice(0, scratch + 1));
+  try {
+    const { stall } = await act('tryWrites', 'verify that the cluster accepts writes', {
+      ...run.target,
+      cluster: writable(run),
+      timeoutMs: Math.max(finalWriteMs, 3 * run.settings.probe.timeout),
+    });
+    const before = state.probeStall;
+    state.probeStall = stall && { ...stall, since: before?.since ?? stall.since };
+    if (stall) addEvent(run, 'failure', stall.what);
+    else if (before) addEvent(run, 'probe', 'the cluster accepts writes again');
+  } catch (error) {
+    state.leftUndone.push({
+      what: 'the final test write',
+      command: 'verify that the cluster accepts writes',
+      error: failureOf(error).message,
+    });
+  }
+}

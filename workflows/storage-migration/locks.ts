@@ -1,0 +1,34 @@
+import { patched } from '@temporalio/workflow';
+import { act } from '../engine/activities.js';
+import { addEvent } from '../engine/record.js';
+import { push } from '../engine/saga.js';
+import { type MigrationRun, partsOf } from './migration-run.js';
+
+/*
+ * A migration locks the nodes of both clusters. It may have only SQL access, so an inaccessible host is reported and
+ * skipped. One locked node is enough to exclude a run that locks them all.
+ */
+
+export async function lockClusters(run: MigrationRun): Promise<void> {
+  if (!patched('migration-locks-nodes')) return;
+  push(run, { id: 'cluster-locks', kind: 'unlock-clusters' });
+  await onBothClusters(run, 'holdData', 'lock');
+}
+
+/** A lock that stays behind is taken over by the next run of its cluster. */
+export const unlockClusters = (run: MigrationRun): Promise<void> =>
+  onBothClusters(run, 'releaseData', 'unlock');
+
+async function onBothClusters(
+  run: MigrationRun,
+  activity: 'holdData' | 'releaseData',
+  verb: string,
+): Promise<void> {
+  const { source, destination } = partsOf(run).pair;
+  for (const cluster of [source, destination]) {
+    const input = { ...run.target, cluster, accessibleOnly: true } as const;
+    const skipped = await act(activity, `${verb} the nodes of ${cluster.name}`, input);
+    for (const { node, reason } of skipped ?? [])
+      addEvent(run, 'step', `could not ${verb} ${node}, because its host is not accessible: ${reason}`, node);
+  }
+}
