@@ -66,13 +66,24 @@ export async function settlePrimary(
   }
   const attach = async () => (await system.attach?.(cluster, group, input.leave ?? [], ctx)) ?? [];
   if (!switchover || !move) return { did: await attach() };
-  const { node, epoch, at } = await switchover.transfer(cluster, move.from, { ...move, group, pollMs }, ctx);
+  const { node, epoch, at, warning } = await switchover.transfer(
+    cluster,
+    move.from,
+    { ...move, group, pollMs },
+    ctx,
+  );
   await clients.sendTo(node);
   return {
     primary: node,
     epoch,
     promotedAt: at,
-    did: [{ node, text: `leads, epoch ${epoch}` }, ...(await attach())],
+    did: [
+      {
+        node,
+        text: `leads, epoch ${epoch}${warning ? `, but the transfer reported an error: ${warning}` : ''}`,
+      },
+      ...(await attach()),
+    ],
   };
 }
 

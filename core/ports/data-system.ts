@@ -164,6 +164,8 @@ export interface Promotion {
   readonly node: NodeId;
   readonly epoch: number;
   readonly at: string;
+  /** An error that was reported although the primary has moved. The transfer may have skipped its last steps. */
+  readonly warning?: string;
 }
 
 /** By a fence, or by a committed operation of the system that is a fence itself. */

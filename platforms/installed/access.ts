@@ -150,7 +150,7 @@ export function sudoers(
   artifacts: Readonly<Record<string, ArtifactSpec>>,
 ): string {
   // Arguments are patterns for sudo, and what is special in its file is escaped once more.
-  const escaped = (word: string): string => word.replace(/[\\*?[\]]/g, '\\$&').replace(/[\\,:= ]/g, '\\$&');
+  const escaped = (word: string): string => word.replace(/[\\*?[\]]/g, '\\$&').replace(/[\\,:=# ]/g, '\\$&');
   const { package: installer } = settings;
   const ofEach = Object.entries(artifacts).flatMap(([version, { path, packages }]) => {
     if (installer.kind === 'file' && installer.from !== undefined && path !== undefined)
@@ -176,9 +176,14 @@ export function sudoers(
   );
   const warning = `# These rules can amount to root: package scripts run as root, and may write to files that ${settings.user} controls.`;
   const asOwner = `${login} ALL=(${settings.user}) NOPASSWD: ALL`;
-  return [...('name' in installer ? [warning] : []), asOwner, ...root, ''].join('\n');
+  const unportable = new Set(commands.flat().filter((word) => /[\\*?[\]\s]/.test(word)));
+  const notes = [...unportable].map(
+    (word) =>
+      `# sudo-rs cannot match ${JSON.stringify(word)}. Use a path or URL without spaces or wildcards there.`,
+  );
+  return [...('name' in installer ? [warning] : []), ...notes, asOwner, ...root, ''].join('\n');
 }
 
-/** What `routes.ts` needs. A run goes without it, too. */
+/** What `routes.ts` needs. A run also works without it. sudo-rs permits a wildcard only as the last argument. */
 export const routeRule = (login: string): string =>
-  `# The next rule amounts to root: it permits changing any route and attaching BPF programs.\n${login} ALL=(root) NOPASSWD: /usr/sbin/ip route change * quickack [01]\n`;
+  `# The next rule amounts to root: it permits changing any route and attaching BPF programs.\n${login} ALL=(root) NOPASSWD: /usr/sbin/ip route change *\n`;

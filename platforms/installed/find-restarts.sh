@@ -29,7 +29,11 @@ for own in $(dpkg-query -L "$package" 2>/dev/null | sed -n 's|.*/systemd/system/
 done
 command -v pg_lsclusters >/dev/null || exit 0
 pg_lsclusters -h | while read -r version name _ _ _ directory _; do
-  [ "$(readlink -m "$directory")" = "$data" ] && [ "$unit" != "postgresql@$version-$name" ] || continue
+  [ "$unit" != "postgresql@$version-$name" ] || continue
+  if [ "$(readlink -m "$directory")" != "$data" ]; then
+    [ "$package" != "postgresql-$version" ] || ! systemctl is-active -q "postgresql@$version-$name" || echo "other postgresql@$version-$name"
+    continue
+  fi
   settings=/etc/postgresql/$version/$name/start.conf
   start=$(sed -n 's/^[[:space:]]*\([a-z]\+\).*/\1/p' "$settings" 2>/dev/null | tail -n 1)
   [ "${start:-auto}" != auto ] || echo "starts postgresql@$version-$name $settings"

@@ -45,7 +45,7 @@ export async function restartObstacles(machine: Machine, ctx: EffectContext): Pr
   const lines = must(machine, 'to look for what restarts servers', answer).stdout.toString().split('\n');
   const named = (kind: string): string[] =>
     lines.flatMap((line) => (line.startsWith(`${kind} `) ? [line.slice(kind.length + 1)] : []));
-  const others = named('other');
+  const others = [...new Set(named('other'))];
   const found = named('manager').filter((one) => !failovers.includes(one));
   const movers = named('manager').filter((one) => failovers.includes(one));
   return [

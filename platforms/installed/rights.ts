@@ -4,6 +4,7 @@ import { program } from '../../machines/program.js';
 import { quoted } from '../../machines/reach.js';
 import { besides } from './data-files.js';
 import type { Machine } from './machine.js';
+import type { RootCommand } from './root-command.js';
 import { ruleFor, rulesIn } from './sudo-rules.js';
 import { must } from './unknown.js';
 
@@ -12,12 +13,30 @@ const mostShown = 3;
 
 const look = program(import.meta.url, './missing-rights.sh');
 
+/** Replaces each command by its legacy form if sudo permits only that form without a password. */
+export async function asPermitted(
+  machine: Machine,
+  commands: readonly RootCommand[],
+  ctx: EffectContext,
+): Promise<readonly (readonly string[])[]> {
+  if (commands.every(({ legacy }) => !legacy)) return commands;
+  // The pipe keeps sudo from wrapping lines.
+  const listing = await machine.asLogin('[ "$(id -u)" = 0 ] || sudo -n -k -ll | cat', [], ctx);
+  const rules = rulesIn(listing.stdout.toString('utf8'));
+  const isPermitted = (command: readonly string[]): boolean =>
+    ruleFor(rules, 'root', command)?.password === 'not asked';
+  return commands.map((command) =>
+    command.legacy && !isPermitted(command) && isPermitted(command.legacy) ? command.legacy : command,
+  );
+}
+
 /** What the user who logs in may not do there, and a run would have to: these commands as root. Changes nothing. */
 export async function missingRights(
   machine: Machine,
-  commands: readonly (readonly string[])[],
+  wanted: readonly RootCommand[],
   ctx: EffectContext,
 ): Promise<Obstacle[]> {
+  const commands = await asPermitted(machine, wanted, ctx);
   const { node, user } = machine;
   const record = dirname(besides(machine).token);
   const answer = must(
@@ -45,7 +64,7 @@ export async function missingRights(
       `Give it one, as root there: mkhomedir_helper ${login}, or chown ${login} ${home}`,
     );
   }
-  const isAsked = /password is required/.test(words);
+  const isAsked = /(?:password|authentication) is required/.test(words);
   const missing = lines.flatMap((line) =>
     line.startsWith('missing ') && !(isAsked && line.startsWith('missing any command'))
       ? [line.slice('missing '.length)]

@@ -12,6 +12,7 @@ import { createMembership } from './membership.js';
 import { type Look, observe } from './observe.js';
 import type { KnownProcesses } from './obstacles.js';
 import { createProbe } from './probe.js';
+import { replicaReadObstacles } from './replica-reads.js';
 import { createScratch } from './scratch.js';
 import { rehearseSession } from './session.js';
 import { createStorage } from './storage/facet.js';
@@ -37,7 +38,11 @@ export function createProgramSystem(deps: SystemDependencies): DataSystem {
     startAsReplica: () => Promise.resolve(),
     attach: createAttach(deps, describe, look),
     keepUpstream: createKeepUpstream(deps, describe, look),
-    rehearse: (cluster, { nodes }, ctx) => rehearseSession(deps, describe, cluster, nodes[0], ctx),
+    rehearse: async (cluster, { nodes }, ctx) => [
+      ...(await rehearseSession(deps, describe, cluster, nodes[0], ctx)),
+      // Not before the step for a single node, which may be the rollback of a version that serves no reads.
+      ...(nodes.length > 1 ? await replicaReadObstacles(deps, cluster, nodes, ctx) : []),
+    ],
     leadership: createLeadership(deps, describe),
     scratch: createScratch(deps, describe),
     settings: {

@@ -15,15 +15,18 @@ export const createTransfer = (deps: AdapterDependencies, look: Look): TransferS
     const end = performance.now() + timeoutMs;
     let seen = 'no primary was seen';
     let said: string | undefined;
+    let hasFailed = false;
     let promotion: Promotion | undefined;
     const ask = async (to: NodeId): Promise<void> => {
       const timeoutMs = Math.max(100, end - performance.now());
       try {
         await askForChange(deps, cluster, from, 'transfer', { to }, { ctx, timeoutMs });
+        hasFailed = false;
         seen = `the adapter has moved it to ${to}, and ${from} is the primary still`;
       } catch (error) {
         ctx.signal.throwIfAborted();
         if (error instanceof RollgateError && error.code === 'EFFECT_OVERTAKEN') throw error;
+        hasFailed = true;
         seen = `${from} is the primary still`;
         if (said === undefined || timeoutMs >= fairMs) said = messageOf(error);
       }
@@ -47,7 +50,13 @@ export const createTransfer = (deps: AdapterDependencies, look: Look): TransferS
             'Nothing was changed; the run observes again and goes on from there.',
           );
         }
-        promotion = { group, node, epoch: now, at: new Date().toISOString() };
+        promotion = {
+          group,
+          node,
+          epoch: now,
+          at: new Date().toISOString(),
+          ...(hasFailed && { warning: said }),
+        };
         return true;
       }
       const to = heirIn(found, candidates);

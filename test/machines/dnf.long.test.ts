@@ -159,3 +159,16 @@ it('R-HOST-2: a server of Red Hat is found with its package, what belongs to it,
   expect(found.host).toMatchObject({ package: node.host['package'], dataDir: server.dataDir });
   expect(found.artifacts).toEqual(artifacts);
 });
+
+it('R-PLAN-2: the plan names a new dependency, and the version can be installed after its remedy', async () => {
+  redHat.publishWithDependency('17.11', 'openssl-libs');
+  await there('dnf', 'makecache', '--refresh');
+  const artifact = packagesOf('17.11');
+  expect((await host.verifyArtifact(node, '17.11', artifact, ctx)).state).toMatchObject({
+    kind: 'missing',
+    remedy: expect.stringContaining('dnf install openssl-libs-3.5-1.') as unknown,
+  });
+  await there('dnf', 'install', '-y', 'openssl-libs-3.5-1');
+  await host.install(node, '17.11', artifact, launch, ctx);
+  expect(await host.installed(node, ctx)).toBe('17.11');
+});

@@ -1,9 +1,10 @@
-# `$1` something where the packages are installed, `$2` the packages with their versions, then what fetches them.
+# `$1` something where the packages are installed, `$2` the packages with their versions, `$3` the command that installs dpkg-repack,
+# then what fetches them.
 . ./install.sh
 . ./keep.sh
 # shellcheck disable=SC2329 # `logged` runs it.
 fetch() {
-  installed=$1 packages=$2; shift 2
+  installed=$1 packages=$2 repack_installer=$3; shift 3
   # shellcheck disable=SC2046,SC2086 # None of these words has a blank.
   [ -z "$installed" ] || set -- keep all $(printf '%s\n' $packages | sed 's/=.*//')
   [ -n "$installed" ] || set -- as_root "$@"

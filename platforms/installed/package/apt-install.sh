@@ -1,10 +1,10 @@
 # `$1` what goes on with an installation that was cut off, `$2` what installs packages that were kept, `$3` the packages with their
-# versions, then what installs them.
+# versions, `$4` the command that installs dpkg-repack, then what installs them.
 . ./install.sh
 . ./keep.sh
 # shellcheck disable=SC2329 # `logged` runs it.
 by_apt() {
-  repair=$1 restore=$2 packages=$3; shift 3
+  repair=$1 restore=$2 packages=$3 repack_installer=$4; shift 4
   # shellcheck disable=SC2086 # None of these words has a blank.
   names=$(printf '%s\n' $packages | sed 's/=.*//')
   # shellcheck disable=SC2086 # None of these words has a blank.

@@ -2,7 +2,8 @@ import type { EffectContext, PackageArtifact } from '../../../core/index.js';
 import { exactPackages, fetchCommands, installRepack, keepCommands, repackCommands } from '../access.js';
 import type { Machine } from '../machine.js';
 import { program } from '../../../machines/program.js';
-import { missingRights } from '../rights.js';
+import { asPermitted, missingRights } from '../rights.js';
+import { withLegacy } from '../root-command.js';
 import { must } from '../unknown.js';
 
 const findGone = program(import.meta.url, './gone.sh');
@@ -86,7 +87,10 @@ async function repacked(
     const why = errors.length > 0 ? errors.join(' ') : can.stderr;
     return { kind: 'missing', seen: `${seen}, and apt cannot install dpkg-repack: ${why}`, remedy };
   }
-  const also = can.stdout.toString('utf8').trim() === 'offered' ? [installRepack, ['apt-get', 'update']] : [];
+  const also =
+    can.stdout.toString('utf8').trim() === 'offered'
+      ? [await repackInstaller(machine, ctx), ['apt-get', 'update']]
+      : [];
   const [lacking] = await missingRights(machine, [...also, ...repackCommands(artifact)], ctx);
   if (!lacking) return { kind: 'to-fetch' };
   return {
@@ -94,4 +98,13 @@ async function repacked(
     seen: `${seen}, and ${lacking.message}`,
     remedy: lacking.remedy.replace(/\.$/, ''),
   };
+}
+
+/** The legacy command does not suspend needrestart, so it is used only if apt is known to have no such hook. */
+export async function repackInstaller(machine: Machine, ctx: EffectContext): Promise<readonly string[]> {
+  const { code, stdout } = await machine.asLogin('! command -v dpkg-repack && apt-config dump', [], ctx);
+  if (code !== 0 || stdout.includes('needrestart')) return installRepack;
+  const legacy = ['apt-get', 'install', '-y', '--no-install-recommends', 'dpkg-repack'];
+  const [command = installRepack] = await asPermitted(machine, [withLegacy(installRepack, legacy)], ctx);
+  return command;
 }

@@ -13,7 +13,7 @@ import {
 } from '../access.js';
 import { missingRights } from '../rights.js';
 import type { PackageSettings } from '../settings.js';
-import { supplyOf } from './apt-supply.js';
+import { supplyOf, repackInstaller } from './apt-supply.js';
 import { notDeclared, notFetched, notInstalled, toDeclare } from './exact-packages.js';
 import { installing, type Package } from './package.js';
 
@@ -48,6 +48,7 @@ export const apt = ({ name }: Extract<PackageSettings, { kind: 'apt' }>): Packag
     const words = [
       (await isInstalled(machine, artifact, ctx)) ? 'installed' : '',
       exactPackages(artifact).join(' '),
+      (await repackInstaller(machine, ctx)).join(' '),
     ];
     const { code, said } = await installing(machine, fetch, [...words, ...fetchCommand(artifact)], ctx);
     if (code === 0) return;
@@ -60,6 +61,7 @@ export const apt = ({ name }: Extract<PackageSettings, { kind: 'apt' }>): Packag
     await stopped();
     const words = [
       ...[repairCommand.join(' '), restoreCommand(artifact).join(' '), exactPackages(artifact).join(' ')],
+      (await repackInstaller(machine, ctx)).join(' '),
       ...installCommand(artifact),
     ];
     const { said } = await installing(machine, install, words, ctx);

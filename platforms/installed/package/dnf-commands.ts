@@ -1,4 +1,5 @@
 import type { PackageArtifact } from '../../../core/index.js';
+import { asPattern, nameMatches, type RootCommand, withLegacy } from '../root-command.js';
 
 /*
  * What a run does as root where dnf installs packages, https://dnf.readthedocs.io/en/latest/command_ref.html. Loads no
@@ -32,20 +33,22 @@ export const fetchRpms = (command: 'install' | 'reinstall', artifact: PackageArt
 export const keptRpms = (artifact: PackageArtifact): string =>
   `/var/cache/rollgate/${exactRpms(artifact)[0] ?? ''}`;
 
+export const architectures = '(noarch|x86_64|x86_64_v2|i686|aarch64|ppc64le|s390x|riscv64)';
+
 /** After {@link fetchRpms}. */
-export const keepRpms = (artifact: PackageArtifact): readonly (readonly string[])[] => [
-  ['mkdir', '-p', keptRpms(artifact)],
-  [
-    ...['find', fetched, '('],
-    // The epoch is not in the name of a file.
-    ...exactRpms(artifact).flatMap((one, i) => [
-      ...(i > 0 ? ['-o'] : []),
-      '-name',
-      `${one.replace(/-\d+:/, '-')}.*.rpm`,
-    ]),
-    ...[')', '-exec', 'mv', '-t', keptRpms(artifact), '{}', '+'],
-  ],
-];
+export function keepRpms(artifact: PackageArtifact): readonly RootCommand[] {
+  // The epoch is not in the name of a file.
+  const names = exactRpms(artifact).map((one) => one.replace(/-\d+:/, '-'));
+  const move = ['-exec', 'mv', '-t', keptRpms(artifact), '{}', '+'];
+  const globs = names.flatMap((name) => ['-o', '-name', `${name}.*.rpm`]).slice(1);
+  return [
+    ['mkdir', '-p', keptRpms(artifact)],
+    withLegacy(
+      ['find', fetched, ...nameMatches(`(${names.map(asPattern).join('|')}).${architectures}.rpm`), ...move],
+      ['find', fetched, '(', ...globs, ')', ...move],
+    ),
+  ];
+}
 
 /**
  * Makes them anew of their installed files where no repository has them any more, without those that are missing, such as manuals:
@@ -63,13 +66,31 @@ export const remakeRpms = (artifact: PackageArtifact): readonly (readonly string
 export const installRemaker = dnf('install', 'rpmrebuild');
 
 /** Installs those that were kept, whichever version is there, or both where an installation was cut off. */
-export const restoreRpms = (artifact: PackageArtifact, ...test: readonly '--test'[]): readonly string[] => [
-  ...['find', keptRpms(artifact), '-name', '*.rpm', '-exec', 'rpm', '-U', ...test],
-  ...['--oldpackage', '--replacepkgs', '--replacefiles', '{}', '+'],
-];
+export function restoreRpms(artifact: PackageArtifact, ...test: readonly '--test'[]): RootCommand {
+  const install = [
+    '-exec',
+    'rpm',
+    '-U',
+    ...test,
+    '--oldpackage',
+    '--replacepkgs',
+    '--replacefiles',
+    '{}',
+    '+',
+  ];
+  return withLegacy(
+    ['find', keptRpms(artifact), ...nameMatches('.+rpm'), ...install],
+    ['find', keptRpms(artifact), '-name', '*.rpm', ...install],
+  );
+}
 
-/** A lock names a version, so that it has to be made anew after a change. */
-export const lockCommands = (names: readonly string[]): readonly (readonly string[])[] =>
+/** A lock names a version, so it must be recreated after an installation. That must work without repositories. */
+export const lockCommands = (names: readonly string[]): readonly RootCommand[] =>
   names.flatMap((name) =>
-    ['delete', 'add'].map((change) => ['dnf', 'versionlock', '--disablerepo=*', change, name]),
+    ['delete', 'add'].map((change) =>
+      withLegacy(
+        ['dnf', 'versionlock', '--setopt=reposdir=/dev/null', change, name],
+        ['dnf', 'versionlock', '--disablerepo=*', change, name],
+      ),
+    ),
   );

@@ -1,14 +1,14 @@
-# `$1` the names of packages, then what installs them.
+# `$1` the names of packages, `$2` the dnf option that disables all repositories, then what installs them.
 . ./install.sh
 . ./locked.sh
 # shellcheck disable=SC2329 # `logged` runs it.
 by_dnf() {
-  names=$1; shift
+  names=$1 offline=$2; shift 2
   # shellcheck disable=SC2086 # None of these words has a blank.
   locked=$(locked $names)
   as_root "$@" || return
   for name in $locked; do
-    for change in delete add; do as_root dnf versionlock '--disablerepo=*' "$change" "$name"; done
+    for change in delete add; do as_root dnf versionlock "$offline" "$change" "$name"; done
   done
 }
 logged by_dnf "$@"

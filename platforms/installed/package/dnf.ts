@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { ArtifactReport, ArtifactSpec, EffectContext, PackageArtifact } from '../../../core/index.js';
 import { program } from '../../../machines/program.js';
 import type { Machine } from '../machine.js';
-import { inShell, missingRights } from '../rights.js';
+import { asPermitted, missingRights } from '../rights.js';
 import type { PackageSettings } from '../settings.js';
 import { must } from '../unknown.js';
 import {
@@ -11,14 +11,15 @@ import {
   installRemaker,
   keepRpms,
   keptRpms,
+  lockCommands,
   remakeRpms,
   restoreRpms,
   tryRpms,
 } from './dnf-commands.js';
+import { undeclaredDependencies, unsupportedDnf } from './dnf-checks.js';
 import { notDeclared, notFetched, notInstalled, toDeclare } from './exact-packages.js';
-import { installing, type Package } from './package.js';
+import { installAsRoot, installing, type Package } from './package.js';
 
-const asRoot = program(import.meta.url, './as-root.sh');
 const belongsTo = program(import.meta.url, './belongs-to.sh');
 const install = program(import.meta.url, './dnf-install.sh');
 const offered = program(import.meta.url, './offered.sh');
@@ -26,7 +27,7 @@ const offered = program(import.meta.url, './offered.sh');
 /** `1:17.10-1PGDG.rhel9` → `17.10` */
 const versionOf = (exact: string): string => exact.replace(/^\d+:/, '').replace(/-[^-]*$/, '');
 
-/** Red Hat's packages, also those of Rocky, Alma and Fedora: https://dnf.readthedocs.io */
+/** Packages of RHEL, Rocky Linux and AlmaLinux, with dnf 4: https://dnf.readthedocs.io */
 export const dnf = ({ name }: Extract<PackageSettings, { kind: 'dnf' }>): Package => ({
   async installed(machine, ctx) {
     const [exact, ...others] = await versionsOf(machine, [name], ctx);
@@ -48,7 +49,12 @@ export const dnf = ({ name }: Extract<PackageSettings, { kind: 'dnf' }>): Packag
     // It may have been removed since.
     if (!(await isKept(machine, artifact, ctx))) await fetch(machine, name, version, artifact, ctx);
     const names = Object.keys(artifact.packages).join(' ');
-    const words = [names, ...restoreRpms(artifact)];
+    const [restore = [], [, , offline = ''] = []] = await asPermitted(
+      machine,
+      [restoreRpms(artifact), ...lockCommands([name])],
+      ctx,
+    );
+    const words = [names, offline, ...restore];
     const { said } = await installing(machine, install, words, ctx);
     if (await isInstalled(machine, artifact, ctx)) return;
     throw notInstalled(machine.node, 'dnf', exactRpms(artifact), said);
@@ -71,7 +77,7 @@ async function fetch(
     throw notFetched(machine.node, wanted, why ?? ('reason' in found ? found.reason : found.kind));
   }
   const commands = [...found.commands, restoreRpms(artifact, '--test')];
-  const { code, said } = await installing(machine, asRoot, commands.map(inShell), ctx);
+  const { code, said } = await installAsRoot(machine, commands, ctx);
   if (code !== 0 || !(await isKept(machine, artifact, ctx))) throw notFetched(machine.node, wanted, said);
 }
 
@@ -88,6 +94,8 @@ async function look(
   declared: ArtifactSpec | undefined,
   ctx: EffectContext,
 ): Promise<Found> {
+  const unsupported = await unsupportedDnf(machine, ctx);
+  if (unsupported) return unsupported;
   const artifact =
     declared?.packages === undefined ? await offeredThere(machine, name, version, ctx) : declared;
   if (artifact === undefined) {
@@ -120,11 +128,17 @@ async function look(
   };
   const way = await wayTo(machine, artifact, ctx);
   const areKept = await isKept(machine, artifact, ctx);
-  const test = areKept ? restoreRpms(artifact, '--test') : tryRpms(artifact);
+  const [test = []] = await asPermitted(
+    machine,
+    [areKept ? restoreRpms(artifact, '--test') : tryRpms(artifact)],
+    ctx,
+  );
   const answer = await machine.asLogin('as_root "$@"', test, ctx, tryMs);
   if (answer.code === 0 && areKept) return ok;
   const said = `${answer.stdout.toString('utf8')}${answer.stderr}`.trim().slice(-1000);
-  if (/^sudo: /m.test(said)) return { kind: 'unknown', reason: `dnf cannot be asked there: ${said}` };
+  if (/^sudo(?:-rs)?: /m.test(said)) return { kind: 'unknown', reason: `dnf cannot be asked there: ${said}` };
+  const dependencies = undeclaredDependencies(artifact, answer.stdout.toString('utf8'));
+  if (dependencies) return dependencies;
   const isOffered =
     // What is installed may have been dropped since the machine has heard of it.
     (way === 'install' && (answer.code === 0 || /cache-?only/i.test(said))) ||

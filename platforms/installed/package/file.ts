@@ -4,15 +4,14 @@ import { program } from '../../../machines/program.js';
 import { digestOf, type DigestedEntry } from '../../artifact-digest.js';
 import { requireDirectory, requireUnchanged } from '../../local/artifact.js';
 import type { Machine } from '../machine.js';
-import { inShell, missingRights } from '../rights.js';
+import { missingRights } from '../rights.js';
 import type { PackageSettings } from '../settings.js';
 import { must } from '../unknown.js';
 import { compared, entriesBy, entriesThere } from './directory.js';
 import { addressOf, getRelease, keepPrograms, programsIn, putPrograms, usualPlace } from './file-commands.js';
-import { installing, type Package, versionIn } from './package.js';
+import { installAsRoot, type Package, versionIn } from './package.js';
 
 const list = program(import.meta.url, './list-programs.sh');
-const asRoot = program(import.meta.url, './as-root.sh');
 const tryRelease = program(import.meta.url, './try-release.sh');
 const findPlace = program(import.meta.url, './place-now.sh');
 
@@ -100,7 +99,7 @@ export const programFile = ({ path, from }: Extract<PackageSettings, { kind: 'fi
       from === undefined || (await installed(machine, ctx)) === version
         ? keepPrograms(path, artifact.path)
         : getRelease(from, version, artifact.path);
-    const { said } = await installing(machine, asRoot, commands.map(inShell), ctx);
+    const { said } = await installAsRoot(machine, commands, ctx);
     if (await entriesThere(machine, artifact.path, ctx)) return;
     throw new RollgateError(
       'HOST_INSTALL_FAILED',
@@ -127,7 +126,7 @@ export const programFile = ({ path, from }: Extract<PackageSettings, { kind: 'fi
       };
       if (await isThere()) return;
       await stopped();
-      const { said } = await installing(machine, asRoot, [inShell(putPrograms(path, declared.path))], ctx);
+      const { said } = await installAsRoot(machine, [putPrograms(path, declared.path)], ctx);
       if (await isThere()) return;
       throw new RollgateError(
         'HOST_INSTALL_FAILED',

@@ -5,10 +5,8 @@ is_kept() {
   for deb in "$kept/$1"/*.deb; do dpkg-deb -c "$deb" >/dev/null 2>&1 && return; done
   return 1
 }
-install_repack() {
-  as_root env DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 apt-get install -y --no-remove --no-install-recommends \
-    -o DPkg::Lock::Timeout=300 dpkg-repack
-}
+# shellcheck disable=SC2086,SC2154 # The caller sets this command. Its words have no spaces.
+install_repack() { as_root $repack_installer; }
 is_offered() { apt-cache madison "$1" | cut -d '|' -f 2 | tr -d ' ' | grep -qxF "$2"; }
 # `$1` something where packages that a repository has are kept as well, then the names of packages that are to change.
 keep() {

@@ -1,6 +1,9 @@
 import type { ArtifactReport, ArtifactSpec, EffectContext } from '../../../core/index.js';
+import { program } from '../../../machines/program.js';
 import { loginClaims, requireLatest } from '../data-files.js';
 import type { Machine } from '../machine.js';
+import { asPermitted, inShell } from '../rights.js';
+import type { RootCommand } from '../root-command.js';
 
 /** What installs the versions of a node. */
 export interface Package {
@@ -47,3 +50,13 @@ export async function installing(
   const said = `${answer.stdout.toString('utf8')}${answer.stderr}`.trim().slice(-2000);
   return { code: answer.code, said };
 }
+
+const asRoot = program(import.meta.url, './as-root.sh');
+
+/** Runs the commands as one installation, until the first one fails. */
+export const installAsRoot = async (
+  machine: Machine,
+  commands: readonly RootCommand[],
+  ctx: EffectContext,
+): ReturnType<typeof installing> =>
+  installing(machine, asRoot, (await asPermitted(machine, commands, ctx)).map(inShell), ctx);

@@ -107,6 +107,21 @@ describe.concurrent('R-SAGA-5: rolling back is the same code with the former ver
     expect(state.plan && describePlan(state.plan)).toContain('point of no return: unknown');
   });
 
+  it('an event says so if no replica is in sync for the first canary', async () => {
+    const model = new Model();
+    const setRunning = (running: boolean): void => {
+      for (const id of ['b', 'c']) model.node(id).running = running;
+    };
+    model.onTask = (name) => {
+      if (name === 'createScratch' || name === 'startProbe') setRunning(name === 'startProbe');
+    };
+    const state = await (await harness.start(model)).result();
+    expect(outcomeOf(state)).toBe('completed');
+    expect(state.timeline.filter(({ text }) => text.startsWith('no canary was tried'))).toMatchObject([
+      { step: 'prepare' },
+    ]);
+  });
+
   it('a replica that shows no canary fails the run before any node is stopped', async () => {
     const model = new Model();
     model.deaf.add('c');

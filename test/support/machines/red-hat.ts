@@ -25,6 +25,7 @@ Requires: %{name}%{?_isa} = %{version}-%{release}, %{name}-libs%{?_isa} = %{vers
 %package contrib
 Summary: For tests
 Requires: %{name}-server%{?_isa} = %{version}-%{release}
+%{?needs:Requires: %{needs}}
 %description contrib
 %install
 mkdir -p %{buildroot}/usr/pgsql-17/bin
@@ -53,6 +54,8 @@ export interface RedHat {
   mount(): void;
   /** Its repository has this version no more. */
   drop(version: string): void;
+  /** Publishes a version that requires a library which is not installed, and that library. */
+  publishWithDependency(version: string, library: string): void;
   close(): void;
 }
 
@@ -82,10 +85,11 @@ export async function createRedHat(desk: Desk, versions: readonly string[]): Pro
     execFileSync(program, args, { stdio: ['ignore', 'ignore', 'inherit'] });
   };
   const source = desk.write('postgresql17.spec', spec);
-  for (const version of versions) {
-    const places = [`_topdir ${desk.directory}/build`, `_rpmdir ${repository}`, `exact ${version}`];
-    run('rpmbuild', '-bb', '--quiet', ...places.flatMap((one) => ['-D', one]), source);
-  }
+  const build = (file: string, ...macros: string[]): void => {
+    const all = [`_topdir ${desk.directory}/build`, `_rpmdir ${repository}`, ...macros];
+    run('rpmbuild', '-bb', '--quiet', ...all.flatMap((one) => ['-D', one]), file);
+  };
+  for (const version of versions) build(source, `exact ${version}`);
   run('createrepo_c', '-q', repository);
 
   const knows = (baseurl: string): void => {
@@ -100,6 +104,12 @@ export async function createRedHat(desk: Desk, versions: readonly string[]): Pro
       run('find', repository, '-name', `*-${version}-*.rpm`, '-delete');
       run('createrepo_c', '-q', repository);
     },
+    publishWithDependency(version, library) {
+      const text = `Name: ${library}\nVersion: 3.5\nRelease: 1\nSummary: For tests\nLicense: none\n%description\n%files\n`;
+      build(desk.write('library.spec', text));
+      build(source, `exact ${version}`, `needs ${library}`);
+      run('createrepo_c', '-q', repository);
+    },
     close: () => void server.close(),
   };
   const server: Server = createServer((request, response) => {
@@ -111,11 +121,11 @@ export async function createRedHat(desk: Desk, versions: readonly string[]): Pro
   const { port } = server.address() as AddressInfo;
 
   desk.write('home/.rpmmacros', '%_dbpath /var/lib/rpm\n');
-  const settings = desk.write('red-hat/etc/dnf/dnf.conf', '[main]\n');
+  const settings = desk.write('red-hat/etc/dnf/dnf.conf', '[main]\nreposdir=/etc/yum.repos.d\n');
   knows(`http://127.0.0.1:${port}/`);
   const locks = desk.write('red-hat/etc/dnf/plugins/versionlock.list', '');
   desk.write('red-hat/etc/dnf/plugins/versionlock.conf', `[main]\nenabled = 1\nlocklist = ${locks}\n`);
-  const own = `--installroot=${root} --releasever=9 --config=${settings} --setopt=reposdir=${root}/etc/yum.repos.d --setopt=pluginconfpath=${root}/etc/dnf/plugins`;
+  const own = `--installroot=${root} --releasever=9 --config=${settings} --setopt=pluginconfpath=${root}/etc/dnf/plugins`;
   desk.stand('rpm', `echo $$ >"$desk/rpm.pid"; exec /usr/bin/rpm --root ${root} "$@"`);
   // What is kept lies on the same tree.
   for (const [name, words] of Object.entries({ dnf: own, find: '', mkdir: '' }))

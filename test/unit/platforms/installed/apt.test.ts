@@ -1,9 +1,10 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { ArtifactSpec, EffectContext, LaunchSpec, NodeSpec } from '../../../../core/index.js';
-import { installRepack } from '../../../../platforms/installed/access.js';
+import { installRepack, repackCommands } from '../../../../platforms/installed/access.js';
 import { createInstalledHost } from '../../../../platforms/installed/host.js';
 import { createDesk, type Desk } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
+import { permitOnly } from '../../../support/machines/permit-only.js';
 
 const ctx: EffectContext = {
   ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r-1', token: 1 },
@@ -275,4 +276,20 @@ test.each([
   desk.stand('apt-get', `echo "${uris}"`);
   const { state } = await host.verifyArtifact(node, '17.10', artifact(...names), ctx);
   expect(JSON.stringify(state)).toContain(said);
+});
+
+test('R-HOST-4: the sudo rules of 0.1.0 permit installing dpkg-repack, unless needrestart would restart services', async () => {
+  machineWith('17.10-1.pgdg12+1');
+  desk.lacks('dpkg-repack');
+  desk.write('offers-repack', '');
+  const legacy = 'apt-get install -y --no-install-recommends dpkg-repack';
+  const repack = repackCommands({ packages: { 'postgresql-17': '17.5-1.pgdg12+1' } });
+  permitOnly(desk, [legacy, 'apt-get update', ...repack.map((command) => command.join(' '))]);
+  desk.stand('apt-config', 'echo DPkg::Post-Invoke:: /usr/lib/needrestart/apt-pinvoke');
+  expect(await stateOf('17.5', former)).toMatchObject({
+    seen: expect.stringContaining('NEEDRESTART_SUSPEND') as unknown,
+  });
+  desk.stand('apt-config');
+  await host.fetch?.(node, '17.5', former, ctx);
+  expect(desk.calls()).toContain(legacy);
 });

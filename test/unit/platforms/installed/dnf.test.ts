@@ -1,4 +1,4 @@
-import { rmSync } from 'node:fs';
+import { rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { ArtifactSpec, EffectContext, LaunchSpec, NodeSpec } from '../../../../core/index.js';
@@ -7,6 +7,7 @@ import { createInstalledHost } from '../../../../platforms/installed/host.js';
 import { InstalledHostSettings } from '../../../../platforms/installed/settings.js';
 import { createDesk, type Desk } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
+import { permitOnly } from '../../../support/machines/permit-only.js';
 
 /* What real dnf and rpm do: `test/machines/dnf.test.ts`. */
 
@@ -66,7 +67,7 @@ test('R-HOST-3: packages that were kept are installed, and a lock names the vers
   await host.install(node, '17.10', artifact, launch, ctx);
   expect(await host.installed(node, ctx)).toBe('17.10');
   expect(desk.calls('dnf').map((call) => call.split(' ')[0])).toEqual(['versionlock', 'versionlock']);
-  expect(desk.calls('dnf').at(-1)).toBe('versionlock --disablerepo=* add postgresql17');
+  expect(desk.calls('dnf').at(-1)).toBe('versionlock --setopt=reposdir=/dev/null add postgresql17');
 });
 
 test('R-HOST-3: what was cut off is installed again', async () => {
@@ -103,6 +104,14 @@ test.each([
     'dnf cannot install them',
     'echo "Error: Unable to find a match" >&2; exit 1',
     { kind: 'missing', seen: expect.stringContaining('Unable to find') as unknown },
+  ],
+  [
+    'a dependency that would have to be updated is named',
+    `printf ' postgresql17  x86_64  17.10-1PGDG.rhel9  pgdg17  2 M\\n openssl-libs\\n    x86_64  1:3.5.1-3.el9  baseos  2 M\\n'`,
+    {
+      kind: 'missing',
+      remedy: expect.stringContaining('dnf install openssl-libs-1:3.5.1-3.el9.') as unknown,
+    },
   ],
   ['nobody may ask dnf', 'echo "sudo: a password is required" >&2; exit 1', { kind: 'unknown' }],
 ])('R-PLAN-2: %s', async (_what, dnf, state) => {
@@ -227,10 +236,34 @@ test('R-HOST-4: whoever logs in may do by dnf what a run does, and a lock that h
     );
   expect(rights).toMatch(/\/usr\/bin\/dnf install [^\n]* rpmrebuild\n/);
   expect(rights).toMatch(/\/usr\/bin\/env rpmrebuild --batch [^\n]* postgresql17-server\n/);
-  expect(rights).toContain(String.raw`/usr/bin/dnf versionlock --disablerepo\=\\* add postgresql17`);
+  expect(rights).toContain(
+    String.raw`/usr/bin/dnf versionlock --setopt\=reposdir\=/dev/null add postgresql17`,
+  );
   refuse('dnf versionlock');
   const found = await host.obstacles?.(node, launch, artifacts, ctx);
   expect(found?.filter((o) => o.code === 'HOST_RIGHTS')).toMatchObject([
     { acceptAs: 'hold-lost', message: expect.stringMatching(/^postgresql17 would not be held/) as unknown },
   ]);
+});
+
+test('R-PLAN-2: dnf 5 is rejected by name', async () => {
+  desk.stand('dnf5');
+  symlinkSync('dnf5', join(desk.directory, 'bin/dnf'));
+  expect((await host.verifyArtifact(node, '17.10', artifact, ctx)).state).toMatchObject({
+    kind: 'missing',
+    seen: expect.stringContaining('dnf 5') as unknown,
+  });
+});
+
+test('R-HOST-4: the sudo rules of 0.1.0 still permit an installation', async () => {
+  desk.stand('dnf');
+  desk.write('kept', '');
+  const restore =
+    'find /var/cache/rollgate/postgresql17-17.10-1PGDG.rhel9 -name *.rpm -exec rpm -U --oldpackage --replacepkgs --replacefiles {} +';
+  const locks = ['postgresql17', 'postgresql17-server'].flatMap((name) =>
+    ['delete', 'add'].map((change) => `dnf versionlock --disablerepo=* ${change} ${name}`),
+  );
+  permitOnly(desk, [restore, ...locks]);
+  await host.install(node, '17.10', artifact, launch, ctx);
+  expect(desk.calls('dnf').at(-1)).toBe('versionlock --disablerepo=* add postgresql17');
 });

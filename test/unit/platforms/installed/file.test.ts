@@ -9,6 +9,7 @@ import { createInstalledHost } from '../../../../platforms/installed/host.js';
 import { InstalledHostSettings } from '../../../../platforms/installed/settings.js';
 import { createDesk, type Desk } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
+import { permitOnly } from '../../../support/machines/permit-only.js';
 
 const ctx: EffectContext = {
   ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r-1', token: 1 },
@@ -185,4 +186,15 @@ test('R-HOST-4: whoever logs in may put there the declared releases alone', asyn
   expect(await stateOf('1.2.3')).toMatchObject({
     remedy: expect.stringContaining("Add '1.2.3': { path: /var/cache/rollgate/thing-1.2.3 }") as unknown,
   });
+});
+
+test('R-HOST-4: the sudo rules of 0.1.0 still permit keeping the installed version', async () => {
+  const { path } = at('1.2.3');
+  permitOnly(desk, [
+    `mkdir -p ${path}.rollgate-new`,
+    `find -L ${desk.directory}/local -maxdepth 1 -type f -regex .*/thing[a-z]* -exec cp -p -t ${path}.rollgate-new {} +`,
+    `mv -T ${path}.rollgate-new ${path}`,
+  ]);
+  await host.fetch?.(node, '1.2.3', at('1.2.3'), ctx);
+  expect(readdirSync(path).sort()).toEqual(['thing', 'thingctl']);
 });

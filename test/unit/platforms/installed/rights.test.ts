@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { EffectContext, LaunchSpec, NodeSpec } from '../../../../core/index.js';
 import { createInstalledHost } from '../../../../platforms/installed/host.js';
-import { sudoers } from '../../../../platforms/installed/access.js';
+import { routeRule, sudoers } from '../../../../platforms/installed/access.js';
 import { InstalledHostSettings } from '../../../../platforms/installed/settings.js';
 import { createDesk, type Desk } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
@@ -127,4 +127,33 @@ test('R-HOST-4: a login without a home, where installations wait for each other,
   expect(await asked(own())).toBeUndefined();
   rmSync(join(desk.directory, 'home'), { recursive: true });
   expect(await asked(own())).toMatch(/may not write in its home .*\/home$/);
+});
+
+const rulesFor = (installer: object): string =>
+  sudoers(
+    'rollgate',
+    InstalledHostSettings.parse({ ...node.host, package: installer }),
+    'name' in installer ? artifacts : { '3.6.0': { path: '/opt/etcd-3.6.0' } },
+  );
+
+test.each([
+  { kind: 'apt', name: 'postgresql-17' },
+  { kind: 'dnf', name: 'postgresql-17' },
+  { kind: 'directory', link: '/opt/etcd' },
+  { kind: 'file', path: '/usr/local/bin/etcd', from: 'https://example.org/{version}.tar.gz' },
+])(
+  'R-HOST-4: the rules for $kind have a wildcard only as the last argument, as sudo-rs requires',
+  (installer) => {
+    const rules = rulesFor(installer) + routeRule('rollgate');
+    expect(rules.replace(/ \*$/gm, '')).not.toMatch(/[*?[\]]|\\[\\ ]/);
+  },
+);
+
+test('R-HOST-4: a URL that sudo-rs cannot match is named in the rules', () => {
+  const rules = rulesFor({
+    kind: 'file',
+    path: '/usr/local/bin/etcd',
+    from: 'https://example.org/?v={version}',
+  });
+  expect(rules).toContain('# sudo-rs cannot match "https://example.org/?v=3.6.0"');
 });

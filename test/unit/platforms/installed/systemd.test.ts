@@ -121,6 +121,25 @@ test('R-PLAN-5: what a package would start with the data of a node, beside its o
   expect(await found()).toHaveLength(1);
 });
 
+test('R-PLAN-5: under Patroni, another running cluster of the same major version shares the package', async () => {
+  desk.stand(
+    'pg_lsclusters',
+    'printf "%s %s 5432 online postgres $desk/%s /x.log\\n" 17 main data 17 wiki wiki 17 idle idle 16 old old',
+  );
+  desk.write('active', 'postgresql@17-main\npostgresql@17-wiki\npostgresql@16-old\n');
+  const patroni = { ...node, host: { ...node.host, service: { kind: 'systemd', unit: 'patroni' } } };
+  const found = await host.obstacles?.(patroni, launch, {}, ctx());
+  expect(found?.filter((o) => o.code === 'PACKAGE_SHARED')).toMatchObject([
+    { message: expect.stringContaining('those of postgresql@17-wiki on') as unknown },
+  ]);
+});
+
+test('R-SAGA-2: a lock alone leaves the update timers running', async () => {
+  const holder = { cluster: 'a', temporal: 't', runId: 'r-1', since: '2026-01-01T00:00:00Z' };
+  await host.hold(node, holder, ctx(1), { lockOnly: true });
+  expect([desk.read('active'), await host.holder(node, ctx())]).toEqual(['apt-daily.timer\n', holder]);
+});
+
 test('R-PLAN-5: a service that a package of Red Hat restarts with that of the node is named', async () => {
   const { host: settings } = node;
   const own = { service: { kind: 'systemd', unit }, package: { kind: 'dnf', name: 'postgresql17-server' } };

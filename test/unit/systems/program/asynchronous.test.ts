@@ -252,3 +252,28 @@ describe('R-OWN-3: a node that leads further groups', () => {
     expect(found.map((o) => o.acceptAs)).toEqual([acceptAs]);
   });
 });
+
+describe('R-OWN-3: errors of the adapter', () => {
+  const refusal = `echo '{"refused":"NOREPLICAS"}'`;
+
+  it('the plan reports a healthy replica that serves no reads', async () => {
+    const said = { a1: primary(1), a2: replica('a1', 1), a3: replica('a1', 1), a4: undefined };
+    const changes = `if [ $ROLLGATE_NODE = a2 ]; then echo '{"entries":[]}'; else ${refusal}; fi`;
+    const { system, cluster } = given(said, { changes });
+    expect(await system.rehearse?.(cluster, { nodes: Object.keys(said), versions: [] }, ctx)).toMatchObject([
+      { code: 'CANARY_MISSING', node: 'a3' },
+    ]);
+  });
+
+  it.each([1, 2])('a transfer that fails after the promotion shows its error (epoch %i)', async (epoch) => {
+    const changes = `mv b1 a1; mv b2 a2; ${refusal}`;
+    const after = { b1: replica('a2', epoch, { cluster: 'a' }), b2: primary(epoch, { cluster: 'a' }) };
+    const { system, cluster } = given({ a1: primary(1), a2: replica('a1', 1), ...after }, { changes });
+    if (system.switchover?.kind !== 'transfer') throw new TypeError('no transfer');
+    const move = { group: 'a', candidates: ['a2'], epoch: 1, timeoutMs: 60_000, pollMs: 10 };
+    const shown = await system.switchover
+      .transfer(cluster, 'a1', move, ctx)
+      .then(({ warning }) => warning, String);
+    expect(shown).toContain('NOREPLICAS');
+  });
+});

@@ -1,0 +1,36 @@
+import type { ArtifactReport, EffectContext, PackageArtifact } from '../../../core/index.js';
+import type { Machine } from '../machine.js';
+import { architectures, exactRpms } from './dnf-commands.js';
+
+type Blocker = ArtifactReport['state'] | undefined;
+
+/** dnf 5 lacks `--disableexcludes` and `--downloaddir`, and stores version locks in another file. */
+export async function unsupportedDnf(machine: Machine, ctx: EffectContext): Promise<Blocker> {
+  const { stdout } = await machine.asLogin('readlink -f "$(command -v dnf)"', [], ctx);
+  if (!stdout.toString('utf8').trim().endsWith('/dnf5')) return undefined;
+  return {
+    kind: 'missing',
+    seen: 'its host has dnf 5, and rollgate supports only dnf 4',
+    remedy: 'Set host.package.kind to command, with your own commands to check and install a version',
+  };
+}
+
+/** Name, architecture and version in dnf's transaction table. A long name wraps the row. */
+const transactionRow = new RegExp(`^ (\\S+)\\s+${architectures}\\s+(\\S+-\\S+)\\s`, 'gm');
+
+/**
+ * A run installs only the declared packages: other services use libraries such as OpenSSL, and a rollback would not
+ * restore them.
+ * @param transaction the output of a trial installation
+ */
+export function undeclaredDependencies(artifact: PackageArtifact, transaction: string): Blocker {
+  const others = [...transaction.matchAll(transactionRow)].flatMap(([, name = '', , version = '']) =>
+    name in artifact.packages ? [] : [`${name}-${version}`],
+  );
+  if (others.length === 0) return undefined;
+  return {
+    kind: 'missing',
+    seen: `installing ${exactRpms(artifact).join(' ')} also requires ${others.join(', ')}`,
+    remedy: `Install the dependencies on its host first: dnf install ${others.join(' ')}. If one of them requires the new server version, add it to the packages of each version instead`,
+  };
+}

@@ -1,0 +1,44 @@
+import {
+  type ClusterSpec,
+  type EffectContext,
+  type NodeId,
+  type NodeSpec,
+  type Obstacle,
+  RollgateError,
+} from '../../core/index.js';
+import { type AdapterDependencies, askAdapter } from './adapter.js';
+import { ownKeys } from './groups.js';
+
+/** Canaries are read on replicas, so a healthy replica must serve reads. Other checks report unhealthy nodes. */
+export async function replicaReadObstacles(
+  deps: AdapterDependencies,
+  cluster: ClusterSpec,
+  nodes: readonly NodeId[],
+  ctx: EffectContext,
+): Promise<Obstacle[]> {
+  const asResult = (error: unknown): RollgateError => {
+    ctx.signal.throwIfAborted();
+    if (error instanceof RollgateError) return error;
+    throw error;
+  };
+  const check = async ({ id, group }: NodeSpec): Promise<Obstacle[]> => {
+    const args = { prefix: `${ownKeys(cluster, group)}canary`, stale: true };
+    const read = (): Promise<unknown> => askAdapter(deps, cluster, id, 'read', args, ctx).catch(asResult);
+    if (!((await read()) instanceof RollgateError)) return [];
+    const state = await askAdapter(deps, cluster, id, 'observe', {}, ctx).catch(asResult);
+    if (
+      state instanceof RollgateError ||
+      state.role !== 'replica' ||
+      !state.serving ||
+      state.inSync === false
+    )
+      return [];
+    // The node may have recovered since the first read.
+    const result = await read();
+    if (!(result instanceof RollgateError)) return [];
+    const message = `replica ${id} serves no reads, so replication to it cannot be verified: ${result.message}`;
+    const remedy = `Make the adapter's "read" return the replica's local data when "stale" is true.`;
+    return [{ code: 'CANARY_MISSING', node: id, message, remedy }];
+  };
+  return (await Promise.all(cluster.nodes.filter(({ id }) => nodes.includes(id)).map(check))).flat();
+}
