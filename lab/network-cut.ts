@@ -79,6 +79,8 @@ export async function openLink(address: string, latencyMs = 0): Promise<Link> {
     }
   };
   const pass = (pair: Pair, from: Socket, to: Socket, chunk: Buffer): void => {
+    // A closed socket never drains, so its peer would stay paused and never close.
+    if (!to.writable) return;
     if (!to.write(chunk)) {
       from.pause();
       to.once('drain', () => !isCut(pair) && from.resume());
