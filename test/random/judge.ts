@@ -60,7 +60,7 @@ export function judgeEnd(plan: RandomRun, state: RunState, evidence: Evidence): 
 
   const faults = injected.map((fault) => (fault.kind === 'operator' ? fault.asks : fault.kind));
   return {
-    summary: `${outcome}${failure ? ` (${failure.code})` : ''}, ${acknowledged} acknowledged, ${lost} lost, ${fences} of at most ${limit} fences, ${evidence.retries} retries, faults: ${faults.join(' ') || 'none'}`,
+    summary: `${outcome}${failure ? ` (${[failure, ...(state.plan?.refusals ?? [])].map(({ code }) => code).join(' ')})` : ''}, ${acknowledged} acknowledged, ${lost} lost, ${fences} of at most ${limit} fences, ${evidence.retries} retries, faults: ${faults.join(' ') || 'none'}`,
     violations,
   };
 }

@@ -114,7 +114,6 @@ async function checkLedger(
   { source, target }: RandomSample,
   state: RunState,
 ): Promise<{ violations: string[]; lost: number }> {
-  const active = target && migrationIn(state)?.authority === 'destination' ? target : source;
   const writable = new Set<string>();
   // A node may still be recovering from the last fault.
   await until(
@@ -126,6 +125,12 @@ async function checkLedger(
     },
     90_000,
   );
+  // A rejected plan does not say whether a terminated run had already cut over.
+  const isCutOver =
+    state.plan?.kind === 'refused'
+      ? !source.cluster.nodes.some(({ id }) => writable.has(id))
+      : migrationIn(state)?.authority === 'destination';
+  const active = target && isCutOver ? target : source;
   const primary = active.cluster.nodes.find(({ id }) => writable.has(id));
   if (!primary) throw new Error(`only the inactive cluster accepts writes: ${[...writable].join(', ')}`);
   const lost = await findLost(client.ledger, active.connection(primary.id));
@@ -175,6 +180,8 @@ function primariesOf(sample: SampleCluster): Promise<string[]> {
 
 const serversOf = (context: Context, around: Surroundings): Servers => ({
   nodes: [...clustersByNode(context.sample).keys()],
+  // After the cutover, rollgate rejects this request.
+  bringUp: async () => context.sample.discard?.(context.client).catch(console.error),
   async effects() {
     const changing: readonly string[] = changingMigrationActivities;
     if (context.sample.target)

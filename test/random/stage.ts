@@ -1,4 +1,5 @@
 import { Client } from 'pg';
+import type { RollgateClient } from '../../client/index.js';
 import { type ClusterSpec, StorageChangeSpec, StorageMigrationSpec } from '../../core/index.js';
 import { type Link, openLink } from '../../lab/network-cut.js';
 import { createSampleCluster } from '../../lab/postgres/cluster.js';
@@ -19,6 +20,8 @@ export interface RandomSample extends Sample {
   readonly source: SampleCluster;
   /** Present in a major upgrade. */
   readonly target?: SampleCluster;
+  /** Remove what a terminated major upgrade has left, as `rollgate migrate discard` does. */
+  discard?(client: RollgateClient): Promise<unknown>;
 }
 
 /**
@@ -73,6 +76,24 @@ function majorStage(
   links: Map<string, Link>,
 ): Stage<RandomSample> {
   let destination: ClusterSpec;
+  const inputFor = (cluster: ClusterSpec) => {
+    const migration = StorageMigrationSpec.parse({
+      name: 'm',
+      source: cluster.name,
+      destination: destination.name,
+      onFailure: plan.onFailure,
+      copy: { from },
+      cutover: { approval: plan.approvals.includes('cutover'), maxWritePause: '10s' },
+      // The client must reconnect between the cutover and the finalization.
+      observe: {
+        for: `${plan.client.reconnectMs + 1000}ms`,
+        acceptance: plan.approvals.includes('accept'),
+      },
+      timeouts,
+      probe,
+    });
+    return { cluster, destination, migration };
+  };
   return {
     async make(where) {
       const shape = { nodes: sourceNodes, destinationNodes: plan.nodes - sourceNodes, version, from };
@@ -90,26 +111,15 @@ function majorStage(
         destination = await behindProxies({ ...target, cluster: destination }, { ...plan, latencyMs }, links);
       }
       const cluster = await behindProxies({ ...source, cluster: sample.cluster }, plan, links);
-      return { ...sample, cluster, source, target };
+      return {
+        ...sample,
+        cluster,
+        source,
+        target,
+        discard: (client) => client.discardMigration(inputFor(cluster)),
+      };
     },
-    start(client, cluster) {
-      const migration = StorageMigrationSpec.parse({
-        name: 'm',
-        source: cluster.name,
-        destination: destination.name,
-        onFailure: plan.onFailure,
-        copy: { from },
-        cutover: { approval: plan.approvals.includes('cutover'), maxWritePause: '10s' },
-        // The client must reconnect between the cutover and the finalization.
-        observe: {
-          for: `${plan.client.reconnectMs + 1000}ms`,
-          acceptance: plan.approvals.includes('accept'),
-        },
-        timeouts,
-        probe,
-      });
-      return client.startMigration({ cluster, destination, migration });
-    },
+    start: (client, cluster) => client.startMigration(inputFor(cluster)),
   };
 }
 
