@@ -13,6 +13,7 @@ import { withoutAccepted } from '../core/kinds/storage-migration/loss.js';
 import { planMigration } from '../core/kinds/storage-migration/plan.js';
 import type { StandbyStart } from '../core/ports/standby-start.js';
 import { withCalendars } from '../core/schedule/in-plans.js';
+import { auditFence, watchFence } from './audit-fence.js';
 import { awaitStall } from './await-stall.js';
 import { type ActivityDependencies, changing, looking, needed, toFailure } from './effect.js';
 import { seePair } from './plan-facts.js';
@@ -104,6 +105,9 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
 
     awaitStall: ({ pair, direction, forMs }, ctx) =>
       awaitStall(() => facetOf(deps, pair).stream(pair, direction, ctx), forMs, ctx.signal),
+
+    auditFence: (input, ctx) => auditFence(deps, facetOf(deps, input.pair), input, ctx),
+    watchFence: (input, ctx) => watchFence(deps, facetOf(deps, input.pair), input, ctx),
 
     synchronousRequest: ({ pair, direction }, ctx) =>
       facetOf(deps, pair).synchronousRequest(pair, direction, ctx),

@@ -321,11 +321,11 @@ export const ofMigrations: Codes = {
     means: 'While it goes on: a table was made past the guard, and is in no stream and in no comparison.',
     help: 'Keep its rows, drop it, and make it again after the acceptance.',
   },
-  PG_UNFENCED_SESSIONS: {
+  WRITE_PAUSE_TOO_SHORT: {
     means:
-      'A client is connected to the source database as `settings.user` or as the replication role of a standby. The fence does not stop these roles, so the client could write to the source after the cutover.',
-    help: 'Give the application a role of its own, or set `settings.user` to a superuser that no application uses. Acknowledge the risk only for clients that never write.',
-    accept: 'unfenced-sessions',
+      'The servers respond too slowly for a cutover within `cutover.maxWritePause`. The fence would interrupt the clients and then be reverted.',
+    help: 'Run the workers closer to both clusters, or raise `cutover.maxWritePause` to the value in the message.',
+    see: 'docs/systems/postgres-major-switch.md',
   },
   PG_NEW_SUPERUSERS: {
     means: 'While it goes on: a role of the destination has become a superuser, and is none on the source.',

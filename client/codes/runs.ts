@@ -199,8 +199,8 @@ export const ofRuns: Readonly<Record<ErrorCode, Explained>> = {
   },
   FENCE_BYPASSED: {
     means:
-      'A client or background worker wrote to the fenced source of a major version upgrade after the cutover. The destination does not have these changes, so the run does not finalize.',
-    help: 'Point the client at the destination, move the rows, and run the statement in the message. Then `rollgate retry`.',
+      'The fenced cluster of a major version upgrade accepted a write, or its fence was lifted. Such a write is not replicated, so the run does not cut over, finalize or empty the destination.',
+    help: 'Point the client at the cluster that accepts writes, move the rows, and run the statement in the message. Then `rollgate retry`.',
     see: 'docs/systems/postgres-major-fenced-writes.md',
   },
   FENCE_UNVERIFIED: {

@@ -112,6 +112,7 @@ export type GateName =
   | 'wire-unchanged'
   | 'copies-equal'
   | 'definitions-equal'
+  | 'fence-intact'
   | 'approval';
 
 export interface GateVerdict {

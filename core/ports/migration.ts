@@ -1,3 +1,4 @@
+import type { FenceAudit } from '../kinds/storage-migration/fence-audit.js';
 import type {
   Cut,
   Direction,
@@ -171,6 +172,11 @@ export interface MigrationFacet {
    * @throws SYSTEM_REFUSED while any node of the destination answers
    */
   openSurvivor(pair: Pair, ctx: EffectContext): Promise<Survival>;
+  /**
+   * Checks the server's own log for writes that a fenced cluster has committed, and that the fence is still active. Changes no user data.
+   * @returns `undefined` if replication to this cluster has not started, or a cutover is in progress
+   */
+  auditFence?(pair: Pair, side: Side, ctx: EffectContext): Promise<FenceAudit | undefined>;
   /** Which side lets clients in now. */
   open(pair: Pair, ctx: EffectContext): Promise<Readonly<Record<Side, Observed<boolean>>>>;
 

@@ -2,6 +2,7 @@ import type { Asides } from '../aside.js';
 import type { Gate, GateVerdict } from '../gates/gate.js';
 import type { Soak } from '../gates/soak.js';
 import type { RunState } from '../kinds/registry.js';
+import type { FenceAudit } from '../kinds/storage-migration/fence-audit.js';
 import type {
   Cut,
   Direction,
@@ -416,6 +417,10 @@ export interface MigrationReadingActivities {
   ): Promise<readonly Obstacle[]>;
   /** Returns once a commit on the sender has waited for so long, with the reason as far as it is known. */
   awaitStall(input: PairTarget & { direction: Direction; forMs: number }): Promise<string>;
+  /** `null`: there is nothing to audit. */
+  auditFence(input: PairTarget & { side: Side }): Promise<FenceAudit | null>;
+  /** Returns the first audit whose `auditKey` differs from `known`, or `null` if the system has no audit. */
+  watchFence(input: PairTarget & { side: Side; known: string }): Promise<FenceAudit | null>;
   synchronousRequest(input: PairTarget & { direction: Direction }): Promise<BorrowRequest>;
   observeBackups(input: PairTarget): ReturnType<StandbyStart['copied']>;
   observeSides(input: PairTarget): Promise<Readonly<Record<Side, Observed<boolean>>>>;

@@ -69,5 +69,5 @@ export async function scrapMachines({ nodes }: ClusterSpec): Promise<void> {
 export const runSql = (machine: number, database: string, sql: string): Promise<string> =>
   onMachine(
     machine,
-    `cd /; runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1 -h /var/run/postgresql -p 5432 ${database} <<'SQL'\n${sql}\nSQL`,
+    `cd /; PGOPTIONS='-c local_preload_libraries=' runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1 -h /var/run/postgresql -p 5432 ${database} <<'SQL'\n${sql}\nSQL`,
   );

@@ -25,6 +25,8 @@ interface SampleConnection {
   readonly password: string;
   readonly database: string;
   readonly connectionTimeoutMillis: number;
+  /** Passes the login fence of a major upgrade. A client that stands for an application must omit it. */
+  readonly options: string;
 }
 
 export interface SampleCluster {
@@ -87,6 +89,7 @@ export async function openSampleCluster(directory: string): Promise<SampleCluste
         password,
         database,
         connectionTimeoutMillis,
+        options: '-c local_preload_libraries=',
       };
     },
     stop,

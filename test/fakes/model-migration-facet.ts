@@ -59,6 +59,14 @@ export function migrationFacet(model: MigrationModel): MigrationFacet {
         return model.inTheWay[direction];
       }),
 
+    ...(model.foreignWrites && {
+      auditFence: (_pair, side) => {
+        const tables = model.foreignWrites?.[side] ?? [];
+        const kind = tables.length > 0 ? 'bypassed' : 'intact';
+        return Promise.resolve({ side, kind, tables, message: kind, remedy: 'Move the rows.' });
+      },
+    }),
+
     prepare: async () => {
       if (source.bookkeeping && source.guard && destination.bookkeeping) return;
       await model.effect('prepare', () => {

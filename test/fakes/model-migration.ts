@@ -24,6 +24,8 @@ export class MigrationModel {
   readonly inTheWay: Record<Direction, Obstacle[]> = { forward: [], back: [] };
   /** What the definitions of both sides differ in. */
   definitions: string[] = [];
+  /** The tables that an audit of each fenced cluster reports. Absent: the system has no audit. */
+  foreignWrites?: Record<Side, string[]>;
   /** So many fences are given up from now on. */
   lateFences = 0;
   /** Of a router that can hold them: where they write, and whether they wait. */

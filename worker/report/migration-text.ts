@@ -42,6 +42,39 @@ function copyLine({ rows, bytes, ms, ranges, done }: NonNullable<Migration['copy
     : `copied: ${amount} in ${formatMs(ms)}, ${formatAmount(ranges, 'range')}`;
 }
 
+/** States what was verified for all clients and what only for the probe, as pairs of scope and statement. */
+export function evidenceOf({ migration, writes }: Summary): (readonly [string, string])[] {
+  if (!migration) return [];
+  const { source, cuts, switches, sourceVerifiedBy, foreignWrites = [] } = migration;
+  const moves = switches.filter((s) => s.result === 'done');
+  const atMoves = moves.map(({ direction }, i): readonly [string, string] => {
+    const number = Math.floor(i / 2) + 1;
+    const [name, move] =
+      direction === 'forward'
+        ? [`cutover-${number}`, `cutover ${number}`]
+        : [`cut-back-${number}`, `failback ${number}`];
+    return cuts.findLast((c) => c.name === name)?.mismatches === 0
+      ? ['all clients', `every replicated row was equal on both clusters after ${move}`]
+      : ['not verified', `that both clusters were equal after ${move}`];
+  });
+  const afterCutover = {
+    audit: ['all clients', `the WAL of ${source} shows no write from the cutover to finalization`],
+    comparison: ['all clients', 'every replicated row was equal on both clusters at finalization'],
+    none: ['not verified', `that ${source} accepted no write from the cutover to finalization`],
+  } as const;
+  return [
+    ...foreignWrites.map(
+      ({ side, tables }) =>
+        ['fence bypassed', `${migration[side]} accepted writes to ${tables.join(', ')}`] as const,
+    ),
+    ...atMoves,
+    ...(migration.authority === 'destination' ? [afterCutover[sourceVerifiedBy ?? 'none']] : []),
+    ...(writes
+      ? [['probe only', 'the counts of acknowledged and lost writes, and the longest gaps'] as const]
+      : []),
+  ];
+}
+
 /** Every comparison, and what differs at it. */
 export const cutLines = ({ migration }: Summary): string[] => (migration?.cuts ?? []).flatMap(cutText);
 

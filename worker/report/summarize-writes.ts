@@ -140,6 +140,13 @@ export function migrationOf(state: RunState, asOf: string): Migration | undefine
     cuts: migration.validations.map(cutOf),
     switches: migration.switches.map((s) => moveOf(s, state, asOf)),
     lossWindow: lossWindowOf(state),
+    foreignWrites:
+      migration.foreignWrites &&
+      (['source', 'destination'] as const).flatMap((side) => {
+        const tables = migration.foreignWrites?.[side];
+        return tables ? [{ side, tables: [...tables] }] : [];
+      }),
+    sourceVerifiedBy: migration.sourceVerifiedBy,
   };
 }
 

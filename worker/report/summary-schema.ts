@@ -168,6 +168,16 @@ const Migration = z.strictObject({
     .describe('In place of copy, with copy.from standby.'),
   cuts: z.array(Cut).describe('Every comparison, in order.'),
   switches: z.array(Move),
+  foreignWrites: z
+    .array(z.strictObject({ side: z.enum(['source', 'destination']), tables: z.array(z.string()) }))
+    .optional()
+    .describe('Tables that were written on a fenced cluster, including those repaired since.'),
+  sourceVerifiedBy: z
+    .enum(['audit', 'comparison'])
+    .optional()
+    .describe(
+      'How finalization verified, for all clients, that no write exists only on the source. Absent: not verified.',
+    ),
   lossWindow: LossWindow.optional().describe(
     'Absent: the destination was not lost, or every write that it confirmed was on the source.',
   ),

@@ -22,7 +22,14 @@ import {
   wasFenced,
   whyNotMeasured,
 } from './format.js';
-import { cutLines, formatLossWindow, formatSide, migrationLines, moveLines } from './migration-text.js';
+import {
+  cutLines,
+  evidenceOf,
+  formatLossWindow,
+  formatSide,
+  migrationLines,
+  moveLines,
+} from './migration-text.js';
 import { formatGapOf, formatSwitchover, nodesByShard, shardsOf } from './shards.js';
 import type { Summary } from './summary-schema.js';
 import { windowLines } from './window-waits.js';
@@ -50,6 +57,10 @@ export function renderText(summary: Summary): string {
     labelled('migration', migrationLines(summary)),
     labelled('cuts', cutLines(summary)),
     labelled('switches', moveLines(summary)),
+    labelled(
+      'evidence',
+      evidenceOf(summary).map(([scope, statement]) => `${scope}: ${statement}`),
+    ),
     labelled(
       'switchover',
       summary.switchovers.flatMap((h) => switchover(h, summary)),

@@ -178,7 +178,7 @@ export async function compareCut(
   return failStep(
     'COPIES_DIFFER',
     `at least ${validation.mismatches} rows of ${listed(names)} differ at ${validation.id}`,
-    'See them with rollgate validate or in the report. Find out who wrote to the destination, then roll back and begin anew.',
+    'List the rows with rollgate validate or rollgate report. If a client wrote to the destination, save those rows first: a rollback empties the destination. Then make both clusters equal and retry, or roll back.',
   );
 }
 

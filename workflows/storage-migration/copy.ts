@@ -7,6 +7,7 @@ import { publish } from '../engine/publish.js';
 import { addEvent } from '../engine/record.js';
 import { interruptible } from '../engine/run.js';
 import { borrow, settle } from '../engine/saga.js';
+import { requireFenceIntact } from './audit-fence.js';
 import { awaitStream, compareAtCut } from './compare.js';
 import {
   enter,
@@ -100,6 +101,8 @@ export async function startForward(run: MigrationRun): Promise<void> {
     });
   } catch (error) {
     if (failureOf(error).code === 'MIGRATION_RESTART') {
+      // A new copy would discard the writes of a client.
+      await requireFenceIntact(run);
       await actLong('stopStream', 'end the stream forward', { ...target, direction: 'forward' });
       settle(run, streamId('forward'));
     }

@@ -8,6 +8,7 @@ import { failStep, failureOf, now, Overtaken } from '../engine/failure.js';
 import { addEvent } from '../engine/record.js';
 import { checkInterrupt, interruptible, shielded } from '../engine/run.js';
 import { giveBackSettings, settle } from '../engine/saga.js';
+import { unlessFenceBypassed } from './audit-fence.js';
 import { awaitStream, compareAtCut, compareCut } from './compare.js';
 import { enter, fenceId, migrationId, type MigrationRun, partsOf, streamId } from './migration-run.js';
 import { releaseFenceCut, requireReplicas } from './move-writes.js';
@@ -80,7 +81,7 @@ export async function compareAtCutBack(run: MigrationRun): Promise<void> {
     failStep(
       code,
       `${source.name} takes the writes again and is not what ${destination.name} was when it was closed: ${message}`,
-      `The rows are in the report; ${destination.name} is kept as it is. Mend them, then retry: another cut is compared. Or roll back: ${destination.name} is emptied.`,
+      `The report lists the rows, and ${destination.name} is unchanged. Copy what only ${destination.name} has to ${source.name} first, because another rollback empties ${destination.name}. Then make both clusters equal and retry, or roll back.`,
     );
   }
   await requireNothingLeftBehind(run, 'back');
@@ -91,7 +92,10 @@ export async function observeFor(run: MigrationRun): Promise<void> {
   const { spec, state } = partsOf(run);
   state.observedSince ??= now();
   const left = Date.parse(state.observedSince) + spec.observe.for - Date.parse(now());
-  if (left > 0) await whileLooking(run, () => condition(() => run.interrupt !== undefined, left));
+  if (left > 0)
+    await whileLooking(run, () =>
+      unlessFenceBypassed(run, () => condition(() => run.interrupt !== undefined, left)),
+    );
   checkInterrupt(run);
   await awaitStream(run, 'back');
   state.observedUntil = now();
@@ -114,15 +118,19 @@ export async function accept(run: MigrationRun): Promise<void> {
 
 /** If the source cannot prove that it accepted no write behind the fence, a comparison of both clusters has to pass instead. */
 async function finalize(run: MigrationRun): Promise<void> {
-  const { target } = partsOf(run);
+  const { state, target } = partsOf(run);
   const summary = "check the fenced source for writes, and remove rollgate's objects";
   try {
     await actLong('acceptMigration', summary, target);
+    // Otherwise an operator has waived the comparison.
+    if (
+      state.fenceAudit?.side === 'source' &&
+      state.fenceAudit.kind === 'intact' &&
+      !state.foreignWrites?.source
+    )
+      state.sourceVerifiedBy ??= 'audit';
   } catch (error) {
     const { code, message, remedy } = failureOf(error);
-    // The last periodic check may have passed before the write.
-    if (code === 'FENCE_BYPASSED')
-      run.state.gates = run.state.gates.filter(({ name }) => name !== 'no-obstacles');
     if (code !== 'FENCE_UNVERIFIED') throw error;
     addEvent(run, 'migration', `${message}; comparing both clusters`);
     await compareAtCut(run, 'before-accept', 'back').catch((cause: unknown) =>
@@ -133,5 +141,6 @@ async function finalize(run: MigrationRun): Promise<void> {
       ),
     );
     await actLong('acceptMigration', summary, { ...target, compared: true });
+    state.sourceVerifiedBy = 'comparison';
   }
 }

@@ -1,4 +1,4 @@
-import { ApplicationFailure, workflowInfo } from '@temporalio/workflow';
+import { ApplicationFailure, patched, workflowInfo } from '@temporalio/workflow';
 import type { Side, Validation } from '../../core/kinds/storage-migration/migration.js';
 import { validationOf } from '../../core/kinds/storage-migration/phases.js';
 import type {
@@ -42,6 +42,20 @@ const isCutBackHeld = (run: MigrationRun): boolean =>
   failedWith(run.state)?.code === 'GATE_HELD' &&
   !isHalfMoved(run, 'back');
 
+/** Whether the failure concerns rows that exist only on the fenced cluster, which an automatic rollback could discard. */
+function mayHaveOnlyCopy(run: MigrationRun): boolean {
+  const code = failedWith(run.state)?.code;
+  const hasExtraRows = partsOf(run)
+    .state.validations.at(-1)
+    ?.differing.some(
+      ({ rows, mismatches }) => rows.destination > rows.source || mismatches.some((m) => m.kind === 'extra'),
+    );
+  return (
+    code === 'FENCE_BYPASSED' ||
+    (code === 'COPIES_DIFFER' && hasExtraRows === true && patched('extra-rows-block'))
+  );
+}
+
 /** How a storage migration turns back, and where it cannot. */
 export const migrationProcedure: Procedure<MigrationRunState> = {
   goBack(run, cause) {
@@ -74,6 +88,7 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
     const back = run.state.direction === 'back';
     return (
       isRetiring(state) ||
+      mayHaveOnlyCopy(run) ||
       (back && (state.authority === 'destination' || isHalfMoved(run, 'forward'))) ||
       (!back && state.phase === 'cut-back')
     );

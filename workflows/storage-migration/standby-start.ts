@@ -11,6 +11,7 @@ import { addEvent } from '../engine/record.js';
 import { interruptible } from '../engine/run.js';
 import { borrow } from '../engine/saga.js';
 import { awaitWindow } from '../engine/windows.js';
+import { requireFenceIntact } from './audit-fence.js';
 import { awaitStream, compareAtCut } from './compare.js';
 import { beginAnew, startForward } from './copy.js';
 import { enter, type MigrationRun, partsOf, streamOf } from './migration-run.js';
@@ -151,12 +152,14 @@ async function compare(run: MigrationRun): Promise<void> {
   } catch (error) {
     const { code, message } = failureOf(error);
     if (code !== 'COPIES_DIFFER') throw error;
+    // A new copy would discard the writes of a client.
+    await requireFenceIntact(run);
     const { node } = standbyOf(run);
     enter(run, 'exporting');
     failStep(
       code,
       message,
-      `The rows are in the report, and ${node} is kept as it is: find out who wrote there. A retry removes that copy and begins anew ${nextAttempt(run)}.`,
+      `The rows are in the report, and ${node} is kept as it is: save any rows that a client wrote there. A retry removes that copy and begins anew ${nextAttempt(run)}.`,
     );
   }
   standbyOf(run).reached = 'compared';

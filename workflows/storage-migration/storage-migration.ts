@@ -11,7 +11,7 @@ import { failedWith } from '../../core/run/status.js';
 import { actLong, actToPlan } from '../engine/activities.js';
 import { type Answer, approvalFor, attempt } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
-import { now } from '../engine/failure.js';
+import { failureOf, now } from '../engine/failure.js';
 import { finish } from '../engine/finish.js';
 import { loop } from '../engine/loop.js';
 import { outcome } from '../engine/outcome.js';
@@ -24,6 +24,7 @@ import type { Stage } from '../engine/stage.js';
 import { setFailure } from '../engine/status.js';
 import { awaitWindow, isProceeding } from '../engine/windows.js';
 import { goOnAlone, requireBothSides } from './alone.js';
+import { requireFenceIntact, unlessFenceBypassed, whileAuditing } from './audit-fence.js';
 import { compareAtCut } from './compare.js';
 import { bootstrap, compareExport, dualWrite, exportSource } from './copy.js';
 import { lockClusters } from './locks.js';
@@ -50,7 +51,7 @@ export async function storageMigration(input: MigrationInput): Promise<RunState>
 async function runMigration(run: MigrationRun, expected?: string): Promise<void> {
   installControls(run);
   const ended = await planned(run, () => plan(run, expected));
-  await finish(run, ended ?? (await loop(run, 'migrating', turnOnce)));
+  await finish(run, ended ?? (await whileAuditing(run, () => loop(run, 'migrating', turnOnce))));
 }
 
 async function plan(run: MigrationRun, expected: string | undefined): Promise<void> {
@@ -105,12 +106,16 @@ function turnOnce(run: MigrationRun): Promise<Answer | 'complete'> {
       );
     case 'awaiting-approval':
     case 'cutting-over':
-      return step(run, nth('cutover', next(run)), 'Let the destination take the writes', () => cutOver(run));
+      return attempt(run, nth('cutover', next(run)), cutoverTitle, undefined, () => cutOver(run));
     case 'observing':
       return state.observedUntil === undefined
         ? observe(run)
         : attempt(run, 'accept', 'Accept', undefined, async () => {
-            await whileLooking(run, () => approvalFor(run, 'accept', 'Accept'));
+            await whileLooking(run, async () => {
+              await unlessFenceBypassed(run, () => approvalFor(run, 'accept', 'Accept'));
+              // Finalization checks again, but by then a rollback is no longer possible.
+              await requireFenceIntact(run);
+            });
             await accept(run);
           });
     case 'accepted':
@@ -146,6 +151,7 @@ async function begin(run: MigrationRun): Promise<void> {
 
 async function validate(run: MigrationRun): Promise<void> {
   const { state } = partsOf(run);
+  await requireFenceIntact(run);
   await requireNothingLeftBehind(run, 'forward');
   // After a cut-back the comparison is new. After a failure it is made again: something may have been mended.
   const fresh = momentOfCutover(cutoverValidation(state), undefined, now()).kind === 'now';
@@ -157,15 +163,27 @@ async function validate(run: MigrationRun): Promise<void> {
   enter(run, 'awaiting-approval');
 }
 
+const cutoverTitle = 'Let the destination take the writes';
+
 async function cutOver(run: MigrationRun): Promise<void> {
   const { state } = partsOf(run);
-  // An operator who has taken the writes back says when they move again.
   const time = next(run);
-  if (time > 1) await awaitApproval(run, nth('cutover', time), 'Move the writes to the destination again');
+  const whileFenced = (wait: () => Promise<void>): Promise<void> =>
+    unlessFenceBypassed(run, wait).catch((error: unknown) => {
+      // A retry must compare the repaired clusters first.
+      if (failureOf(error).code === 'FENCE_BYPASSED') enter(run, 'validating-cutover');
+      throw error;
+    });
+  await whileFenced(async () => {
+    await approvalFor(run, nth('cutover', time), cutoverTitle);
+    // After a failback, the next cutover always needs an approval.
+    if (time > 1) await awaitApproval(run, nth('cutover', time), 'Move the writes to the destination again');
+  });
   if (!isHalfMoved(run, 'forward')) {
     await awaitWindow(run);
-    await awaitMoment(run);
+    await whileFenced(() => awaitMoment(run));
     try {
+      await requireFenceIntact(run);
       await requireNothingLeftBehind(run, 'forward');
     } catch (error) {
       // A repair is compared before the writes move: a retry begins with that.
@@ -185,10 +203,12 @@ function observe(run: MigrationRun): Promise<Answer> {
   return attempt(run, id, title, undefined, async () => {
     // The stream ends here, and not in the cutover, whose failure would undo the reverse replication.
     await endStream(run, 'forward');
-    await approvalFor(run, id, title);
+    await unlessFenceBypassed(run, () => approvalFor(run, id, title));
     // The comparison is not worth waiting for when an operator wants to go back.
     await whileCommitsPass(run, () =>
-      interruptible(run, () => compareAtFence(run, fenceCut(partsOf(run).state), 'back')),
+      unlessFenceBypassed(run, () =>
+        interruptible(run, () => compareAtFence(run, fenceCut(partsOf(run).state), 'back')),
+      ),
     );
     await observeFor(run);
   });

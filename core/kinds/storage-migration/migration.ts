@@ -44,6 +44,8 @@ export interface MigrationView {
   readonly goneFrom?: Readonly<Record<string, string>>;
   readonly tables: readonly TableSize[];
   readonly sequences: number;
+  /** The shortest time for which a fence pauses writes at the measured response times, ms. */
+  readonly shortestWritePauseMs?: number;
   /** What a reader of the plan should know, and what forbids nothing. */
   readonly notes?: readonly string[];
   /** Everything of ours that is there already, in the system's words. */

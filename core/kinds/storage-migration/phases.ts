@@ -88,7 +88,11 @@ export const cutovers = ({ switches }: Pick<MigrationState, 'switches'>): number
   switches.filter((s) => s.direction === 'forward' && s.result === 'done').length;
 
 /** The direction in which changes flow, so that a cut can be made; `undefined`: none, or writes are moving. */
-export function flowing({ phase }: Pick<MigrationState, 'phase'>): Direction | undefined {
+export function flowing({
+  phase,
+  standby,
+}: Pick<MigrationState, 'phase' | 'standby'>): Direction | undefined {
+  if (phase === 'dual-writing' && standby?.reached === 'checked') return 'forward';
   if (phase === 'observing') return 'back';
   const forward: readonly MigrationPhase[] = ['validating-cutover', 'awaiting-approval', 'cut-back'];
   return forward.includes(phase) ? 'forward' : undefined;

@@ -108,6 +108,14 @@ function refusalsOf({ pair, migration, view, obstacles }: MigrationPlanInput): R
       acceptAs: reverseAsynchronous,
     });
   }
+  const neededMs = view?.shortestWritePauseMs ?? 0;
+  if (neededMs > migration.cutover.maxWritePause) {
+    refusals.push({
+      code: 'WRITE_PAUSE_TOO_SHORT',
+      message: `at the measured response times the cutover would pause writes for at least ${neededMs} ms, but cutover.maxWritePause is ${duration(migration.cutover.maxWritePause)}`,
+      remedy: `Run the workers closer to both clusters, or set cutover.maxWritePause to ${Math.ceil((2 * neededMs) / 1000)}s.`,
+    });
+  }
   const ofSides = (view?.obstacles ?? []).filter((o) => migration.probe.enabled || o.code !== 'PROBE_LOGIN');
   refusals.push(...withoutAccepted([...ofSides, ...obstacles], migration));
   const left = [...(view?.residue.source ?? []), ...(view?.residue.destination ?? [])];

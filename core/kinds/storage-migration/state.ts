@@ -1,4 +1,5 @@
 import type { NodeId, Position } from '../../view.js';
+import type { FenceAudit } from './fence-audit.js';
 import type { Cut, Direction, ExportCut, Side, SideFence, Validation } from './migration.js';
 
 export const migrationPhases = [
@@ -91,6 +92,12 @@ export interface MigrationState {
   fence?: SideFence;
   /** Both copies at the fence of the last move, to be compared while the destination is observed. */
   fenceCut?: Cut;
+  /** The latest audit of the fenced cluster. */
+  fenceAudit?: FenceAudit;
+  /** Every table that an audit has reported, including those that an operator has repaired since. */
+  foreignWrites?: Partial<Record<Side, readonly string[]>>;
+  /** How finalization verified that no write exists only on the source. Absent: it did not. */
+  sourceVerifiedBy?: 'audit' | 'comparison';
   /** Since when B confirms writes without A, because commits had waited too long for it. ISO 8601. */
   asynchronousSince?: string;
   /** When the time of observation began, and when it was over. ISO 8601. */

@@ -1,6 +1,6 @@
-import { type ClientBase, escapeLiteral } from 'pg';
+import type { ClientBase } from 'pg';
 import type { ClusterSpec, Direction } from '../../../core/index.js';
-import { bookkeeping } from '../server/objects.js';
+import { bookkeeping, fenceSchema } from '../server/objects.js';
 import { primaryOf } from '../server/primary.js';
 import { finds, isOurSchema, scalar, transaction } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
@@ -30,7 +30,7 @@ export const holdPrefix = 'rollgate hold ';
 
 /** SQL: whether a schema of that name holds what is the user's; `rollgate`, where canaries are, is among it. */
 export const isUserSchema = (name: string): string =>
-  `(${name} !~ '^pg_' AND ${name} NOT IN ('information_schema', ${escapeLiteral(bookkeeping)}))`;
+  `(${name} !~ '^pg_' AND ${name} NOT IN ('information_schema', '${bookkeeping}', '${fenceSchema}'))`;
 
 /** SQL: whether an object belongs to an extension, which makes it by itself. */
 export const isOfExtension = (catalog: string, oid: string): string =>

@@ -2,12 +2,14 @@ import type { ClientBase } from 'pg';
 import type { ClusterSpec, EffectContext, MigrationFacet } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
 import { endSessions } from '../server/end-sessions.js';
-import { bookkeeping, ourPublications, ourSlots, streamName } from '../server/objects.js';
+import { bookkeeping, fenceSchema, ourPublications, ourSlots, streamName } from '../server/objects.js';
 import { answeringNodes, primaryIfThere, primaryOf, type Server } from '../server/primary.js';
-import { columnOf, transaction } from '../server/query.js';
+import { columnOf, finds, transaction } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { ddlGuard, dropBookkeeping, hasBookkeeping, holdPrefix } from './bookkeeping.js';
+import { isFenced } from './cutover/database-fence.js';
 import { requireNoFencedWrites } from './cutover/fence-audit.js';
+import { dropFenceTriggers } from './cutover/fence-triggers.js';
 import { readSideState } from './cutover/side-state.js';
 import { createDdlGuard } from './ddl-guard.js';
 import { forceAgain } from './row-security.js';
@@ -43,7 +45,7 @@ export const createAccept =
       await requireLost(sessions, pair.source, remedy);
     }
     const source = await primaryIfThere(sessions, pair.source);
-    if (!(source instanceof RollgateError)) await requireNoFencedWrites(source, { compared }, ctx);
+    if (!(source instanceof RollgateError)) await requireNoFencedWrites(source, pair, { compared }, ctx);
     await stopStream(sessions, pair, 'back', ctx);
     await stopStream(sessions, pair, 'forward', ctx);
     if (!(source instanceof RollgateError)) await removeOurs(sessions, source, ctx);
@@ -77,6 +79,8 @@ async function releaseAllHeld({ on }: Server): Promise<void> {
 /** Guard, held snapshots and, at last, the bookkeeping of one side; its stream has been stopped before. Idempotent. */
 export async function removeOurs(sessions: Sessions, at: Server, ctx: EffectContext): Promise<void> {
   await at.on((client) => transaction(client, () => forceAgain(client)));
+  // A retired source keeps its fence.
+  if (!(await at.on((client) => finds(client, `SELECT WHERE ${isFenced}`)))) await dropFenceTriggers(at, ctx);
   await createDdlGuard(sessions).remove(at.cluster, ctx);
   await releaseAllHeld(at);
   await dropBookkeeping(sessions, at.cluster);
@@ -149,7 +153,7 @@ const statement = `
   UNION ALL
   SELECT 'event trigger ' || evtname FROM pg_event_trigger WHERE starts_with(evtname, $2)
   UNION ALL
-  SELECT 'schema ' || nspname FROM pg_namespace WHERE nspname = $3
+  SELECT 'schema ' || nspname FROM pg_namespace WHERE nspname = $3 OR nspname = '${fenceSchema}' AND NOT ${isFenced}
   UNION ALL
   SELECT 'session ' || application_name FROM pg_stat_activity
    WHERE usename = current_user AND starts_with(application_name, $4)

@@ -7,6 +7,8 @@ import type { Sessions } from '../server/sessions.js';
 import { ddlGuard, dropFacts, inTurn, isUserSchema, readFact } from './bookkeeping.js';
 import { removeOurs, requireClean } from './closing-down.js';
 import { setLogIn } from './cutover/clients.js';
+import { endReadOnlySessions, unfenceDatabase } from './cutover/database-fence.js';
+import { requireDiscardable } from './cutover/fence-audit.js';
 import { fenceStateOf, readSideState } from './cutover/side-state.js';
 import { unfence } from './cutover/unfence.js';
 import { isUserObject } from './definitions/definition.js';
@@ -54,11 +56,14 @@ export const createDiscard =
       );
     }
     await unfence(sessions, pair, 'forward', ctx);
+    // Check while replication still runs, because the repair needs a comparison.
+    if (!(destination instanceof RollgateError)) await requireDiscardable(destination, pair, ctx);
     await stopStream(sessions, pair, 'forward', ctx);
     await stopStream(sessions, pair, 'back', ctx);
     await removeOurs(sessions, source, ctx);
     if (!(destination instanceof RollgateError)) {
       await emptyDestination(destination, ctx);
+      await destination.on(endReadOnlySessions);
       await removeOurs(sessions, destination, ctx);
     }
     if (destination instanceof RollgateError) return requireClean(sessions, [pair.source], destination);
@@ -92,6 +97,7 @@ async function emptyDestination(destination: Server, ctx: EffectContext): Promis
       if (roles === undefined && !made) return;
       await client.query(passGuard);
       if (made) await dropObjects(client);
+      await unfenceDatabase(client);
       for (const statement of (await readFact<readonly string[]>(client, databaseFact)) ?? []) {
         await client.query(statement);
       }

@@ -8,9 +8,11 @@ import {
   type TableSize,
 } from '../../../core/index.js';
 import { primaryIfThere } from '../server/primary.js';
-import type { Sessions } from '../server/sessions.js';
+import { type Sessions, settingsOf } from '../server/sessions.js';
 import { isUserSchema } from './bookkeeping.js';
 import { residueOf } from './closing-down.js';
+import { chooseFenceMethod, type FenceMethod } from './cutover/database-fence.js';
+import { shortestWritePauseMs } from './cutover/fence-time.js';
 import { applyQuestions, codeQuestions } from './obstacles/code.js';
 import { configurationQuestions } from './obstacles/configuration.js';
 import { localeQuestions, missingDatabase, otherDatabases } from './obstacles/databases.js';
@@ -29,7 +31,6 @@ import {
   versions,
 } from './obstacles/server.js';
 import { tableQuestions } from './obstacles/tables.js';
-import { unfencedSessionsQuestion } from './obstacles/unfenced-sessions.js';
 import { replicatedTables } from './stream/publication.js';
 import { moreSuperusers } from './superusers.js';
 
@@ -62,7 +63,8 @@ export function createInspect(sessions: Sessions): Inspect {
           ...view,
           obstacles: [...obstacles, ...(await obstaclesOf(sessions, source, destination))],
           goneFrom: goneFrom(source),
-          notes: await notesOn(source, destination),
+          notes: [...(await notesOn(source, destination)), ...(await fenceNotes(source, destination))],
+          shortestWritePauseMs: await shortestWritePauseMs(source.client, destination.client),
           tables,
           sequences,
           observedAt: new Date().toISOString(),
@@ -78,6 +80,22 @@ async function notesOn(source: Look, destination: Look): Promise<string[]> {
   return more.length === 0
     ? []
     : [`superusers of ${placeOf(destination)} that are none on ${placeOf(source)}: ${more.join(', ')}`];
+}
+
+/** The destination receives the settings of the source, so the source's session predicts the method of both. */
+export async function fenceNotes(source: Look, destination: Look): Promise<string[]> {
+  const note = ({ cluster }: Look, when: string, method: FenceMethod): string =>
+    method === 'login'
+      ? `${when}, the database ${settingsOf(cluster).database} of ${cluster.name} rejects logins of all clients, including superusers, monitoring and backups`
+      : `${when}, a trigger on each table of ${cluster.name} rejects writes of all clients; creating and dropping it locks the table briefly`;
+  return [
+    note(destination, 'until the cutover', await chooseFenceMethod(source.client, destination.cluster)),
+    note(
+      source,
+      'after the cutover',
+      await chooseFenceMethod(source.client, source.cluster, destination.versionNumber),
+    ),
+  ];
 }
 
 export const nothingMore = (obstacles: readonly Obstacle[]): MigrationView => ({
@@ -113,7 +131,6 @@ export const sourceQuestions = (sessions: Sessions, source: Look, destination: L
   ...oldSourceQuestions(source, destination),
   ...objectQuestions(source),
   otherDatabases(sessions, source),
-  unfencedSessionsQuestion(source),
   ...synchronousQuestions(source),
   probeQuestion(sessions, source.cluster, source),
 ];

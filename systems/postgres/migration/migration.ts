@@ -9,13 +9,14 @@ import {
   RollgateError,
   senderOf,
 } from '../../../core/index.js';
-import { primaryOf } from '../server/primary.js';
+import { primaryIfThere, primaryOf } from '../server/primary.js';
 import { columnOf, sqlState } from '../server/query.js';
 import { createProbeRole } from '../server/scratch.js';
 import type { Sessions } from '../server/sessions.js';
 import { isOfFormerKind, makeBookkeeping } from './bookkeeping.js';
 import { createAccept } from './closing-down.js';
 import { createCopyRange } from './copy.js';
+import { auditFence } from './cutover/fence-audit.js';
 import { openSurvivor } from './cutover/open-survivor.js';
 import { synchronousWith } from './cutover/side-state.js';
 import { createSwitch } from './cutover/switch.js';
@@ -28,6 +29,7 @@ import { createObstacles } from './obstacles/again.js';
 import { requireEmpty } from './obstacles/destination.js';
 import { roomForWal, smallDisks, walOfSource } from './obstacles/server.js';
 import { createSchemaSteps, isMade } from './schema.js';
+import { restoreWalLimit } from './stream/kept-wal.js';
 import { createStream } from './stream/stream.js';
 import { rememberSuperusers } from './superusers.js';
 import { createTables } from './tables.js';
@@ -54,8 +56,8 @@ export function createMigration(sessions: Sessions, host?: (node: NodeSpec) => H
       const disks = host ? await smallDisks(host, pair, view.tables, ctx) : [];
       // Without its version nothing else could be asked either.
       const wal =
-        room && view.versions.source !== 'unknown'
-          ? await walOfSource(await primaryOf(sessions, pair.source), room, ctx)
+        host && view.versions.source !== 'unknown'
+          ? await walOfSource(await primaryOf(sessions, pair.source), host, ctx)
           : undefined;
       return {
         ...view,
@@ -104,6 +106,14 @@ export function createMigration(sessions: Sessions, host?: (node: NodeSpec) => H
     locate: createLocate({ sessions }),
     compareDefinitions: createCompareDefinitions(sessions),
     ...switches,
+    async auditFence(pair, side, ctx) {
+      // The audit is the one call that repeats for as long as replication runs.
+      for (const direction of ['forward', 'back'] as const) {
+        const sender = await primaryIfThere(sessions, pair[senderOf(direction)]);
+        if (room && !(sender instanceof RollgateError)) await restoreWalLimit(sender, direction, room, ctx);
+      }
+      return auditFence(sessions, pair, side, ctx);
+    },
     openSurvivor: (pair, ctx) => openSurvivor(sessions, pair, ctx),
     accept: createAccept(sessions),
     discard: createDiscard(sessions),

@@ -2,6 +2,7 @@ import { type ClientBase, escapeIdentifier, escapeLiteral } from 'pg';
 import { messageOf, RollgateError } from '../../../core/index.js';
 import { majorVersion } from '../server/query.js';
 import { readFact, writeFact } from './bookkeeping.js';
+import { withoutFenceSettings } from './cutover/database-fence.js';
 import { parameterAcl } from './definitions/definition.js';
 
 /** Fact on the destination: what its database was set to before, as statements that set it so again. */
@@ -110,7 +111,7 @@ interface SettingsOf {
 /** https://www.postgresql.org/docs/17/catalog-pg-db-role-setting.html */
 export async function readSettings(client: ClientBase): Promise<SettingsOf[]> {
   const { rows } = await client.query<SettingsOf>(
-    `SELECT r.rolname AS role, s.setdatabase <> 0 AS "inDatabase", s.setconfig AS settings
+    `SELECT r.rolname AS role, s.setdatabase <> 0 AS "inDatabase", ${withoutFenceSettings('s.setconfig')} AS settings
        FROM pg_db_role_setting s LEFT JOIN pg_roles r ON r.oid = s.setrole
       WHERE s.setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
         AND (s.setrole = 0 OR r.rolname IS NOT NULL)

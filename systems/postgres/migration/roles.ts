@@ -3,7 +3,8 @@ import { type EffectContext, type Pair, RollgateError } from '../../../core/inde
 import { primaryOf } from '../server/primary.js';
 import { type Sessions, settingsOf } from '../server/sessions.js';
 import { inTurn, readFact, unlogged, writeFact } from './bookkeeping.js';
-import { isForRewind } from './cutover/clients.js';
+import { endDatabaseClients, isForRewind } from './cutover/clients.js';
+import { fenceIdleDatabase } from './cutover/database-fence.js';
 import { loginsFact } from './cutover/side-state.js';
 import { copySettings, readDatabase, readServerGrants, readSettings } from './role-settings.js';
 
@@ -30,7 +31,7 @@ interface Role {
  * Copy the roles of the source with their verifiers, memberships and settings, and what is set for its database, in
  * one transaction on the destination. None of them may log in there until the cutover; who may on the source is kept
  * as the fact `logins`. Superusers and replication roles that the destination has already belong to its own
- * operation and stay as they are. Idempotent: roles that we have made are brought into line.
+ * operation and keep `LOGIN`; the database fence stops them. Idempotent: roles that we have made are brought into line.
  * https://www.postgresql.org/docs/17/catalog-pg-authid.html
  * @throws SYSTEM_REFUSED when the destination has other roles of the same names
  */
@@ -65,6 +66,7 @@ export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectConte
       await client.query(statement);
     }
     await copySettings(client, source, names, known);
+    await fenceIdleDatabase(client, pair.destination);
     await writeFact(client, rolesFact, [...new Set([...made, ...names])]);
     await writeFact(
       client,
@@ -73,6 +75,7 @@ export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectConte
     );
   };
   await on((client) => inTurn(client, copy(client)), { statementTimeoutMs: 60_000, fresh: true });
+  await on((client) => endDatabaseClients(client, node, ctx));
 }
 
 async function readRoles(client: ClientBase): Promise<Role[]> {

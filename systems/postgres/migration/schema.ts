@@ -7,6 +7,7 @@ import type { Sessions } from '../server/sessions.js';
 import { ddlGuard, inTurn, readFact, writeFact } from './bookkeeping.js';
 import { dropCopiers } from './copier.js';
 import { analyzedFact } from './copy-lane.js';
+import { fenceIdleDatabase } from './cutover/database-fence.js';
 import { requireExport } from './export.js';
 import { longSession } from './long-session.js';
 import { refuseCodeOfOthers } from './obstacles/code.js';
@@ -74,6 +75,7 @@ async function createSchema(sessions: Sessions, pair: Pair, ctx: EffectContext):
         progress.statement += 1;
       }
       await unforce(client);
+      await fenceIdleDatabase(client, pair.destination);
       await writeFact(client, preData, { at: new Date().toISOString() });
       await writeFact(client, postData, after.filter(isUsers));
     }),

@@ -45,6 +45,7 @@ for at in $(echo "$shown" | awk '$1 == "entry" { print $3 }' | sort -u); do
   done
 done
 for n in $nodes; do
-  said=$("$psql" -XAtq "host=$(host_of "$n") port=${n##*:} $login connect_timeout=2" -c 'SELECT 1' 2>&1 >/dev/null) ||
+  # The option passes the database fence of a major upgrade.
+  said=$(PGOPTIONS='-c local_preload_libraries=' "$psql" -XAtq "host=$(host_of "$n") port=${n##*:} $login connect_timeout=2" -c 'SELECT 1' 2>&1 >/dev/null) ||
     { echo "login $n $said" | tr '\n' ' '; echo; }
 done

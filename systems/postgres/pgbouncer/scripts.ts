@@ -1,5 +1,5 @@
 import { program } from '../../../machines/program.js';
-import { probeRole, streamName } from '../server/objects.js';
+import { fencedSetting, probeRole, streamName } from '../server/objects.js';
 import type { PgbouncerSettings } from './settings.js';
 
 /*
@@ -22,7 +22,8 @@ export const scripts = {
  *
  * Who owns a database sets the search_path of its sessions, and must not have a function of his own called by a superuser.
  */
-const closed = `SET LOCAL search_path = pg_catalog; SELECT pg_is_in_recovery() OR EXISTS (SELECT FROM pg_roles r, pg_subscription s
+const closed = `SET LOCAL search_path = pg_catalog; SELECT pg_is_in_recovery()
+  OR coalesce(current_setting('${fencedSetting}', true), '') <> '' OR EXISTS (SELECT FROM pg_roles r, pg_subscription s
   WHERE r.rolname = '${probeRole}' AND NOT r.rolcanlogin AND s.subname IN ('${streamName('forward')}', '${streamName('back')}'))`;
 
 /**

@@ -37,6 +37,13 @@ export const guardPass = 'rollgate.migration';
 /** Let the DDL of this transaction through the guard. */
 export const passGuard = `SET LOCAL ${guardPass} = 'on'`;
 
+/** The schema of the trigger function that fences a database, and the database setting that activates it. */
+export const fenceSchema = 'rollgate_fence';
+export const fencedSetting = 'rollgate.fenced';
+
+/** Startup options with which a session passes the database fence of a major upgrade. */
+export const fenceBypass = `-c local_preload_libraries= -c ${fencedSetting}=off -c default_transaction_read_only=off`;
+
 /** The slot and the application_name of the second server that a node has during a change of its storage. */
 export const shadowName = 'rollgate_storage';
 

@@ -5,6 +5,7 @@ import type { ClusterSpec, EffectContext, Host, NodeSpec, SecretResolver } from 
 import { messageOf, nodeSpec, RollgateError } from '../../../core/index.js';
 import { PostgresSettings } from '../settings.js';
 import { endpointOf } from './conninfo.js';
+import { fenceBypass } from './objects.js';
 import { patiently, PatientClient } from './patience.js';
 
 /**
@@ -86,7 +87,6 @@ const ownSettings = Object.entries({
   search_path: 'pg_catalog',
   datestyle: 'ISO',
   default_transaction_isolation: 'read committed',
-  default_transaction_read_only: 'off',
   standard_conforming_strings: 'on',
 })
   .map(([name, value]) => `-c ${name}=${value.replace(' ', '\\ ')}`)
@@ -104,7 +104,7 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
       password: settings.password === undefined ? undefined : await secrets.resolve(settings.password),
       database: settings.database,
       application_name: name,
-      options: ownSettings,
+      options: `${ownSettings} ${fenceBypass}`,
       connectionTimeoutMillis: settings.connectTimeout,
       ssl:
         tls === undefined

@@ -6,7 +6,14 @@ import { askPrimary, type Member } from '../growth/members.js';
 import { obstacleOf, sourceObstacles } from '../growth/needs.js';
 import { ruleOf } from '../growth/rule.js';
 import { residueOf } from '../migration/closing-down.js';
-import { contentOf, databaseObstacle, nothingMore, sourceQuestions } from '../migration/inspect.js';
+import { shortestWritePauseMs } from '../migration/cutover/fence-time.js';
+import {
+  contentOf,
+  databaseObstacle,
+  fenceNotes,
+  nothingMore,
+  sourceQuestions,
+} from '../migration/inspect.js';
 import {
   askAll,
   type Look,
@@ -16,7 +23,7 @@ import {
   withLook,
 } from '../migration/obstacles/look.js';
 import { goneFrom } from '../migration/obstacles/old-source.js';
-import { privileges, roomForWal, versions, walOfSource } from '../migration/obstacles/server.js';
+import { privileges, versions, walOfSource } from '../migration/obstacles/server.js';
 import { answeringNodes, isUnreachable } from '../server/primary.js';
 import { scalar } from '../server/query.js';
 import { isManaged, settingsOf } from '../server/sessions.js';
@@ -72,7 +79,7 @@ async function inspect(
     await Promise.all(sites.map((one) => machineObstacles(deps, pair, primary, one)))
   ).flat();
   const sortsOtherwise = ofMachines.filter((o) => o.code === 'PG_COLLATIONS');
-  const wal = await walOfSource(primary, roomForWal(deps.host), ctx);
+  const wal = await walOfSource(primary, deps.host, ctx);
   const questions = [
     ...sourceQuestions(deps.sessions, source, destination),
     textPartitions(source, sortsOtherwise.length > 0),
@@ -80,6 +87,7 @@ async function inspect(
   const machines = sites.map((s) => s.machine);
   return {
     ...{ ...view, tables, sequences, goneFrom: goneFrom(source) },
+    shortestWritePauseMs: await shortestWritePauseMs(source.client),
     obstacles: [
       ...obstacles,
       ...(await askAll(source, questions)),
@@ -90,6 +98,7 @@ async function inspect(
     ],
     notes: [
       ...wal.notes,
+      ...(await fenceNotes(source, destination)),
       ...(sortsOtherwise.length === 0
         ? []
         : [

@@ -2,7 +2,7 @@
 . ./work.sh
 # The path of a socket may have 107 bytes, and that of the directory more.
 exec 7<"$work"; socket=/proc/self/fd/7
-ask() { PGCLIENTENCODING=UTF8 PGOPTIONS='-c search_path=pg_catalog -c default_transaction_read_only=off -c statement_timeout=0' "$former/psql" -XwAtq -v ON_ERROR_STOP=1 -h "$socket" -p 5432 -U "$(noted user)" -d template1 "$@"; }
+ask() { PGCLIENTENCODING=UTF8 PGOPTIONS='-c search_path=pg_catalog -c default_transaction_read_only=off -c statement_timeout=0 -c local_preload_libraries= -c session_preload_libraries=' "$former/psql" -XwAtq -v ON_ERROR_STOP=1 -h "$socket" -p 5432 -U "$(noted user)" -d template1 "$@"; }
 # `$1` its programs, `$2` its directory, then options.
 serve() {
   program=$1/postgres place=$2; shift 2

@@ -29,7 +29,7 @@ export async function keepLog(
     await primary.on((client) => ensureSlot(client, slot));
   }
   const most = await roomForWal(deps.host)(primary, ctx);
-  if (most !== undefined) await boundKeptWal(primary, standbyName(destination, id), most);
+  await boundKeptWal(primary, standbyName(destination, id), most);
 }
 
 export const slotsFor = (destination: ClusterSpec): string[] =>

@@ -10,6 +10,8 @@ import { linesOf, type Machine } from '../growth/machine.js';
 import { askPrimary, type Member } from '../growth/members.js';
 import { dropFacts, makeBookkeeping, readFact, writeFact } from '../migration/bookkeeping.js';
 import { standbyRoles } from '../migration/cutover/clients.js';
+import { chooseFenceMethod, fenceIdleDatabase, fenceStatement } from '../migration/cutover/database-fence.js';
+import { createTriggersStatement } from '../migration/cutover/fence-triggers.js';
 import { loginsFact } from '../migration/cutover/side-state.js';
 import { createDdlGuard } from '../migration/ddl-guard.js';
 import { restart, withSlotSnapshot } from '../migration/export.js';
@@ -82,7 +84,7 @@ async function makeSlot(
     primary.on((client) => writeFact(client, leavesFact, position)),
   );
   const most = await roomForWal(host)(primary, ctx);
-  if (most !== undefined) await boundKeptWal(primary, 'forward', most);
+  await boundKeptWal(primary, 'forward', most);
 }
 
 /** @throws MIGRATION_RESTART when the source has not kept its changes from there on */
@@ -96,6 +98,9 @@ async function leavesAt({ sessions }: StandbyDependencies, { source }: Pair): Pr
   });
 }
 
+const connectTo = (database: string): string =>
+  `\\connect -reuse-previous=on ${escapeIdentifier(`dbname='${database.replaceAll(/[\\']/g, '\\$&')}'`)}`;
+
 /**
  * For psql on the copy: without what is ours, and without the databases that stay behind. Nobody keeps them current, and their
  * clients would be let in with the cutover.
@@ -107,7 +112,7 @@ const forgetting = (database: string, others: readonly string[]): string =>
       // Tools look for it.
       ...(name === 'postgres' ? ['CREATE DATABASE postgres TEMPLATE template0;'] : []),
     ]),
-    `\\connect -reuse-previous=on ${escapeIdentifier(`dbname='${database.replaceAll(/[\\']/g, '\\$&')}'`)}`,
+    connectTo(database),
     `SET ${guardPass} = on;`,
     // The copy runs without the source's preloaded libraries, which event triggers such as pgaudit's need.
     'SET session_replication_role = replica;',
@@ -123,12 +128,19 @@ export const createUpgrade =
     const { args, env } = await newDataOf(primary, site);
     const stay = await staying(primary, pair, site.login.conninfo.get('user'));
     const others = `pg_roles WHERE rolcanlogin AND rolname NOT IN (${stay.map(escapeLiteral).join(', ')})`;
+    const method = await primary.on((client) => chooseFenceMethod(client, pair.destination));
     const said = await onCopy(site.machine, `upgrade its copy to ${site.version}`, upgrade, {
       args,
       env: {
         ...{ ...env, JOBS: String(jobs) },
         LOGINS: `SELECT coalesce(jsonb_agg(rolname), '[]') FROM ${others}`,
-        CLOSE: `BEGIN; SELECT format('ALTER ROLE %I NOLOGIN', rolname) FROM ${others} \\gexec\nCOMMIT;`,
+        // The fence must be active before the server first listens for clients.
+        CLOSE: [
+          connectTo(settingsOf(pair.source).database),
+          `BEGIN; SELECT format('ALTER ROLE %I NOLOGIN', rolname) FROM ${others} \\gexec`,
+          ...(method === 'triggers' ? [`${createTriggersStatement};`] : []),
+          `${fenceStatement(method)}; COMMIT;`,
+        ].join('\n'),
       },
     });
     return unknownSettings(node, site.version, linesOf(said));
@@ -211,6 +223,7 @@ export const createStart =
         if ((await readFact(client, loginsFact)) !== undefined) return;
         await writeFact(client, loginsFact, z.array(z.string()).parse(JSON.parse(logins)));
         await unforce(client);
+        await fenceIdleDatabase(client, destination);
       }),
     );
     await rememberSuperusers(sessions, destination);

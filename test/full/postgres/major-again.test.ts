@@ -6,6 +6,7 @@ import { workOf } from '../../../lab/postgres/empty-destination.js';
 import { type SampleCluster, until } from '../../../lab/postgres/sample-cluster.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
 import { layoutOf } from '../../../platforms/local/layout.js';
+import { resolveForeignWrites } from '../../support/postgres/foreign-writes.js';
 
 async function ask(sample: SampleCluster, node: string, statement: string): Promise<unknown[]> {
   const client = new Client(sample.connection(node));
@@ -49,8 +50,11 @@ describe('R-MIG-8: an attempt that fails', () => {
         await approve('validate/first', () =>
           ask(destination, 'new-2', "UPDATE shop.customer SET name = 'another' WHERE id = 1"),
         );
+        expect(await blocked()).toMatchObject({ code: 'FENCE_BYPASSED' });
+        await ask(destination, 'new-2', resolveForeignWrites);
+        await handle.retry({ by });
+        await context.until('it compares again', (s) => failedWith(s)?.code === 'COPIES_DIFFER');
         expect(await blocked()).toMatchObject({
-          code: 'COPIES_DIFFER',
           remedy: expect.stringContaining('with another copy') as string,
         });
         await handle.retry({ by });
@@ -58,7 +62,7 @@ describe('R-MIG-8: an attempt that fails', () => {
     });
     expect([outcomeOf(state), state.writes?.lost]).toEqual(['completed', 0]);
     expect(migrationIn(state)?.standby).toMatchObject({ node: 'new-1', untouched: 'new-2' });
-    expect(migrationIn(state)?.validations.map((v) => v.mismatches)).toEqual([1, 0, 0]);
+    expect(migrationIn(state)?.validations.map((v) => v.mismatches)).toEqual([1, 1, 0, 0]);
   });
 
   it('is taken back in the middle of a slow copy, of which the status tells', async () => {

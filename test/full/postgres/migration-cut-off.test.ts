@@ -72,18 +72,26 @@ describe.concurrent('R-SAGA-1: the network is away for 30 s in a phase, and the 
     const { state } = await runBehindLinks({
       migration: { cutover: { approval: false, maxWritePause: '15s' }, observe: { for: '1h' } },
       during: async ({ until, handle }, { source, destination }, writer) => {
+        const retryRevertedFence = async (): Promise<void> => {
+          await until('the fence is reverted', (s) => s.status.kind === 'blocked');
+          await handle.retry({ by: 'the test' });
+        };
         await cutOffAt({ through: source, texts: ['NOLOGIN'] }, { links: [destination] }, () =>
           writer.writesOn('A takes writes again while B is away and the fence was being made'),
         );
         // B is open, and nobody is told so.
-        await cutOffAt(
-          { through: destination, texts: ['opened/destination', 'COMMIT'] },
-          { links: [destination], forgotten: true },
-        );
+        await Promise.all([
+          cutOffAt(
+            { through: destination, texts: ['opened/destination', 'COMMIT'] },
+            { links: [destination], forgotten: true },
+          ),
+          retryRevertedFence(),
+        ]);
         await until('B is observed', (s) => migrationIn(s)?.validations.at(-1)?.cut === 'cutover-1');
         await cutOff({ links: [source], forgotten: true });
         await handle.rollback({ by: 'the test' });
         await cutOffAt({ through: destination, texts: ['NOLOGIN'] }, { links: [source], forgotten: true });
+        await retryRevertedFence();
         await until('the writes are back', (s) => waitsFor(s)?.step === 'cutover/2');
         await writer.writesOn('A takes writes');
         await handle.rollback({ by: 'the test' });
@@ -159,11 +167,12 @@ async function runBehindLinks({
   }
 }
 
-/** No cut may need somebody who looks after the run, nor come after its end. */
+/** Only a reverted fence may need an operator, and no cut may come after the end of the run. */
 async function blocked({ until }: ScenarioContext<MigrationSample>, done: () => boolean): Promise<void> {
   const { status } = await until(
     'it is blocked or has ended',
-    (s) => s.status.kind === 'blocked' || s.status.kind === 'ended',
+    (s) =>
+      (s.status.kind === 'blocked' && s.status.failure.code !== 'FENCE_LATE') || s.status.kind === 'ended',
   );
   if (status.kind === 'ended' && done()) return;
   const { failure } = status;
@@ -243,11 +252,12 @@ describe.concurrent('R-MIG-1: writers on A do not wait for a network that is cut
         return Promise.resolve();
       };
       const made = close({ maxWritePauseMs: limits.maxWritePauseMs, onStep });
-      const failed = expect(made).rejects.toMatchObject({ code: 'SYSTEM_UNREACHABLE' });
+      const failed = expect(made).rejects.toMatchObject({
+        code: side === 'destination' ? 'FENCE_LATE' : 'SYSTEM_UNREACHABLE',
+      });
       await until('it is cut', () => Promise.resolve(isCut));
       // The network is as it was cut: whoever waits for it waits for ever.
       await writer.writesOn('writers go on while the network is cut');
-      // A call that finds both sides answering again says that it was late, and is not repeated by itself.
       if (side === 'destination') await failed;
       links[side].mend({ reset: true });
       await failed;
@@ -259,6 +269,32 @@ describe.concurrent('R-MIG-1: writers on A do not wait for a network that is cut
       const proof = await close({ maxWritePauseMs: 30_000 });
       expect(proof.applied).toBe(true);
       await two.change.unfence(pair, 'forward', two.ctx);
+    },
+  );
+
+  it(
+    'a source that takes 60 ms to respond is fenced only if the write pause allows for that',
+    { concurrent: false },
+    async () => {
+      const { link, cluster } = await behindLink(two.pair.source, 60);
+      const steps: FenceStep[] = [];
+      const onStep = (step: FenceStep) => Promise.resolve(void steps.push(step));
+      const slowly = (maxWritePauseMs: number) =>
+        fence(
+          two.sessions,
+          { ...pair, source: cluster },
+          'forward',
+          { ...limits, maxWritePauseMs, onStep },
+          two.ctx,
+        );
+      try {
+        await expect(slowly(1000)).rejects.toMatchObject({ code: 'FENCE_LATE' });
+        expect(steps).toEqual([]);
+        expect(await slowly(30_000)).toMatchObject({ applied: true });
+      } finally {
+        await two.change.unfence(pair, 'forward', two.ctx);
+        await link.close();
+      }
     },
   );
 

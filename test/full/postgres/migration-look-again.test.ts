@@ -89,7 +89,7 @@ describe.concurrent('R-MIG-2: what came back with the writes is compared, on rea
         const { plan } = await until('B is observed', (s) => migrationIn(s)?.observedSince !== undefined);
         await on(source, "UPDATE shop.customer SET name = 'another' WHERE id = 1");
         await handle.rollback(by);
-        const told = await until('it is told', (s) => s.status.kind === 'blocked');
+        const told = await until('it is told', (s) => blockedBy(s)?.step === 'validate/cut-back');
         expect(failedWith(told)).toMatchObject({ code: 'COPIES_DIFFER', step: 'validate/cut-back' });
         expect(migrationIn(told)).toMatchObject({ phase: 'cut-back', authority: 'source' });
         const rows = migrationIn(told)

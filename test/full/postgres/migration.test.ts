@@ -4,6 +4,7 @@ import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 import { sendShoppers } from '../../../lab/postgres/shoppers.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
 import { waitsFor, outcomeOf, failedWith, migrationIn } from '../../../core/index.js';
+import { hiddenFromAudit, resolveForeignWrites } from '../../support/postgres/foreign-writes.js';
 
 async function on<T>(sample: SampleCluster, body: (client: Client) => Promise<T>): Promise<T> {
   const client = new Client(sample.connection(sample.cluster.nodes[0]?.id ?? ''));
@@ -90,6 +91,13 @@ describe.concurrent('R-MIG-3: a validation that anybody may ask for, on real ser
         const left = await client.validate(cluster.name);
         expect(left.differing.map((t) => t.table)).toEqual(['"shop"."orders"']);
         await handle.rollback({ by: 'the test' });
+        const kept = await until(
+          'the rollback is blocked',
+          (s) => s.status.kind === 'blocked' && failedWith(s)?.step === 'discard',
+        );
+        expect(failedWith(kept)?.code).toBe('FENCE_BYPASSED');
+        await on(destination, (b) => b.query(resolveForeignWrites));
+        await handle.retry({ by: 'the test' });
       },
     });
     expect(outcomeOf(result.state)).toBe('rolled-back');
@@ -103,7 +111,9 @@ describe.concurrent('R-MIG-3: a validation that anybody may ask for, on real ser
       during: async ({ until, handle, sample }) => {
         const { plan } = await until('the comparison waits', (s) => waitsFor(s)?.step === 'validate/cutover');
         const { destination } = sample.pair;
-        await on(destination, (b) => b.query("UPDATE shop.customer SET name = 'another' WHERE id = 1"));
+        await on(destination, (b) =>
+          b.query(`${hiddenFromAudit} UPDATE shop.customer SET name = 'another' WHERE id = 1`),
+        );
         await handle.approve({ by: 'the test', planHash: plan?.hash });
         const blocked = await until('it is blocked', (s) => s.status.kind === 'blocked');
         expect(failedWith(blocked)).toMatchObject({ code: 'COPIES_DIFFER', step: 'validate/cutover' });

@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 import { runPipelineScenario } from '../../../lab/scenario/migration.js';
 import { failedWith, waitsFor, outcomeOf } from '../../../core/index.js';
+import { hiddenFromAudit } from '../../support/postgres/foreign-writes.js';
 
 /** What every node says of itself, in the order of the spec. */
 const versionsOf = (sample: SampleCluster): Promise<string[]> =>
@@ -70,7 +71,7 @@ describe.concurrent('R-MIG-7: PostgreSQL 17.5 → 17.10 → 18.4 as one run', ()
         expect(await versionsOf(sample.pair.source)).toEqual(['17.10', '17.10', '17.10']);
         const b = new Client(sample.pair.destination.connection('new-1'));
         await b.connect();
-        await b.query("UPDATE shop.customer SET name = 'another' WHERE id = 1");
+        await b.query(`${hiddenFromAudit} UPDATE shop.customer SET name = 'another' WHERE id = 1`);
         await b.end();
         await handle.approve({ by: 'the test', planHash: plan?.hash });
       },

@@ -24,7 +24,6 @@ it('R-MIG-2: a write on the fenced source blocks finalization, with or without i
 
       const { plan } = await until('accept waits', (s) => waitsFor(s)?.step === 'accept');
       await sql('source', write);
-      await handle.approve({ step: 'accept', planHash: plan?.hash });
       const failure = failedWith(await blocked('FENCE_BYPASSED'));
       expect(failure?.message).toContain('shop.orders');
 
@@ -32,6 +31,8 @@ it('R-MIG-2: a write on the fenced source blocks finalization, with or without i
       await sql('source', "SELECT pg_drop_replication_slot('rollgate_look')");
       await sql('source', /UPDATE .*?;/.exec(failure?.remedy ?? '')?.[0] ?? '');
       await handle.retry();
+      await until('accept waits again', (s) => waitsFor(s)?.step === 'accept');
+      await handle.approve({ step: 'accept', planHash: plan?.hash });
       await blocked('FENCE_UNVERIFIED');
 
       await sql('destination', write);
@@ -40,4 +41,8 @@ it('R-MIG-2: a write on the fenced source blocks finalization, with or without i
   });
   expect([outcomeOf(state), state.writes?.lost, state.leftUndone]).toEqual(['completed', 0, []]);
   expect(migrationIn(state)?.validations.at(-1)).toMatchObject({ cut: 'before-accept', mismatches: 0 });
+  expect(migrationIn(state)).toMatchObject({
+    sourceVerifiedBy: 'comparison',
+    foreignWrites: { source: ['shop.orders'] },
+  });
 });

@@ -145,7 +145,7 @@ describe.concurrent('R-MIG-2: what came back with the writes is compared', () =>
     expect(failedWith(state)).toMatchObject({
       ...{ code: 'COPIES_DIFFER', step: 'validate/cut-back' },
       message: expect.stringContaining('takes the writes again') as string,
-      remedy: expect.stringContaining('is kept as it is') as string,
+      remedy: expect.stringContaining('is unchanged') as string,
     });
     expect(cutsOf(state).at(-1)).toEqual(['cut-back-1', 1]);
     const differing = migrationIn(state)?.validations.at(-1)?.differing;

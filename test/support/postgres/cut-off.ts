@@ -5,10 +5,13 @@ import { type CutOptions, type Link, openLink } from '../../../lab/network-cut.j
 import { until } from '../../../lab/postgres/sample-cluster.js';
 
 /** A cluster of one node behind a link, through which everybody goes who is given the cluster. */
-export async function behindLink(cluster: ClusterSpec): Promise<{ link: Link; cluster: ClusterSpec }> {
+export async function behindLink(
+  cluster: ClusterSpec,
+  latencyMs = 0,
+): Promise<{ link: Link; cluster: ClusterSpec }> {
   const [node] = cluster.nodes;
   if (!node || cluster.nodes.length > 1) throw new Error(`${cluster.name} is not of one node`);
-  const link = await openLink(node.address);
+  const link = await openLink(node.address, latencyMs);
   return { link, cluster: { ...cluster, nodes: [{ ...node, address: link.address }] } };
 }
 

@@ -492,6 +492,11 @@ describe('R-PLAN: the plan of a migration', () => {
       'WINDOW_NOT_ACCEPTED',
     ],
     ['an obstacle on either side', { view: { ...view, obstacles: [obstacle] } }, 'NO_KEY'],
+    [
+      'a cluster that is too slow for the write pause',
+      { view: { ...view, shortestWritePauseMs: 6600 } },
+      'WRITE_PAUSE_TOO_SHORT',
+    ],
     ['a cluster that is not well', { obstacles: [obstacle] }, 'NO_KEY'],
     [
       'something left on the source',

@@ -2,6 +2,7 @@ import { indexesText } from '../../../core/kinds/storage-migration/view.js';
 import { formatAmount, formatBytes, formatClock, formatCount, formatMs, msBetween } from '../format.js';
 import {
   differenceWords,
+  evidenceOf,
   formatCell,
   formatEquality,
   formatKey,
@@ -16,12 +17,24 @@ import { fact, html, type Markup, table } from './markup.js';
 type Migration = NonNullable<Summary['migration']>;
 
 /** Where a storage migration stands, what was compared, what each move of the writes cost, and what differs. */
-export function migrationSection({ migration, run, asOf }: Summary): Markup | undefined {
+export function migrationSection(summary: Summary): Markup | undefined {
+  const { migration, run, asOf } = summary;
   if (!migration) return undefined;
   const { phase, authority, source, destination, copy, standby, cuts, switches } = migration;
   const spans = phaseSpans(migration, run.endedAt ?? asOf);
   const lost = formatLossWindow(migration);
-  return html`<section>
+  const evidence = evidenceOf(summary).map(([scope, statement]) => [
+    html`<b>${scope}</b>`,
+    html`${statement}`,
+  ]);
+  return html`${
+      evidence.length > 0 &&
+      html`<section>
+        <h2>Evidence</h2>
+        ${table(['scope', 'statement'], evidence)}
+      </section>`
+    }
+    <section>
       <h2>Migration</h2>
       <dl class="facts">
         ${fact('phase', phase)} ${fact('takes the writes', `${migration[authority]} (${authority})`)}

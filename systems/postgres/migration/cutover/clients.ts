@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { ClientBase } from 'pg';
 import { type ClusterSpec, type EffectContext, RollgateError } from '../../../../core/index.js';
 import { waitUntil } from '../../../wait.js';
-import { columnOf, scalar, sqlState } from '../../server/query.js';
+import { columnOf, sqlState } from '../../server/query.js';
 import { isManaged } from '../../server/sessions.js';
 import type { FenceFact } from './side-state.js';
 
@@ -18,7 +18,7 @@ export const ofPatroni = "a.application_name IN ('Patroni', 'Patroni heartbeat',
  * one of our own stream reads for the receiver.
  * https://www.postgresql.org/docs/17/monitoring-stats.html#MONITORING-PG-STAT-ACTIVITY-VIEW
  */
-const clients = `
+export const isClientSession = `
   a.pid <> pg_backend_pid() AND a.usesysid IS NOT NULL
   AND (a.backend_type = 'client backend' OR (a.backend_type = 'walsender' AND a.datid IS NOT NULL))
   AND NOT (a.usename IS NOT DISTINCT FROM current_user
@@ -26,30 +26,63 @@ const clients = `
   AND NOT EXISTS (SELECT FROM pg_replication_slots s
                    WHERE s.active_pid = a.pid AND s.slot_name IN ('rollgate_forward', 'rollgate_back'))`;
 
+/** SQL: a backend locks its database before it reads the database's settings, and until it appears in pg_stat_activity. */
+const loggingIn = "SELECT pid FROM pg_locks WHERE locktype = 'object' AND classid = 'pg_database'::regclass";
+
+const describeSession = `format('%s (pid %s, %s)', coalesce(a.usename, 'an unknown role'), a.pid,
+  coalesce(nullif(a.application_name, ''), a.backend_type))`;
+
 /**
- * A backend that was let in just before its role was closed is not shown with its role before it has started; by then
- * it has locked its database, after its right to log in was looked at. One that still authenticates comes too late.
+ * Terminates the client sessions that may have logged in before the fence was committed. Later logins are subject to the fence
+ * and are ignored, so clients that reconnect in a loop cannot prolong this.
+ * @returns the sessions that were still there at the timeout
  */
-const starting = `
-  SELECT DISTINCT l.pid FROM pg_locks l
-   WHERE l.locktype = 'object' AND l.classid = 'pg_database'::regclass
-     AND NOT EXISTS (SELECT FROM pg_stat_get_activity(NULL) s WHERE s.pid = l.pid AND s.usesysid IS NOT NULL)`;
+export async function endEarlierClients(
+  client: ClientBase,
+  scope: 'server' | 'database',
+  timeoutMs: number,
+  ctx: EffectContext,
+): Promise<string[]> {
+  const { rows } = await client.query<{ at: string; pids: number[] }>(
+    `SELECT now()::text AS at, ARRAY(${loggingIn}) AS pids`,
+  );
+  const terminate = `
+    SELECT ${describeSession}, pg_terminate_backend(a.pid) FROM pg_stat_activity a
+     WHERE ${isClientSession} AND a.backend_start <= $1 AND ($3 OR a.datname = current_database())
+    UNION ALL
+    SELECT format('a login in progress (pid %s)', l.pid), false FROM (${loggingIn}) l
+     WHERE l.pid = ANY ($2) AND NOT EXISTS (SELECT FROM pg_stat_activity a WHERE a.pid = l.pid AND a.usesysid IS NOT NULL)`;
+  const remaining = (): Promise<string[]> =>
+    columnOf(client, terminate, [rows[0]?.at, rows[0]?.pids, scope === 'server']);
+  let left: string[] = [];
+  // Query twice: a login that completes between the reads of the two views appears in neither.
+  const areGone = async (): Promise<boolean> =>
+    (left = await remaining()).length === 0 && (left = await remaining()).length === 0;
+  await waitUntil(areGone, { timeoutMs, pollMs: 2 }, ctx);
+  return left;
+}
 
-/** Ask every session of a client to end. @returns how many there were, those about to start among them */
-export const endClients = async (client: ClientBase): Promise<number> =>
-  (await scalar<number>(
-    client,
-    `SELECT (SELECT count(pg_terminate_backend(a.pid)) FROM pg_stat_activity a WHERE ${clients})::int
-            + (SELECT count(*) FROM (${starting}) s)::int`,
-  )) ?? 0;
+/** The same for a database that has just been fenced and is not expected to have clients. @throws SYSTEM_REFUSED */
+export async function endDatabaseClients(
+  client: ClientBase,
+  node: string,
+  ctx: EffectContext,
+): Promise<void> {
+  const left = await endEarlierClients(client, 'database', 30_000, ctx);
+  if (left.length === 0) return;
+  throw new RollgateError(
+    'SYSTEM_REFUSED',
+    `cannot fence ${node}: these sessions do not terminate: ${left.join(', ')}`,
+    'Stop these clients, then retry.',
+  );
+}
 
-/** Who is there, for a message: at most ten. */
-export const clientsThere = (client: ClientBase): Promise<string[]> =>
+/** At most ten sessions of roles that have no `LOGIN`. The database fence and its audit cover the other roles. */
+export const sessionsWithoutLogin = (client: ClientBase): Promise<string[]> =>
   columnOf(
     client,
-    `SELECT format('%s (pid %s, %s)', coalesce(a.usename, 'a role unknown'), a.pid,
-                   coalesce(nullif(a.application_name, ''), a.backend_type)) AS who
-       FROM pg_stat_activity a WHERE ${clients} ORDER BY a.pid LIMIT 10`,
+    `SELECT ${describeSession} FROM pg_stat_activity a LEFT JOIN pg_roles r ON r.oid = a.usesysid
+      WHERE ${isClientSession} AND r.rolcanlogin IS NOT TRUE ORDER BY a.pid LIMIT 10`,
   );
 
 /**

@@ -3,6 +3,7 @@ import {
   type Direction,
   type EffectContext,
   known,
+  listed,
   type MigrationFacet,
   type Observed,
   type Opening,
@@ -17,7 +18,7 @@ import {
   unknown,
 } from '../../../../core/index.js';
 import { primaryIfThere, primaryOf, type Server } from '../../server/primary.js';
-import { scalar, transaction } from '../../server/query.js';
+import { finds, scalar, transaction } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import {
   dropFacts,
@@ -34,7 +35,16 @@ import { largeObjectsRemedy } from '../obstacles/objects.js';
 import { forceAgain, unforce } from '../row-security.js';
 import { unmute } from '../stream/muting.js';
 import type { Clients } from './clients.js';
-import { clientsOf, clientsThere, leaks, letIn, mayLogIn, setLogIn, standbyRoles } from './clients.js';
+import {
+  clientsOf,
+  leaks,
+  letIn,
+  mayLogIn,
+  sessionsWithoutLogin,
+  setLogIn,
+  standbyRoles,
+} from './clients.js';
+import { endReadOnlySessions, fenceRepair, isFenced, unfenceDatabase } from './database-fence.js';
 import { muteSender } from './mute-sender.js';
 import type { FenceFact, FenceIdentity, OpenedFact, SideState } from './side-state.js';
 import {
@@ -74,7 +84,7 @@ export async function cutOver(
   held: SideFence,
   validation: PassedValidation,
   ctx: EffectContext,
-  { onStep = () => Promise.resolve(), lookMs = 1000, standbysMs = 5000 }: CutOverOptions = {},
+  { onStep = () => Promise.resolve(), lookMs, standbysMs }: CutOverOptions = {},
 ): Promise<Opening> {
   const identity: FenceIdentity = { position: held.position.text, from: held.from };
   const [sender, receiver] = await Promise.all([
@@ -91,14 +101,23 @@ export async function cutOver(
   const { node } = receiver;
   // First: once the receiver is open, the closed side is written to by the stream back.
   const before = await state;
-  if (before.open) return openedBy(before, identity, node);
+  if (before.open) {
+    await receiver.on(endReadOnlySessions);
+    return openedBy(before, identity, node);
+  }
   const { fence, last, sequences, clients } = await closed;
   await onStep('closed');
   await sender.on(async (client) => {
     const muted = await readyToReceive(client, sender.node, direction, fence, last);
     if (!muted) return;
     await onStep('muted');
-    const behind = await standbysBehind(client, sender, direction, standbysMs, ctx);
+    const behind = await standbysBehind(
+      client,
+      sender,
+      direction,
+      standbysMs ?? Math.max(5000, fence.checkMs ?? 0),
+      ctx,
+    );
     if (behind !== undefined) throw voidFence(behind);
     await requireNoStrays(client, sender.node, direction, muted, held, lookMs);
   });
@@ -114,7 +133,7 @@ export async function cutOver(
   );
   const at = new Date();
   await onStep('opened');
-  await requireOpen(receiver, direction);
+  await Promise.all([requireOpen(receiver, direction), receiver.on(endReadOnlySessions)]);
   return openingOf({ ...opened, at: at.toISOString() }, node);
 }
 
@@ -123,7 +142,7 @@ async function requireClosed(
   node: string,
   direction: Direction,
   held: SideFence,
-  lookMs: number,
+  lookMs: number | undefined,
 ): Promise<{ fence: FenceFact; last: string | null }> {
   const { fence } = await readSideState(client, senderOf(direction));
   if (fence?.position?.text !== held.position.text || fence.from !== held.from) {
@@ -133,7 +152,7 @@ async function requireClosed(
   }
   const open = await leaks(client, fence);
   if (open.length > 0) throw voidFence(`on ${node} these roles may log in: ${open.join(', ')}`);
-  const there = await clientsThere(client);
+  const there = await sessionsWithoutLogin(client);
   if (there.length > 0) throw voidFence(`on ${node} there are sessions: ${there.join(', ')}`);
   const objects = (await scalar<number>(client, 'SELECT count(*)::int FROM pg_largeobject_metadata')) ?? 0;
   // A failback must remain possible. The run reports the destination's large objects afterwards, and keeps them.
@@ -145,7 +164,9 @@ async function requireClosed(
     );
   }
   // Before it is mute: what is found now has been sent, and does no harm.
-  return { fence, last: await requireNoStrays(client, node, direction, fence, held, lookMs) };
+  const last = await requireNoStrays(client, node, direction, fence, held, lookMs);
+  if ((await fenceRepair(client)) !== undefined) throw voidFence(`the database fence on ${node} was lifted`);
+  return { fence, last };
 }
 
 /** @returns see {@link FenceFact.last} */
@@ -155,7 +176,7 @@ async function requireNoStrays(
   direction: Direction,
   fence: FenceFact,
   { position }: SideFence,
-  lookMs: number,
+  lookMs = Math.max(1000, fence.checkMs ?? 0),
 ): Promise<string | null> {
   // In this order: one that commits in between is seen by the second look.
   const writers = await openWriters(client);
@@ -173,7 +194,9 @@ async function requireNoStrays(
     );
   }
   if (strays.changes === 0) return strays.last;
-  throw voidFence(`${strays.changes} changes were written on ${node} past the fence at ${position.text}`);
+  throw voidFence(
+    `${strays.changes} changes were written on ${node} past the fence at ${position.text}. Changed tables: ${listed(strays.tables)}`,
+  );
 }
 
 /**
@@ -234,6 +257,7 @@ async function open(
     }
     await forceAgain(client);
     await setLogIn(client, await letIn(client, logins, clients), 'LOGIN');
+    await unfenceDatabase(client);
     await dropFacts(client, [fenceFact(side)]);
     await writeFact(client, openedFact(side), { ...opened, at: new Date().toISOString() });
     await unmute(client, opposite(direction));
@@ -377,7 +401,8 @@ async function openSide(sessions: Sessions, pair: Pair, side: Side): Promise<Obs
   if (at instanceof RollgateError) return unknown(at.message);
   return at.on(async (client) => {
     const others = await mayLogIn(client, await standbyRoles(client, at.cluster));
-    if (!(await hasBookkeeping(client))) return known(others.length > 0);
+    if (!(await hasBookkeeping(client)))
+      return known(others.length > 0 && !(await finds(client, `SELECT WHERE ${isFenced}`)));
     const { fence, open } = await readSideState(client, side);
     if (open) return known(true);
     const remembered = fence?.logins ?? (await readFact<readonly string[]>(client, loginsFact)) ?? [];

@@ -12,6 +12,15 @@ import { dropFacts, factTable, markersOf } from '../bookkeeping.js';
 import { openHolder, releaseHeld, sleepHolding } from '../held-snapshot.js';
 import { publishedTables } from '../validation/row-hash.js';
 import { graceMs, standbyRoles } from './clients.js';
+import {
+  chooseFenceMethod,
+  endReadOnlySessionsBlock,
+  type FenceMethod,
+  recordedFenceMethod,
+  unfenceBlock,
+  versionNumber,
+} from './database-fence.js';
+import { createFenceTriggers } from './fence-triggers.js';
 import { unmuteSender } from './mute-sender.js';
 import { type FenceFact, fenceFact, type Party, permitFact, readParty, readSideState } from './side-state.js';
 
@@ -32,6 +41,7 @@ export interface Ready {
   readonly markers: string;
   /** Roles that are not closed, beside ours. */
   readonly stay: readonly string[];
+  readonly method: FenceMethod;
   readonly cutName: string;
   /** The sender has been closed by a call that did not end. */
   readonly closed: FenceFact | undefined;
@@ -89,6 +99,13 @@ export async function openFenceSessions(
     await sender.on((client) => unmuteSender(client, direction));
   }
 
+  const subscriber = await receiver.on(versionNumber);
+  const method = await sender.on(
+    async (client) =>
+      (await recordedFenceMethod(client)) ?? chooseFenceMethod(client, sender.cluster, subscriber),
+  );
+  if (method === 'triggers') await createFenceTriggers(sender, limits.timeoutMs, ctx);
+
   const opened: { end(): Promise<void> }[] = [];
   const keep = async <T extends { end(): Promise<void> }>(making: Promise<T>): Promise<T> => {
     const made = await making;
@@ -125,7 +142,7 @@ export async function openFenceSessions(
     const lifetimeMs = limits.timeoutMs + limits.maxWritePauseMs + 10 * graceMs;
     opensByItself(watch.client, { side: senderOf(direction), attempt }, lifetimeMs);
     return {
-      ...{ sender, receiver, party, tables, markers, stay, cutName, closed, attempt },
+      ...{ sender, receiver, party, tables, markers, stay, method, cutName, closed, attempt },
       async leave() {
         // It does not notice that we are gone; where this fails it ends by itself.
         await end(control.client, [watch.pid], 0).catch(() => undefined);
@@ -252,7 +269,9 @@ function opensByItself(
                       WHERE closed -> 'logins' ? rolname::text AND NOT rolcanlogin LOOP
             EXECUTE format('ALTER ROLE %I LOGIN', one);
           END LOOP;
+          ${unfenceBlock}
           COMMIT;
+          ${endReadOnlySessionsBlock}
           RETURN;
         END IF;
         COMMIT;

@@ -2,23 +2,16 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { ClientBase } from 'pg';
 import type { Direction, EffectContext, Pair, SideFence } from '../../../../core/index.js';
 import { messageOf, receiverOf, RollgateError, senderOf, sideFenceFrom } from '../../../../core/index.js';
-import { waitUntil } from '../../../wait.js';
 import { streamName } from '../../server/objects.js';
 import { isUnreachable, type Server } from '../../server/primary.js';
 import { scalar, transaction } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { factTable, formerMarkerTable, writeFact } from '../bookkeeping.js';
 import { isReplaced } from '../stream/subscription.js';
-import {
-  clientsThere,
-  endClients,
-  graceMs,
-  lockOut,
-  mayLogIn,
-  setLogIn,
-  waitForOldWriters,
-} from './clients.js';
+import { endEarlierClients, graceMs, lockOut, mayLogIn, setLogIn, waitForOldWriters } from './clients.js';
+import { fenceDatabase } from './database-fence.js';
 import { openFenceSessions, type Ready, requireHeld } from './fence-sessions.js';
+import { shortestWritePauseMs } from './fence-time.js';
 import { requireAllSent } from './mute-sender.js';
 import type { FenceFact, FenceIdentity } from './side-state.js';
 import { fenceFact, newMarker, permitFact, seesMarker, writeMarker } from './side-state.js';
@@ -45,8 +38,7 @@ export interface FenceOptions {
  * standbys stream with and that cannot write stays. Roles are of the whole server, and so are the clients that are
  * cut off. https://www.postgresql.org/docs/17/role-attributes.html
  *
- * Neither a superuser nor the owner of a table gets around it. The role that rollgate itself uses is not closed:
- * nobody else may use it. When it fails for whatever reason, the side is opened again.
+ * The same commit activates the database fence, which stops the roles that keep `LOGIN`. After any failure the fence is reverted.
  *
  * @throws GATE_HELD when the receiver has failed over, or lacks what was never sent; FENCE_LATE, PRIMARY_MOVED, SYSTEM_REFUSED, SYSTEM_UNREACHABLE
  */
@@ -59,18 +51,27 @@ export async function fence(
 ): Promise<SideFence> {
   const end = Date.now() + options.timeoutMs;
   const ready = await openFenceSessions(sessions, pair, direction, options, ctx);
+  let reached: FenceStep | undefined = ready.closed && 'closed';
+  const onStep = async (step: FenceStep): Promise<void> => {
+    reached = step;
+    await options.onStep?.(step);
+  };
   try {
     await requireSameReceiver(ready, direction);
     await requireAllSent(ready.control, ready.sender.node, direction);
     if (!ready.closed) {
+      await requireFastEnough(ready, options.maxWritePauseMs);
       await waitUntilNear(ready, direction, options.maxWritePauseMs, end, ctx);
       await requireStandbys(ready, direction, Math.max(0, end - Date.now()), ctx);
     }
     const { sender, markers } = ready;
-    if (markers !== formerMarkerTable)
-      await sender.on((client) => keepForLook(client, sender.node, direction));
+    const decodeMs =
+      markers === formerMarkerTable
+        ? 0
+        : await sender.on((client) => keepForLook(client, sender.node, direction));
+    const checkMs = Math.ceil(Math.max(options.maxWritePauseMs, 4 * decodeMs));
     const lockedBy = ready.closed || !options.hold ? end : await holdClients(ready, options, end, ctx);
-    return await close(ready, direction, options, lockedBy, ctx);
+    return await close(ready, direction, { ...options, onStep, checkMs }, lockedBy, ctx);
   } catch (error) {
     // Whatever it was: clients must not wait for somebody to look.
     await ready
@@ -79,6 +80,8 @@ export async function fence(
       .catch((undone: unknown) => {
         throw stillClosed(ready.sender.node, error, undone);
       });
+    // A retryable error would interrupt the clients again without an operator's decision.
+    if (reached !== undefined && isUnreachable(error)) throw late(error.message);
     throw await judged(error, [ready.sender, ready.receiver]);
   } finally {
     await ready.leave();
@@ -101,6 +104,15 @@ async function requireSameReceiver({ across, receiver }: Ready, direction: Direc
       ? 'The source is open as before. Roll back and begin anew.'
       : 'The destination is open as before and has every write. `rollgate skip` stays there: there is no cut-back any more.',
   );
+}
+
+/** @throws FENCE_LATE before any client waits */
+async function requireFastEnough({ control, across }: Ready, pauseMs: number): Promise<void> {
+  const neededMs = await shortestWritePauseMs(control, across);
+  if (neededMs > pauseMs)
+    throw late(
+      `at the current response times it would pause writes for ${neededMs} ms, and the limit is ${pauseMs} ms`,
+    );
 }
 
 /** The receiver's way through what is under way is part of the pause: it begins when that is short. */
@@ -140,7 +152,11 @@ async function holdClients(
 async function close(
   ready: Ready,
   direction: Direction,
-  { maxWritePauseMs: pauseMs, onStep = () => Promise.resolve() }: FenceOptions,
+  {
+    maxWritePauseMs: pauseMs,
+    onStep = () => Promise.resolve(),
+    checkMs,
+  }: FenceOptions & Pick<FenceFact, 'checkMs'>,
   end: number,
   ctx: EffectContext,
 ): Promise<SideFence> {
@@ -155,7 +171,9 @@ async function close(
   await onStep('locked');
   const fact = await of(sender, () => closeRoles(ready, direction, new Date(began).toISOString(), left()));
   await onStep('closed');
-  await of(sender, () => endAllClients(control, sender.node, left(), ctx));
+  const remaining = await of(sender, () => endEarlierClients(control, 'server', left(), ctx));
+  if (remaining.length > 0)
+    throw late(`these sessions of ${sender.node} do not end: ${remaining.join(', ')}`);
   await onStep('gone');
 
   const marker = newMarker(cutName);
@@ -168,7 +186,7 @@ async function close(
   await onStep('applied');
 
   // Up to here nobody can open the receiver; from the record on, only a question to it shows whether somebody has.
-  const reached = { position, ...(markers !== formerMarkerTable && { marker }) };
+  const reached = { position, checkMs, ...(markers !== formerMarkerTable && { marker }) };
   await of(sender, () => recordPosition(control, direction, fact, reached));
   await of(sender, () => requireStandbys(ready, direction, left(), ctx));
   const [held, heldAcross] = await Promise.all([
@@ -210,7 +228,7 @@ async function close(
  * side is still as this call has found it: a fence that somebody else has made since, and rests on, must stay.
  */
 async function closeRoles(
-  { control, closed, stay, attempt, party }: Ready,
+  { control, closed, stay, attempt, party, method }: Ready,
   direction: Direction,
   from: string,
   leftMs: number,
@@ -235,30 +253,9 @@ async function closeRoles(
         );
     if (rowCount !== 1) throw undone();
     await setLogIn(control, logins, 'NOLOGIN');
+    await fenceDatabase(control, method);
     return fact;
   });
-}
-
-/** How often sessions are looked for, ms: clients wait for it. */
-const lookMs = 2;
-
-async function endAllClients(
-  control: ClientBase,
-  node: string,
-  timeoutMs: number,
-  ctx: EffectContext,
-): Promise<void> {
-  let clean = 0;
-  const gone = await waitUntil(
-    async () => {
-      clean = (await endClients(control)) === 0 ? clean + 1 : 0;
-      return clean === 2;
-    },
-    { timeoutMs, pollMs: lookMs },
-    ctx,
-  );
-  if (gone) return;
-  throw late(`these sessions of ${node} do not end: ${(await clientsThere(control)).join(', ')}`);
 }
 
 /** @throws FENCE_LATE */
@@ -277,7 +274,7 @@ async function recordPosition(
   control: ClientBase,
   direction: Direction,
   fact: FenceFact,
-  reached: Pick<FenceFact, 'position' | 'marker'>,
+  reached: Pick<FenceFact, 'position' | 'marker' | 'checkMs'>,
 ): Promise<void> {
   await transaction(control, async () => {
     // Only while it is this fence's: one that was undone meanwhile must not come back.

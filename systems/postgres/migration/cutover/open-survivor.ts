@@ -10,6 +10,7 @@ import { unmute } from '../stream/muting.js';
 import { stopStream } from '../stream/stream.js';
 import { setLogIn } from './clients.js';
 import { ahead, readSequences, type SequenceValue, writeSequences } from './cut-over.js';
+import { endReadOnlySessions, unfenceDatabase } from './database-fence.js';
 import { fenceFact, readSideState } from './side-state.js';
 
 /**
@@ -64,9 +65,11 @@ async function reopen(
     await writeSequences(client, [...values.values()]);
     await forceAgain(client);
     await setLogIn(client, fence.logins, 'LOGIN');
+    await unfenceDatabase(client);
     await dropFacts(client, [fenceFact('source')]);
     await unmute(client, 'forward');
   });
+  await endReadOnlySessions(client);
 }
 
 interface OwnedSequence {

@@ -38,6 +38,8 @@ export interface FenceFact {
   readonly position?: Position;
   /** With the position: the name of the last write. Not in a migration of the former kind, in which nothing is muted. */
   readonly marker?: string;
+  /** The timeout of the check for writes behind the fence, derived from a trial before the fence, ms. */
+  readonly checkMs?: number;
   /** From this position of its log on the side does not send what is written there, see mute-sender.ts. */
   readonly muted?: string;
   /**

@@ -14,12 +14,20 @@ import type { FenceFact } from './side-state.js';
 
 /** https://www.postgresql.org/docs/17/errcodes-appendix.html */
 const queryCanceled = '57014';
+const undefinedObject = '42704';
 const limitExceeded = '53400';
 
 const dropLook = 'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = $1';
 
-/** Keep the log from where the stream stands now; before anybody waits, because a slot is written to disk. @throws SYSTEM_REFUSED */
-export async function keepForLook(client: ClientBase, node: string, direction: Direction): Promise<void> {
+/** Limits the trial run of the check, ms. */
+const trialMs = 2500;
+
+/**
+ * Retains WAL from the current position of the stream, and decodes it once as a trial. Runs before any client waits.
+ * @returns the duration of the trial, ms
+ * @throws SYSTEM_REFUSED
+ */
+export async function keepForLook(client: ClientBase, node: string, direction: Direction): Promise<number> {
   await client.query(dropLook, [lookSlot]);
   try {
     await client.query(
@@ -35,6 +43,14 @@ export async function keepForLook(client: ClientBase, node: string, direction: D
       { cause: error },
     );
   }
+  const startedAt = performance.now();
+  await count(client, { slot: lookSlot, publication: lookPublication(direction) }, '0/0', trialMs).catch(
+    (error: unknown) => {
+      // The real check reports a timeout or a missing slot. It decodes only if a transaction ran behind the fence, which is rare.
+      if (![queryCanceled, undefinedObject].includes(sqlState(error))) throw error;
+    },
+  );
+  return performance.now() - startedAt;
 }
 
 /** SQL: the id of this transaction if no earlier one is open any more, else NULL. See {@link FenceFact.last}. */
@@ -51,9 +67,14 @@ export const openWriters = (client: ClientBase): Promise<string[]> =>
       ORDER BY a.pid LIMIT 10`,
   );
 
+interface Changes {
+  readonly changes: number;
+  readonly tables: readonly string[];
+}
+
 type Strays =
   /** @param last as {@link FenceFact.last}, as far as this look has seen */
-  | { readonly kind: 'counted'; readonly changes: number; readonly last: string | null }
+  | ({ readonly kind: 'counted'; readonly last: string | null } & Changes)
   | { readonly kind: 'no-slot' }
   | { readonly kind: 'too-slow' };
 
@@ -68,7 +89,7 @@ export async function strayWrites(
   const none = 'SELECT pg_snapshot_xmax(pg_current_snapshot())::text::numeric = $1::numeric + 1';
   const known = fence.last ?? null;
   if ((await scalar<boolean | null>(client, none, [known])) === true)
-    return { kind: 'counted', changes: 0, last: known };
+    return { kind: 'counted', changes: 0, tables: [], last: known };
   const former = fence.marker === undefined;
   const slot = former ? streamName(direction) : lookSlot;
   // Slots do not follow a failover.
@@ -79,7 +100,7 @@ export async function strayWrites(
     const changes = await (former
       ? countAsFormerly(client, direction, behind, lookMs)
       : count(client, { slot, publication: lookPublication(direction) }, behind, lookMs));
-    return { kind: 'counted', changes, last };
+    return { kind: 'counted', ...changes, last };
   } catch (error) {
     if (sqlState(error) !== queryCanceled) throw error;
     // The log is read from where the oldest transaction began that was open not long ago; this moves that on. Before 16 the server
@@ -102,29 +123,34 @@ export const flush = (client: ClientBase): Promise<string | null> =>
     );
   });
 
-/** For the letters of the messages: https://www.postgresql.org/docs/17/protocol-logicalrep-message-formats.html */
+const int32At = (index: string): string => `('x' || encode(substr(data, ${index}, 4), 'hex'))::bit(32)::int`;
+
+/**
+ * SQL: one row with the column `relation` for each table that the pgoutput message `data` changes.
+ * https://www.postgresql.org/docs/18/protocol-logicalrep-message-formats.html
+ */
+export const changedRelations = `LATERAL (
+  SELECT (${int32At("CASE letter WHEN 'T' THEN 3 + 4 * n ELSE 2 END")})::oid::regclass AS relation
+    FROM chr(get_byte(data, 0)) AS letter,
+         generate_series(1, CASE WHEN letter = 'T' THEN ${int32At('2')} WHEN letter IN ('I', 'U', 'D') THEN 1 END) AS n) AS changed`;
+
 const count = (
   client: ClientBase,
   { slot, publication, options = '' }: { slot: string; publication: string; options?: string },
   behind: string,
   lookMs: number,
-): Promise<number> =>
+): Promise<Changes> =>
   transaction(client, async () => {
     // With the transaction it ends, so that nothing else has so little time.
-    await client.query(`SET LOCAL statement_timeout = ${lookMs}`);
-    const changes = await scalar<number>(
-      client,
-      `SELECT count(*)::int
-         FROM pg_logical_slot_peek_binary_changes($1, NULL, NULL,
-                'proto_version', '1', 'publication_names', $2 ${options}) AS change
-        WHERE change.lsn > $3::pg_lsn
-          AND (chr(get_byte(change.data, 0)) = 'T'
-               OR (chr(get_byte(change.data, 0)) IN ('I', 'U', 'D')
-                   AND ('x' || encode(substr(change.data, 2, 4), 'hex'))::bit(32)::int
-                       IS DISTINCT FROM to_regclass($4)::oid::int))`,
+    await client.query(`SET LOCAL jit = off; SET LOCAL statement_timeout = ${lookMs}`);
+    const { rows } = await client.query<Changes>(
+      `SELECT count(*)::int AS changes, array_agg(DISTINCT relation::text) AS tables
+         FROM pg_logical_slot_peek_binary_changes($1, NULL, NULL, 'proto_version', '1', 'publication_names', $2 ${options}),
+              ${changedRelations}
+        WHERE lsn > $3::pg_lsn AND relation IS DISTINCT FROM to_regclass($4) HAVING count(*) > 0`,
       [slot, publication, behind, formerMarkerTable],
     );
-    return changes ?? 0;
+    return rows[0] ?? { changes: 0, tables: [] };
   });
 
 /** Where nothing is ever mute, the stream's own slot shows it. That is copied because it is being read; the copy goes with its session. */
@@ -133,7 +159,7 @@ async function countAsFormerly(
   direction: Direction,
   behind: string,
   lookMs: number,
-): Promise<number> {
+): Promise<Changes> {
   const publication = streamName(direction);
   const slot = `${lookSlot}_${direction}`;
   await client.query("SELECT pg_copy_logical_replication_slot($1, $2, true, 'pgoutput')", [

@@ -16,6 +16,7 @@ import { releaseHeld } from '../held-snapshot.js';
 import { forceAgain } from '../row-security.js';
 import { dropSlot } from '../stream/publication.js';
 import { setLogIn } from './clients.js';
+import { endReadOnlySessions, unfenceDatabase } from './database-fence.js';
 import { unmuteSender } from './mute-sender.js';
 import { fenceFact, type FenceFact, fenceStateOf, permitFact, readSideState } from './side-state.js';
 
@@ -38,6 +39,7 @@ export async function unfence(
   const { fence } = await sender.on((client) => readSideState(client, senderOf(direction)));
   const name = `fence-${direction}`;
   const release = async (): Promise<void> => {
+    await sender.on(endReadOnlySessions);
     await releaseHeld(sender, name);
     await sender.on((client) => dropSlot(client, lookSlot, ctx));
   };
@@ -75,6 +77,7 @@ export async function unfence(
     unmuteSender(client, direction, async (now) => {
       await forceAgain(client);
       await setLogIn(client, now.logins, 'LOGIN');
+      await unfenceDatabase(client);
       await dropFacts(client, [fenceFact(senderOf(direction))]);
     }),
   );
@@ -92,7 +95,9 @@ function openUnpermitted(client: ClientBase, direction: Direction): Promise<bool
       [fenceFact(senderOf(direction))],
     );
     const [fence] = rows;
-    if (fence) await setLogIn(client, fence.value.logins, 'LOGIN');
-    return fence !== undefined;
+    if (!fence) return false;
+    await setLogIn(client, fence.value.logins, 'LOGIN');
+    await unfenceDatabase(client);
+    return true;
   });
 }

@@ -1,6 +1,7 @@
 import { escapeLiteral } from 'pg';
 import { ourPublications } from '../../server/objects.js';
 import { ddlGuard, isOfExtension, isUserSchema } from '../bookkeeping.js';
+import { withoutFenceSettings } from '../cutover/database-fence.js';
 import {
   aspects,
   comment,
@@ -300,9 +301,9 @@ export const settings: Family = () => `
   SELECT CASE WHEN s.setrole <> 0 THEN 'role ' || quote_ident(pg_get_userbyid(s.setrole)) END AS parent,
          concat_ws(' in ', CASE WHEN s.setrole <> 0 THEN 'role ' || quote_ident(pg_get_userbyid(s.setrole)) END,
                    CASE WHEN s.setdatabase <> 0 THEN 'the database' END) || ', settings' AS object,
-         (SELECT jsonb_object_agg(split_part(c, '=', 1), substr(c, strpos(c, '=') + 1)) FROM unnest(s.setconfig) c) AS aspects
-    FROM pg_db_role_setting s
-   WHERE s.setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))`;
+         (SELECT jsonb_object_agg(split_part(c, '=', 1), substr(c, strpos(c, '=') + 1)) FROM unnest(own.config) c) AS aspects
+    FROM pg_db_role_setting s, LATERAL (SELECT ${withoutFenceSettings('s.setconfig')} AS config) own
+   WHERE own.config <> '{}' AND s.setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))`;
 
 /** Who may set a parameter, or use a tablespace that the database uses. */
 export const serverGrants: Family = (majors) => `

@@ -1,4 +1,5 @@
 import { isOfExtension, isUserSchema, relationName } from '../bookkeeping.js';
+import { isFenceTrigger } from '../cutover/fence-triggers.js';
 import {
   aspects,
   comment,
@@ -178,7 +179,7 @@ export const triggers: Family = () => `
            comment: comment('pg_trigger', 't.oid'),
          })} AS aspects,
          ${parsed('expression', `format('%1$s old, %1$s new', ${relationName})`, "ARRAY[substring(pg_get_triggerdef(t.oid) FROM ' WHEN [(](.*)[)] EXECUTE FUNCTION ')]")} AS parsed
-    FROM ${userRelations} JOIN pg_trigger t ON t.tgrelid = c.oid AND NOT t.tgisinternal AND t.tgparentid = 0`;
+    FROM ${userRelations} JOIN pg_trigger t ON t.tgrelid = c.oid AND NOT t.tgisinternal AND t.tgparentid = 0 AND NOT ${isFenceTrigger}`;
 
 export const rules: Family = () => `
   SELECT ${relationLabel} AS parent, ${relationLabel} || ', rule ' || quote_ident(r.rulename) AS object,

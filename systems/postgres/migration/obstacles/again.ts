@@ -1,10 +1,8 @@
 import type { Direction, MigrationFacet, Obstacle, Side } from '../../../../core/index.js';
 import { listed, receiverOf, senderOf } from '../../../../core/index.js';
 import { guardPass, streamName } from '../../server/objects.js';
-import { primaryOf } from '../../server/primary.js';
 import { type Sessions, settingsOf } from '../../server/sessions.js';
 import { isForRewind } from '../cutover/clients.js';
-import { fencedWriteObstacles } from '../cutover/fence-audit.js';
 import { replicatedTables } from '../stream/publication.js';
 import { newSuperusers } from '../superusers.js';
 import { publishedTables } from '../validation/row-hash.js';
@@ -16,7 +14,6 @@ import { askAll, counted, namesInTheWay, namesOf, obstaclesFrom, placeOf, withLo
 import { objectQuestions } from './objects.js';
 import { identityQuestion, privileges, serverQuestions, synchronousQuestions } from './server.js';
 import { tableQuestions } from './tables.js';
-import { unfencedSessionsQuestion } from './unfenced-sessions.js';
 
 /**
  * The questions of the plan once more, as far as they still mean something: what the sender has that is not carried,
@@ -38,8 +35,7 @@ export const createObstacles =
           found.push(...(await askAll(looks[side], questionsOf(sessions, looks, side, direction))));
           ctx.heartbeat();
         }
-        if (direction === 'forward') return found;
-        return [...(await fencedWriteObstacles(await primaryOf(sessions, pair.source), ctx)), ...found];
+        return found;
       }),
     );
 
@@ -68,7 +64,6 @@ function questionsOf(
     ...(side === 'source'
       ? [
           otherDatabases(sessions, source),
-          unfencedSessionsQuestion(source),
           ...localeQuestions(source, destination),
           ...applyQuestions(source).map(pastTheGuard),
         ]

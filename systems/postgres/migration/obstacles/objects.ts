@@ -1,6 +1,7 @@
 import { listed } from '../../../../core/index.js';
 import { ourPublications } from '../../server/objects.js';
 import { ddlGuard, isUserSchema, relationName } from '../bookkeeping.js';
+import { isFenceTrigger } from '../cutover/fence-triggers.js';
 import { counted, type Look, namesInTheWay, placeOf, type Question, rowsInTheWay } from './look.js';
 
 /**
@@ -14,7 +15,7 @@ export const triggerQuestion = (look: Look): Question =>
     `SELECT format('%I', t.tgname) AS name, ${relationName} AS relation,
               CASE t.tgenabled WHEN 'A' THEN 'ALWAYS' ELSE 'REPLICA' END AS mode
          FROM pg_trigger t JOIN pg_class c ON c.oid = t.tgrelid JOIN pg_namespace n ON n.oid = c.relnamespace
-        WHERE t.tgenabled IN ('A', 'R') AND NOT t.tgisinternal AND ${isUserSchema('n.nspname')} ORDER BY 2, 1`,
+        WHERE t.tgenabled IN ('A', 'R') AND NOT t.tgisinternal AND NOT ${isFenceTrigger} AND ${isUserSchema('n.nspname')} ORDER BY 2, 1`,
     (first, found) => ({
       code: 'PG_REPLICA_TRIGGERS',
       message: `triggers on ${placeOf(look)} would fire on replicated rows too: ${listed(found.map((t) => `${t.name} on ${t.relation} (${t.mode})`))}`,

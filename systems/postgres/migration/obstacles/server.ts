@@ -448,11 +448,17 @@ async function diskOf(
 /** Of what is free on the disk of its WAL a sender keeps at most this part for the other side. */
 const keptPart = 0.5;
 
+/** Applies if the free disk space is unknown. Beyond the size of the database, a new copy is cheaper than the retained WAL. */
+const fallbackLimit =
+  "SELECT greatest(pg_database_size(current_database()), 16 * pg_size_bytes(current_setting('max_wal_size')))::float8";
+
 export const roomForWal =
   (host: (node: NodeSpec) => Host): RoomForWal =>
-  async ({ cluster, node }, ctx) => {
+  async ({ cluster, node, on }, ctx) => {
     const disk = await diskOf(host, nodeSpec(cluster, node), ctx, 'pg_wal');
-    return disk && disk.freeBytes * keptPart;
+    return disk
+      ? disk.freeBytes * keptPart
+      : ((await on((client) => scalar<number>(client, fallbackLimit))) ?? 0);
   };
 
 /**
@@ -461,12 +467,12 @@ export const roomForWal =
  */
 export async function walOfSource(
   source: Server,
-  room: RoomForWal,
+  host: (node: NodeSpec) => Host,
   ctx: EffectContext,
 ): Promise<{ obstacles: Obstacle[]; notes: string[] }> {
-  const most = await room(source, ctx);
-  if (most === undefined) {
-    const note = `nobody knows how much room the disk of ${source.node} has: it keeps changes for the destination without a bound`;
+  const most = await roomForWal(host)(source, ctx);
+  if (!(await diskOf(host, nodeSpec(source.cluster, source.node), ctx, 'pg_wal'))) {
+    const note = `the free disk space of ${source.node} is unknown; make sure that it can retain ${mebibytes(most)} of WAL for the destination`;
     return { obstacles: [], notes: [note] };
   }
   const usual = "SELECT pg_size_bytes(current_setting('max_wal_size'))::float8";

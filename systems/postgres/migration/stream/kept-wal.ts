@@ -2,14 +2,12 @@ import { type ClientBase, escapeLiteral } from 'pg';
 import type { Direction, EffectContext } from '../../../../core/index.js';
 import { lookSlot, streamName } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
-import { dropFacts, factTable, readFact } from '../bookkeeping.js';
+import { finds } from '../../server/query.js';
+import { dropFacts, factTable, holdPrefix, readFact } from '../bookkeeping.js';
 import { openHolder, releaseHeld } from '../held-snapshot.js';
 
-/**
- * How much WAL a sender may keep for the other side, bytes; `undefined`: nobody knows how much room its disk has, and
- * nothing bounds it.
- */
-export type RoomForWal = (sender: Server, ctx: EffectContext) => Promise<number | undefined>;
+/** How much WAL a server may retain for a slot of rollgate, bytes. */
+export type RoomForWal = (sender: Server, ctx: EffectContext) => Promise<number>;
 
 /** Fact on the sender: it has dropped the slot `rollgate_<name>`. */
 const droppedFact = (name: string): string => `dropped/${name}`;
@@ -78,6 +76,24 @@ export async function boundKeptWal(
   // Its end means nothing: what is so stands in the fact.
   client.query(text, () => void end());
   (client as typeof client & { unref(): void }).unref();
+}
+
+/** Starts the watchdog of {@link boundKeptWal} again if a restart of the server has terminated it. */
+export async function restoreWalLimit(
+  sender: Server,
+  direction: Direction,
+  room: RoomForWal,
+  ctx: EffectContext,
+): Promise<void> {
+  const isUnwatched = await sender.on((client) =>
+    finds(
+      client,
+      `SELECT FROM pg_replication_slots WHERE slot_name IN ($1, $2)
+          AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE starts_with(application_name, $3))`,
+      [streamName(direction), lookSlot, `${holdPrefix}wal-${direction}`],
+    ),
+  );
+  if (isUnwatched) await boundKeptWal(sender, direction, await room(sender, ctx));
 }
 
 /** Why a sender has no slot any more, in words; `undefined`: it did not drop it by itself. */

@@ -49,6 +49,7 @@ const lockNotAvailable = '55P03';
  * its own name: `FOR ALL TABLES` would send the other side's markers back. It is mute if the sender is closed, see muting.ts.
  * Idempotent; one that is there already gets the tables of now, and stays as mute as it is.
  * https://www.postgresql.org/docs/17/sql-createpublication.html
+ * @param only creates only the publication of this name
  * @throws CUT_REFUSED when a table is locked by maintenance; SYSTEM_REFUSED when a publication of that name is not ours
  */
 export async function makePublication(
@@ -56,6 +57,7 @@ export async function makePublication(
   sender: ClusterSpec,
   direction: Direction,
   ctx: EffectContext,
+  only?: string,
 ): Promise<void> {
   ctx.signal.throwIfAborted();
   const primary = await primaryOf(sessions, sender);
@@ -63,7 +65,8 @@ export async function makePublication(
     await client.query('BEGIN');
     await client.query(`SET LOCAL lock_timeout = '5s'; ${passGuard}`);
     try {
-      for (const wanted of await wantedPublications(client, direction)) await publish(client, wanted);
+      for (const wanted of await wantedPublications(client, direction))
+        if (only === undefined || wanted.name === only) await publish(client, wanted);
     } catch (error) {
       if (sqlState(error) !== lockNotAvailable) throw error;
       throw new RollgateError(

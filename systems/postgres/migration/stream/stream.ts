@@ -3,6 +3,7 @@ import type { Direction, EffectContext, MigrationFacet, Observed, Pair } from '.
 import { known, receiverOf, RollgateError, senderOf, unknown, valueOf } from '../../../../core/index.js';
 import { waitUntil } from '../../../wait.js';
 import {
+  fenceBypass,
   lookPublication,
   lookSlot,
   markerPublication,
@@ -14,7 +15,7 @@ import { isUnreachable, primaryIfThere, primaryOf, type Server } from '../../ser
 import { majorVersion, scalar } from '../../server/query.js';
 import { type Sessions, settingsOf } from '../../server/sessions.js';
 import { isOfFormerKind, readFact } from '../bookkeeping.js';
-import { isAudited } from '../cutover/fence-audit.js';
+import { isAudited } from '../cutover/foreign-writes.js';
 import { readSideState } from '../cutover/side-state.js';
 import { flushAsBefore, flushAtOnce } from './flushes.js';
 import { boundKeptWal, droppedFor, type RoomForWal } from './kept-wal.js';
@@ -41,6 +42,7 @@ export type StreamFacet = Pick<MigrationFacet, 'startStream' | 'stream' | 'stopS
 export function createStream(sessions: Sessions, room?: RoomForWal): StreamFacet {
   return {
     async startStream(pair, direction, options, ctx) {
+      if (direction === 'forward') await startDestinationAudit(sessions, pair, room, ctx);
       const sender = await startStream(sessions, pair, direction, options, ctx);
       const most = await room?.(sender, ctx);
       if (most !== undefined) await boundKeptWal(sender, direction, most);
@@ -52,6 +54,24 @@ export function createStream(sessions: Sessions, room?: RoomForWal): StreamFacet
 
 /** A slot waits for the transactions that write when it is made. */
 const patient = { statementTimeoutMs: 60_000 };
+
+/** Creates the slot of foreign-writes.ts on a destination that has never accepted writes. Later, each fence creates that slot. */
+async function startDestinationAudit(
+  sessions: Sessions,
+  pair: Pair,
+  room: RoomForWal | undefined,
+  ctx: EffectContext,
+): Promise<void> {
+  const destination = await primaryOf(sessions, pair.destination);
+  const { opened } = await destination.on((client) => readSideState(client, 'destination'));
+  if (opened || (await destination.on(isOfFormerKind))) return;
+  await makePublication(sessions, pair.destination, 'back', ctx, lookPublication('back'));
+  await destination.on(async (client) => {
+    if (!(await readSlot(client, lookSlot))) await createSlot(client, lookSlot);
+  }, patient);
+  const most = await room?.(destination, ctx);
+  if (most !== undefined) await boundKeptWal(destination, 'back', most);
+}
 
 /**
  * It goes on from the slot that is there (the export has left one). On a sender that is closed to clients it makes one,
@@ -76,7 +96,7 @@ async function startStream(
     version: await majorVersion(client),
     publications: (await isOfFormerKind(client)) ? [name] : [name, markerPublication(direction)],
   }));
-  const conninfo = await subscriptionConninfo(sessions, sender.cluster, sender.node);
+  const conninfo = `${await subscriptionConninfo(sessions, sender.cluster, sender.node)} options='${fenceBypass}'`;
   const goesOn = await canGoOn(sender, receiver, direction);
 
   if (!goesOn) await receiver.on((client) => dropSubscription(client, name), patient);
@@ -161,7 +181,7 @@ export async function stopStream(
   ]);
   if (sender instanceof RollgateError && receiver instanceof RollgateError) throw receiver;
   if (!(sender instanceof RollgateError)) await requireNotWaitedFor(sender, name);
-  if (!(receiver instanceof RollgateError)) await stopReceiving(sessions, receiver, name, ctx);
+  if (!(receiver instanceof RollgateError)) await stopReceiving(sessions, receiver, direction, ctx);
   if (sender instanceof RollgateError) return;
   await stopSending(sender, direction, ctx);
   // Only now: with a slot left over the next start must know that it has been read.
@@ -175,29 +195,30 @@ export async function stopStream(
  * Idempotent.
  */
 export async function leaveStreams(sessions: Sessions, source: Server, ctx: EffectContext): Promise<void> {
-  await stopReceiving(sessions, source, streamName('back'), ctx);
+  await stopReceiving(sessions, source, 'back', ctx);
   await stopSending(source, 'forward', ctx);
 }
 
 async function stopReceiving(
   sessions: Sessions,
   receiver: Server,
-  name: string,
+  direction: Direction,
   ctx: EffectContext,
 ): Promise<void> {
-  await receiver.on((client) => dropSubscription(client, name), { statementTimeoutMs: 60_000 });
+  await receiver.on((client) => dropSubscription(client, streamName(direction)), {
+    statementTimeoutMs: 60_000,
+  });
   await flushAsBefore(sessions, receiver, ctx);
-  if (name !== streamName('back')) return;
-  // After a failback the source is no longer audited, and the slot would only retain WAL.
+  // The audit ends with the subscription. If a fence created the slot, reverting that fence still needs it.
   await receiver.on(async (client) => {
-    if ((await readSideState(client, 'source')).open) await dropSlot(client, lookSlot, ctx);
+    if (!(await readSideState(client, receiverOf(direction))).fence) await dropSlot(client, lookSlot, ctx);
   });
 }
 
 const stopSending = ({ on }: Server, direction: Direction, ctx: EffectContext): Promise<void> =>
   on(async (client) => {
     await dropSlot(client, streamName(direction), ctx);
-    const keepsAudit = direction === 'forward' && (await isAudited(client));
+    const keepsAudit = await isAudited(client, senderOf(direction));
     if (!keepsAudit) await dropSlot(client, lookSlot, ctx);
     const publications = publicationsOf(direction).filter(
       (name) => !keepsAudit || name !== lookPublication(direction),

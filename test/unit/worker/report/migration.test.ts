@@ -34,6 +34,15 @@ describe('R-MIG-1, R-PROOF-1: summary.json of a storage migration', () => {
       expect(text).toMatch(/the standby on db-4[^]*5 may be sorted .*: 3 in order, 2 built anew/);
   });
 
+  test('R-MIG-2: the evidence claims a result for all clients only if it was verified', () => {
+    const verified = withMigration(migratedRun(), { sourceVerifiedBy: 'audit' });
+    expect(textOf(verified)).toMatch(/all clients: .* cutover 2\n.*all clients: the WAL .*\n.*probe only/);
+    const waived = withMigration(migratedRun(), { validations: [], foreignWrites: { source: ['<b>'] } });
+    expect(textOf(waived)).toMatch(/fence bypassed: .* <b>\n(.*not verified.*\n){4}/);
+    expect(htmlOf(waived)).toContain('accepted writes to &lt;b&gt;');
+    expect(htmlOf(waived)).not.toContain('all clients');
+  });
+
   test('where it stands, and every phase', () => {
     const run = migratedRun();
     expect(summarize(run)).toMatchObject({

@@ -164,7 +164,8 @@ describe('R-MIG-1: a copy of a live source at its export', () => {
     const memberships = `SELECT roleid::regrole::text, member::regrole::text, grantor::regrole::text, admin_option,
                                 inherit_option, set_option FROM pg_auth_members
                           WHERE member::regrole::text IN ('app', 'reader') ORDER BY 1, 2`;
-    const settings = `SELECT setdatabase <> 0 AS here, setrole::regrole::text AS role, setconfig
+    const settings = `SELECT setdatabase <> 0 AS here, setrole::regrole::text AS role,
+                             array_remove(setconfig, 'local_preload_libraries="database is fenced by rollgate"')
                         FROM pg_db_role_setting ORDER BY 1, 2`;
     const database = `SELECT aclexplode(datacl)::text AS rights FROM pg_database WHERE datname = 'postgres'`;
     for (const question of [roles, memberships, settings]) {

@@ -64,10 +64,9 @@ const traps = `
     BEGIN PERFORM public.take('a name of the server'); RETURN pg_catalog.format($1, VARIADIC ARRAY[$2, $3]); END $f$;
   CREATE DOMAIN public.trapped AS int CHECK (VALUE > 0);
   CREATE TABLE public.bait (
-    id int, word text, of_domain public.trapped, checked int CHECK (public.trap('a check', checked)),
+    id int PRIMARY KEY, word text, of_domain public.trapped, checked int CHECK (public.trap('a check', checked)),
     made boolean GENERATED ALWAYS AS (public.trap('a generated column', id)) STORED
   );
-  ALTER TABLE public.bait REPLICA IDENTITY FULL;
   CREATE INDEX ON public.bait ((public.trap('an index', id)));
   CREATE INDEX ON public.bait (id) WHERE public.trap('a partial index', id);
   CREATE STATISTICS public.watched ON (public.trap('statistics', id)), id FROM public.bait;

@@ -15,7 +15,7 @@ const look = (direction: Direction): Promise<readonly Obstacle[]> =>
 
 /** As a superuser who gets around the guard; each line by itself. */
 async function pastTheGuard(side: Side, statements: string): Promise<void> {
-  const options = '-c rollgate.migration=on -c search_path=public';
+  const options = '-c rollgate.migration=on -c search_path=public -c local_preload_libraries=';
   const client = new Client({ ...two.sample[side].connection(nodes[side]), options });
   await client.connect();
   try {

@@ -930,11 +930,13 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
 
   it('PG_WAL_ROOM: the disk of the source has no room for the changes that it keeps', async () => {
     const source = await primaryOf(sessions, sample.pair.source);
-    const found = await walOfSource(source, () => Promise.resolve(10 * 1024 ** 2), sampleContext);
+    const withFree = (freeBytes: number) => () =>
+      ({ dataFacts: () => Promise.resolve({ freeBytes }) }) as never;
+    const found = await walOfSource(source, withFree(20 * 1024 ** 2), sampleContext);
     expect(found.obstacles).toMatchObject([
       { code: 'PG_WAL_ROOM', message: expect.stringContaining('max_wal_size is 256.0 MiB') as string },
     ]);
-    const { obstacles, notes } = await walOfSource(source, () => Promise.resolve(1024 ** 3), sampleContext);
+    const { obstacles, notes } = await walOfSource(source, withFree(2 * 1024 ** 3), sampleContext);
     expect([obstacles, notes]).toEqual([[], [expect.stringContaining('at most 1024.0 MiB')]]);
   });
 

@@ -57,7 +57,7 @@ export async function createStage(options: SampleClusterOptions, nodes: number):
   const connect = async (node: string, database?: string): Promise<Client> => {
     const client = new Client({
       ...(node.startsWith('new') ? destination : source).connection(node, database),
-      options: '-c search_path=public',
+      options: '-c search_path=public -c local_preload_libraries=',
     });
     client.on('error', () => undefined);
     await client.connect();

@@ -411,10 +411,11 @@ describe('R-SAFE-4: a cutover through a fence that does not hold', () => {
     await unfence();
   });
 
-  it('FENCE_VOID: somebody of that role is there', async () => {
+  it('FENCE_VOID: a session that bypasses the fence has an open write', async () => {
     const proof = await close();
     const there = new Client({ ...two.sample.source.connection('pg-1'), application_name: 'psql' });
     await there.connect();
+    await there.query("BEGIN; INSERT INTO events VALUES ('open')");
     await expect(tryOver(proof)).rejects.toMatchObject({
       code: 'FENCE_VOID',
       message: expect.stringContaining('psql') as string,

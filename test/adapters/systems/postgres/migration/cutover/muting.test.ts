@@ -7,6 +7,7 @@ import { fence } from '../../../../../../systems/postgres/migration/cutover/fenc
 import { openSurvivor } from '../../../../../../systems/postgres/migration/cutover/open-survivor.js';
 import { createCut } from '../../../../../../systems/postgres/migration/validation/cut.js';
 import { openLockSession } from '../../../../../../systems/postgres/migration/validation/locked-moment.js';
+import { fenceBypass } from '../../../../../../systems/postgres/server/objects.js';
 import { primaryOf } from '../../../../../../systems/postgres/server/primary.js';
 import type { Sessions } from '../../../../../../systems/postgres/server/sessions.js';
 import { brokenOff } from './broken-off.js';
@@ -54,7 +55,11 @@ const refused = (code: string, words: string) => ({
 
 /** A session that no fence ends: as that of a background worker. */
 async function pastTheFence(): Promise<Client> {
-  const client = new Client({ ...two.sample.source.connection('pg-1'), application_name: 'rollgate test' });
+  const client = new Client({
+    ...two.sample.source.connection('pg-1'),
+    application_name: 'rollgate test',
+    options: fenceBypass,
+  });
   client.on('error', () => undefined);
   await client.connect();
   return client;

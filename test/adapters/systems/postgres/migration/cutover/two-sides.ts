@@ -21,6 +21,7 @@ import {
   createStream,
   type StreamFacet,
 } from '../../../../../../systems/postgres/migration/stream/stream.js';
+import { fenceBypass } from '../../../../../../systems/postgres/server/objects.js';
 import { createSessions, type Sessions } from '../../../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../../../worker/secrets.js';
 
@@ -75,7 +76,11 @@ export async function twoSides(options: Parameters<typeof createSamplePair>[0] =
     statement: string,
     values: readonly unknown[] = [],
   ) => {
-    const client = new Client({ ...connection(side), application_name: 'rollgate test' });
+    const client = new Client({
+      ...connection(side),
+      application_name: 'rollgate test',
+      options: fenceBypass,
+    });
     client.on('error', () => undefined);
     try {
       await client.connect();
@@ -106,7 +111,7 @@ export async function twoSides(options: Parameters<typeof createSamplePair>[0] =
     stream: createStream(sessions),
     change: createSwitch(sessions),
     async login(side, role) {
-      const client = new Client({ ...connection(side), user: role, password: rolePassword });
+      const client = new Client({ ...connection(side), options: '', user: role, password: rolePassword });
       client.on('error', () => undefined);
       await client.connect();
       return client;

@@ -1,0 +1,38 @@
+import { type EffectContext, messageOf, type MigrationFacet, type Pair, type Side } from '../core/index.js';
+import { auditKey, type FenceAudit } from '../core/kinds/storage-migration/fence-audit.js';
+import { type ActivityDependencies, sleep } from './effect.js';
+
+type Dependencies = Pick<ActivityDependencies, 'secrets'>;
+
+/** A failure becomes the result `unverified`. @returns `null` if there is nothing to audit */
+export async function auditFence(
+  { secrets }: Dependencies,
+  facet: MigrationFacet,
+  { pair, side }: { pair: Pair; side: Side },
+  ctx: EffectContext,
+): Promise<FenceAudit | null> {
+  try {
+    return (await facet.auditFence?.(pair, side, ctx)) ?? null;
+  } catch (error) {
+    ctx.signal.throwIfAborted();
+    const message = `cannot check ${pair[side].name} for writes: ${secrets.redact(messageOf(error))}`;
+    return { side, kind: 'unverified', message };
+  }
+}
+
+/** Repeats the audit until its key differs from `known`. @returns `null` if the system has no audit */
+export async function watchFence(
+  deps: Dependencies,
+  facet: MigrationFacet,
+  input: { pair: Pair; side: Side; known: string },
+  ctx: EffectContext,
+): Promise<FenceAudit | null> {
+  if (!facet.auditFence) return null;
+  for (;;) {
+    const startedAt = performance.now();
+    const audit = await auditFence(deps, facet, input, ctx);
+    if (audit && auditKey(audit) !== input.known) return audit;
+    // Each audit rereads some of the log, so a busy server is audited less often.
+    await sleep(Math.min(60_000, Math.max(3000, 5 * (performance.now() - startedAt))), ctx.signal);
+  }
+}

@@ -1,0 +1,20 @@
+import type { ClientBase } from 'pg';
+
+/** The number of sequential round trips between the table locks and the end of `fence`, rounded up. */
+const roundTrips = 30;
+
+/** The shortest write pause that the response times of these servers allow, ms. */
+export async function shortestWritePauseMs(...clients: readonly ClientBase[]): Promise<number> {
+  return Math.ceil(roundTrips * Math.max(...(await Promise.all(clients.map(roundTripMs)))));
+}
+
+/** Takes the fastest of several samples, so that a momentary delay does not reject a cutover. */
+async function roundTripMs(client: ClientBase): Promise<number> {
+  let fastest = Infinity;
+  for (let sample = 0; sample < 8 && fastest > 1; sample++) {
+    const startedAt = performance.now();
+    await client.query('SELECT');
+    fastest = Math.min(fastest, performance.now() - startedAt);
+  }
+  return fastest;
+}

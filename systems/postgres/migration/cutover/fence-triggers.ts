@@ -1,0 +1,140 @@
+import type { ClientBase } from 'pg';
+import { type EffectContext, listed, RollgateError } from '../../../../core/index.js';
+import { waitUntil } from '../../../wait.js';
+import { fencedSetting, fenceSchema, guardPass, passGuard } from '../../server/objects.js';
+import type { Server } from '../../server/primary.js';
+import { columnOf, isOurSchema } from '../../server/query.js';
+import { isOfExtension, isUserSchema, mark, relationName } from '../bookkeeping.js';
+import { longSession } from '../long-session.js';
+
+/*
+ * The triggers of the fence method `triggers`, see database-fence.ts. They do nothing until the database has the setting
+ * `rollgate.fenced`, so they can be created before the write pause. Their function has its own schema, which stays on a retired source.
+ */
+
+/** SQL: a set-returning expression with the `name=value` entries of ALTER DATABASE ... SET. */
+export const databaseSettings = `unnest((SELECT s.setconfig FROM pg_db_role_setting s JOIN pg_database d ON d.oid = s.setdatabase
+  WHERE s.setrole = 0 AND d.datname = current_database()))`;
+
+const trigger = 'rollgate_fence';
+const routine = `${fenceSchema}.reject_write()`;
+
+/** SQL: row `t` of pg_trigger belongs to the fence. */
+export const isFenceTrigger = `t.tgfoid IS NOT DISTINCT FROM (SELECT to_regprocedure('${routine}')::oid)`;
+
+/** PL/pgSQL. Apply workers fire statement triggers only for TRUNCATE, which must pass. */
+const createFunction = `
+  IF to_regprocedure('${routine}') IS NULL THEN
+    CREATE SCHEMA ${fenceSchema};
+    COMMENT ON SCHEMA ${fenceSchema} IS '${mark}';
+    CREATE FUNCTION ${routine} RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $body$
+      BEGIN
+        IF current_setting('${fencedSetting}', true) IS DISTINCT FROM 'off'
+           AND EXISTS (SELECT FROM ${databaseSettings} entry WHERE starts_with(entry, '${fencedSetting}=')) THEN
+          IF NOT EXISTS (SELECT FROM pg_stat_subscription WHERE pid = pg_backend_pid()) THEN
+            RAISE read_only_sql_transaction USING MESSAGE = 'database is fenced by rollgate',
+              HINT = 'Connect to the cluster that accepts writes.';
+          END IF;
+        END IF;
+        RETURN NULL;
+      END $body$;
+  END IF;`;
+
+/** SQL: the tables without an enabled trigger, each with the statement that provides it. */
+export const unfencedTables = `
+  SELECT ${relationName} AS name,
+         format(CASE WHEN t.oid IS NULL THEN 'CREATE TRIGGER ${trigger} BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON %1$s EXECUTE FUNCTION ${routine}; ' ELSE '' END
+                || 'ALTER TABLE ONLY %1$s ENABLE ALWAYS TRIGGER ${trigger};', ${relationName}) AS statement
+    FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+    LEFT JOIN pg_trigger t ON t.tgrelid = c.oid AND t.tgname = '${trigger}' AND ${isFenceTrigger}
+   WHERE c.relkind IN ('r', 'p') AND c.relpersistence <> 't' AND ${isUserSchema('n.nspname')}
+     AND NOT ${isOfExtension('pg_class', 'c.oid')} AND t.tgenabled IS DISTINCT FROM 'A'`;
+
+const fencedTables = `
+  SELECT t.tgrelid::regclass::text AS name, format('DROP TRIGGER IF EXISTS %I ON %s', t.tgname, t.tgrelid::regclass) AS statement
+    FROM pg_trigger t WHERE ${isFenceTrigger}`;
+
+/** SQL that creates all missing triggers in one transaction. The replica role keeps the user's event triggers from firing. */
+export const createTriggersStatement = `DO $$
+  DECLARE pending record;
+  BEGIN
+    ${passGuard}; SET LOCAL session_replication_role = replica;
+    ${createFunction}
+    FOR pending IN ${unfencedTables} LOOP EXECUTE pending.statement; END LOOP;
+  END $$`;
+
+/** Clients queue behind a lock request, so it is abandoned quickly. Autovacuum yields after `deadlock_timeout`. */
+const session = {
+  name: 'fence triggers',
+  settings: {
+    lock_timeout: '100ms',
+    deadlock_timeout: '20ms',
+    synchronous_commit: 'local',
+    session_replication_role: 'replica',
+  },
+};
+
+/**
+ * Runs the statements that `pending` selects, each in its own transaction, and repeats those that did not get their lock.
+ * @returns the tables that were still locked at the timeout
+ */
+async function alterEachTable(
+  client: ClientBase,
+  pending: string,
+  timeoutMs: number,
+  ctx: EffectContext,
+): Promise<string[]> {
+  let locked: string[] = [];
+  const isDone = async (): Promise<boolean> => {
+    await client.query(`DO $$
+      DECLARE pending record;
+      BEGIN
+        FOR pending IN ${pending} LOOP
+          BEGIN
+            EXECUTE pending.statement;
+          EXCEPTION WHEN lock_not_available OR deadlock_detected THEN NULL;
+          END;
+          COMMIT;
+        END LOOP;
+      END $$`);
+    locked = await columnOf(client, pending);
+    return locked.length === 0;
+  };
+  await waitUntil(isDone, { timeoutMs, pollMs: 500 }, ctx);
+  return locked;
+}
+
+/** Creates the triggers while the database serves clients. Idempotent. @throws FENCE_LATE */
+export const createFenceTriggers = (server: Server, timeoutMs: number, ctx: EffectContext): Promise<void> =>
+  longSession(server, ctx, session, async (client) => {
+    await hasFenceSchema(client);
+    await client.query(`SET ${guardPass} = on; DO $$ BEGIN ${createFunction} END $$`);
+    const locked = await alterEachTable(client, unfencedTables, timeoutMs, ctx);
+    if (locked.length === 0) return;
+    throw new RollgateError(
+      'FENCE_LATE',
+      `cannot create the fence triggers on ${server.node}: long transactions hold locks on ${listed(locked)}`,
+      'The cluster still accepts writes. Wait for these transactions or terminate them, then retry.',
+    );
+  });
+
+/** Drops the triggers and their schema while the database serves clients. Idempotent. @throws SYSTEM_REFUSED */
+export async function dropFenceTriggers(server: Server, ctx: EffectContext): Promise<void> {
+  if (!(await server.on(hasFenceSchema))) return;
+  await longSession(server, ctx, session, async (client) => {
+    await client.query(`SET ${guardPass} = on`);
+    const locked = await alterEachTable(client, fencedTables, 60_000, ctx);
+    if (locked.length > 0) {
+      throw new RollgateError(
+        'SYSTEM_REFUSED',
+        `cannot drop the inactive fence triggers on ${server.node}: long transactions hold locks on ${listed(locked)}`,
+        'Wait for these transactions (pg_dump, for example) or terminate them, then retry.',
+      );
+    }
+    await client.query(`DROP SCHEMA IF EXISTS ${fenceSchema} CASCADE`);
+  });
+}
+
+/** @throws SYSTEM_REFUSED if the user has a schema of that name */
+const hasFenceSchema = (client: ClientBase): Promise<boolean> =>
+  isOurSchema(client, fenceSchema, mark, 'Rename that schema: rollgate needs the name for its fence.');

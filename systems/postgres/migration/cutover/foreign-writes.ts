@@ -1,0 +1,135 @@
+import type { ClientBase } from 'pg';
+import { type Direction, type EffectContext, opposite, type Side } from '../../../../core/index.js';
+import { waitUntil } from '../../../wait.js';
+import { lookPublication, lookSlot, streamName } from '../../server/objects.js';
+import { parseLsn } from '../../server/primary.js';
+import { columnOf, scalar, sqlState } from '../../server/query.js';
+import { factTable, isOfExtension, relationName, userTables } from '../bookkeeping.js';
+import { readSlot } from '../stream/publication.js';
+import { readSubscription } from '../stream/subscription.js';
+import { readSideState } from './side-state.js';
+import { changedRelations, flush } from './stray-writes.js';
+
+/*
+ * A write on a fenced cluster is never replicated. To detect one without relying on the fence, the slot `rollgate_look` stays on the
+ * cluster for as long as it receives replication. Each call decodes the new WAL, records the tables that were changed by anything but
+ * rollgate's subscription, and only then advances the slot. A crash therefore repeats a finding but cannot lose one.
+ */
+
+/** Prefix of one fact for each changed table, with the LSN of the latest commit that changed it. */
+const findingFact = 'fenced-write/';
+/** The LSN up to which an operator has dealt with the findings. It also covers the operator's own repairs. */
+export const resolvedFact = 'fenced-writes-resolved';
+
+/** Limits the temporary file in which the server buffers decoded changes. */
+const batchBytes = 256 * 2 ** 20;
+const objectInUse = '55006';
+
+const incoming = (side: Side): Direction => (side === 'source' ? 'back' : 'forward');
+
+/** The LSN from which local writes are not replicated; `undefined` if they are. A new destination is fenced from the start. */
+async function fencedSince(client: ClientBase, side: Side): Promise<string | undefined> {
+  const { open, fence } = await readSideState(client, side);
+  return open || fence ? fence?.muted : '0/0';
+}
+
+/** Whether the cluster is fenced and receives replication. */
+export const isAudited = async (client: ClientBase, side: Side): Promise<boolean> =>
+  (await fencedSince(client, side)) !== undefined &&
+  (await readSubscription(client, streamName(incoming(side)))) !== undefined;
+
+/** @returns the changed tables that an operator has not dealt with, and whether all WAL since the fence could be read */
+export async function findForeignWrites(
+  client: ClientBase,
+  side: Side,
+  ctx: EffectContext,
+): Promise<{ tables: string[]; isComplete: boolean }> {
+  const since = await fencedSince(client, side);
+  // A failover to a lagging standby can lose the fence itself.
+  if (since === undefined) return { tables: [], isComplete: false };
+  const isComplete = (await isAudited(client, side)) && (await readSlot(client, lookSlot))?.lost === false;
+  if (isComplete) {
+    await flush(client);
+    const end = await offsetOf(client, 'SELECT pg_current_wal_flush_lsn()::text');
+    // The activity's timeout limits this loop. Progress is kept in the slot.
+    await waitUntil(() => auditBatch(client, side, since, end), { timeoutMs: Infinity, pollMs: 50 }, ctx);
+  }
+  const tables = await columnOf<string>(
+    client,
+    `SELECT substr(name, length($1) + 1) FROM ${factTable}
+      WHERE CASE WHEN starts_with(name, $1) THEN ${lsnIn('value')} END
+            > greatest($2::pg_lsn, (SELECT ${lsnIn('value')} FROM ${factTable} WHERE name = $3))
+      ORDER BY 1`,
+    [findingFact, since, resolvedFact],
+  );
+  return { tables, isComplete };
+}
+
+/** Data on the source that decoding does not show. A cutover requires that there is none, so it was written behind the fence. */
+export const findUnpublishedData = (source: ClientBase): Promise<string[]> =>
+  columnOf(
+    source,
+    `SELECT 'pg_largeobject' WHERE EXISTS (SELECT FROM pg_largeobject_metadata)
+     UNION ALL
+     SELECT ${relationName} FROM ${userTables} AND c.relpersistence = 'p' AND NOT ${isOfExtension('pg_class', 'c.oid')}
+      WHERE c.oid NOT IN (SELECT r.prrelid FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid WHERE p.pubname = $1)
+        AND EXISTS (SELECT FROM pg_publication WHERE pubname = $1) AND pg_relation_size(c.oid) > 0`,
+    [lookPublication('forward')],
+  );
+
+const lsnIn = (jsonb: string): string => `(${jsonb} #>> '{}')::pg_lsn`;
+
+const offsetOf = async (client: ClientBase, query: string): Promise<number> =>
+  parseLsn((await scalar<string>(client, query)) ?? '').offset;
+
+/** @returns whether the slot has reached the WAL offset `end` */
+async function auditBatch(client: ClientBase, side: Side, since: string, end: number): Promise<boolean> {
+  const slot = `FROM pg_replication_slots WHERE slot_name = '${lookSlot}'`;
+  const offset = Math.min(
+    end,
+    (await offsetOf(client, `SELECT confirmed_flush_lsn::text ${slot}`)) + batchBytes,
+  );
+  const lsn = `${Math.floor(offset / 2 ** 32).toString(16)}/${(offset % 2 ** 32).toString(16)}`;
+  try {
+    const { rows } = await client.query<{ name: string; lsn: string }>(locallyChangedTables(incoming(side)), [
+      since,
+      lsn,
+    ]);
+    for (const row of rows) {
+      await client.query(
+        `INSERT INTO ${factTable} AS fact VALUES ($1, to_jsonb($2::text)), ($3, '"0/0"')
+           ON CONFLICT (name) DO UPDATE SET value = excluded.value WHERE ${lsnIn('fact.value')} < ${lsnIn('excluded.value')}`,
+        [`${findingFact}${row.name}`, row.lsn, resolvedFact],
+      );
+    }
+    await client.query(
+      `SELECT pg_replication_slot_advance(slot_name, $1) ${slot} AND confirmed_flush_lsn < $1`,
+      [lsn],
+    );
+  } catch (error) {
+    // Another audit is reading the slot.
+    if (sqlState(error) === objectInUse) return false;
+    throw error;
+  }
+  return offset === end;
+}
+
+/**
+ * A replicated transaction has an Origin message that names the subscription.
+ * https://www.postgresql.org/docs/18/protocol-logicalrep-message-formats.html
+ */
+const locallyChangedTables = (stream: Direction): string => `
+  WITH message AS (
+    SELECT lsn, xid::text, chr(get_byte(data, 0)) AS kind,
+           CASE WHEN chr(get_byte(data, 0)) IN ('O', 'T') THEN data ELSE substr(data, 1, 5) END AS data
+      FROM pg_logical_slot_peek_binary_changes('${lookSlot}', $2, NULL,
+             'proto_version', '1', 'publication_names', '${lookPublication(opposite(stream))}')
+  ), change AS (
+    SELECT *, bool_or(kind = 'O' AND substr(data, 10) IN (
+             SELECT convert_to('pg_' || oid, 'UTF8') || decode('00', 'hex') FROM pg_subscription WHERE subname = '${streamName(stream)}'
+           )) OVER (PARTITION BY xid) AS replicated, max(lsn) OVER (PARTITION BY xid) AS committed
+      FROM message
+  )
+  SELECT relation::text AS name, max(committed)::text AS lsn FROM change, ${changedRelations}
+   WHERE NOT replicated AND committed > $1::pg_lsn
+   GROUP BY 1`;

@@ -1,0 +1,67 @@
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { failedWith, migrationIn, waitsFor } from '../../../core/index.js';
+import { MigrationModel } from '../../fakes/model-migration.js';
+import { createHarness, type Harness } from './harness.js';
+import { approve, blocked, expectAccepted } from './migration-run.js';
+
+let harness: Harness;
+beforeAll(async () => {
+  harness = await createHarness();
+});
+afterAll(() => harness.close());
+
+const audited = () =>
+  Object.assign(new MigrationModel(), {
+    foreignWrites: { source: [] as string[], destination: [] as string[] },
+  });
+
+describe.concurrent('R-MIG-2: a write on the fenced cluster', () => {
+  it.each([
+    ['cutover', 'destination', false],
+    ['cutover', 'destination', true],
+    ['accept', 'source', false],
+    ['accept', 'source', true],
+  ] as const)(
+    'blocks %s despite onFailure: rollback (on the %s; approved immediately: %s)',
+    async (step, side, approved) => {
+      const model = audited();
+      const run = await harness.migrate(model, {
+        onFailure: 'rollback',
+        cutover: { approval: step === 'cutover' },
+        observe: { for: '0ms', acceptance: step === 'accept' },
+      });
+      const { plan } = await run.until(
+        'audited',
+        (s) => waitsFor(s)?.step === step && migrationIn(s)?.fenceAudit?.side === side,
+      );
+      model.foreignWrites[side] = ['orders'];
+      // A signal, because the watch may block the run first. An update would then throw.
+      if (approved) await run.handle.signal('approve', { step, planHash: plan?.hash });
+      const state = await blocked(run);
+      expect(failedWith(state)).toMatchObject({ code: 'FENCE_BYPASSED', step });
+      expect(migrationIn(state)).toMatchObject({
+        phase: step === 'cutover' ? 'validating-cutover' : 'observing',
+        course: { kind: 'forward' },
+      });
+      model.foreignWrites[side] = [];
+      await run.update('retry');
+      if (!state.approved.includes(step)) await approve(run, step);
+      const end = await run.result();
+      expectAccepted(model, end);
+      expect(migrationIn(end)?.foreignWrites).toEqual({ [side]: ['orders'] });
+      expect(migrationIn(end)?.sourceVerifiedBy).toBe(side === 'source' ? undefined : 'audit');
+    },
+  );
+
+  it('ends the observation early, and a failback is still possible', async () => {
+    const model = audited();
+    model.foreignWrites.source = ['orders'];
+    const run = await harness.migrate(model, { observe: { for: '10h' } });
+    expect(failedWith(await blocked(run))).toMatchObject({ code: 'FENCE_BYPASSED', step: 'observe' });
+    await run.update('rollback');
+    const state = await run.until('failed back', (s) => waitsFor(s)?.step === 'cutover/2');
+    expect(migrationIn(state)?.authority).toBe('source');
+    await run.update('abort');
+    await run.result();
+  });
+});
