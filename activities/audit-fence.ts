@@ -4,8 +4,18 @@ import { type ActivityDependencies, sleep } from './effect.js';
 
 type Dependencies = Pick<ActivityDependencies, 'secrets'>;
 
-/** A failure becomes the result `unverified`. @returns `null` if there is nothing to audit */
-export async function auditFence(
+/**
+ * A failed audit of the destination throws, because the next step may cut over to it or empty it. The source may be lost for good,
+ * and finalization checks it again.
+ * @returns `null` if there is nothing to audit
+ */
+export const auditFence: typeof tryAudit = async (deps, facet, input, ctx) =>
+  input.side === 'source'
+    ? tryAudit(deps, facet, input, ctx)
+    : ((await facet.auditFence?.(input.pair, input.side, ctx)) ?? null);
+
+/** A failure becomes the result `unverified`. */
+async function tryAudit(
   { secrets }: Dependencies,
   facet: MigrationFacet,
   { pair, side }: { pair: Pair; side: Side },
@@ -30,7 +40,7 @@ export async function watchFence(
   if (!facet.auditFence) return null;
   for (;;) {
     const startedAt = performance.now();
-    const audit = await auditFence(deps, facet, input, ctx);
+    const audit = await tryAudit(deps, facet, input, ctx);
     if (audit && auditKey(audit) !== input.known) return audit;
     // Each audit rereads some of the log, so a busy server is audited less often.
     await sleep(Math.min(60_000, Math.max(3000, 5 * (performance.now() - startedAt))), ctx.signal);

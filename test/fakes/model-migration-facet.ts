@@ -61,6 +61,7 @@ export function migrationFacet(model: MigrationModel): MigrationFacet {
 
     ...(model.foreignWrites && {
       auditFence: (_pair, side) => {
+        model.onCall(`audit ${side}`);
         const tables = model.foreignWrites?.[side] ?? [];
         const kind = tables.length > 0 ? 'bypassed' : 'intact';
         return Promise.resolve({ side, kind, tables, message: kind, remedy: 'Move the rows.' });

@@ -62,6 +62,7 @@ export function startClient(
   async function writeTo(node: string): Promise<number> {
     const client = new Client({
       ...servers.get(node),
+      options: '',
       ...(profile.role !== 'settings.user' && login),
       query_timeout: 10_000,
     });

@@ -88,7 +88,7 @@ function bypassOf(run: MigrationRun): Extract<FenceAudit, { kind: 'bypassed' }> 
 }
 
 /**
- * An audit that cannot be made does not fail here, because a comparison of both clusters replaces it before finalization.
+ * The result `unverified` does not fail here, because a comparison of both clusters replaces it before finalization.
  * @throws StepFailure FENCE_BYPASSED
  */
 export async function requireFenceIntact(run: MigrationRun): Promise<void> {

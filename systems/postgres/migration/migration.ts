@@ -107,12 +107,14 @@ export function createMigration(sessions: Sessions, host?: (node: NodeSpec) => H
     compareDefinitions: createCompareDefinitions(sessions),
     ...switches,
     async auditFence(pair, side, ctx) {
+      const audit = await auditFence(sessions, pair, side, ctx);
+      if (audit?.kind === 'bypassed') return audit;
       // The audit is the one call that repeats for as long as replication runs.
       for (const direction of ['forward', 'back'] as const) {
         const sender = await primaryIfThere(sessions, pair[senderOf(direction)]);
         if (room && !(sender instanceof RollgateError)) await restoreWalLimit(sender, direction, room, ctx);
       }
-      return auditFence(sessions, pair, side, ctx);
+      return audit;
     },
     openSurvivor: (pair, ctx) => openSurvivor(sessions, pair, ctx),
     accept: createAccept(sessions),

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { failedWith, migrationIn, waitsFor } from '../../../core/index.js';
+import { failedWith, migrationIn, RollgateError, waitsFor } from '../../../core/index.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { createHarness, type Harness } from './harness.js';
 import { approve, blocked, expectAccepted } from './migration-run.js';
@@ -52,6 +52,21 @@ describe.concurrent('R-MIG-2: a write on the fenced cluster', () => {
       expect(migrationIn(end)?.sourceVerifiedBy).toBe(side === 'source' ? undefined : 'audit');
     },
   );
+
+  it('cannot be ruled out if the audit of the destination fails, so there is no cutover', async () => {
+    const model = audited();
+    model.onCall = (call) => {
+      if (call === 'audit destination') throw new RollgateError('SYSTEM_REFUSED', 'no audit', 'Retry.');
+    };
+    const run = await harness.migrate(model);
+    expect(failedWith(await blocked(run))).toMatchObject({
+      code: 'SYSTEM_REFUSED',
+      step: 'validate/cutover',
+    });
+    model.onCall = () => undefined;
+    await run.update('retry');
+    expectAccepted(model, await run.result());
+  });
 
   it('ends the observation early, and a failback is still possible', async () => {
     const model = audited();
