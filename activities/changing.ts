@@ -146,7 +146,8 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       ]);
       const consumers = await deps.system(cluster).consumers?.list(cluster, from, ctx);
       await switchover.prepare(cluster, from, candidates, ctx, staying);
-      return consumers && { consumers };
+      const overrides = await switchover.overrides?.(cluster, from, ctx);
+      return (consumers ?? overrides) && { consumers, overrides };
     },
     settlePrimary: (input, ctx) =>
       settlePrimary(deps, input, ctx, Context.current().info.startToCloseTimeoutMs),

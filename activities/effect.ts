@@ -1,6 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import { ApplicationFailure, CancelledFailure, Context } from '@temporalio/activity';
+import type { Identities } from '../core/identity.js';
 import {
   type Activities,
   type ClusterSpec,
@@ -32,11 +33,11 @@ export const effectInProgress = (): EffectContext | undefined => inProgress.getS
 
 /** Run an effect that changes something; it changes nothing once a newer attempt has begun. */
 const change = <T>(
-  runId: string,
+  input: RunReference,
   secrets: SecretResolver,
   run: (ctx: EffectContext) => Promise<T>,
 ): Promise<T> =>
-  effect(runId, secrets, (ctx) =>
+  effect(input, secrets, (ctx) =>
     withToken({ ...ctx, token: Context.current().info.currentAttemptScheduledTimestampMs }, run),
   );
 
@@ -51,7 +52,7 @@ export const withToken = <T>(
  * its errors become failures whose type is the code of the error catalogue, with every secret taken out.
  */
 export async function effect<T>(
-  runId: string,
+  { runId, identities }: RunReference,
   secrets: SecretResolver,
   run: (ctx: EffectContext) => Promise<T>,
   heartbeatEveryMs = heartbeatEvery,
@@ -63,6 +64,8 @@ export async function effect<T>(
     const { scheduledTimestampMs: first, currentAttemptScheduledTimestampMs: handedOut } = context.info;
     return await run({
       runId,
+      identities,
+      warn: (message) => context.log.warn(secrets.redact(message)),
       spentMs: Math.max(0, handedOut - first),
       clockAheadMs: Date.now() - handedOut,
       resumed: context.info.heartbeatDetails as unknown,
@@ -79,9 +82,11 @@ export async function effect<T>(
   }
 }
 
-interface AnyInput extends NotAfter {
+interface RunReference {
   readonly runId: string;
+  readonly identities?: Identities | undefined;
 }
+type AnyInput = RunReference & NotAfter;
 type AnyEffect = (input: AnyInput, ctx: EffectContext) => Promise<unknown>;
 type Effects<A> = {
   readonly [K in keyof A]: A[K] extends (input: infer I) => infer R
@@ -97,7 +102,7 @@ const asActivities = <A, E>(deps: Needed, run: typeof effect, effects: E): Made<
     Object.entries(effects as Readonly<Record<string, AnyEffect>>).map(([name, body]) => [
       name,
       (input: AnyInput) =>
-        run(input.runId, deps.secrets, async (ctx) => {
+        run(input, deps.secrets, async (ctx) => {
           await requireInTime(deps, input, ctx);
           return body(input, ctx);
         }),

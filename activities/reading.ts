@@ -4,6 +4,7 @@ import { type ArtifactReport, documentOf, type GateVerdict, nodeSpec } from '../
 import { withCalendars, withCalendarsOfStages } from '../core/schedule/in-plans.js';
 import { awaitGates } from './await-gates.js';
 import { type ActivityDependencies, looking, needed } from './effect.js';
+import { identifyNodes } from './identify-nodes.js';
 import { makeDrainPlan, makePipelinePlan, makePlan, makeSwitchPlan } from './make-plan.js';
 import { rehearseAll, requireRehearsed, withoutEchoes } from './rehearsals.js';
 import { watchWriters } from './watch-writers.js';
@@ -41,6 +42,8 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
     awaitGates: (input, ctx) => awaitGates(deps, input, ctx, Context.current().info.startToCloseTimeoutMs),
 
     watchWriters: (input, ctx) => watchWriters(deps, input, ctx),
+
+    identifyNodes: ({ cluster }, ctx) => identifyNodes(deps, cluster, ctx),
 
     findStandBys: async () => (await deps.standBys?.()) ?? [],
 

@@ -188,11 +188,14 @@ async function byFence(
       }
     } else if (next.kind === 'done') {
       const { primary, epoch } = next;
-      const error = await failureOf(() => tidy(switchover, input, nodes, ctx), ctx);
+      const error = await failureOf(async () => {
+        await tidy(switchover, input, nodes, ctx);
+        own.did.push(...((await switchover.reconcile?.(cluster, primary, ctx)) ?? []));
+      }, ctx);
       const stayed = move?.from === primary && {
         refused: refused ?? notMoved(move, nodes, fenced, waitedFor, cause),
       };
-      if (!error) return { ...report, primary, epoch, ...stayed };
+      if (!error) return { ...reportOf(own), primary, epoch, ...stayed };
       trouble = error.message;
     } else {
       own.known = [];

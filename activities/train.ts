@@ -41,9 +41,9 @@ export const createTrainActivities = (deps: ActivityDependencies, ports: TrainPo
     // It lasts for weeks, and nobody waits until it has heard of its cancellation.
     const heartbeatEveryMs = 0.6 * (Context.current().info.heartbeatTimeoutMs ?? 1000);
     const watching = (ctx: EffectContext) => watch(meansOf(deps, ports, ctx), train, ctx);
-    return effect(runId, deps.secrets, watching, heartbeatEveryMs);
+    return effect({ runId }, deps.secrets, watching, heartbeatEveryMs);
   },
-  actForTrain: (input) => effect(input.runId, deps.secrets, (ctx) => act(meansOf(deps, ports, ctx), input)),
+  actForTrain: (input) => effect(input, deps.secrets, (ctx) => act(meansOf(deps, ports, ctx), input)),
 });
 
 async function watch(

@@ -32,6 +32,8 @@ export interface BorrowRequest {
   readonly value: string;
   /** What `acceptAs` of an obstacle says that comes with that value, so that it holds no gate meanwhile. */
   readonly opens?: string;
+  /** How an operator restores the setting, if that takes a command of its own. */
+  readonly restoreBy?: string;
 }
 
 /**

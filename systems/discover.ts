@@ -1,5 +1,5 @@
 import { RollgateError, type SecretResolver } from '../core/index.js';
-import type { FoundCluster } from '../core/ports/discovery.js';
+import type { FindOwnAddress, FoundCluster } from '../core/ports/discovery.js';
 import { discoverEtcd } from './etcd/discover.js';
 import { discoverPatroni, isPatroni } from './postgres/patroni/discover.js';
 import { connectionIn, discoverPostgres } from './postgres/discover.js';
@@ -12,6 +12,7 @@ interface DiscoverOptions {
   /** Files on this host. */
   readonly tls: { readonly ca?: string; readonly cert?: string; readonly key?: string };
   readonly secrets: SecretResolver;
+  readonly findOwnAddress?: FindOwnAddress;
 }
 
 /** Of whoever asks, where the address has it. */
@@ -21,12 +22,17 @@ export const passwordIn = (address: URL | string): string =>
     : decodeURIComponent(address.password);
 
 /** Ask one node for its cluster. Changes nothing. @throws USAGE for an address of no system that can tell it */
-export async function discoverSystem({ url, tls, secrets }: DiscoverOptions): Promise<FoundCluster> {
-  if (typeof url === 'string') return discoverPostgres(url, secrets);
+export async function discoverSystem({
+  url,
+  tls,
+  secrets,
+  findOwnAddress,
+}: DiscoverOptions): Promise<FoundCluster> {
+  if (typeof url === 'string') return discoverPostgres(url, secrets, findOwnAddress);
   switch (url.protocol) {
     case 'postgres:':
     case 'postgresql:':
-      return discoverPostgres(url.href, secrets);
+      return discoverPostgres(url.href, secrets, findOwnAddress);
     case 'http:':
     case 'https:':
       return (await isPatroni(url, tls, secrets))

@@ -1,6 +1,9 @@
 import type { ArtifactSpec, EffectContext, SecretResolver } from '../core/index.js';
-import type { FoundCluster } from '../core/ports/discovery.js';
+import type { FindOwnAddress, FoundCluster } from '../core/ports/discovery.js';
+import { createScripts } from '../machines/scripts.js';
+import { ConnectionLost } from '../machines/shell.js';
 import { type FoundHost, lookAtMachine } from '../platforms/installed/discover.js';
+import { findFloatingAddress } from '../platforms/installed/floating.js';
 import { hostForMajor } from '../platforms/installed/next-major.js';
 import { type FoundRouter, routersBeside } from '../platforms/routing/discover.js';
 import { discoverMajor, discoverSystem, type NewMachine, passwordIn } from '../systems/discover.js';
@@ -44,7 +47,8 @@ const loopback = ['localhost', '127.0.0.1', '[::1]'];
 /** A running cluster by the word of its nodes and a look at their machines. Changes nothing, and needs no Temporal. */
 export async function discoverCluster(options: DiscoverOptions): Promise<Discovered> {
   const { url, tls } = options;
-  return onItsMachines(await discoverSystem({ url, tls, secrets: secretsOf(url) }), options);
+  const findOwnAddress = ownAddressFinder(options);
+  return onItsMachines(await discoverSystem({ url, tls, secrets: secretsOf(url), findOwnAddress }), options);
 }
 
 /** Both clusters of a major version upgrade, the `spec` of its StorageMigration, and what somebody has to decide about it. */
@@ -62,7 +66,12 @@ export async function discoverUpgrade(
 ): Promise<DiscoveredUpgrade> {
   const { url, tls, major } = options;
   const secrets = secretsOf(url);
-  const found = await discoverMajor(await discoverSystem({ url, tls, secrets }), options, secrets);
+  const findOwnAddress = ownAddressFinder(options);
+  const found = await discoverMajor(
+    await discoverSystem({ url, tls, secrets, findOwnAddress }),
+    options,
+    secrets,
+  );
   const source = await onItsMachines(found.source, options);
   // A name has at most 63 characters.
   const named = (end: string): string => `${source.name.slice(0, 63 - end.length)}${end}`;
@@ -132,6 +141,27 @@ function reachOf(
   return { kind: 'ssh', destination, ...(config !== undefined && { config }) };
 }
 
+const contextOf = ({ signal }: DiscoverOptions): EffectContext => ({
+  signal,
+  heartbeat: () => undefined,
+  runId: 'discover',
+});
+
+function ownAddressFinder(options: DiscoverOptions): FindOwnAddress {
+  const scriptsOn = createScripts();
+  return async (address, via) => {
+    try {
+      const run = scriptsOn(reachOf(via, options)).asLogin();
+      const { own } = (await findFloatingAddress(run, address, contextOf(options))) ?? {};
+      return own && `${own.includes(':') ? `[${own}]` : own}${address.slice(address.lastIndexOf(':'))}`;
+    } catch (error) {
+      // `onItsMachines` reports a host that cannot be reached, and the plan repeats this check.
+      if (error instanceof ConnectionLost) return undefined;
+      throw error;
+    }
+  };
+}
+
 function secretsOf(url: URL | string): SecretResolver {
   const password = passwordIn(url);
   return createSecretResolver({
@@ -142,7 +172,7 @@ function secretsOf(url: URL | string): SecretResolver {
 
 async function onItsMachines(found: FoundCluster, options: DiscoverOptions): Promise<Discovered> {
   const { signal } = options;
-  const ctx: EffectContext = { signal, heartbeat: () => undefined, runId: 'discover' };
+  const ctx = contextOf(options);
   const artifacts: Record<string, ArtifactSpec> = {};
   const nodes = [];
   const decide: string[][] = [];

@@ -37,7 +37,7 @@ const againMs = 100;
 
 export const createStandBy = (deps: Dependencies, ahead: LookAhead): StandByActivities => ({
   standBy: (input) =>
-    effect(input.runId, deps.secrets, async (ctx) => {
+    effect(input, deps.secrets, async (ctx) => {
       const { info, log } = Context.current();
       const done = await standBy(deps, input, ahead, ctx, info.startToCloseTimeoutMs);
       if (done) log.warn('went on with the switchover of a worker that fell silent', { ...done });

@@ -42,9 +42,26 @@ export const ofMachines: Codes = {
     help: 'Disable it for the time of the run; or accept it.',
     accept: 'configuration-manager',
   },
+  FLOATING_ADDRESS: {
+    means:
+      'The address or SSH destination of a node appears to be a virtual IP, which may move to another host during the run.',
+    help: "Run `rollgate discover` again, or use the host's own address. Acknowledge it only for an address that never moves.",
+    accept: 'floating-address',
+  },
+  RESOURCE_MANAGER: {
+    means:
+      'Pacemaker manages services on the host, or its configuration cannot be read. It would restart a stopped server or fence the host.',
+    help: 'Enable its maintenance mode for the run. The login user must be in the group `haclient`.',
+  },
+  REPMGR_MISMATCH: {
+    means:
+      'The nodes in `repmgr.nodes` differ from those of the cluster file, or a promotion candidate has priority 0 in repmgr.',
+    help: 'Use the `node_name` of each node as its ID, register or unregister nodes, or set `promote: never`.',
+    accept: 'failover-manager',
+  },
   FAILOVER_MANAGER: {
     means:
-      'Pacemaker, repmgrd, pg_auto_failover or Stolon runs on the machine, and may move the primary when a node is taken down.',
+      'Pacemaker, pg_auto_failover or Stolon runs on the machine, and may move the primary when a node is taken down.',
     help: 'Set its maintenance mode for the time of the run; or accept it.',
     accept: 'failover-manager',
   },

@@ -183,7 +183,7 @@ export const ofRuns: Readonly<Record<ErrorCode, Explained>> = {
   },
   IDENTITY_CHANGED: {
     means:
-      'What answers at the address of a node is not what its machine would stop, or holds the data of another cluster.',
+      'The address of a node reaches another host or server than at the start of the run, or a server that does not run in its data directory.',
     help: 'Nothing was stopped or promoted. Correct the address or the data directory in the cluster file, and start again.',
   },
   FENCE_UNCLEAN: {
@@ -223,8 +223,8 @@ export const ofRuns: Readonly<Record<ErrorCode, Explained>> = {
   },
   CONSUMER_STALLED: {
     means:
-      'WAL archiving or a logical subscriber worked before the switchover, and makes no progress on the new primary.',
-    help: 'Fix `archive_command` on the new primary, or point the subscriber at it; then `rollgate retry`.',
+      'WAL archiving, a logical subscriber, repmgr or the virtual IP worked before the switchover, and does not follow the new primary.',
+    help: 'Fix `archive_command` on the new primary, point the subscriber at it, or restart the daemon that the message names; then `rollgate retry`.',
   },
   FORMAT_UNKNOWN: {
     means:

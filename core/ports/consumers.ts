@@ -2,8 +2,13 @@ import type { ClusterSpec } from '../spec.js';
 import type { NodeId } from '../view.js';
 import type { EffectContext } from './context.js';
 
-/** Something other than a replica that receives the primary's changes, and must continue after a switchover. */
-export type Consumer = { readonly kind: 'archive' } | { readonly kind: 'subscriber'; readonly slot: string };
+/** Something other than a replica that depends on the primary, and must continue after a switchover. */
+export type Consumer =
+  | { readonly kind: 'archive' }
+  | { readonly kind: 'subscriber'; readonly slot: string }
+  | { readonly kind: 'virtual-ip' }
+  /** `daemons`: the nodes on which its daemon runs. */
+  | { readonly kind: 'failover-manager'; readonly daemons: readonly NodeId[] };
 
 /** A task that remains for the operator after a run. It does not affect the outcome. */
 export interface FollowUp {

@@ -1,3 +1,4 @@
+import type { Identities } from '../identity.js';
 import type { SecretRef } from '../spec.js';
 
 /** What every effect is given by the activity that runs it. */
@@ -20,6 +21,10 @@ export interface EffectContext {
    * a node can refuse one that comes late. Absent: nothing is compared.
    */
   readonly token?: number;
+  /** The identities that the run has pinned. Absent while planning, and in runs that 0.1.0 has prepared. */
+  readonly identities?: Identities | undefined;
+  /** Write an error that does not fail the activity to the worker log. */
+  warn?(message: string): void;
   /** Unique for a run; names scratch objects, journals and canaries. */
   readonly runId: string;
 }

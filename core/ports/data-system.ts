@@ -1,5 +1,6 @@
 import type { ErrorCode } from '../errors.js';
 import type { Verdict } from '../gates/gate.js';
+import type { ServerIdentity } from '../identity.js';
 import type { Fence } from '../kinds/storage-migration/migration.js';
 import type { Capabilities } from '../plan/capabilities.js';
 import type { VersionRules } from '../plan/plan.js';
@@ -33,6 +34,8 @@ export interface DataSystem {
   offers?(cluster: ClusterSpec, ctx: EffectContext): Promise<OfferedCapabilities>;
   /** One fresh look at every node. Never throws for a node that does not answer: that is `unknown`. */
   observe(cluster: ClusterSpec, ctx: EffectContext): Promise<ClusterView>;
+  /** The identity of the server at the node's address, or `undefined` if none answers. See {@link EffectContext.identities}. */
+  identify?(cluster: ClusterSpec, node: NodeId, ctx: EffectContext): Promise<ServerIdentity | undefined>;
   launch(cluster: ClusterSpec, node: NodeId): LaunchSpec;
   /**
    * Make a stopped node start as a replica and never as a primary, of `upstream` or, while there is no primary, of
@@ -294,6 +297,10 @@ export interface FencedSwitchover {
    * (PostgreSQL: slots that nobody uses keep WAL for ever). Idempotent.
    */
   tidy(cluster: ClusterSpec, node: NodeId, ctx: EffectContext, staying?: readonly NodeId[]): Promise<void>;
+  /** Update what else refers to the primary, such as a failover manager's metadata, once all replicas follow it. Idempotent. */
+  reconcile?(cluster: ClusterSpec, primary: NodeId, ctx: EffectContext): Promise<readonly Done[]>;
+  /** The settings to override from before the fence until the switchover is verified. Changes nothing. */
+  overrides?(cluster: ClusterSpec, primary: NodeId, ctx: EffectContext): Promise<readonly BorrowRequest[]>;
 }
 
 /**

@@ -35,3 +35,9 @@ export interface FoundProcess {
   /** Where its makers have their releases, each an archive; `{version}` and `{arch}` stand for what belongs there. */
   readonly releases?: string;
 }
+
+/**
+ * Check on the host at `via` whether `address` is a virtual IP. Both are `host:port`.
+ * @returns the host's own address with the same port, or `undefined` if `address` is not known to float
+ */
+export type FindOwnAddress = (address: string, via: string) => Promise<string | undefined>;

@@ -185,6 +185,12 @@ export interface Host {
    * this by itself; it is for what an effect changes in another way. @throws EFFECT_OVERTAKEN, HOST_UNKNOWN
    */
   claim(node: NodeSpec, ctx: EffectContext): Promise<void>;
+  /**
+   * A value that distinguishes the node's host from all others, also from its clones, and survives a reboot. Once it is in
+   * {@link EffectContext.identities}, a call that reaches another host does nothing and throws IDENTITY_CHANGED.
+   * @returns `undefined` if the host has no stable identity
+   */
+  identify?(node: NodeSpec, ctx: EffectContext): Promise<string | undefined>;
   /** The run that works on the node's data; `undefined`: none. */
   holder(node: NodeSpec, ctx: EffectContext): Promise<Holder | undefined>;
   /**

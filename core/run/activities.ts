@@ -1,6 +1,7 @@
 import type { Asides } from '../aside.js';
 import type { Gate, GateVerdict } from '../gates/gate.js';
 import type { Soak } from '../gates/soak.js';
+import type { Identities } from '../identity.js';
 import type { RunState } from '../kinds/registry.js';
 import type { FenceAudit } from '../kinds/storage-migration/fence-audit.js';
 import type {
@@ -46,6 +47,7 @@ import type { Consumer, FollowUp } from '../ports/consumers.js';
 export interface Target {
   readonly cluster: ClusterSpec;
   readonly runId: string;
+  readonly identities?: Identities | undefined;
 }
 
 /** Of the first change of a step that disturbs clients. */
@@ -190,6 +192,8 @@ export interface ReadingActivities extends NodeReadingActivities {
   lookAtCalendars(input: { runId: string; calendars: readonly Calendar[] }): Promise<CalendarLook>;
   /** Returns who leads and who follows whom, in words, as soon as that is not what is `known`. */
   watchPrimaries(input: Target & { known?: string; pollMs: number }): Promise<string>;
+  /** @returns `identities`, completed by those of the cluster's nodes that are not pinned yet */
+  identifyNodes(input: Target): Promise<Identities>;
   /** See `ConsumersFacet.findStalled`. It may complete a WAL segment, and changes no data. */
   findStalledConsumers(
     input: Target & { consumers: readonly Consumer[]; accept: readonly string[]; timeoutMs: number },
@@ -251,7 +255,7 @@ export interface ChangingActivities extends NodeChangingActivities {
    * `replica`: it starts as a replica of whoever is the primary then, or of `upstream` as long as that one is there.
    */
   startNode(input: Target & { node: NodeId; replica?: boolean; upstream?: NodeId }): Promise<void>;
-  /** @returns the consumers that work on `from`; workers of 0.1.0 return nothing */
+  /** @returns the consumers that work on `from`, and the settings to override; workers of 0.1.0 return nothing */
   prepareSwitchover(
     input: Target & {
       from: NodeId;
@@ -260,7 +264,9 @@ export interface ChangingActivities extends NodeChangingActivities {
       /** The acknowledged risks. If absent, new risks do not block. */
       accept?: readonly string[];
     },
-  ): Promise<{ readonly consumers?: readonly Consumer[] } | undefined>;
+  ): Promise<
+    { readonly consumers?: readonly Consumer[]; readonly overrides?: readonly BorrowRequest[] } | undefined
+  >;
   /**
    * Bring a group to one primary that is followed by everything that was stopped for a switchover; with
    * `move` to another primary, if a candidate can take over in time. Each call goes on from how things are.
@@ -378,6 +384,7 @@ export const changingActivities = Object.keys({
 export interface PairTarget {
   readonly pair: Pair;
   readonly runId: string;
+  readonly identities?: Identities | undefined;
   /** Absent: the rows are copied. */
   readonly start?: 'standby';
 }

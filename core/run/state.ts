@@ -1,4 +1,5 @@
 import type { GateVerdict } from '../gates/gate.js';
+import type { Identities } from '../identity.js';
 import type { FormationState } from '../kinds/cluster-formation/state.js';
 import type { RunState } from '../kinds/registry.js';
 import type { MigrationState } from '../kinds/storage-migration/state.js';
@@ -235,6 +236,7 @@ export interface RunRecord {
   /** The latest verdict of each gate and node, in the order in which they were first asked. */
   gates: GateVerdict[];
   switchovers: SwitchoverRecord[];
+  identities?: Identities | undefined;
   /** What worked before the first switchover, and is verified at the end. */
   consumers?: readonly Consumer[] | undefined;
   followUps?: readonly FollowUp[];

@@ -18,8 +18,11 @@ import { acquireLock, holderOf, releaseLock } from '../run-lock.js';
 import { rootCommands } from './access.js';
 import { makeDataDirectory, moveDataAside, recordInside } from './data-directory.js';
 import { claimNode, lockFileOf, readDataFile, removeDataFile, writeDataFile } from './data-files.js';
+import { floatingObstacles } from './floating.js';
+import { printIdentity } from './identity.js';
 import { createMachines, type Machine } from './machine.js';
 import { changeMode, readMode } from './mode.js';
+import { pacemakerObstacles } from './pacemaker.js';
 import { holdRestarts, releaseRestarts, restartObstacles } from './restarts.js';
 import { placeNow } from './package/file.js';
 import { heldObstacles } from './package/held.js';
@@ -74,6 +77,13 @@ export function createInstalledHost({
       }
     },
     nextStart: (node, ctx) => look(() => nextStart(machineOf(node), ctx)),
+    async identify(node, ctx) {
+      const machine = machineOf(node);
+      // Such a node is usually a container, which its own commands may recreate at every start.
+      if (machine.machine.kind === 'command' && machine.service.kind === 'command') return undefined;
+      const answer = await look(() => machine.asOwner(printIdentity, [], ctx));
+      return must(machine, 'to read its host identity', answer).stdout.toString().trim();
+    },
     claim: (node, ctx) => claimNode(machineOf(node), ctx),
     holder: (node, ctx) => look(() => holder(machineOf(node), ctx)),
     async hold(node, wanted, ctx, options) {
@@ -99,6 +109,8 @@ export function createInstalledHost({
         look(() => restartObstacles(machine, ctx)),
         look(() => serviceObstacles(machine, launch, ctx)),
         look(() => errandObstacles(machine, launch, ctx)),
+        look(() => floatingObstacles(machine, node.address, ctx)),
+        look(() => pacemakerObstacles(machine, ctx)),
       ];
       // Who may not act as the owner of the data sees little: the rights are then what has to be said.
       const unlessForRights = async (error: unknown): Promise<Obstacle[]> => {

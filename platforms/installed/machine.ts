@@ -7,6 +7,7 @@ import {
 } from '../../core/index.js';
 import { createScripts, type RunScript } from '../../machines/scripts.js';
 import type { Answer } from '../../machines/shell.js';
+import { asWrongHost, onPinnedHost } from './identity.js';
 import { installerOf } from './package/registry.js';
 import { type Package } from './package/package.js';
 import { type Service, serviceOf } from './service/service.js';
@@ -35,10 +36,13 @@ export function createMachines(): (node: NodeSpec) => Machine {
       (run: RunScript): Machine['asOwner'] =>
       async (script, args, ctx, timeoutMs) => {
         try {
-          return await run(script, args, ctx, timeoutMs);
+          return await run(onPinnedHost(node, script, ctx), args, ctx, timeoutMs);
         } catch (error) {
           ctx.signal.throwIfAborted();
-          throw unknownHost(node.id, `${machineUnasked}: ${messageOf(error)}`, error);
+          throw (
+            asWrongHost(node, error, ctx) ??
+            unknownHost(node.id, `${machineUnasked}: ${messageOf(error)}`, error)
+          );
         }
       };
     const { user } = settings;

@@ -13,8 +13,8 @@ import { must } from './unknown.js';
 /** They start what is stopped, and restart what they have configured. */
 const managers = ['puppet', 'chef-client', 'chef-client.timer', 'salt-minion', 'cfengine3', 'monit'] as const;
 
-/** They make another node the primary when one is away. Patroni is none of them: rollgate has it do that. */
-const failovers: readonly string[] = ['pacemaker', 'repmgrd', 'pgautofailover', 'stolon-keeper'];
+/** They make another node the primary when one is away. Patroni and repmgrd are not listed, because rollgate pauses them. */
+const failovers: readonly string[] = ['pacemaker', 'pgautofailover', 'stolon-keeper'];
 
 const stopTimers = program(import.meta.url, './stop-timers.sh');
 const recordTimers = program(import.meta.url, './record-timers.sh');

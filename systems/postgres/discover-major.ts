@@ -51,7 +51,9 @@ export async function discoverMajor(
   const source = { ...found, settings: { ...found.settings, database } };
 
   // The database of the source may still have to be made there.
-  const login = { ...found.settings, database: 'postgres' };
+  // The virtual IP belongs to the source.
+  const shared = Object.fromEntries(Object.entries(found.settings).filter(([key]) => key !== 'primaryAddress'));
+  const login = { ...shared, database: 'postgres' };
   const versions = await Promise.all(nodes.map(({ address }) => versionAt(sessions, login, address)));
   const running = nodes.find((_, i) => parseInt(versions[i] ?? '', 10) === major);
   if (running) {
@@ -76,7 +78,8 @@ export async function discoverMajor(
   const [replicator] = manager === undefined ? replicators.filter((name) => name !== user) : [];
   const api = Object.values(patroni.addresses)[0];
   const settings = {
-    ...source.settings,
+    ...shared,
+    database,
     ...(replicator !== undefined && {
       replication: { user: replicator, password: 'env:REPLICATOR_PASSWORD' },
     }),

@@ -1,7 +1,8 @@
 import { userInfo } from 'node:os';
 import { type ClusterSpec, messageOf, RollgateError, type SecretResolver } from '../../core/index.js';
-import type { FoundCluster, FoundNode } from '../../core/ports/discovery.js';
+import type { FindOwnAddress, FoundCluster, FoundNode } from '../../core/ports/discovery.js';
 import { Name, NodeName, NodeSpec } from '../../core/spec.js';
+import { findRepmgr } from './repmgr/metadata.js';
 import { senders } from './server/objects.js';
 import { type Conninfo, parseConninfo, targetsOf } from './server/conninfo.js';
 import { sqlState } from './server/query.js';
@@ -50,10 +51,14 @@ const portable = 5432;
  *   by `secrets` as `env:PGPASSWORD`
  * @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED
  */
-export async function discoverPostgres(text: string, secrets: SecretResolver): Promise<FoundCluster> {
+export async function discoverPostgres(
+  text: string,
+  secrets: SecretResolver,
+  findOwnAddress?: FindOwnAddress,
+): Promise<FoundCluster> {
   const conninfo = connectionIn(text);
   const sessions = createSessions(secrets);
-  return clusterAt(sessions, await firstAnswer(sessions, conninfo));
+  return clusterAt(sessions, await firstAnswer(sessions, conninfo), findOwnAddress);
 }
 
 /** A server that has let us in. */
@@ -64,7 +69,11 @@ interface Answer {
 }
 
 /** @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED */
-export async function clusterAt(sessions: Sessions, first: Answer): Promise<FoundCluster> {
+export async function clusterAt(
+  sessions: Sessions,
+  first: Answer,
+  findOwnAddress?: FindOwnAddress,
+): Promise<FoundCluster> {
   const { settings } = first;
   let { address, said } = first;
   if (said.inRecovery) {
@@ -93,11 +102,20 @@ export async function clusterAt(sessions: Sessions, first: Answer): Promise<Foun
     );
   // What is given may lead to the primary from here alone, or by another name than the replicas have.
   const used = [...new Set(replicas.flatMap((r) => r.upstream ?? []))];
-  const [known] = used;
-  if (known !== undefined && used.length === 1 && known !== address && !isLoopback(known)) {
-    const there = await ask(sessions, settings, known).catch(() => undefined);
-    if (there?.identity === said.identity && !there.inRecovery) address = known;
+  address = (await findOwnAddress?.(address, address)) ?? address;
+  let primaryAddress: string | undefined;
+  for (const upstream of used.filter((each) => each !== address && !isLoopback(each))) {
+    const there = await ask(sessions, settings, upstream).catch(() => undefined);
+    if (there?.identity !== said.identity || there.inRecovery) continue;
+    // SSH may reject the virtual IP, whose host key changes, so try the known address first.
+    if ((await findOwnAddress?.(upstream, address)) !== undefined) {
+      primaryAddress = upstream;
+    } else if (used.length === 1) {
+      address = (await findOwnAddress?.(upstream, upstream)) ?? upstream;
+      if (address !== upstream) primaryAddress = upstream;
+    }
   }
+  const repmgr = await findRepmgr(sessions, singleNode(settings, address), 'node');
   const nodes = replicas.map((r) => r.node);
   const primary: FoundNode = {
     ...nodeAt(address, said),
@@ -105,13 +123,14 @@ export async function clusterAt(sessions: Sessions, first: Answer): Promise<Foun
       said,
       address,
       nodes.map((r) => r.id),
+      repmgr?.records.find(({ type, active }) => type === 'primary' && active)?.name,
     ),
   };
   return {
     // Two clusters of one name could not be upgraded at the same time.
     name: Name.safeParse(said.clusterName).success ? said.clusterName : `postgres-${said.identity.slice(-6)}`,
     system: 'postgres',
-    settings,
+    settings: primaryAddress === undefined ? settings : { ...settings, primaryAddress },
     nodes: [primary, ...nodes],
   };
 }
@@ -205,19 +224,23 @@ function upstreamOf({ senderHost, senderPort }: Said, address: string): string {
   return `${host ?? address.slice(0, address.lastIndexOf(':'))}:${senderPort ?? portable}`;
 }
 
+const singleNode = (settings: Record<string, unknown>, address: string): ClusterSpec => ({
+  name: 'discovered',
+  system: 'postgres',
+  settings,
+  nodes: [NodeSpec.parse({ id: 'node', address, host: { kind: 'unknown' } })],
+  artifacts: {},
+  routing: { kind: 'none' },
+});
+
 /** What a server says of itself. @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED */
 export async function ask(
   sessions: Sessions,
   settings: Record<string, unknown>,
   address: string,
 ): Promise<Said> {
-  const node = NodeSpec.parse({ id: 'node', address, host: { kind: 'unknown' } });
-  const cluster: ClusterSpec = {
-    ...{ name: 'discovered', system: 'postgres', settings, nodes: [node], artifacts: {} },
-    routing: { kind: 'none' },
-  };
   const { rows } = await sessions
-    .on(cluster, node.id, (client) => client.query<Said>(statement))
+    .on(singleNode(settings, address), 'node', (client) => client.query<Said>(statement))
     .catch((error: unknown): never => {
       if (error instanceof RollgateError) throw error;
       throw new RollgateError(
@@ -282,13 +305,14 @@ function idOfPrimary(
   said: Said,
   address: string,
   taken: readonly string[],
+  nameInRepmgr: string | undefined,
 ): Pick<FoundNode, 'id' | 'decide'> {
   const isFree = (name: string | undefined): name is string =>
     name !== undefined && !taken.includes(name) && NodeName.safeParse(name).success && name !== 'walreceiver';
   const own = parsed(() => parseConninfo(said.conninfo).get('application_name'));
   const listed = parsed(() => parseStandbyNames(said.standbyNames)?.names.map((n) => n.toLowerCase())) ?? [];
   const left = listed.filter(isFree);
-  const id = [own, left.length === 1 ? left[0] : undefined].find(isFree);
+  const id = [nameInRepmgr, own, left.length === 1 ? left[0] : undefined].find(isFree);
   if (id !== undefined) return { id, decide: [] };
   const made = nameFrom(address);
   if (listed.every((name) => name === '*')) return { id: made, decide: [] };

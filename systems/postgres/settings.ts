@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { Duration, SecretRef } from '../../core/spec.js';
+import { Address, Duration, SecretRef } from '../../core/spec.js';
 import { tlsFiles } from '../tls-settings.js';
 
 const tlsSettings = {
@@ -71,6 +71,9 @@ export const PostgresSettings = z.strictObject({
     })
     .optional()
     .describe("Whom the first replica that a growth adds logs in as. Default: rollgate's own role."),
+  primaryAddress: Address.optional().describe(
+    'host:port of a virtual IP or DNS name that follows the primary, as the replicas have it in primary_conninfo. Default: none.',
+  ),
   database: z
     .string()
     .min(1)

@@ -14,6 +14,10 @@ import { DataDirectory } from '../data-directory.js';
 import { createGrowth } from './growth/growth.js';
 import { createMigration } from './migration/migration.js';
 import { withPatroni } from './patroni/system.js';
+import { repmgrNotes } from './repmgr/checks.js';
+import { withRepmgrPause } from './repmgr/pause.js';
+import { identifyServer } from './server/identity.js';
+import { isUnreachable } from './server/primary.js';
 import { createProbe } from './server/probe.js';
 import { createScratch, scratchNotes, tryScratch } from './server/scratch.js';
 import { createSessions, isManaged, type Sessions } from './server/sessions.js';
@@ -43,6 +47,15 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
     versionRules,
     observe: (cluster: ClusterSpec, ctx: EffectContext) =>
       observe({ ...deps, sessions, usesIcu }, cluster, ctx),
+    async identify(cluster: ClusterSpec, id: string, ctx: EffectContext) {
+      const node = nodeSpec(cluster, id);
+      try {
+        return await sessions.on(cluster, id, (client) => identifyServer(client, deps.host(node), node, ctx));
+      } catch (error) {
+        if (isUnreachable(error)) return undefined;
+        throw error;
+      }
+    },
     async rehearse(cluster: ClusterSpec, of: Rehearsed, ctx: EffectContext) {
       // This check comes first, because the others use several connections concurrently.
       const shortages = await connectionObstacles(sessions, cluster, of.nodes);
@@ -60,6 +73,7 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
         archivesOf(sessions, cluster),
         tuningNotes(sessions, cluster),
         scratchNotes(sessions, cluster),
+        repmgrNotes(sessions, cluster),
       ]);
       return { ...archives, notes: [...archives.notes, ...notes.flat()] };
     },
@@ -77,7 +91,7 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
       await liftGuard(deps.host(spec), spec, ctx);
     },
     scratch: createScratch(sessions),
-    settings: createSettings(sessions),
+    settings: withRepmgrPause(createSettings(sessions), sessions),
     switchover: createSwitchover({ sessions, host: deps.host, launch }),
     growth: createGrowth({ ...deps, sessions, launch }),
     probe: createProbe(sessions),

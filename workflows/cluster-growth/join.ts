@@ -2,9 +2,11 @@ import { growthGates } from '../../core/gates/of-step.js';
 import type { GrowthRunState } from '../../core/kinds/cluster-growth/run.js';
 import type { JoiningNode } from '../../core/run/node-activities.js';
 import type { NodeId } from '../../core/view.js';
+import { withOnly } from '../../core/with-only.js';
 import { act, actLong } from '../engine/activities.js';
 import { Deferred } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
+import { pinIdentities, unpinIdentities } from '../engine/identities.js';
 import { focus } from '../engine/loop.js';
 import { addEvent, progressOf, setStatus } from '../engine/record.js';
 import { interruptible, type Run, targetWith } from '../engine/run.js';
@@ -59,6 +61,7 @@ export async function join(run: GrowthRun, node: NodeId): Promise<void> {
     });
     await rehearse(run, step.to);
     focus(run, [...state.members, node]);
+    unpinIdentities(run, withOnly(run.target.cluster, [node]), 'server');
     await fill(run, node, step.to);
     const input = { ...run.target, ...joinerOf(run, node) };
     const { hasCaughtUp } = await interruptible(run, () => actLong('startJoiner', `start ${node}`, input));
@@ -81,6 +84,7 @@ export async function join(run: GrowthRun, node: NodeId): Promise<void> {
     node,
     gates: gates.started,
   });
+  await pinIdentities(run, run.target.cluster);
   await rejoin(run, step);
 }
 

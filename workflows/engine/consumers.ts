@@ -51,7 +51,7 @@ export async function verifyConsumers(run: Run): Promise<void> {
     failStep(
       'CONSUMER_STALLED',
       `this worked before the switchover, and has not resumed within ${timeouts.rejoin} ms: ${stalled.join('; ')}`,
-      'Check the server log of the new primary, and point each subscriber at it. Then retry, or roll back.',
+      'Check the server log of the new primary, point each subscriber at it, and check any daemon named above. Then retry, or roll back.',
     );
   }
   addEvent(

@@ -113,7 +113,7 @@ export const runOf = <S extends RunState>(
   procedure,
   carry,
   settings: documentOf(state.spec),
-  target: { cluster: state.spec.cluster, runId: state.run.id },
+  target: { cluster: state.spec.cluster, runId: state.run.id, identities: state.identities },
   shielded: false,
 });
 

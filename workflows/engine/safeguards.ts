@@ -2,6 +2,7 @@ import { comparesAtEnd, comparesCopies } from '../../core/plan/capabilities.js';
 import { act } from './activities.js';
 import { now } from './failure.js';
 import { requirePass } from './gates.js';
+import { pinIdentities } from './identities.js';
 import { addEvent } from './record.js';
 import type { Run } from './run.js';
 import { push } from './saga.js';
@@ -14,6 +15,7 @@ export async function holdData(run: Run): Promise<void> {
   push(run, { id: 'data-lock', kind: 'release-data' });
   const { cluster } = run.state.spec;
   await act('holdData', 'see that no other run works on the data', { ...run.target, cluster });
+  await pinIdentities(run, cluster);
 }
 
 /** Start the probe, or see that it still writes: it may have died, or its time was over during a long approval. */

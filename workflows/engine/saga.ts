@@ -79,7 +79,11 @@ export async function borrowSettings(
 }
 
 /** Where a setting was changed to let writers go, its former value is no advice: with it they waited. */
-function giveBackBy({ node, setting, opens }: BorrowRequest, formerValue: string | undefined): string {
+function giveBackBy(
+  { node, setting, opens, restoreBy }: BorrowRequest,
+  formerValue: string | undefined,
+): string {
+  if (restoreBy !== undefined) return restoreBy;
   const former = formerValue === undefined ? 'unset' : `"${formerValue}"`;
   if (opens !== undefined) return `choose a ${setting} that commits on ${node} can meet; it was ${former}`;
   return formerValue === undefined

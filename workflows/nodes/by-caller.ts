@@ -2,9 +2,11 @@ import { condition } from '@temporalio/workflow';
 import type { BorrowedSetting } from '../../core/run/ledger.js';
 import { failedWith } from '../../core/run/status.js';
 import type { ClusterView, NodeId } from '../../core/view.js';
+import { withOnly } from '../../core/with-only.js';
 import { act } from '../engine/activities.js';
 import { Interrupted, now } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
+import { pinIdentities, unpinIdentities } from '../engine/identities.js';
 import { addEvent, progressOf, setStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
 import { awaitCaller } from '../engine/safe-point.js';
@@ -54,11 +56,15 @@ export async function takeBack(
     await condition(() => run.interrupt !== undefined, againMs);
     throw error;
   }
+  // The caller may replace the host. The data must still belong to this cluster.
+  const returning = withOnly(run.target.cluster, [node]);
+  unpinIdentities(run, returning, 'host');
   await awaitCaller(run, node);
   try {
     await attach(run, step, run.settings.timeouts.rejoin);
     await check();
     await rejoin(run, step);
+    await pinIdentities(run, returning);
   } catch (error) {
     setStatus(run, node, status);
     const hasClients = lent.some((b) => b.id === routingOf(node)) && !isLent(run, routingOf(node));

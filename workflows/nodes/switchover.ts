@@ -124,6 +124,10 @@ async function makeReady(run: Run, { from, candidates }: Switchover, view: Clust
       ...(run.state.direction === 'forward' && { accept: settings.accept }),
     });
     if (prepared?.consumers) run.state.consumers ??= prepared.consumers;
+    // Settings are restored in reverse order. These may take seconds, so they must not delay the return of synchronous commits.
+    const earlier = run.state.borrowed.length;
+    await borrowSettings(run, prepared?.overrides ?? [], true);
+    run.state.borrowed.unshift(...run.state.borrowed.splice(earlier));
   }
   await prove(run, `switchover/${from}`, from, candidates);
 }

@@ -48,8 +48,8 @@ interface PartsOfMigration {
 }
 
 /** What nearly every step of a migration needs of its run. */
-export function partsOf({ state: { spec, migration, run } }: MigrationRun): PartsOfMigration {
-  const target = pairTarget(spec, run.id);
+export function partsOf({ state: { spec, migration, run, identities } }: MigrationRun): PartsOfMigration {
+  const target = { ...pairTarget(spec, run.id), identities };
   return { spec: spec.migration, state: migration, pair: target.pair, target };
 }
 

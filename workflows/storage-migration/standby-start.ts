@@ -6,6 +6,7 @@ import type { FromStandby } from '../../core/kinds/storage-migration/state.js';
 import { actLong, glance } from '../engine/activities.js';
 import { beside } from '../engine/beside.js';
 import { failStep, failureOf, now } from '../engine/failure.js';
+import { pinIdentities, unpinIdentities } from '../engine/identities.js';
 import { publish } from '../engine/publish.js';
 import { addEvent } from '../engine/record.js';
 import { interruptible } from '../engine/run.js';
@@ -46,6 +47,8 @@ function standbyOf(run: MigrationRun): FromStandby {
 }
 
 async function follow(run: MigrationRun): Promise<void> {
+  // pg_upgrade gives each new copy its own system identifier.
+  unpinIdentities(run, run.state.spec.destination, 'server');
   const { spec, state, pair, target } = partsOf(run);
   borrow(run, streamOf('forward'));
   const [node, untouched] = await whileCopying(run, () =>
@@ -175,6 +178,7 @@ async function addReplicas(run: MigrationRun): Promise<void> {
     }),
   );
   await requireReplicas(run, 'forward');
+  await pinIdentities(run, pair.destination);
   for (const note of notes) addEvent(run, 'migration', note);
   enter(run, 'validating-cutover');
 }

@@ -13,6 +13,7 @@ import { type Answer, approvalFor, attempt } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failureOf, now } from '../engine/failure.js';
 import { finish } from '../engine/finish.js';
+import { pinIdentities } from '../engine/identities.js';
 import { loop } from '../engine/loop.js';
 import { outcome } from '../engine/outcome.js';
 import { acceptPlan, makeScratch, planned, startProbe } from '../engine/prepare.js';
@@ -138,6 +139,8 @@ const step = (run: MigrationRun, id: string, title: string, body: () => Promise<
   });
 
 async function begin(run: MigrationRun): Promise<void> {
+  await pinIdentities(run, run.state.spec.cluster);
+  await pinIdentities(run, run.state.spec.destination);
   const { target } = partsOf(run);
   await lockClusters(run);
   // Scratch objects come before definitions are guarded, so that the copy has them too.

@@ -83,6 +83,8 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
 
   return {
     ...own,
+    // Patroni manages primary_conninfo and its own metadata.
+    reconcile: undefined,
     handover,
     rehearse: (...input) => rehearse(deps, ...input),
 

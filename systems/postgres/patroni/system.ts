@@ -8,6 +8,7 @@ import type {
 import { distinctObstacles } from '../../../core/plan/distinct-obstacles.js';
 import type { SystemDependencies } from '../../../core/ports/data-system.js';
 import type { GrowthFacet } from '../../../core/ports/growth.js';
+import { repmgrObstacles } from '../repmgr/checks.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
 import { withSlotLimit } from '../growth/with-slot-limit.js';
 import { settingObstacles } from '../upgrade/promotion/settings.js';
@@ -96,6 +97,7 @@ export function withPatroni(
           by(cluster).rehearse?.(cluster, candidates, ...input) ?? [],
           settingObstacles(sessions, cluster, candidates),
           unloggedObstacles(sessions, cluster),
+          repmgrObstacles(sessions, cluster, candidates),
         ]);
         return distinctObstacles(found.flat());
       },
@@ -111,6 +113,8 @@ export function withPatroni(
       recover: async (cluster, ...input) => by(cluster).recover?.(cluster, ...input),
       restrain: (cluster, ...input) => by(cluster).restrain(cluster, ...input),
       rejoin: (cluster, ...input) => by(cluster).rejoin(cluster, ...input),
+      overrides: async (cluster, ...input) => (await by(cluster).overrides?.(cluster, ...input)) ?? [],
+      reconcile: async (cluster, ...input) => (await by(cluster).reconcile?.(cluster, ...input)) ?? [],
       tidy: (cluster, ...input) => by(cluster).tidy(cluster, ...input),
     },
   };

@@ -109,7 +109,7 @@ export function leadsTo(
 /** No host, and a directory, are a socket of the machine itself. */
 const isOwnMachine = (host: string): boolean => /^($|[/@]|localhost$|127\.0\.0\.1$|::1$)/.test(host);
 
-export function endpointOf(node: NodeSpec): { host: string; port: number } {
+export function endpointOf(node: Pick<NodeSpec, 'address'>): { host: string; port: number } {
   const at = node.address.lastIndexOf(':');
   return {
     host: node.address.slice(0, at).replace(/^\[|\]$/g, ''),

@@ -19,11 +19,11 @@ export async function whyNotOnHost(
   seen: string,
   ctx: EffectContext,
 ): Promise<string | undefined> {
-  const answers = `what answers at ${spec.address} is ${describe(seen)}`;
+  const answers = `what answers at ${spec.address} is ${describeProcess(seen)}`;
   try {
-    const found = (await host.readFile(spec, pidFile, ctx))?.toString('utf8');
-    if (found !== undefined && describe(found) === describe(seen)) return undefined;
-    const there = found === undefined ? `no ${pidFile}` : `that of ${describe(found)}`;
+    const found = await processOnHost(host, spec, ctx);
+    if (found === describeProcess(seen)) return undefined;
+    const there = found === undefined ? `no ${pidFile}` : `that of ${found}`;
     return `${answers}; the data directory of ${spec.id} has ${there}`;
   } catch (error) {
     ctx.signal.throwIfAborted();
@@ -31,7 +31,17 @@ export async function whyNotOnHost(
   }
 }
 
-function describe(text: string): string {
+/** The postmaster of the node's data directory, or `undefined` if there is none. */
+export async function processOnHost(
+  host: Host,
+  spec: NodeSpec,
+  ctx: EffectContext,
+): Promise<string | undefined> {
+  const file = await host.readFile(spec, pidFile, ctx);
+  return file && describeProcess(file.toString('utf8'));
+}
+
+export function describeProcess(text: string): string {
   const [pid = '', directory = '', started = '', port = ''] = text.split('\n').map((l) => l.trim());
   return `process ${pid} in ${directory}, port ${port}, started ${new Date(Number(started) * 1000).toISOString()}`;
 }

@@ -6,6 +6,7 @@ import { messageOf, nodeSpec, RollgateError } from '../../../core/index.js';
 import { PostgresSettings } from '../settings.js';
 import { endpointOf } from './conninfo.js';
 import { fenceBypass } from './objects.js';
+import { requirePinnedServer } from './identity.js';
 import { patiently, PatientClient } from './patience.js';
 
 /**
@@ -50,6 +51,8 @@ export interface SessionOptions {
   readonly statementTimeoutMs?: number;
   /** Connect anew: what is asked includes whether the node accepts sessions, and who is behind its address now. */
   readonly fresh?: boolean;
+  /** With `fresh`: skip the check of the pinned identity, because the caller only reads and reports a wrong server itself. */
+  readonly anyServer?: true;
 }
 
 export interface OpenOptions {
@@ -159,8 +162,14 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
       });
       let failed = true;
       try {
-        if (fencing && effect)
-          await overtakeOlder(client, () => fencing.host(node).claim(node, effect), effect);
+        if (fencing && effect && !alone.has(client)) {
+          const host = fencing.host(node);
+          await Promise.all([
+            host.claim(node, effect),
+            options.anyServer ?? requirePinnedServer(client, host, node, effect),
+          ]);
+          await overtakeOlder(client, effect);
+        }
         const answer = await body(client);
         failed = false;
         return answer;
@@ -195,6 +204,11 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
         try {
           signal?.throwIfAborted();
           const pid = await answeredWithin(answerMs, client, () => applySettings(client, settings));
+          const effect = fencing?.effect();
+          if (fencing && effect)
+            await answeredWithin(answerMs, client, () =>
+              requirePinnedServer(client, fencing.host(node), node, effect),
+            );
           return { client, pid, lost, end };
         } catch (error) {
           await end();
@@ -202,6 +216,7 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
         }
       } catch (error) {
         signal?.throwIfAborted();
+        if (error instanceof RollgateError && error.code === 'IDENTITY_CHANGED') throw error;
         throw unreachable(id, node.address, error);
       }
     },
@@ -230,15 +245,8 @@ const endMs = 5000;
  * Before a session of an effect changes anything, the node's host is asked whether it still may, and the sessions of
  * older effects are ended. So one whose worker was frozen has lost the session that it had, and the one that it opens
  * later is refused. https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-ADMIN-SIGNAL
- * @throws EFFECT_OVERTAKEN
  */
-async function overtakeOlder(
-  client: ClientBase,
-  claim: () => Promise<void>,
-  { token = 0 }: EffectContext,
-): Promise<void> {
-  if (alone.has(client)) return;
-  await claim();
+async function overtakeOlder(client: ClientBase, { token = 0 }: EffectContext): Promise<void> {
   const deadline = performance.now() + endMs;
   const tokenOf = `substring(application_name FROM '^(?:${applicationName}|${fenceSessionName}) ([0-9]+)$')`;
   for (;;) {

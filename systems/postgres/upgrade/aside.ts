@@ -28,7 +28,8 @@ function asideOf(
 ): Aside | undefined {
   if (!facts) return undefined;
   const told =
-    valueOf(upstreamOf(cluster, spec, facts)) ?? firstUpstream(cluster, spec, facts.start?.conninfo ?? '');
+    valueOf(upstreamOf(cluster, spec, facts, answers)) ??
+    firstUpstream(cluster, spec, facts.start?.conninfo ?? '');
   const upstream = answers.find((a) => a.spec.id === told && a.facts) ?? primary;
   const follows = upstream.spec.id;
   const reasons = [

@@ -4,6 +4,7 @@ import { scalar, sqlState } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import type { Answer } from './facts.js';
 import { firstUpstream } from './upstream.js';
+import { usesVirtualIp } from './virtual-ip.js';
 
 /** The name of a file of the log is its timeline, and then its place. */
 const isRemoved = `
@@ -25,7 +26,8 @@ export async function logsGone(
       facts.received === null
     )
       return [];
-    if (firstUpstream(cluster, spec, facts.start?.conninfo ?? '') !== primary) return [];
+    const conninfo = facts.start?.conninfo ?? '';
+    if (firstUpstream(cluster, spec, conninfo) !== primary && !usesVirtualIp(cluster, conninfo)) return [];
     // At the edge of two files, servers before 17 name the former one.
     const next = formatLsn(BigInt(parseLsn(facts.received).offset) + 1n).text;
     try {

@@ -105,7 +105,7 @@ async function ask(sessions: Sessions, secrets: SecretResolver, cluster: Cluster
             const at = rows[0]?.at;
             return { spec, facts, replayed: at === null || at === undefined ? undefined : parseLsn(at) };
           },
-          { statementTimeoutMs: 3000, fresh: true },
+          { statementTimeoutMs: 3000, fresh: true, anyServer: true },
         );
       } catch (error) {
         return { spec, failure: secrets.redact(messageOf(error)) };
@@ -154,7 +154,7 @@ function nodeView(
     position: when((f) => positionOf(answer, f)),
     lag: when((f) => lagOf(answer, f, primary)),
     inSync: when((f) => inSync(answer, f, primary)),
-    upstream: when((f) => upstreamOf(cluster, spec, f)),
+    upstream: when((f) => upstreamOf(cluster, spec, f, answers)),
     epoch: when((f) => (f.timeline === null ? unknown('the timeline is not known') : known(f.timeline))),
     identity: when((f) => known(f.identity)),
     inFlight: when((f) => known({ count: f.inFlight, oldestMs: Math.round(f.oldestMs) })),

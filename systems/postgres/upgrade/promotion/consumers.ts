@@ -1,9 +1,11 @@
 import type { Consumer, ConsumersFacet } from '../../../../core/ports/consumers.js';
 import { waitUntil } from '../../../wait.js';
+import { repmgrConsumers, whyRepmgrIsBehind } from '../../repmgr/checks.js';
 import { primaryOf, type Server } from '../../server/primary.js';
 import { columnOf, finds, scalar } from '../../server/query.js';
-import type { Sessions } from '../../server/sessions.js';
 import { findAbandonedSlots } from './abandoned-slots.js';
+import { isManaged, type Sessions, settingsOf } from '../../server/sessions.js';
+import { whyVirtualIpIsUnused } from '../virtual-ip.js';
 
 /**
  * An `archive_command` that hangs reports no failure, so an old backlog counts as one.
@@ -68,13 +70,16 @@ async function watchSubscriber(
   };
 }
 
-/** WAL archiving and logical subscribers. */
+/** WAL archiving, logical subscribers, the virtual IP and repmgr. */
 export const createConsumers = (sessions: Sessions): ConsumersFacet => ({
   list: (cluster, primary) =>
     sessions.on(cluster, primary, async (client): Promise<Consumer[]> => {
       const slots = await columnOf<string>(client, activeSlots);
       const subscribers = slots.map((slot) => ({ kind: 'subscriber', slot }) as const);
-      return (await finds(client, archivingWorks)) ? [{ kind: 'archive' }, ...subscribers] : subscribers;
+      const found: Consumer[] = [...subscribers, ...(await repmgrConsumers(sessions, cluster, primary))];
+      if (settingsOf(cluster).primaryAddress !== undefined && !isManaged(cluster))
+        found.push({ kind: 'virtual-ip' });
+      return (await finds(client, archivingWorks)) ? [{ kind: 'archive' }, ...found] : found;
     }),
 
   findAbandoned: async (cluster, { nodes, accept }) =>
@@ -83,12 +88,19 @@ export const createConsumers = (sessions: Sessions): ConsumersFacet => ({
   async findStalled(cluster, consumers, { timeoutMs, accept }, ctx) {
     const primary = await primaryOf(sessions, cluster);
     const stalled = new Map<Check, string>();
-    for (const consumer of consumers) {
-      const check = await (consumer.kind === 'archive'
-        ? watchArchiving(primary, accept)
-        : watchSubscriber(primary, consumer.slot, accept));
-      stalled.set(check, '');
-    }
+    const watch = async (consumer: Consumer): Promise<Check> => {
+      switch (consumer.kind) {
+        case 'archive':
+          return watchArchiving(primary, accept);
+        case 'subscriber':
+          return watchSubscriber(primary, consumer.slot, accept);
+        case 'virtual-ip':
+          return () => whyVirtualIpIsUnused(sessions, cluster, primary.node);
+        case 'failover-manager':
+          return () => whyRepmgrIsBehind(sessions, cluster, primary.node, consumer.daemons);
+      }
+    };
+    for (const consumer of consumers) stalled.set(await watch(consumer), '');
     const allAdvanced = async (): Promise<boolean> => {
       for (const check of stalled.keys()) {
         const reason = await check();

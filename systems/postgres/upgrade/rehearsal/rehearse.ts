@@ -2,6 +2,7 @@ import type { ClusterSpec, EffectContext, Obstacle } from '../../../../core/inde
 import { parseConninfo, targetsOf, withTargets } from '../../server/conninfo.js';
 import { connectionTo } from '../replica.js';
 import type { SwitchoverDependencies } from '../switchover/control-file.js';
+import { usesVirtualIp } from '../virtual-ip.js';
 import { clientsTurnedAway } from './client-rules.js';
 import { type LogIn, tryLogIns } from './log-ins.js';
 import { type Answering, askAll } from './node.js';
@@ -23,7 +24,11 @@ export async function rehearse(
     // The other hosts of a list would let it in as well.
     return Promise.resolve({ conninfo: withTargets(conninfo, targetsOf(conninfo).slice(0, 1)) });
   };
-  const following = nodes.filter((n) => !staying.includes(n.id));
+  // A connection through the virtual IP does not prove that the login works at the primary's own address.
+  const indirect = nodes.filter((n) => usesVirtualIp(cluster, n.conninfo)).map((n) => n.id.toLowerCase());
+  const following = nodes
+    .filter((n) => !staying.includes(n.id))
+    .map((n) => ({ ...n, standbys: n.standbys.filter((s) => !indirect.includes(s.name.toLowerCase())) }));
   const pairs = await pairsToTry(deps.sessions, cluster, pairsOf(following, heirs), heirs);
   const [logIns, clients] = await Promise.all([
     tryLogIns(deps, cluster, pairs, connection, ctx),

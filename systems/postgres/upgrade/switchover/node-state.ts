@@ -14,6 +14,7 @@ import { connectedTo, leadsTo, parseConninfo, targetsOf } from '../../server/con
 import { parseLsn, readTimeline, takesWrites } from '../../server/primary.js';
 import { queryInTime } from '../../server/response-times.js';
 import { readPidFile, whyNotOnHost } from '../../server/same-server.js';
+import { isVirtualIp } from '../virtual-ip.js';
 import type { ControlFile, SwitchoverDependencies } from './control-file.js';
 import { describeControl, hostUnknown, readControl } from './control-file.js';
 import { readResuming, readSignal } from './guard.js';
@@ -56,8 +57,13 @@ export const look =
       'kind' in s || typeof s.onHost === 'string' ? [] : s.onHost.control.systemIdentifier,
     );
     const isMixed = new Set(identities).size > 1;
+    const senderOf = (replica: string): string | undefined =>
+      seen.find(
+        (s) =>
+          'answer' in s && typeof s.answer === 'object' && s.answer.standbys.includes(replica.toLowerCase()),
+      )?.node;
     return seen.map((s) =>
-      'kind' in s ? s : nodeStateOf(cluster, { ...s, ...(isMixed && { onHost: mixed }) }),
+      'kind' in s ? s : nodeStateOf(cluster, { ...s, ...(isMixed && { onHost: mixed }) }, senderOf),
     );
   };
 
@@ -66,13 +72,16 @@ const mixed = 'the data directories of the cluster file are not those of one clu
 function nodeStateOf(
   cluster: ClusterSpec,
   { node, answer, onHost }: { node: string; answer: Answer | string; onHost: OnHost | string },
+  senderOf: (replica: string) => string | undefined,
 ): NodeState {
   const { guard, latest } = typeof onHost === 'string' ? {} : onHost;
   const who = { node, ...(guard && { guard }), ...(latest !== undefined && { latest }) };
   if (typeof answer !== 'string') {
     const { replica, timeline, replayed } = answer;
     if (!replica) return { ...who, kind: 'primary', epoch: timeline };
-    const upstream = upstreamOf(cluster, node, answer);
+    const isIndirect =
+      answer.sender !== null && isVirtualIp(cluster, connectedTo(answer.sender, answer.conninfo));
+    const upstream = isIndirect ? senderOf(node) : upstreamOf(cluster, node, answer);
     if (upstream === undefined && answer.sender !== null) {
       return {
         ...who,
@@ -166,6 +175,8 @@ interface Answer {
   readonly replayed: string | null;
   readonly conninfo: string;
   readonly pidFile: string;
+  /** The `application_name` of each WAL sender, in lower case. */
+  readonly standbys: readonly string[];
   /** Whom a replica receives from. */
   readonly sender: { readonly host: string; readonly port: string } | null;
 }
@@ -174,7 +185,7 @@ function ask({ sessions }: SwitchoverDependencies, cluster: ClusterSpec, node: s
   return sessions.on(cluster, node, async (client) => {
     const { rows } = await client.query<Answer>(
       `SELECT r.replica, pg_last_wal_replay_lsn()::text AS replayed, current_setting('primary_conninfo') AS conninfo,
-              ${readPidFile} AS "pidFile",
+              ${readPidFile} AS "pidFile", ARRAY(SELECT lower(application_name) FROM pg_stat_replication) AS standbys,
               (SELECT json_build_object('host', sender_host, 'port', sender_port::text)
                  FROM pg_stat_wal_receiver WHERE status = 'streaming') AS sender,
               CASE WHEN NOT r.replica

@@ -1,9 +1,12 @@
 import type { ClusterSpec, EffectContext, FencedSwitchover, NodeId } from '../../../../core/index.js';
 import { serverOf } from '../../server/primary.js';
 import { limitSlots } from '../../server/slot-limit.js';
+import { registerTopology } from '../../repmgr/metadata.js';
+import { pauseRequests } from '../../repmgr/pause.js';
 import { awaitCopies, ensureSlot, primarySlotName, slotOf, slotsOfOthers, tidy } from '../carry-slots.js';
 import { rehearse } from '../rehearsal/rehearse.js';
 
+import { bypassVirtualIp, restoreVirtualIp } from '../virtual-ip.js';
 import type { SwitchoverDependencies } from './control-file.js';
 import { fence } from './fence.js';
 import { look } from './node-state.js';
@@ -31,6 +34,13 @@ export const createSwitchover = (deps: SwitchoverDependencies): FencedSwitchover
   restrain: restrain(deps),
   rejoin: rejoin(deps),
   tidy: (cluster, node, _ctx, staying) => tidy(deps.sessions, cluster, node, staying),
+  overrides: (cluster, primary) => pauseRequests(deps.sessions, cluster, primary),
+  async reconcile(cluster, primary, ctx) {
+    const registered = await registerTopology(deps.sessions, cluster, primary);
+    const { done, failure } = await restoreVirtualIp(deps.sessions, cluster, primary, ctx);
+    const warnings = failure === undefined ? [] : [{ node: primary, text: `is the primary, but ${failure}` }];
+    return [...registered, ...done, ...warnings];
+  },
 });
 
 /** A checkpoint of a busy server takes as long as it has to write. */
@@ -50,6 +60,7 @@ async function prepare(
   staying: readonly NodeId[] = [],
 ): Promise<void> {
   await Promise.all(candidates.map((candidate) => awaitCopies(sessions, cluster, { from, candidate }, ctx)));
+  await bypassVirtualIp(sessions, cluster, from, ctx);
   const ofOthers = await slotsOfOthers(sessions, cluster, from);
   const { group } = cluster.nodes.find((n) => n.id === from) ?? {};
   const members = cluster.nodes.filter((n) => n.group === group && !staying.includes(n.id)).map((n) => n.id);

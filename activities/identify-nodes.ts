@@ -1,0 +1,19 @@
+import { type Identities, identityKey } from '../core/identity.js';
+import type { ClusterSpec, EffectContext } from '../core/index.js';
+import type { ActivityDependencies } from './effect.js';
+
+/** Add the identities that are missing. A pinned identity is never replaced. */
+export async function identifyNodes(
+  deps: Pick<ActivityDependencies, 'host' | 'system'>,
+  cluster: ClusterSpec,
+  ctx: EffectContext,
+): Promise<Identities> {
+  const entries = cluster.nodes.map(async (node) => {
+    const key = identityKey(node);
+    const pinned = ctx.identities?.[key];
+    const host = pinned?.host ?? (await deps.host(node).identify?.(node, ctx));
+    const server = pinned?.server ?? (await deps.system(cluster).identify?.(cluster, node.id, ctx));
+    return host === undefined && !server ? [] : [[key, { host, server }] as const];
+  });
+  return { ...ctx.identities, ...Object.fromEntries((await Promise.all(entries)).flat()) };
+}

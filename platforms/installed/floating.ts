@@ -1,0 +1,62 @@
+import type { EffectContext, Obstacle } from '../../core/index.js';
+import { program } from '../../machines/program.js';
+import type { Machine } from './machine.js';
+
+const listAddresses = program(import.meta.url, './list-addresses.sh');
+
+interface FloatingAddress {
+  readonly floating: string;
+  /** A permanent address of the same host, preferably on the same interface. */
+  readonly own: string | undefined;
+}
+
+/**
+ * The virtual IP behind `address` or behind the SSH destination, if there is one on the host.
+ *
+ * The kernel does not mark an address as floating. An address counts as floating if the configuration of keepalived or vip-manager
+ * names it, or if it was added to an interface that already had one and the network configuration does not name it.
+ */
+export async function findFloatingAddress(
+  run: Machine['asLogin'],
+  address: string,
+  ctx: EffectContext,
+): Promise<FloatingAddress | undefined> {
+  const host = address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
+  const lines = (await run(listAddresses, [host], ctx)).stdout.toString().split('\n');
+  const lists = (kind: string, ip: string): boolean =>
+    lines.some((line) => line.startsWith(`${kind} `) && line.split(/[^\w.:]+/).includes(ip));
+  const assigned = lines.flatMap((line) => {
+    const [, device = '', family, ip] = /^assigned \d+: (\S+)\s+(inet6?) ([^\s/]+)/.exec(line) ?? [];
+    return ip === undefined ? [] : [{ device, family, ip, line }];
+  });
+  const floating = assigned.filter(({ device, family, ip, line }) => {
+    if (lists('virtual', ip) || device.startsWith('vrrp')) return true;
+    if (lists('static', ip) || line.includes(' dynamic ')) return false;
+    // Several IPv6 addresses on an interface are usual. keepalived adds its own without duplicate address detection.
+    if (family === 'inet6') return line.includes(' nodad ');
+    return assigned.find((a) => a.device === device && a.family === family)?.ip !== ip;
+  });
+  const found = floating.find(({ ip }) => lists('used', ip));
+  if (!found) return undefined;
+  const permanent = assigned.filter((a) => a.family === found.family && !floating.includes(a));
+  return { floating: found.ip, own: (permanent.find((a) => a.device === found.device) ?? permanent[0])?.ip };
+}
+
+/** A virtual IP leaves its host when the primary stops, and the fence could not be verified without that host. */
+export async function floatingObstacles(
+  { node, asLogin }: Machine,
+  address: string,
+  ctx: EffectContext,
+): Promise<Obstacle[]> {
+  const found = await findFloatingAddress(asLogin, address, ctx);
+  if (!found) return [];
+  return [
+    {
+      code: 'FLOATING_ADDRESS',
+      node,
+      message: `${node} is reached through ${found.floating}, which appears to be a virtual IP: if it moves when ${node} stops, the run loses access to ${node} and cannot finish the switchover`,
+      remedy: `Run rollgate discover again, or set address and host.machine of ${node} to the host's own address${found.own === undefined ? '' : `, ${found.own}`}. Acknowledge this only if the address never moves.`,
+      acceptAs: 'floating-address',
+    },
+  ];
+}

@@ -1,0 +1,12 @@
+# Sets `$machine_id` and `$macs`. Clones of an image may share the machine ID, the host name and the SSH host keys, but not a MAC address.
+# This precedes every script of a run, so it uses only shell builtins.
+machine_id='' macs='' virtual_macs=''
+[ ! -r /etc/machine-id ] || read -r machine_id </etc/machine-id
+for interface in /sys/class/net/*; do
+  [ ! -e "$interface/bridge" ] && read -r mac 2>/dev/null <"$interface/address" || continue
+  # Loopback and tunnel interfaces have the same address everywhere, and VRRP moves 00:00:5e:* between hosts.
+  case $mac in '' | 00:00:00:* | 00:00:5e:*) continue ;; esac
+  if [ -e "$interface/device" ]; then macs="$macs $mac"; else virtual_macs="$virtual_macs $mac"; fi
+done
+# A container has only virtual interfaces.
+macs=${macs:-${virtual_macs:- none}} machine_id=${machine_id:-none}

@@ -1,0 +1,31 @@
+import { identityKey } from '../../core/identity.js';
+import { type EffectContext, messageOf, type NodeSpec, RollgateError } from '../../core/index.js';
+import { program } from '../../machines/program.js';
+import { quoted } from '../../machines/reach.js';
+
+/** Prints the machine ID and the MAC addresses of a host. */
+export const printIdentity: string = `${program(import.meta.url, './host-identity.sh')}\necho "$machine_id$macs"`;
+
+const verify = program(import.meta.url, './verify-host.sh');
+
+const pinnedHost = (node: NodeSpec, ctx: EffectContext): string | undefined =>
+  ctx.identities?.[identityKey(node)]?.host;
+
+/** The script, preceded by a check of the pinned host. Both use one connection, so the address cannot move between them. */
+export function onPinnedHost(node: NodeSpec, script: string, ctx: EffectContext): string {
+  const pinned = pinnedHost(node, ctx);
+  if (pinned === undefined) return script;
+  return `(\nset -- ${pinned.split(' ').map(quoted).join(' ')}\n${verify}\n) || exit\n${script}`;
+}
+
+/** IDENTITY_CHANGED, if the check of {@link onPinnedHost} has caused the error. */
+export function asWrongHost(node: NodeSpec, error: unknown, ctx: EffectContext): RollgateError | undefined {
+  const found = /unexpected host identity \[(.*?)\]/.exec(messageOf(error))?.[1];
+  if (found === undefined) return undefined;
+  return new RollgateError(
+    'IDENTITY_CHANGED',
+    `host.machine of ${node.id} reaches another host than at the start of the run: its machine ID and MAC addresses are ${found}, expected ${pinnedHost(node, ctx) ?? ''}`,
+    `Nothing was run on that host. Point the address at the original host and retry. If it is a virtual IP, or the host was replaced, abort the run and start again with the own address of ${node.id}.`,
+    { cause: error },
+  );
+}

@@ -1,0 +1,92 @@
+import type { ClusterSpec, NodeId, Obstacle } from '../../../core/index.js';
+import type { Consumer } from '../../../core/ports/consumers.js';
+import type { Sessions } from '../server/sessions.js';
+import { toldBy } from '../upgrade/rehearsal/told.js';
+import { monitorsUpstream, readDaemon, readDaemons } from './daemon.js';
+import { corrections, findRepmgr, recordOf, type Repmgr } from './metadata.js';
+
+function mismatches(repmgr: Repmgr, candidates: readonly NodeId[]): Pick<Obstacle, 'message' | 'remedy'>[] {
+  const ids = repmgr.cluster.nodes.map((n) => n.id);
+  const unregistered = ids
+    .filter((id) => !recordOf(repmgr, id))
+    .map((id) => ({
+      message: `repmgr.nodes has no node named ${id} (it has ${repmgr.records.map((r) => r.name).join(', ')}), so repmgr would not learn its new role`,
+      remedy: `Use its node_name as the ID in the cluster file, or run on ${id}: repmgr standby register`,
+    }));
+  const unlisted = repmgr.records
+    .filter((record) => record.active && !ids.some((id) => recordOf(repmgr, id) === record))
+    .map(({ id, name }) => ({
+      message: `${name} is active in repmgr.nodes but not in the cluster file, so its repmgrd would not be paused during the switchover`,
+      remedy: `Add ${name} to the cluster file. If it no longer exists, run: repmgr standby unregister --node-id=${id}`,
+    }));
+  const barred = candidates
+    .filter((id) => recordOf(repmgr, id)?.priority === 0 && recordOf(repmgr, id)?.type === 'standby')
+    .map((id) => ({
+      message: `${id} has priority 0 in repmgr, but the cluster file allows its promotion`,
+      remedy: `Set promote: never for ${id} in the cluster file.`,
+    }));
+  return [...unregistered, ...unlisted, ...barred];
+}
+
+export async function repmgrObstacles(
+  sessions: Sessions,
+  cluster: ClusterSpec,
+  candidates: readonly NodeId[],
+): Promise<Obstacle[]> {
+  const [node] = candidates;
+  if (node === undefined) return [];
+  const { told, silent } = await toldBy(sessions, cluster, [node], () => findRepmgr(sessions, cluster, node));
+  const found = told.flatMap(([, repmgr]) => (repmgr ? mismatches(repmgr, candidates) : []));
+  return [
+    ...silent,
+    ...found.map((each) => ({ ...each, code: 'REPMGR_MISMATCH', acceptAs: 'failover-manager' })),
+  ];
+}
+
+/** An unreachable node has no note, because the plan rejects it. */
+export async function repmgrNotes(sessions: Sessions, cluster: ClusterSpec): Promise<string[]> {
+  const notes = cluster.nodes.map(async ({ id }) => {
+    const { told } = await toldBy(sessions, cluster, [id], async () => {
+      const repmgr = await findRepmgr(sessions, cluster, id);
+      if (!repmgr) return [];
+      const { paused } = await readDaemon(sessions, repmgr, id);
+      return paused
+        ? `repmgrd on ${id} is paused and stays paused. To enable automatic failover: repmgr service unpause`
+        : 'repmgr manages this cluster: a switchover pauses repmgrd and updates repmgr.nodes. New nodes are not registered';
+    });
+    return told.flatMap(([, note]) => note);
+  });
+  return [...new Set((await Promise.all(notes)).flat())];
+}
+
+/** Metadata that names none of the nodes is a leftover, which the operator has acknowledged. */
+export async function repmgrConsumers(
+  sessions: Sessions,
+  cluster: ClusterSpec,
+  primary: NodeId,
+): Promise<Consumer[]> {
+  const repmgr = await findRepmgr(sessions, cluster, primary);
+  if (!repmgr || !cluster.nodes.some(({ id }) => recordOf(repmgr, id))) return [];
+  const daemons = (await readDaemons(sessions, repmgr)).filter((d) => d.running).map((d) => d.node);
+  return [{ kind: 'failover-manager', daemons }];
+}
+
+/** `undefined` if the metadata is correct, and repmgrd on each of `daemons` monitors its current upstream. */
+export async function whyRepmgrIsBehind(
+  sessions: Sessions,
+  cluster: ClusterSpec,
+  primary: NodeId,
+  daemons: readonly NodeId[],
+): Promise<string | undefined> {
+  const repmgr = await findRepmgr(sessions, cluster, primary);
+  if (!repmgr || !recordOf(repmgr, primary)) return `the primary ${primary} is not registered in repmgr`;
+  const [wrong] = await corrections(sessions, repmgr, primary);
+  if (wrong) return `repmgr.nodes has an outdated record of ${wrong.name}`;
+  for (const node of daemons) {
+    const daemon = await readDaemon(sessions, repmgr, node);
+    if (!daemon.running) return `repmgrd does not run on ${node}`;
+    if (!monitorsUpstream(repmgr, daemon)) return `repmgrd on ${node} has not noticed the new primary`;
+    if (recordOf(repmgr, node)?.active === false) return `${node} is inactive in repmgr.nodes`;
+  }
+  return undefined;
+}

@@ -1,0 +1,69 @@
+import type { ClientBase } from 'pg';
+import { identityKey, type ServerIdentity } from '../../../core/identity.js';
+import { type EffectContext, type Host, type NodeSpec, RollgateError } from '../../../core/index.js';
+import { describeProcess, processOnHost, readPidFile, whyNotOnHost } from './same-server.js';
+
+interface Server {
+  readonly systemIdentifier: string;
+  readonly pidFile: string;
+}
+
+async function readServer(client: ClientBase): Promise<Server> {
+  const { rows } = await client.query<Server>(
+    `SELECT system_identifier::text AS "systemIdentifier", ${readPidFile} AS "pidFile" FROM pg_control_system()`,
+  );
+  if (!rows[0]) throw new Error('pg_control_system() returned no row');
+  return rows[0];
+}
+
+export async function identifyServer(
+  client: ClientBase,
+  host: Host,
+  node: NodeSpec,
+  ctx: EffectContext,
+): Promise<ServerIdentity> {
+  const { systemIdentifier, pidFile } = await readServer(client);
+  return { systemIdentifier, runsInDataDir: (await whyNotOnHost(host, node, pidFile, ctx)) === undefined };
+}
+
+/** By node: the run and the postmaster that were last verified. The host is queried again only after a restart. */
+const verified = new Map<string, string>();
+
+/**
+ * Verify that a session has reached the pinned server. All nodes of a cluster share the system identifier, so the server must
+ * also be the postmaster of the node's data directory on the pinned host.
+ * @throws IDENTITY_CHANGED, HOST_UNKNOWN
+ */
+export async function requirePinnedServer(
+  client: ClientBase,
+  host: Host,
+  node: NodeSpec,
+  ctx: EffectContext,
+): Promise<void> {
+  const key = identityKey(node);
+  const pinned = ctx.identities?.[key]?.server;
+  if (!pinned) return;
+  const { systemIdentifier, pidFile } = await readServer(client);
+  if (systemIdentifier !== pinned.systemIdentifier)
+    throw wrongServer(
+      node,
+      `its system identifier is ${systemIdentifier}, expected ${pinned.systemIdentifier}`,
+    );
+  const answering = describeProcess(pidFile);
+  const proof = `${ctx.runId} ${answering}`;
+  if (!pinned.runsInDataDir || verified.get(key) === proof) return;
+  const expected = await processOnHost(host, node, ctx);
+  if (expected !== answering) {
+    // A server that has just shut down has removed its file. This statement then fails, and the node counts as unreachable.
+    await client.query('SELECT');
+    throw wrongServer(node, `it is ${answering}, but the host runs ${expected ?? 'no server'}`);
+  }
+  verified.set(key, proof);
+}
+
+const wrongServer = ({ id, address }: NodeSpec, evidence: string): RollgateError =>
+  new RollgateError(
+    'IDENTITY_CHANGED',
+    `the server at ${address} is not ${id}: ${evidence}`,
+    `Nothing was changed on that server. Point the address at ${id} and retry, or abort the run and correct the cluster file.`,
+  );
