@@ -87,7 +87,7 @@ export const PostgresSettings = z.strictObject({
   responseTimeout: Duration.refine((ms) => ms > 0, 'a duration greater than zero')
     .optional()
     .describe(
-      'How long a node may take to answer a status query during a switchover. Default: four times its slowest recent response, from 200ms to 10s.',
+      'How long a node may take to answer a status query during a switchover. Default: four times its slowest recent response, from 200ms to 10s. The REST API of Patroni gets at least 3s.',
     ),
   scratchSchema: z
     .string()

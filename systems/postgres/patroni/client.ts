@@ -5,6 +5,7 @@ import type { ClusterSpec, NodeId, SecretResolver } from '../../../core/index.js
 import { messageOf, nodeSpec, RollgateError } from '../../../core/index.js';
 import { jsonIn } from '../../json.js';
 import { endpointOf } from '../server/conninfo.js';
+import { derivedTimeout, longestMs, measureResponse } from '../server/response-times.js';
 import { settingsOf } from '../server/sessions.js';
 import type { PatroniSettings } from '../settings.js';
 import { remedyOfRefusal, remedyOfSilence } from './remedy.js';
@@ -27,14 +28,14 @@ export interface PatroniClient {
   ): Promise<void>;
 }
 
-/** How long Patroni may take, ms: it answers from memory, or asks its store first. */
+/** The shortest timeout of a request, ms. A Patroni that has recently been slow gets more. */
 const answerMs = 3000;
 
 export function createPatroniClient(secrets: SecretResolver): PatroniClient {
   const agents = new Map<string, Promise<Agent>>();
-  const agentOf = (tls: PatroniSettings['tls']): Promise<Agent> => {
-    const name = JSON.stringify(tls ?? null);
-    const made = agents.get(name) ?? connecting(tls);
+  const agentOf = (tls: PatroniSettings['tls'], connectMs: number): Promise<Agent> => {
+    const name = JSON.stringify([tls, connectMs]);
+    const made = agents.get(name) ?? connecting(tls, connectMs);
     agents.set(name, made);
     // A file that could not be read may be there the next time.
     made.catch(() => agents.delete(name));
@@ -45,17 +46,21 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
     cluster: ClusterSpec,
     node: NodeId,
     path: string,
-    change?: { readonly method: 'PATCH' | 'POST'; readonly body: unknown; readonly timeoutMs: number },
+    change?: { readonly method: 'PATCH' | 'POST'; readonly body: unknown; readonly timeoutMs: number | undefined },
   ): Promise<{ readonly status: number; readonly text: string }> => {
-    const { patroni } = settingsOf(cluster);
+    const { patroni, responseTimeout = 0 } = settingsOf(cluster);
     const { tls, login } = patroni;
     const address = addressOf(cluster, node);
-    const timeout = Math.ceil(change?.timeoutMs ?? answerMs);
+    // `/patroni` is slow while its server is stopped, so each path is measured separately. A change needs the DCS, as `/cluster` does.
+    const endpoint = `${address}${change ? '/cluster' : path}`;
+    const usualMs = derivedTimeout(endpoint, Math.max(answerMs, responseTimeout));
+    // A read continues after its timeout, so that a late response is measured. A change is aborted.
+    const timeout = Math.ceil(change ? (change.timeoutMs ?? usualMs) : Math.max(usualMs, longestMs));
     const credentials =
       login && change ? `${login.user}:${await secrets.resolve(login.password)}` : undefined;
-    try {
+    const exchange = async (): Promise<{ readonly status: number; readonly text: string }> => {
       const { statusCode, body } = await request(`${tls ? 'https' : 'http'}://${address}${path}`, {
-        dispatcher: await agentOf(tls),
+        dispatcher: await agentOf(tls, Math.ceil(usualMs / 1000 - 1) * 1000),
         method: change?.method ?? 'GET',
         body: change ? JSON.stringify(change.body) : null,
         headers: {
@@ -69,15 +74,10 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
         signal: AbortSignal.timeout(timeout),
       });
       return { status: statusCode, text: await body.text() };
-    } catch (error) {
-      const words = messageOf(error);
-      throw new RollgateError(
-        'SYSTEM_UNREACHABLE',
-        `Patroni of ${node} (${address}) does not answer: ${words}`,
-        remedyOfSilence(node, patroni, words),
-        { cause: error },
-      );
-    }
+    };
+    const response = await (change ? exchange().catch(messageOf) : measureResponse(endpoint, usualMs, exchange));
+    if (typeof response !== 'string') return response;
+    throw new RollgateError('SYSTEM_UNREACHABLE', `Patroni of ${node} (${address}) does not answer: ${response}`, remedyOfSilence(node, patroni, response));
   };
 
   return {
@@ -100,7 +100,7 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
         `Correct the address in settings.patroni, or use a supported version of Patroni.`,
       );
     },
-    async send(cluster, node, method, path, body, timeoutMs = answerMs) {
+    async send(cluster, node, method, path, body, timeoutMs) {
       const { status, text } = await ask(cluster, node, path, { method, body, timeoutMs });
       if (status < 300) return;
       throw new RollgateError(
@@ -119,13 +119,13 @@ export function addressOf(cluster: ClusterSpec, node: NodeId): string {
   return addresses[node] ?? `${host.includes(':') ? `[${host}]` : host}:${port}`;
 }
 
-async function connecting(tls: PatroniSettings['tls']): Promise<Agent> {
+async function connecting(tls: PatroniSettings['tls'], connectMs: number): Promise<Agent> {
   const read = async (path: string | undefined): Promise<string | undefined> =>
     path === undefined ? undefined : readFile(path, 'utf8');
   const files = { ca: await read(tls?.ca), cert: await read(tls?.cert), key: await read(tls?.key) };
   const { rejectUnauthorized } = tls ?? {};
   return new Agent({
     keepAliveTimeout: 5000,
-    connect: { timeout: 2000, ...(tls && { ...files, rejectUnauthorized }) },
+    connect: { timeout: connectMs, ...(tls && { ...files, rejectUnauthorized }) },
   });
 }

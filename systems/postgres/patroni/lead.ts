@@ -11,6 +11,7 @@ import { takesWrites } from '../server/primary.js';
 import type { Candidate, SwitchoverDependencies } from '../upgrade/switchover/control-file.js';
 import { end } from '../upgrade/switchover/resume.js';
 import type { PatroniClient } from './client.js';
+import { logFailure } from './log-failure.js';
 import type { Maintenance } from './maintenance.js';
 import { askForPromotion } from './promotion.js';
 import { ClusterStatus, isLeader } from './status.js';
@@ -82,7 +83,7 @@ export async function lead(
       `${candidate} has not taken over: ${why}`,
       'Look at the logs of Patroni. The run observes again and goes on from there.',
     );
-  const meanwhile = (): void => void maintenance.keep(cluster, ctx).catch(() => undefined);
+  const meanwhile = (): void => void maintenance.keep(cluster, ctx).catch(logFailure(ctx, 'postpone the watchdogs'));
   // The fence has woken the old Patroni once already.
   let wokenAt = performance.now();
   const lock: { holder?: NodeId | undefined } = { holder: old };

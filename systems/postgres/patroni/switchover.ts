@@ -5,6 +5,7 @@ import {
   type FencedSwitchover,
   type Handover,
   type LaunchSpec,
+  messageOf,
   type NodeId,
   nodeSpec,
   type NodeState,
@@ -20,6 +21,7 @@ import { answersAs, awaitRole } from '../upgrade/switchover/resume.js';
 import { createSwitchover } from '../upgrade/switchover/switchover.js';
 import { handOver } from './handover.js';
 import { type Dependencies, endedByOthers, endLingering, lead, wakeEveryMs, wakeWhenEnded } from './lead.js';
+import { logFailure } from './log-failure.js';
 import { quickenStore } from './quick-store.js';
 import { rehearse } from './rehearse.js';
 import type { Member } from './status.js';
@@ -91,21 +93,26 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
     async look(cluster, group, options, ctx) {
       const [nodes, seen] = await Promise.all([
         own.look(cluster, group, options, ctx),
-        maintenance.look(cluster).catch(() => undefined),
+        maintenance.look(cluster).catch(messageOf),
       ]);
+      if (typeof seen === 'string') {
+        // Without the leader lock and the tags, no node is known to be the primary or a candidate.
+        await sleep(wakeEveryMs, undefined, { signal: ctx.signal });
+        return nodes.map(({ node }) => ({ node, kind: 'unknown', reason: seen }));
+      }
       const isLed = nodes.some((n) => n.kind === 'primary');
-      if (seen?.pause === true) {
+      if (seen.pause === true) {
         // Nobody is promoted as long as a node is out of our reach. If that lasts the machines give Patroni its cluster back.
         const isStuck = !isLed && nodes.some((n) => n.kind === 'unknown');
         // While clients wait, nothing else is waited for.
-        const kept = isStuck ? undefined : maintenance.keep(cluster, ctx).catch(() => undefined);
+        const kept = isStuck ? undefined : maintenance.keep(cluster, ctx).catch(logFailure(ctx, 'postpone the watchdogs'));
         if (!options.quick) await kept;
       } else if (!isLed) {
         // Patroni chooses the primary now: if we chose too, there might be two.
         await sleep(wakeEveryMs, undefined, { signal: ctx.signal });
         return nodes.map(({ node }) => ({ node, kind: 'unknown', reason: 'Patroni chooses the primary' }));
       }
-      const members = seen?.members ?? [];
+      const { members } = seen;
       // If commits wait for some standbys, Patroni by itself lets only one of those lead.
       const isBound = handover(cluster) !== undefined && members.some(confirms);
       const barred = members
@@ -127,13 +134,12 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
 
     async makeReady(cluster, primary, heir, ctx) {
       // Sessions are kept for a moment only, and those of the last look may be gone when clients wait for the next one.
-      for (const { id } of cluster.nodes) void answersAs(deps, cluster, id, 'replica').catch(() => undefined);
+      for (const { id } of cluster.nodes) void answersAs(deps, cluster, id, 'replica').catch(logFailure(ctx, `open a session on ${id}`));
       // The mode may have ended: the canary took too long, or a colleague has ended it.
       if (!(await isPaused(cluster))) await maintenance.begin(cluster, ctx);
       // The primary may have died since the canary: until the successor streams again, another may be ahead.
-      await awaitStream(deps, cluster, heir, primary, { timeoutMs: streamMs, pollMs: 20 }, ctx).catch(() =>
-        ctx.signal.throwIfAborted(),
-      );
+      await awaitStream(deps, cluster, heir, primary, { timeoutMs: streamMs, pollMs: 20 }, ctx).catch(logFailure(ctx, `confirm that ${heir} streams`));
+ ctx.signal.throwIfAborted();
     },
 
     quicken: (cluster, ctx) => quickenStore(deps, cluster, ctx),
@@ -149,7 +155,7 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
       const fence = await own.fence(cluster, primary, { ...options, beforeStop }, ctx);
       // Its Patroni gives the lock up by itself sooner or later, so that need not wait for our look at the candidates. What fails
       // here is done again by `lead`.
-      void wakeWhenEnded(idle, cluster, primary, ctx).catch(() => undefined);
+      void wakeWhenEnded(idle, cluster, primary, ctx).catch(logFailure(ctx, `wake Patroni on ${primary}`));
       return fence;
     },
 
@@ -206,8 +212,9 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
         await client.send(cluster, node, 'POST', '/restart', {}, limits.timeoutMs);
         await awaitRole(idle, cluster, node, 'primary', limits, ctx);
         await awaitLeader(deps, cluster, limits.timeoutMs, ctx, node);
-      } catch {
+      } catch (error) {
         ctx.signal.throwIfAborted();
+        logFailure(ctx, `restart ${node} as the primary, so Patroni chooses one`)(error);
         await maintenance.end(cluster, ctx);
       }
     },
@@ -220,7 +227,7 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
       const spec = nodeSpec(cluster, node);
       const stop = new AbortController();
       // Patroni first lets another standby confirm the commits, as soon as the leader notices.
-      const waking = wakeLeader(deps, cluster, AbortSignal.any([ctx.signal, stop.signal]));
+      const waking = wakeLeader(deps, cluster, { ...ctx, signal: AbortSignal.any([ctx.signal, stop.signal]) });
       try {
         await hostOf(spec).stop(spec, deps.launch(cluster, node), limits, ctx);
       } finally {
@@ -232,7 +239,7 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
     async rejoin(cluster, node, upstream, { timeoutMs, pollMs }, ctx) {
       await endMaintenance(cluster, ctx);
       const spec = nodeSpec(cluster, node);
-      const runs = await client.get(cluster, node, '/cluster', ClusterStatus).catch(() => undefined);
+      const runs = await client.get(cluster, node, '/cluster', ClusterStatus).catch(logFailure(ctx, 'query Patroni'));
       if (!runs) await hostOf(spec).start(spec, deps.launch(cluster, node), ctx);
       await awaitStream(deps, cluster, node, upstream, { timeoutMs, pollMs }, ctx);
       await awaitSynchronous(deps, cluster, upstream, timeoutMs, ctx);
@@ -270,7 +277,7 @@ async function awaitLock(
     holder = (await maintenance.look(cluster)).members.find(isLeader)?.name;
     if (holder === undefined || holder === node) return true;
     // The holder's Patroni gives the lock up when it notices that its server is stopped.
-    void maintenance.keep(cluster, ctx).catch(() => undefined);
+    void maintenance.keep(cluster, ctx).catch(logFailure(ctx, 'postpone the watchdogs'));
     await maintenance.wake(cluster, holder);
     return false;
   };
@@ -293,7 +300,7 @@ async function awaitLeader(
   const leads = async (): Promise<boolean> => {
     for (const { id } of cluster.nodes) await maintenance.wake(cluster, id);
     for (const { id } of cluster.nodes) {
-      const seen = await client.get(cluster, id, '/cluster', ClusterStatus).catch(() => undefined);
+      const seen = await client.get(cluster, id, '/cluster', ClusterStatus).catch(logFailure(ctx, 'query Patroni'));
       if (seen) return seen.members.some((m) => isLeader(m) && (wanted === undefined || m.name === wanted));
     }
     return false;
@@ -332,12 +339,14 @@ async function awaitSynchronous(
 async function wakeLeader(
   { client, maintenance }: Dependencies,
   cluster: ClusterSpec,
-  signal: AbortSignal,
+  ctx: EffectContext,
 ): Promise<void> {
+  const { signal } = ctx;
   const [any] = cluster.nodes;
   while (any && !signal.aborted) {
+    // This rejects only on abort, which ends the loop.
     await sleep(1000, undefined, { signal }).catch(() => undefined);
-    const seen = await client.get(cluster, any.id, '/cluster', ClusterStatus).catch(() => undefined);
+    const seen = await client.get(cluster, any.id, '/cluster', ClusterStatus).catch(logFailure(ctx, 'query Patroni'));
     // All nodes are woken if there is no answer: one of them leads.
     const leader = seen?.members.find(isLeader)?.name;
     await Promise.all(

@@ -7,7 +7,7 @@ const margin = 4;
 /** A response counts as recent for one to two periods, ms. */
 const periodMs = 60_000;
 /** The limit of a derived timeout, ms. Without it, one response from a frozen server would delay every later check. */
-const longestMs = 10_000;
+export const longestMs = 10_000;
 
 /** The slowest response of a node in the current period and in the one before it, ms. */
 interface Slowest {
@@ -16,7 +16,7 @@ interface Slowest {
   readonly previous: number;
 }
 
-/** By node address. Each worker measures for itself, because response times depend on where it runs. */
+/** By address. Each worker measures for itself, because response times depend on where it runs. */
 const measured = new Map<string, Slowest>();
 
 function slowestOf(address: string): Slowest {
@@ -35,19 +35,19 @@ function slowestOf(address: string): Slowest {
  * @param shortestMs the timeout for a node that responds quickly
  * @returns the result, or the reason why there is none
  */
-export async function queryInTime<T extends object>(
-  cluster: ClusterSpec,
-  node: NodeId,
-  shortestMs: number,
-  query: () => Promise<T>,
-): Promise<T | string> {
+export function queryInTime<T extends object>(cluster: ClusterSpec, node: NodeId, shortestMs: number, query: () => Promise<T>): Promise<T | string> {
   const { address } = nodeSpec(cluster, node);
+  return measureResponse(address, settingsOf(cluster).responseTimeout ?? derivedTimeout(address, shortestMs), query);
+}
+
+/** The timeout that the recent responses from `address` justify, ms. */
+export function derivedTimeout(address: string, shortestMs: number): number {
   const { current, previous } = slowestOf(address);
-  const derivedMs = Math.min(
-    longestMs,
-    Math.max(shortestMs, Math.ceil(margin * Math.max(current, previous))),
-  );
-  const timeoutMs = settingsOf(cluster).responseTimeout ?? derivedMs;
+  return Math.max(shortestMs, Math.min(longestMs, Math.ceil(margin * Math.max(current, previous))));
+}
+
+/** @returns the result of `query`, or the reason why there is none within `timeoutMs` */
+export async function measureResponse<T extends object>(address: string, timeoutMs: number, query: () => Promise<T>): Promise<T | string> {
   let cancel = (): void => undefined;
   const timeout = new Promise<string>((resolve) => {
     cancel = afterAwake(timeoutMs, () => resolve(`no answer within ${timeoutMs} ms`));
