@@ -45,7 +45,7 @@ export function must(router: string, { code, stdout, stderr }: Answer): string {
   throw new RollgateError(
     'ROUTER_REFUSED',
     `${router}: ${why}`,
-    'Let the user who logs in there use it, for HAProxy as a member of its group: usermod -aG haproxy USER, and restart the workers, who are logged in as he was before. Or name another one as user of routing.',
+    'Give the login user access. For HAProxy, set `mode 660 group haproxy` on its stats socket and reload it, run usermod -aG haproxy USER, and restart the workers. Alternatively, set user in routing to the owner of the socket, and install the rules from rollgate host-access again.',
   );
 }
 

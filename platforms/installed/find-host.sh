@@ -31,6 +31,8 @@ owner=$(stat -c %U "/proc/$pid")
 sees=$(as_owner echo yes 2>/dev/null) || echo "blind $(id -un)"
 if [ -n "$sees" ]; then exe=$(as_owner readlink "/proc/$pid/exe"); else exe=$(tr '\0' '\n' <"/proc/$pid/cmdline" | head -n 1); fi
 exe=${exe% (deleted)}
+# The command line may name the binary through a symbolic link, which no package owns.
+case $exe in /*) exe=$(readlink -m "$exe") ;; esac
 unit=$(sed -n 's/^[^:]*:[^:]*:.*\/\([^/]*\)\.service$/\1/p' "/proc/$pid/cgroup" | tail -n 1)
 data=$4
 [ -n "$data" ] || [ -z "$sees" ] || data=$(as_owner ls -l "/proc/$pid/fd" | sed -n "s|.* -> \(/.*\)/$3\$|\1|p" | head -n 1)
@@ -41,7 +43,7 @@ if [ -n "$unit" ] && { [ "$main" = "$pid" ] || [ -n "$5" ]; }; then echo "unit $
 [ -n "$5" ] || ! tr '\0' ' ' <"/proc/${main:-0}/cmdline" 2>/dev/null | grep -q patroni || echo "patroni $unit"
 echo "data $data"
 [ -z "$data" ] || if [ -n "$sees" ]; then as_owner test -w "$(dirname "$data")"
-else [ "$(stat -c %U "$(dirname "$data")")" = "$owner" ]; fi || echo "apart $data"
+else [ "$(stat -L -c %U "$(dirname "$data")")" = "$owner" ]; fi || echo "apart $data"
 start=''
 [ -z "$unit" ] || [ -n "$5" ] || start=$(systemctl show -p ExecStart --value "$unit" | sed -n 's/^{ path=\([^;]*\) ;.*/\1/p' | head -n 1)
 # The unit may start a wrapper such as `/bin/bash -c`, so the command line of the process counts too. A system directory is never a

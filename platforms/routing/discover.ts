@@ -71,7 +71,11 @@ function pgbouncerIn(
 
 /** https://docs.haproxy.org/3.0/configuration.html */
 function haproxyIn(lines: readonly string[]): Record<string, unknown> {
-  const socket = lines.flatMap((line) => /^stats\s+socket\s+(\/\S+)/.exec(line)?.[1] ?? [])[0];
+  const sockets = lines.filter((line) => /^stats\s+socket\s+\//.test(line));
+  const admin = sockets.filter((line) => /\slevel\s+admin\b/.test(line));
+  const isOwnerOnly = (line: string): boolean => /\smode\s+0?[0-7][0145]{2}\b/.test(line);
+  const chosen = admin.find((line) => !isOwnerOnly(line)) ?? admin[0] ?? sockets[0] ?? '';
+  const socket = chosen.split(/\s+/)[2];
   const writes = new Set<string>();
   let section = '';
   for (const line of lines) {
@@ -82,6 +86,8 @@ function haproxyIn(lines: readonly string[]): Record<string, unknown> {
   }
   return {
     ...(socket !== undefined && socket !== '/run/haproxy/admin.sock' && { socket }),
+    // HAProxy creates the socket before it drops its privileges.
+    ...(isOwnerOnly(chosen) && { user: /\suser\s+(\S+)/.exec(chosen)?.[1] ?? 'root' }),
     ...(writes.size > 0 && { writes: [...writes] }),
   };
 }

@@ -1,17 +1,25 @@
-# The routers that run here: for each a line with its program and its file, then that file, as far as it may be read.
+# For each router that runs here: a line with its name and its files, then its configuration, as far as it is readable.
+# `$1` a file, or a directory of HAProxy's `-f`; `$2` the depth of PgBouncer's `%include`.
+show() (
+  case $1 in /*) path=$1 ;; *) path=$at/cwd/$1 ;; esac
+  if [ -d "$path" ]; then for each in "$path"/*.cfg; do show "$each" "$2"; done; exit; fi
+  { cat "$path" 2>/dev/null || as_owner cat "$path" 2>/dev/null; } | while read -r first rest || [ -n "$first" ]; do
+    if [ "$first" = %include ] && [ "$2" -lt 10 ]; then show "$rest" $(($2 + 1)); else printf '| %s %s\n' "$first" "$rest"; fi
+  done
+)
 seen=
 for at in /proc/[0-9]*; do
   name=$(cat "$at/comm" 2>/dev/null)
   case $name in
-    pgbouncer) file=$(tr '\0' '\n' <"$at/cmdline" | tail -n 1) ;;
-    haproxy) file=$(tr '\0' '\n' <"$at/cmdline" | sed -n '/^-f$/{n;p;q;}') ;;
+    pgbouncer) files=$(tr '\0' '\n' <"$at/cmdline" | tail -n 1) ;;
+    haproxy) files=$(tr '\0' '\n' <"$at/cmdline" | sed -n '/^-f$/{n;p;}') ;;
     *) continue ;;
   esac
   # A router may have several processes.
-  case "$seen" in *" $file "*) continue ;; esac
-  seen="$seen $file "
+  case "$seen" in *" $files "*) continue ;; esac
+  seen="$seen $files "
   # shellcheck disable=SC2034 # `as_owner` reads it.
   owner=$(stat -c %U "$at")
-  echo "router $name $file"
-  { cat "$file" 2>/dev/null || as_owner cat "$file" 2>/dev/null; } | sed 's/^/| /'
+  echo "router $name $(echo "$files" | tr '\n' ' ')"
+  echo "$files" | while read -r file; do show "$file" 0; done
 done

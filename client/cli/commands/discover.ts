@@ -199,6 +199,9 @@ function routingQuestion({ between: { clients, routers, isGuess } }: Discovered)
           " The file of PgBouncer may not be read yet: in place of '*' name the entries of its [databases] that lead here; or install what host-access prints, and run this again.",
         ]
       : []),
+    ...(routers.some((router) => router['user'] === 'root')
+      ? [' Only root may use the socket of HAProxy, so `user: root` needs a sudo rule for full root access. To avoid that, give its `stats socket` the options `mode 660 group haproxy`, reload HAProxy, and run this again.']
+      : []),
     ' Without one leave this as it is. With one, correct these lines and take the # away:',
     ...routing
       .trimEnd()

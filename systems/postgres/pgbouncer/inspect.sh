@@ -47,5 +47,6 @@ done
 for n in $nodes; do
   # The option passes the database fence of a major upgrade.
   said=$(PGOPTIONS='-c local_preload_libraries=' "$psql" -XAtq "host=$(host_of "$n") port=${n##*:} $login connect_timeout=2" -c 'SELECT 1' 2>&1 >/dev/null) ||
+    { own_socket=$(socket_instead_of "$n") && (export PGOPTIONS='-c local_preload_libraries='; is_closed "$own_socket" >/dev/null); } ||
     { echo "login $n $said" | tr '\n' ' '; echo; }
 done

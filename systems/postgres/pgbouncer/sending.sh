@@ -2,8 +2,17 @@
 # the user's to write in, so that no other file can take its place.
 . ./console.sh
 . ./put.sh
+is_closed() { "$psql" -XAtq "host=$(host_of "$1") port=${1##*:} $login connect_timeout=2" -c "$closed" 2>/dev/null; }
+# A PgBouncer beside a node may be able to log in only through that node's Unix socket. Prints it, if the server at `$1` is up.
+socket_instead_of() {
+  [ -n "$here" ] && echo "$table" | awk '$2 ~ /^\// { print $2; exit }' | grep . &&
+    "${psql%/*}/pg_isready" -q -t 1 -h "$(host_of "$1")" -p "${1##*:}"
+}
 takes_writes() {
-  [ "$("$psql" -XAtq "host=$(host_of "$1") port=${1##*:} $login connect_timeout=2" -c "$closed" 2>/dev/null)" = f ]
+  if answer=$(is_closed "$1"); then [ "$answer" = f ]; return; fi
+  own_socket=$(socket_instead_of "$1") || return 1
+  # Its clients are disconnected whichever other node is the primary, so it is enough to know that the local node is not.
+  if [ "$(is_closed "$own_socket")" = f ]; then [ "$1" = "$here" ]; else [ "$1" != "$here" ]; fi
 }
 # Entries that do not lead to `$primary`; `astray 2`: where they lead.
 # shellcheck disable=SC2154 # Whoever includes it sets `$primary`.
