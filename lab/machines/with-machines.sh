@@ -47,6 +47,10 @@ ls "$LAB"/repo/patroni_*.deb >/dev/null 2>&1 ||
 # The machines do not reach Debian.
 ls "$LAB"/repo/dpkg-repack_*.deb >/dev/null 2>&1 || (cd "$LAB/repo" && apt-get download -q libdpkg-perl dpkg-repack) >&2 ||
   fail 'apt-get could not download dpkg-repack'
+# Debian builds repmgr only for its own PostgreSQL version.
+[ -d "$LAB/repmgr" ] || (mkdir -p "$LAB/repmgr.partial" && cd "$LAB/repmgr.partial" &&
+  apt-get download -q postgresql-15 postgresql-client-15 postgresql-15-repmgr libicu72 libxml2 && mv "$PWD" "$LAB/repmgr") >&2 ||
+  fail 'apt-get could not download repmgr'
 python=$(printf ',python3-%s' cdiff click dateutil pkg-resources prettytable psutil urllib3 yaml psycopg2 etcd)
 export PACKAGES=postgresql-common,haproxy,pgbouncer,socat,nftables$python IDLE='haproxy pgbouncer patroni'
 DEBS="${debs[0]} $(ls "$LAB"/repo/patroni_*.deb)"; export DEBS

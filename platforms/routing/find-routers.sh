@@ -8,7 +8,8 @@ show() (
   done
 )
 seen=
-for at in /proc/[0-9]*; do
+grep -lsxE 'pgbouncer|haproxy' /proc/[0-9]*/comm | while read -r comm; do
+  at=${comm%/comm}
   name=$(cat "$at/comm" 2>/dev/null)
   case $name in
     pgbouncer) files=$(tr '\0' '\n' <"$at/cmdline" | tail -n 1) ;;

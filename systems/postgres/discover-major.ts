@@ -52,7 +52,9 @@ export async function discoverMajor(
 
   // The database of the source may still have to be made there.
   // The virtual IP belongs to the source.
-  const shared = Object.fromEntries(Object.entries(found.settings).filter(([key]) => key !== 'primaryAddress'));
+  const shared = Object.fromEntries(
+    Object.entries(found.settings).filter(([key]) => key !== 'primaryAddress'),
+  );
   const login = { ...shared, database: 'postgres' };
   const versions = await Promise.all(nodes.map(({ address }) => versionAt(sessions, login, address)));
   const running = nodes.find((_, i) => parseInt(versions[i] ?? '', 10) === major);

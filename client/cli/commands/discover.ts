@@ -200,7 +200,9 @@ function routingQuestion({ between: { clients, routers, isGuess } }: Discovered)
         ]
       : []),
     ...(routers.some((router) => router['user'] === 'root')
-      ? [' Only root may use the socket of HAProxy, so `user: root` needs a sudo rule for full root access. To avoid that, give its `stats socket` the options `mode 660 group haproxy`, reload HAProxy, and run this again.']
+      ? [
+          ' Only root may use the socket of HAProxy, so `user: root` needs a sudo rule for full root access. To avoid that, give its `stats socket` the options `mode 660 group haproxy`, reload HAProxy, and run this again.',
+        ]
       : []),
     ' Without one leave this as it is. With one, correct these lines and take the # away:',
     ...routing

@@ -104,4 +104,5 @@ function accessTo(clusters: readonly ClusterSpec[], login: string): Iterable<Acc
 const loginTo = (machine: Machine): string | undefined =>
   machine.kind === 'ssh' ? /^(.+)@/.exec(machine.destination)?.[1] : undefined;
 
-const asUser = (who: string, user: string): string => `${user === 'root' ? '# The next rule amounts to root, because routing has `user: root`.\n' : ''}${who} ALL=(${user}) NOPASSWD: ALL`;
+const asUser = (who: string, user: string): string =>
+  `${user === 'root' ? '# The next rule amounts to root, because routing has `user: root`.\n' : ''}${who} ALL=(${user}) NOPASSWD: ALL`;

@@ -46,7 +46,11 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
     cluster: ClusterSpec,
     node: NodeId,
     path: string,
-    change?: { readonly method: 'PATCH' | 'POST'; readonly body: unknown; readonly timeoutMs: number | undefined },
+    change?: {
+      readonly method: 'PATCH' | 'POST';
+      readonly body: unknown;
+      readonly timeoutMs: number | undefined;
+    },
   ): Promise<{ readonly status: number; readonly text: string }> => {
     const { patroni, responseTimeout = 0 } = settingsOf(cluster);
     const { tls, login } = patroni;
@@ -75,9 +79,15 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
       });
       return { status: statusCode, text: await body.text() };
     };
-    const response = await (change ? exchange().catch(messageOf) : measureResponse(endpoint, usualMs, exchange));
+    const response = await (change
+      ? exchange().catch(messageOf)
+      : measureResponse(endpoint, usualMs, exchange));
     if (typeof response !== 'string') return response;
-    throw new RollgateError('SYSTEM_UNREACHABLE', `Patroni of ${node} (${address}) does not answer: ${response}`, remedyOfSilence(node, patroni, response));
+    throw new RollgateError(
+      'SYSTEM_UNREACHABLE',
+      `Patroni of ${node} (${address}) does not answer: ${response}`,
+      remedyOfSilence(node, patroni, response),
+    );
   };
 
   return {

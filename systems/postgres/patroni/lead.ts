@@ -83,7 +83,8 @@ export async function lead(
       `${candidate} has not taken over: ${why}`,
       'Look at the logs of Patroni. The run observes again and goes on from there.',
     );
-  const meanwhile = (): void => void maintenance.keep(cluster, ctx).catch(logFailure(ctx, 'postpone the watchdogs'));
+  const meanwhile = (): void =>
+    void maintenance.keep(cluster, ctx).catch(logFailure(ctx, 'postpone the watchdogs'));
   // The fence has woken the old Patroni once already.
   let wokenAt = performance.now();
   const lock: { holder?: NodeId | undefined } = { holder: old };

@@ -105,7 +105,9 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
         // Nobody is promoted as long as a node is out of our reach. If that lasts the machines give Patroni its cluster back.
         const isStuck = !isLed && nodes.some((n) => n.kind === 'unknown');
         // While clients wait, nothing else is waited for.
-        const kept = isStuck ? undefined : maintenance.keep(cluster, ctx).catch(logFailure(ctx, 'postpone the watchdogs'));
+        const kept = isStuck
+          ? undefined
+          : maintenance.keep(cluster, ctx).catch(logFailure(ctx, 'postpone the watchdogs'));
         if (!options.quick) await kept;
       } else if (!isLed) {
         // Patroni chooses the primary now: if we chose too, there might be two.
@@ -134,12 +136,15 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
 
     async makeReady(cluster, primary, heir, ctx) {
       // Sessions are kept for a moment only, and those of the last look may be gone when clients wait for the next one.
-      for (const { id } of cluster.nodes) void answersAs(deps, cluster, id, 'replica').catch(logFailure(ctx, `open a session on ${id}`));
+      for (const { id } of cluster.nodes)
+        void answersAs(deps, cluster, id, 'replica').catch(logFailure(ctx, `open a session on ${id}`));
       // The mode may have ended: the canary took too long, or a colleague has ended it.
       if (!(await isPaused(cluster))) await maintenance.begin(cluster, ctx);
       // The primary may have died since the canary: until the successor streams again, another may be ahead.
-      await awaitStream(deps, cluster, heir, primary, { timeoutMs: streamMs, pollMs: 20 }, ctx).catch(logFailure(ctx, `confirm that ${heir} streams`));
- ctx.signal.throwIfAborted();
+      await awaitStream(deps, cluster, heir, primary, { timeoutMs: streamMs, pollMs: 20 }, ctx).catch(
+        logFailure(ctx, `confirm that ${heir} streams`),
+      );
+      ctx.signal.throwIfAborted();
     },
 
     quicken: (cluster, ctx) => quickenStore(deps, cluster, ctx),
@@ -227,7 +232,10 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
       const spec = nodeSpec(cluster, node);
       const stop = new AbortController();
       // Patroni first lets another standby confirm the commits, as soon as the leader notices.
-      const waking = wakeLeader(deps, cluster, { ...ctx, signal: AbortSignal.any([ctx.signal, stop.signal]) });
+      const waking = wakeLeader(deps, cluster, {
+        ...ctx,
+        signal: AbortSignal.any([ctx.signal, stop.signal]),
+      });
       try {
         await hostOf(spec).stop(spec, deps.launch(cluster, node), limits, ctx);
       } finally {
@@ -239,7 +247,9 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
     async rejoin(cluster, node, upstream, { timeoutMs, pollMs }, ctx) {
       await endMaintenance(cluster, ctx);
       const spec = nodeSpec(cluster, node);
-      const runs = await client.get(cluster, node, '/cluster', ClusterStatus).catch(logFailure(ctx, 'query Patroni'));
+      const runs = await client
+        .get(cluster, node, '/cluster', ClusterStatus)
+        .catch(logFailure(ctx, 'query Patroni'));
       if (!runs) await hostOf(spec).start(spec, deps.launch(cluster, node), ctx);
       await awaitStream(deps, cluster, node, upstream, { timeoutMs, pollMs }, ctx);
       await awaitSynchronous(deps, cluster, upstream, timeoutMs, ctx);
@@ -300,7 +310,9 @@ async function awaitLeader(
   const leads = async (): Promise<boolean> => {
     for (const { id } of cluster.nodes) await maintenance.wake(cluster, id);
     for (const { id } of cluster.nodes) {
-      const seen = await client.get(cluster, id, '/cluster', ClusterStatus).catch(logFailure(ctx, 'query Patroni'));
+      const seen = await client
+        .get(cluster, id, '/cluster', ClusterStatus)
+        .catch(logFailure(ctx, 'query Patroni'));
       if (seen) return seen.members.some((m) => isLeader(m) && (wanted === undefined || m.name === wanted));
     }
     return false;
@@ -346,7 +358,9 @@ async function wakeLeader(
   while (any && !signal.aborted) {
     // This rejects only on abort, which ends the loop.
     await sleep(1000, undefined, { signal }).catch(() => undefined);
-    const seen = await client.get(cluster, any.id, '/cluster', ClusterStatus).catch(logFailure(ctx, 'query Patroni'));
+    const seen = await client
+      .get(cluster, any.id, '/cluster', ClusterStatus)
+      .catch(logFailure(ctx, 'query Patroni'));
     // All nodes are woken if there is no answer: one of them leads.
     const leader = seen?.members.find(isLeader)?.name;
     await Promise.all(

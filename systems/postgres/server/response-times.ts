@@ -35,9 +35,18 @@ function slowestOf(address: string): Slowest {
  * @param shortestMs the timeout for a node that responds quickly
  * @returns the result, or the reason why there is none
  */
-export function queryInTime<T extends object>(cluster: ClusterSpec, node: NodeId, shortestMs: number, query: () => Promise<T>): Promise<T | string> {
+export function queryInTime<T extends object>(
+  cluster: ClusterSpec,
+  node: NodeId,
+  shortestMs: number,
+  query: () => Promise<T>,
+): Promise<T | string> {
   const { address } = nodeSpec(cluster, node);
-  return measureResponse(address, settingsOf(cluster).responseTimeout ?? derivedTimeout(address, shortestMs), query);
+  return measureResponse(
+    address,
+    settingsOf(cluster).responseTimeout ?? derivedTimeout(address, shortestMs),
+    query,
+  );
 }
 
 /** The timeout that the recent responses from `address` justify, ms. */
@@ -47,7 +56,11 @@ export function derivedTimeout(address: string, shortestMs: number): number {
 }
 
 /** @returns the result of `query`, or the reason why there is none within `timeoutMs` */
-export async function measureResponse<T extends object>(address: string, timeoutMs: number, query: () => Promise<T>): Promise<T | string> {
+export async function measureResponse<T extends object>(
+  address: string,
+  timeoutMs: number,
+  query: () => Promise<T>,
+): Promise<T | string> {
   let cancel = (): void => undefined;
   const timeout = new Promise<string>((resolve) => {
     cancel = afterAwake(timeoutMs, () => resolve(`no answer within ${timeoutMs} ms`));

@@ -80,7 +80,7 @@ function nodeStateOf(
     const { replica, timeline, replayed } = answer;
     if (!replica) return { ...who, kind: 'primary', epoch: timeline };
     const isIndirect =
-      answer.sender !== null && isVirtualIp(cluster, connectedTo(answer.sender, answer.conninfo));
+      answer.sender && isVirtualIp(cluster, connectedTo(answer.sender, answer.conninfo));
     const upstream = isIndirect ? senderOf(node) : upstreamOf(cluster, node, answer);
     if (upstream === undefined && answer.sender !== null) {
       return {

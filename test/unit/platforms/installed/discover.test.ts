@@ -202,3 +202,16 @@ test('what does not show is left to whoever writes the file', async () => {
   const { decide } = await lookAtMachine(desk.machine, gone, ctx);
   expect(decide).toEqual(expect.arrayContaining(['its data directory does not show: name it']));
 });
+
+test('R-HOST-2: without sudo, the package of a binary is found through a symbolic link', async () => {
+  desk.write('versions/17/cat', '');
+  symlinkSync('versions/17', join(desk.directory, 'current'));
+  desk.login('rollgate', 1000);
+  desk.stand('sudo', 'exit 1');
+  desk.stand('head', 'echo "$desk/current/cat"');
+  desk.stand('dpkg', 'case $2 in */versions/17/cat) echo "thing-17: $2" ;; *) exit 1 ;; esac');
+  for (const name of ['systemctl', 'dpkg-query', 'apt-cache']) desk.stand(name);
+  const process = { program: 'cat', file: 'server.lock', pid: server.pid ?? 0, supervised: true } as const;
+  const { host } = await lookAtMachine(desk.machine, { id: 'n-1', process }, ctx);
+  expect(host.package).toEqual({ kind: 'apt', name: 'thing-17' });
+});

@@ -91,6 +91,7 @@ test('R-TRAIN-2: a run that waits lets the timers run, keeps the data, and stops
 test('R-PLAN-5: whatever else restarts servers there is named, and what the login may not do', async () => {
   await host.start(node, launch, ctx(1));
   desk.write('active', 'puppet\npacemaker\napt-daily-upgrade.service\n');
+  desk.stand('cibadmin');
   desk.stand('grep', 'case "$*" in *crontab*) echo /etc/cron.d/team ;; *) exec /bin/grep "$@" ;; esac');
   desk.login('rollgate', 1000);
   desk.stand(

@@ -101,3 +101,16 @@ test('control: the pooler of another test is not seen', async () => {
   other.remove();
   expect(await found()).toEqual([]);
 });
+
+test('R-HOST-2: the files that PgBouncer includes are read', async () => {
+  await runs('pgbouncer', beside(`%include ${desk.write('databases.txt', 'meta = host=/run/postgresql')}`));
+  expect(await found()).toMatchObject([{ writes: ['meta'], beside: 'db-1' }]);
+});
+
+test('R-HOST-2: every -f of HAProxy is read, and a private socket is used as its owner', async () => {
+  const main = desk.write('haproxy.cfg', 'global\n stats socket /run/haproxy.sock mode 600 level admin\n');
+  desk.write('conf.d/db.cfg', 'listen primary\n option httpchk OPTIONS /primary\n');
+  desk.write('conf.d/db.cfg.old', 'listen unused\n option httpchk OPTIONS /primary\n');
+  await runs('haproxy', '-f', main, '-f', join(desk.directory, 'conf.d'));
+  expect(await found()).toMatchObject([{ writes: ['primary'], user: 'root' }]);
+});

@@ -19,10 +19,12 @@ interface Answers {
   readonly change?: (authorization: string | undefined) => readonly [number, string];
   readonly tls?: { readonly cert: string; readonly key: string };
   readonly settings?: object;
+  /** Before each answer to a GET. */
+  readonly delayMs?: number;
 }
 
 /** A REST API for each of p1, p2 and p3, whose servers would be at 127.0.0.1:5601 to 5603. */
-export async function restApi({ get, change, tls, settings }: Answers): Promise<RestApi> {
+export async function restApi({ get, change, tls, settings, delayMs }: Answers): Promise<RestApi> {
   const changes: string[] = [];
   const servers: Server[] = [];
   const nodes = ['p1', 'p2', 'p3'];
@@ -35,7 +37,7 @@ export async function restApi({ get, change, tls, settings }: Answers): Promise<
         if (method === 'GET') {
           const answer = get(node, url);
           if (typeof answer === 'number') return void response.writeHead(answer).end();
-          return void response.end(JSON.stringify(answer));
+          return void setTimeout(() => response.end(JSON.stringify(answer)), delayMs);
         }
         changes.push(`${method} ${url} ${body}`);
         const [status, text] = change?.(request.headers.authorization) ?? [200, '{}'];

@@ -49,7 +49,7 @@ function switchoverWhere({ leader, primary }: { readonly leader?: string; readon
   const launch = (): never => {
     throw new Error('nothing is started');
   };
-  return { changes, ...createPatroniSwitchover({ client, sessions, host, launch, maintenance }) };
+  return { changes, client, ...createPatroniSwitchover({ client, sessions, host, launch, maintenance }) };
 }
 
 test('R-ROLL-7: the old primary does not go on while another one has the lock of Patroni', async () => {
@@ -88,4 +88,19 @@ test('R-ROLL-7: and ends when it has', async () => {
   const { tidy, changes } = switchoverWhere({ leader: 'p1', primary: 'p1' });
   await tidy(cluster, 'p3', ctx);
   expect(changes).toEqual(['/config', { pause: null, rollgate: null }]);
+});
+
+test('R-ROLL-7: no node counts as the primary or as a candidate while Patroni does not answer', async () => {
+  const { look, client } = switchoverWhere({ leader: 'p2', primary: 'p1' });
+  client.get = () => Promise.reject(new Error('connection refused'));
+  expect(await look(cluster, 'all', { quick: false }, ctx)).toEqual(
+    cluster.nodes.map(({ id }) => ({ node: id, kind: 'unknown', reason: 'connection refused' })),
+  );
+});
+
+test('R-ROLL-7: the reason why the primary could not be restarted is logged', async () => {
+  const { recover } = switchoverWhere({ leader: 'p1' });
+  const warnings: string[] = [];
+  await recover?.(cluster, 'p1', limits, { ...ctx, warn: (message) => void warnings.push(message) });
+  expect(warnings).toEqual([expect.stringMatching(/restart p1 .*: \w/)]);
 });

@@ -316,3 +316,24 @@ test('R-PLAN-5: what would keep clients from being held or sent on is said by th
     expect.stringMatching(/^ROUTER_NO_LOGIN .* localhost:5432 /),
   ]);
 });
+
+test('R-ROUTE-2: beside a node, a login through its Unix socket is sufficient', async () => {
+  for (const process of ['p1', 'p2']) serve(process, 'app = host=/run/db port=5432');
+  rmSync(join(desk.directory, 'nodes'), { recursive: true });
+  desk.stand('psql', `case "$*" in *host=/run/db*) exec cat "$desk/local" ;; esac\n${psql}`);
+  desk.stand('pg_isready');
+  const { hold, waiting, release, obstacles } = router({ beside: 'db-1', writes: ['app'] });
+  const codes = async () => (await obstacles?.(cluster, ctx))?.map((o) => o.code);
+  expect(await codes()).toContain('ROUTER_NO_LOGIN');
+  for (const [primary, isStandby] of [
+    [old, 'f'],
+    [next, 't'],
+  ] as const) {
+    desk.write('local', isStandby);
+    await hold?.(cluster, old, ctx);
+    await release?.(cluster, primary, ctx);
+    expect(await waiting?.(cluster, ctx)).toEqual([]);
+    expect(desk.calls('psql').some((call) => call.includes('KILL'))).toBe(primary === next);
+  }
+  expect(await codes()).not.toContain('ROUTER_NO_LOGIN');
+});

@@ -1,0 +1,46 @@
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { identityKey } from '../../../../core/identity.js';
+import { nodeSpec } from '../../../../core/index.js';
+import { createSessions } from '../../../../systems/postgres/server/sessions.js';
+import { createSecretResolver } from '../../../../worker/secrets.js';
+import { type Real, realCluster } from './fixture.js';
+
+let real: Real;
+beforeAll(async () => {
+  real = await realCluster();
+});
+afterAll(() => real.dispose());
+
+/** Pin pg-2. The result opens both kinds of session on pg-2, while its address reaches the given node. */
+async function pin(otherwise: { readonly systemIdentifier?: string } = {}) {
+  const found = await real.system.identify?.(real.cluster, 'pg-2', real.ctx);
+  return async (reached: string) => {
+    const node = { ...nodeSpec(real.cluster, 'pg-2'), address: nodeSpec(real.cluster, reached).address };
+    const cluster = { ...real.cluster, nodes: [node] };
+    const identities = { [identityKey(node)]: { server: found && { ...found, ...otherwise } } };
+    const sessions = createSessions(createSecretResolver(), {
+      host: () => real.host,
+      effect: () => ({ ...real.ctx, identities }),
+    });
+    const results = await Promise.allSettled([
+      sessions.on(cluster, node.id, (client) => client.query('SELECT')),
+      sessions.open(cluster, node.id).then((session) => session.end()),
+    ]);
+    return results.map((r) => (r.status === 'rejected' ? (r.reason as { code: string }).code : 'opened'));
+  };
+}
+
+it('R-SAFE-4: a session reaches the pinned node, also after its restart, and no other node of the cluster', async () => {
+  const open = await pin();
+  expect(await open('pg-2')).toEqual(['opened', 'opened']);
+  expect(await open('pg-1')).toEqual(['IDENTITY_CHANGED', 'IDENTITY_CHANGED']);
+  await real.stop('pg-2');
+  await real.start('pg-2');
+  await real.ready('pg-2');
+  expect(await open('pg-2')).toEqual(['opened', 'opened']);
+});
+
+it('R-SAFE-4: a server with another system identifier than the pinned one is rejected', async () => {
+  const open = await pin({ systemIdentifier: '1' });
+  expect(await open('pg-2')).toEqual(['IDENTITY_CHANGED', 'IDENTITY_CHANGED']);
+});
