@@ -162,7 +162,7 @@ export const ofRuns: Readonly<Record<ErrorCode, Explained>> = {
   },
   CALLBACK_LATE: {
     means:
-      'Patroni has the callback `on_stop`, which does not run when rollgate stops the primary. A virtual IP stays there for some seconds after the new primary has it.',
+      'Patroni has an `on_stop` callback that rollgate does not run when it stops the primary, because it has arguments or differs from `on_start` or `on_restart`. A virtual IP stays there for some seconds after the new primary has it.',
     help: 'Set `settings.patroni.switchover: patroni`; or accept it where clients bear that.',
     accept: 'callback-late',
     see: 'docs/systems/patroni.md',

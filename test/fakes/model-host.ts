@@ -17,6 +17,7 @@ export function modelHost(model: Model): Host {
       model.claim(node.id);
       return Promise.resolve(statusOf(at(node)));
     },
+    identify: ({ id }) => Promise.resolve(model.hostIdentities.get(id)),
     claim: () => Promise.resolve(),
     holder: ({ id }) => ifAccessible(model, id, () => model.locks.get(id)),
     hold: ({ id }, holder, _ctx, options) =>

@@ -105,6 +105,8 @@ export class Model {
   stopSafety: Record<string, StopSafety> = {};
   /** Artifacts that a host does not find or that differ. */
   brokenArtifacts = new Set<string>();
+  /** By node: what `Host.identify` returns. */
+  readonly hostIdentities = new Map<string, string>();
   /** Versions that start and die. */
   dyingVersions = new Set<string>();
   /** Nodes on which no canary arrives. */

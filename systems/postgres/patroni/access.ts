@@ -7,6 +7,7 @@ import type { PatroniClient } from './client.js';
 import type { PatroniFacts } from './facts.js';
 import { changeNothing } from './shared-settings.js';
 import { isPaused } from './status.js';
+import { stopCallbackIn } from './stop-callback.js';
 import { requireTool } from './tool.js';
 
 type Dependencies = SwitchoverDependencies & { readonly client: PatroniClient };
@@ -32,8 +33,9 @@ export async function tryAccess(
     refusalOf(id, async () => {
       if (settingsOf(cluster).patroni.switchover === 'patroni') return;
       const spec = nodeSpec(cluster, id);
-      const callback = await requireTool(deps.host(spec), spec, scope, ctx);
-      if (callback !== '') callbacks.push({ node: id, callback });
+      const callback = stopCallbackIn(await requireTool(deps.host(spec), spec, scope, ctx));
+      if (callback?.isRunnable === false)
+        callbacks.push({ node: id, callback: `on_stop: ${callback.command}` });
     }),
   );
   const found = await Promise.all([...changes, ...machines]);

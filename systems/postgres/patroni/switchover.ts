@@ -26,6 +26,7 @@ import { quickenStore } from './quick-store.js';
 import { rehearse } from './rehearse.js';
 import type { Member } from './status.js';
 import { ClusterStatus, confirms, hasTag, isLeader, isSynchronous, SharedSettings } from './status.js';
+import { findStopCallback, runStopCallback } from './stop-callback.js';
 
 /** For so long the maintenance mode is not asked for again before the primary is stopped, ms. */
 const modeKnownMs = 500;
@@ -51,6 +52,20 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
   });
   const idle = { ...deps, launch };
   const own = createSwitchover({ ...idle, lead: (...input) => lead(idle, ...input) });
+
+  /** By node address. They are read before the fence, so that clients do not wait for it. */
+  const stopCallbacks = new Map<string, readonly string[]>();
+  const notifyStopped = async (
+    cluster: ClusterSpec,
+    node: NodeId,
+    candidate: NodeId,
+    ctx: EffectContext,
+  ): Promise<void> => {
+    const command =
+      stopCallbacks.get(nodeSpec(cluster, node).address) ??
+      (await findStopCallback(deps, cluster, node, candidate, ctx));
+    await runStopCallback(deps, cluster, node, command, ctx);
+  };
 
   const isPaused = async (cluster: ClusterSpec): Promise<boolean> =>
     (await maintenance.look(cluster)).pause === true;
@@ -135,6 +150,8 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
     },
 
     async makeReady(cluster, primary, heir, ctx) {
+      const { address } = nodeSpec(cluster, primary);
+      stopCallbacks.set(address, await findStopCallback(deps, cluster, primary, primary, ctx));
       // Sessions are kept for a moment only, and those of the last look may be gone when clients wait for the next one.
       for (const { id } of cluster.nodes)
         void answersAs(deps, cluster, id, 'replica').catch(logFailure(ctx, `open a session on ${id}`));
@@ -161,6 +178,8 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
       // Its Patroni gives the lock up by itself sooner or later, so that need not wait for our look at the candidates. What fails
       // here is done again by `lead`.
       void wakeWhenEnded(idle, cluster, primary, ctx).catch(logFailure(ctx, `wake Patroni on ${primary}`));
+      // Patroni does not wait for its callbacks either.
+      void notifyStopped(cluster, primary, options.heir, ctx).catch(logFailure(ctx, 'run on_stop'));
       return fence;
     },
 

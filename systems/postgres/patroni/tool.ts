@@ -10,7 +10,7 @@ export const dataDirOf = (node: NodeSpec): string => DataDirectory.parse(node.ho
 
 /**
  * The machine needs patronictl: without it nobody would end the maintenance mode there.
- * @returns the line that names the callback `on_stop` in the configuration of its Patroni, empty without one
+ * @returns the lines that name callbacks in the configuration of its Patroni
  * @throws SYSTEM_REFUSED, HOST_UNKNOWN
  */
 export async function requireTool(

@@ -42,6 +42,19 @@ describe.concurrent('R-ROLL: an upgrade whose nodes are installed by its caller'
     expect(state).toMatchObject({ borrowed: [], compensations: [], leftUndone: [] });
   });
 
+  it('R-SAFE-4: only the host that the caller has worked on gets a new identity', async () => {
+    const model = new Model();
+    for (const id of ['a', 'b', 'c']) model.hostIdentities.set(id, `old ${id}`);
+    const run = await harness.start(model, byCaller);
+    await waitsFor(run, 'b');
+    for (const id of ['a', 'b']) model.hostIdentities.set(id, `new ${id}`);
+    await update(model, run, 'b');
+    const { identities = {} } = await waitsFor(run, 'c');
+    expect(Object.values(identities).map(({ host }) => host)).toEqual(['old a', 'new b', undefined]);
+    await run.update('abort');
+    await run.result();
+  });
+
   it('R-ROLL-5: a node that does not report the target is waited for again', async () => {
     const model = new Model();
     const run = await harness.start(model, byCaller);

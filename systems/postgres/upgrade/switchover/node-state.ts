@@ -79,8 +79,7 @@ function nodeStateOf(
   if (typeof answer !== 'string') {
     const { replica, timeline, replayed } = answer;
     if (!replica) return { ...who, kind: 'primary', epoch: timeline };
-    const isIndirect =
-      answer.sender && isVirtualIp(cluster, connectedTo(answer.sender, answer.conninfo));
+    const isIndirect = answer.sender && isVirtualIp(cluster, connectedTo(answer.sender, answer.conninfo));
     const upstream = isIndirect ? senderOf(node) : upstreamOf(cluster, node, answer);
     if (upstream === undefined && answer.sender !== null) {
       return {

@@ -76,6 +76,15 @@ describe('R-PLAN-2: what a switchover asks of Patroni is tried at the plan', () 
     expect(late[0]?.message).toContain('p1, p2, p3 has the callback on_stop: /etc/patroni/address.sh');
   });
 
+  it.each([
+    ['callbacks: { on_start: /cb, on_stop: "/cb", on_restart: /cb },', []],
+    ['on_start: /cb', []],
+    ['on_start: /up\non_stop: /down\non_restart: /up', ['CALLBACK_LATE']],
+    ['on_start: /cb -x\non_stop: /cb -x\non_restart: /cb -x', ['CALLBACK_LATE']],
+  ])('only a callback that rollgate cannot run must be acknowledged: %j', async (stdout, codes) => {
+    expect((await found({ tool: { stdout }, settings: login('user') })).map((o) => o.code)).toEqual(codes);
+  });
+
   it('R-SAFE-2: nothing is asked in maintenance mode, where that can cost a node the lock', async () => {
     expect(await found({ state: { cluster: { pause: true } } })).toEqual([]);
     expect(api?.changes).toEqual([]);

@@ -1,0 +1,95 @@
+import {
+  type ClusterSpec,
+  type EffectContext,
+  type NodeId,
+  nodeSpec,
+  RollgateError,
+} from '../../../core/index.js';
+import { program } from '../../../machines/program.js';
+import { standbySignal } from '../upgrade/replica.js';
+import type { Dependencies } from './lead.js';
+import { NodeStatus } from './status.js';
+import { dataDirOf } from './tool.js';
+
+/*
+ * Patroni runs `on_stop` only when it stops a server itself, so rollgate runs it after the fence. A reverted fence restarts the
+ * server through Patroni, which must then undo the callback. That is assumed only if `on_start` and `on_restart` are the same script.
+ */
+
+type Deps = Pick<Dependencies, 'host' | 'client'>;
+
+const printCallbacks = `${program(import.meta.url, './own-tool.sh')}\n${program(import.meta.url, './print-callbacks.sh')}`;
+
+/** The `on_stop` callback in these lines of Patroni's configuration, and whether rollgate can run it. */
+export function stopCallbackIn(
+  lines: string,
+): { readonly command: string; readonly isRunnable: boolean } | undefined {
+  const [stop = [], start = [], restart = []] = ['stop', 'start', 'restart'].map((action) =>
+    [...lines.matchAll(new RegExp(`\\bon_${action}["']? *:([^,}#\\n]*)`, 'g'))].map(([, value = '']) =>
+      value.trim().replace(/^(["'])(.*)\1$/, '$2'),
+    ),
+  );
+  const [command] = stop;
+  if (command === undefined) return undefined;
+  const isShared =
+    start.length > 0 && restart.length > 0 && new Set([...stop, ...start, ...restart]).size === 1;
+  return { command, isRunnable: isShared && /^\/[\w./-]+$/.test(command) };
+}
+
+/**
+ * The callback of `node` with its arguments, or an empty list if there is none to run.
+ * @param running a node whose server runs, so that its Patroni answers quickly
+ */
+export async function findStopCallback(
+  deps: Deps,
+  cluster: ClusterSpec,
+  node: NodeId,
+  running: NodeId,
+  ctx: EffectContext,
+): Promise<readonly string[]> {
+  const found = stopCallbackIn(await runScript(deps, cluster, node, [printCallbacks], ctx));
+  if (!found?.isRunnable) return [];
+  const { version, scope } = (await deps.client.get(cluster, running, '/patroni', NodeStatus)).patroni;
+  return [found.command, 'on_stop', parseInt(version, 10) < 4 ? 'master' : 'primary', scope];
+}
+
+/** Does nothing if the fence has been reverted in the meantime. */
+export async function runStopCallback(
+  deps: Deps,
+  cluster: ClusterSpec,
+  node: NodeId,
+  command: readonly string[],
+  ctx: EffectContext,
+): Promise<void> {
+  if (command.length === 0) return;
+  await runScript(
+    deps,
+    cluster,
+    node,
+    [`[ -e "$1/${standbySignal}" ] || exit 0; shift; exec "$@"`, ...command],
+    ctx,
+  );
+}
+
+/** `$1` is the data directory. */
+async function runScript(
+  { host }: Deps,
+  cluster: ClusterSpec,
+  node: NodeId,
+  [script, ...more]: readonly [string, ...string[]],
+  ctx: EffectContext,
+): Promise<string> {
+  const spec = nodeSpec(cluster, node);
+  const args = ['-c', script, 'rollgate', dataDirOf(spec), ...more];
+  const { code, stdout, stderr } = await host(spec).runTool(
+    spec,
+    { artifact: '', executable: '/bin/sh', args, timeoutMs: 20_000 },
+    ctx,
+  );
+  if (code === 0) return stdout;
+  throw new RollgateError(
+    'HOST_UNKNOWN',
+    `reading or running the on_stop callback of ${node} failed with exit code ${code}: ${stderr}`,
+    `Check that Patroni runs on ${node}, and its postgresql.callbacks.`,
+  );
+}

@@ -1,0 +1,30 @@
+import { expect, onTestFinished, test } from 'vitest';
+import { ClusterSpec } from '../../../../../core/index.js';
+import { createInstalledHost } from '../../../../../platforms/installed/host.js';
+import { createPatroniClient } from '../../../../../systems/postgres/patroni/client.js';
+import { runStopCallback } from '../../../../../systems/postgres/patroni/stop-callback.js';
+import { createSecretResolver } from '../../../../../worker/secrets.js';
+import { createDesk } from '../../../../support/machines/desk.js';
+import { installedNode } from '../../../../support/machines/installed-node.js';
+
+test('R-ROLL-7: on_stop runs only while the node is fenced, and its failure is reported', async () => {
+  const desk = createDesk();
+  onTestFinished(() => desk.remove());
+  const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'test' };
+  const cluster = ClusterSpec.parse({
+    name: 'demo',
+    system: 'postgres',
+    nodes: [installedNode(desk, 'data', 'patroni')],
+  });
+  const host = createInstalledHost();
+  const deps = { host: () => host, client: createPatroniClient(createSecretResolver()) };
+  const run = () => runStopCallback(deps, cluster, 'n-1', ['callback', 'on_stop', 'primary', 'demo'], ctx);
+  desk.stand('callback');
+  await run();
+  expect(desk.calls('callback')).toEqual([]);
+  desk.write('data/standby.signal', '');
+  await run();
+  expect(desk.calls('callback')).toEqual(['on_stop primary demo']);
+  desk.stand('callback', 'exit 1');
+  await expect(run()).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
+});
