@@ -65,7 +65,7 @@ export async function effect<T>(
     return await run({
       runId,
       identities,
-      warn: (message) => context.log.warn(secrets.redact(message)),
+      warn: (message) => void context.log.warn(secrets.redact(message)),
       spentMs: Math.max(0, handedOut - first),
       clockAheadMs: Date.now() - handedOut,
       resumed: context.info.heartbeatDetails as unknown,

@@ -1,9 +1,7 @@
 import type { ArtifactSpec, EffectContext, SecretResolver } from '../core/index.js';
 import type { FindOwnAddress, FoundCluster } from '../core/ports/discovery.js';
-import { createScripts } from '../machines/scripts.js';
-import { ConnectionLost } from '../machines/shell.js';
 import { type FoundHost, lookAtMachine } from '../platforms/installed/discover.js';
-import { findFloatingAddress } from '../platforms/installed/floating.js';
+import { ownAddressOn } from '../platforms/installed/floating.js';
 import { hostForMajor } from '../platforms/installed/next-major.js';
 import { type FoundRouter, routersBeside } from '../platforms/routing/discover.js';
 import { discoverMajor, discoverSystem, type NewMachine, passwordIn } from '../systems/discover.js';
@@ -147,20 +145,7 @@ const contextOf = ({ signal }: DiscoverOptions): EffectContext => ({
   runId: 'discover',
 });
 
-function ownAddressFinder(options: DiscoverOptions): FindOwnAddress {
-  const scriptsOn = createScripts();
-  return async (address, via) => {
-    try {
-      const run = scriptsOn(reachOf(via, options)).asLogin();
-      const { own } = (await findFloatingAddress(run, address, contextOf(options))) ?? {};
-      return own && `${own.includes(':') ? `[${own}]` : own}${address.slice(address.lastIndexOf(':'))}`;
-    } catch (error) {
-      // `onItsMachines` reports a host that cannot be reached, and the plan repeats this check.
-      if (error instanceof ConnectionLost) return undefined;
-      throw error;
-    }
-  };
-}
+const ownAddressFinder = (options: DiscoverOptions): FindOwnAddress => (address, via) => ownAddressOn(reachOf(via, options), address, contextOf(options));
 
 function secretsOf(url: URL | string): SecretResolver {
   const password = passwordIn(url);

@@ -1,5 +1,8 @@
 import type { EffectContext, Obstacle } from '../../core/index.js';
 import { program } from '../../machines/program.js';
+import { createScripts } from '../../machines/scripts.js';
+import type { Reach } from '../../machines/settings.js';
+import { ConnectionLost } from '../../machines/shell.js';
 import type { Machine } from './machine.js';
 
 const listAddresses = program(import.meta.url, './list-addresses.sh');
@@ -16,7 +19,7 @@ interface FloatingAddress {
  * The kernel does not mark an address as floating. An address counts as floating if the configuration of keepalived or vip-manager
  * names it, or if it was added to an interface that already had one and the network configuration does not name it.
  */
-export async function findFloatingAddress(
+async function findFloatingAddress(
   run: Machine['asLogin'],
   address: string,
   ctx: EffectContext,
@@ -59,4 +62,16 @@ export async function floatingObstacles(
       acceptAs: 'floating-address',
     },
   ];
+}
+
+/** The own address of the host, with the port of `address`, if `address` is a virtual IP there. */
+export async function ownAddressOn(at: Reach, address: string, ctx: EffectContext): Promise<string | undefined> {
+  try {
+    const { own } = (await findFloatingAddress(createScripts()(at).asLogin(), address, ctx)) ?? {};
+    return own && `${own.includes(':') ? `[${own}]` : own}${address.slice(address.lastIndexOf(':'))}`;
+  } catch (error) {
+    // Discovery reports an unreachable host when it inspects the node, and the plan repeats this check.
+    if (error instanceof ConnectionLost) return undefined;
+    throw error;
+  }
 }

@@ -2,7 +2,7 @@ import { userInfo } from 'node:os';
 import { type ClusterSpec, messageOf, RollgateError, type SecretResolver } from '../../core/index.js';
 import type { FindOwnAddress, FoundCluster, FoundNode } from '../../core/ports/discovery.js';
 import { Name, NodeName, NodeSpec } from '../../core/spec.js';
-import { findRepmgr } from './repmgr/metadata.js';
+import { findRepmgr } from './upgrade/repmgr/metadata.js';
 import { senders } from './server/objects.js';
 import { type Conninfo, parseConninfo, targetsOf } from './server/conninfo.js';
 import { sqlState } from './server/query.js';

@@ -8,7 +8,7 @@ import type {
 import { distinctObstacles } from '../../../core/plan/distinct-obstacles.js';
 import type { SystemDependencies } from '../../../core/ports/data-system.js';
 import type { GrowthFacet } from '../../../core/ports/growth.js';
-import { repmgrObstacles } from '../repmgr/checks.js';
+import { repmgrObstacles } from '../upgrade/repmgr/checks.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
 import { withSlotLimit } from '../growth/with-slot-limit.js';
 import { settingObstacles } from '../upgrade/promotion/settings.js';

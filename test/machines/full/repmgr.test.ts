@@ -87,7 +87,9 @@ it('R-ROLL-7: repmgrd is paused for a switchover, knows the new primary, and sti
         client.drain({ cluster, node: 'db1', accept: ['asynchronous-replication'] }),
     },
     {
-      during: async ({ client, cluster }) => void (await client.rejoin(cluster.name, 'db1')),
+      during: async ({ client, cluster }) => {
+        await client.rejoin(cluster.name, 'db1');
+      },
       after: async (_, { state }) => {
         expect(outcomeOf(state), toldOf(state)).toBe('completed');
         const primary = state.switchovers[0]?.to ?? '';

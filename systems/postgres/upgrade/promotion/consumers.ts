@@ -1,6 +1,6 @@
 import type { Consumer, ConsumersFacet } from '../../../../core/ports/consumers.js';
 import { waitUntil } from '../../../wait.js';
-import { repmgrConsumers, whyRepmgrIsBehind } from '../../repmgr/checks.js';
+import { repmgrConsumers, whyRepmgrIsBehind } from '../repmgr/checks.js';
 import { primaryOf, type Server } from '../../server/primary.js';
 import { columnOf, finds, scalar } from '../../server/query.js';
 import { findAbandonedSlots } from './abandoned-slots.js';

@@ -1,8 +1,8 @@
 import type { ClusterSpec, EffectContext, FencedSwitchover, NodeId } from '../../../../core/index.js';
 import { serverOf } from '../../server/primary.js';
 import { limitSlots } from '../../server/slot-limit.js';
-import { registerTopology } from '../../repmgr/metadata.js';
-import { pauseRequests } from '../../repmgr/pause.js';
+import { registerTopology } from '../repmgr/metadata.js';
+import { pauseRequests } from '../repmgr/pause.js';
 import { awaitCopies, ensureSlot, primarySlotName, slotOf, slotsOfOthers, tidy } from '../carry-slots.js';
 import { rehearse } from '../rehearsal/rehearse.js';
 

@@ -1,7 +1,7 @@
-import { type ClusterSpec, type NodeId, RollgateError, type SettingsFacet } from '../../../core/index.js';
-import type { BorrowRequest } from '../../../core/view.js';
-import { waitUntil } from '../../wait.js';
-import type { Sessions } from '../server/sessions.js';
+import { type ClusterSpec, type NodeId, RollgateError, type SettingsFacet } from '../../../../core/index.js';
+import type { BorrowRequest } from '../../../../core/view.js';
+import { waitUntil } from '../../../wait.js';
+import type { Sessions } from '../../server/sessions.js';
 import { monitorsUpstream, readDaemon, readDaemons } from './daemon.js';
 import { findRepmgr } from './metadata.js';
 

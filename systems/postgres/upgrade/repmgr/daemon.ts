@@ -1,9 +1,9 @@
-import type { NodeId } from '../../../core/index.js';
-import type { Sessions } from '../server/sessions.js';
+import type { NodeId } from '../../../../core/index.js';
+import type { Sessions } from '../../server/sessions.js';
 import { recordOf, type Repmgr } from './metadata.js';
 
 /** What repmgrd keeps in its server's shared memory. After a server restart it counts as not running until it has reconnected. */
-export interface Daemon {
+interface Daemon {
   readonly node: NodeId;
   /** `null` if the library is not preloaded, so that repmgrd cannot run. */
   readonly paused: boolean | null;

@@ -1,11 +1,11 @@
 import type { ClientBase } from 'pg';
-import { type ClusterSpec, type Done, type NodeId } from '../../../core/index.js';
-import { columnOf, finds, transaction } from '../server/query.js';
-import { inDatabase, isManaged, type Sessions } from '../server/sessions.js';
-import { toldBy } from '../upgrade/rehearsal/told.js';
+import { type ClusterSpec, type Done, type NodeId } from '../../../../core/index.js';
+import { columnOf, finds, transaction } from '../../server/query.js';
+import { inDatabase, isManaged, type Sessions } from '../../server/sessions.js';
+import { toldBy } from '../rehearsal/told.js';
 
 /** A row of `repmgr.nodes`. repmgr uses `name` as the `application_name` of a standby, as rollgate does the node ID. */
-export interface NodeRecord {
+interface NodeRecord {
   readonly id: number;
   readonly name: string;
   readonly type: 'primary' | 'standby';
