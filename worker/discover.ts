@@ -145,7 +145,10 @@ const contextOf = ({ signal }: DiscoverOptions): EffectContext => ({
   runId: 'discover',
 });
 
-const ownAddressFinder = (options: DiscoverOptions): FindOwnAddress => (address, via) => ownAddressOn(reachOf(via, options), address, contextOf(options));
+const ownAddressFinder =
+  (options: DiscoverOptions): FindOwnAddress =>
+  (address, via) =>
+    ownAddressOn(reachOf(via, options), address, contextOf(options));
 
 function secretsOf(url: URL | string): SecretResolver {
   const password = passwordIn(url);

@@ -65,7 +65,11 @@ export async function floatingObstacles(
 }
 
 /** The own address of the host, with the port of `address`, if `address` is a virtual IP there. */
-export async function ownAddressOn(at: Reach, address: string, ctx: EffectContext): Promise<string | undefined> {
+export async function ownAddressOn(
+  at: Reach,
+  address: string,
+  ctx: EffectContext,
+): Promise<string | undefined> {
   try {
     const { own } = (await findFloatingAddress(createScripts()(at).asLogin(), address, ctx)) ?? {};
     return own && `${own.includes(':') ? `[${own}]` : own}${address.slice(address.lastIndexOf(':'))}`;

@@ -1,6 +1,6 @@
 import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFailed } from 'vitest';
 import { ClusterSpec, outcomeOf } from '../../../core/index.js';
 import {
   machineAddress,
@@ -80,6 +80,10 @@ const registeredPrimary = (): Promise<string> =>
   query(1, "SELECT node_name FROM repmgr.nodes WHERE type = 'primary' AND active");
 
 it('R-ROLL-7: repmgrd is paused for a switchover, knows the new primary, and still fails over afterwards', async () => {
+  onTestFailed(async () => {
+    for (const machine of machines)
+      console.log(await onMachine(machine, 'journalctl -u repmgrd -o cat -n 50'));
+  });
   await runOn(
     {
       make,

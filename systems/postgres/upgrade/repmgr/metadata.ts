@@ -1,5 +1,6 @@
 import type { ClientBase } from 'pg';
 import { type ClusterSpec, type Done, type NodeId } from '../../../../core/index.js';
+import { takesWrites } from '../../server/primary.js';
 import { columnOf, finds, transaction } from '../../server/query.js';
 import { inDatabase, isManaged, type Sessions } from '../../server/sessions.js';
 import { toldBy } from '../rehearsal/told.js';
@@ -95,6 +96,7 @@ export async function registerTopology(
 ): Promise<Done[]> {
   const repmgr = await findRepmgr(sessions, cluster, primary);
   if (!repmgr || !recordOf(repmgr, primary)) return [];
+  if (!(await sessions.on(cluster, primary, takesWrites))) return [];
   const changed = await corrections(sessions, repmgr, primary);
   if (changed.length === 0) return [];
   await sessions.on(repmgr.cluster, primary, (client) =>

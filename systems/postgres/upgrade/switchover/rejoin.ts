@@ -1,10 +1,11 @@
 import type { ClusterSpec, EffectContext, FencedSwitchover, Limits } from '../../../../core/index.js';
-import { nodeSpec, RollgateError } from '../../../../core/index.js';
+import { messageOf, nodeSpec, RollgateError } from '../../../../core/index.js';
 import { waitUntil } from '../../../wait.js';
 import { finds } from '../../server/query.js';
 import { tidy } from '../carry-slots.js';
 import { commitsPass } from '../commits.js';
 import { pauseSlotSync, repoint, startAsReplica, streamsFrom } from '../replica.js';
+import { registerTopology } from '../repmgr/metadata.js';
 import { hostUnknown, type SwitchoverDependencies } from './control-file.js';
 import { liftGuard, liftResuming } from './guard.js';
 import { answersAs, awaitRole, end } from './resume.js';
@@ -26,6 +27,10 @@ export const rejoin =
     } else {
       const isNeeded = (): Promise<boolean> =>
         sessions.on(cluster, upstream, async (client) => !(await commitsPass(client)));
+      // Each repmgrd rereads the metadata when the former primary returns. After a failure, `reconcile` tries again.
+      await registerTopology(sessions, cluster, upstream).catch((error: unknown) =>
+        ctx.warn?.(`could not update repmgr.nodes: ${messageOf(error)}`),
+      );
       await end(deps, cluster, node, { ...limits, lingerMs: stopMs, isNeeded }, ctx);
       await startAsReplica(deps, cluster, node, upstream, ctx);
       await pauseSlotSync(deps, cluster, { node, upstream }, ctx);
