@@ -1,17 +1,23 @@
 import { type Identities, identityKey } from '../core/identity.js';
-import type { ClusterSpec, EffectContext } from '../core/index.js';
+import { type EffectContext, messageOf, type ReadingActivities } from '../core/index.js';
 import type { ActivityDependencies } from './effect.js';
 
 /** Add the identities that are missing. A pinned identity is never replaced. */
 export async function identifyNodes(
   deps: Pick<ActivityDependencies, 'host' | 'system'>,
-  cluster: ClusterSpec,
+  { cluster, accessibleOnly }: Parameters<ReadingActivities['identifyNodes']>[0],
   ctx: EffectContext,
 ): Promise<Identities> {
   const entries = cluster.nodes.map(async (node) => {
     const key = identityKey(node);
     const pinned = ctx.identities?.[key];
-    const host = pinned?.host ?? (await deps.host(node).identify?.(node, ctx));
+    let host = pinned?.host;
+    try {
+      host ??= await deps.host(node).identify?.(node, ctx);
+    } catch (error) {
+      if (!accessibleOnly || ctx.signal.aborted) throw error;
+      ctx.warn?.(`could not pin the host of ${node.id}: ${messageOf(error)}`);
+    }
     const server = pinned?.server ?? (await deps.system(cluster).identify?.(cluster, node.id, ctx));
     return host === undefined && !server ? [] : [[key, { host, server }] as const];
   });

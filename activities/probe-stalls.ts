@@ -12,8 +12,7 @@ const heartbeatMs = 2000;
 export const createProbeStallActivities = (
   deps: ActivityDependencies,
 ): Pick<ReadingActivities, 'watchProbe' | 'tryWrites'> => ({
-  watchProbe: (input) =>
-    effect(input.runId, deps.secrets, (ctx) => watchProbe(deps, input, ctx), heartbeatMs),
+  watchProbe: (input) => effect(input, deps.secrets, (ctx) => watchProbe(deps, input, ctx), heartbeatMs),
   ...looking(deps, {
     tryWrites: async ({ cluster, timeoutMs }, ctx) => {
       const stall = stallOf((await deps.probe.tryWrites?.(cluster, timeoutMs, ctx)) ?? []);

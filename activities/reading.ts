@@ -43,7 +43,7 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
 
     watchWriters: (input, ctx) => watchWriters(deps, input, ctx),
 
-    identifyNodes: ({ cluster }, ctx) => identifyNodes(deps, cluster, ctx),
+    identifyNodes: (input, ctx) => identifyNodes(deps, input, ctx),
 
     findStandBys: async () => (await deps.standBys?.()) ?? [],
 

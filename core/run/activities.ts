@@ -193,7 +193,7 @@ export interface ReadingActivities extends NodeReadingActivities {
   /** Returns who leads and who follows whom, in words, as soon as that is not what is `known`. */
   watchPrimaries(input: Target & { known?: string; pollMs: number }): Promise<string>;
   /** @returns `identities`, completed by those of the cluster's nodes that are not pinned yet */
-  identifyNodes(input: Target): Promise<Identities>;
+  identifyNodes(input: Target & { accessibleOnly: boolean }): Promise<Identities>;
   /** See `ConsumersFacet.findStalled`. It may complete a WAL segment, and changes no data. */
   findStalledConsumers(
     input: Target & { consumers: readonly Consumer[]; accept: readonly string[]; timeoutMs: number },

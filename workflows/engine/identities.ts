@@ -12,7 +12,9 @@ import type { Run } from './run.js';
 /** Pin what is not pinned yet. */
 export async function pinIdentities(run: Run, cluster: ClusterSpec): Promise<void> {
   if (!patched('identities-are-pinned')) return;
-  store(run, await act('identifyNodes', `identify the nodes of ${cluster.name}`, { ...run.target, cluster }));
+  // A migration does not need access to every host.
+  const input = { ...run.target, cluster, accessibleOnly: run.state.kind === 'StorageMigration' };
+  store(run, await act('identifyNodes', `identify the nodes of ${cluster.name}`, input));
 }
 
 export function unpinIdentities(run: Run, { nodes }: ClusterSpec, part: keyof NodeIdentity): void {
