@@ -8,7 +8,7 @@ import { withSpareNodes } from '../../lab/postgres/spare-nodes.js';
 import { makeMigrationSample } from '../../lab/scenario/migration.js';
 import { sampleGrowth } from '../../lab/scenario/postgres-growth.js';
 import { type Sample, sampleUpgrade, type Stage } from '../../lab/scenario/run.js';
-import { createRole, createTable } from './client.js';
+import { copySuperuser, createRole, createTable } from './client.js';
 import type { RandomRun } from './generate.js';
 
 const rules = { any: undefined, first: 'FIRST 1 (*)', nobody: null };
@@ -106,7 +106,8 @@ function majorStage(
       destination = sample.destination;
       if (from === 'rows') {
         // Provisioning tools create the same superusers on both clusters.
-        if (plan.client.role === 'superuser') await createRole(target.connection('new-1'), plan.client);
+        if (plan.client.role === 'superuser')
+          await copySuperuser(source.connection('pg-1'), target.connection('new-1'));
         const latencyMs = plan.latencyMs.slice(sourceNodes);
         destination = await behindProxies({ ...target, cluster: destination }, { ...plan, latencyMs }, links);
       }
