@@ -1,6 +1,7 @@
 import { type Client, type ClientConfig, DatabaseError } from 'pg';
 import type { ClusterSpec, ProbeClient, ProbeFacet, ProbeKey, WriteOutcome } from '../../../core/index.js';
 import { messageOf } from '../../../core/index.js';
+import { fenceBypass } from './objects.js';
 import { primaryOf, takesWrites } from './primary.js';
 import { hasScratchDatabase, locateScratch, scratchDatabase } from './scratch-database.js';
 import { probeConfig } from './scratch.js';
@@ -56,6 +57,12 @@ interface ProbedNode {
   usesScratchDatabase?: boolean;
 }
 
+/** The probe stands for an application, so a fenced database must reject it even if it uses rollgate's role. */
+const subjectToFence = (config: ClientConfig): ClientConfig => ({
+  ...config,
+  options: config.options?.replace(fenceBypass, '-c default_transaction_read_only=off'),
+});
+
 /** The probe has rollgate's own role; where the writes may move, it has an ordinary one of both clusters. */
 const probedNodes = (
   sessions: Sessions,
@@ -68,7 +75,10 @@ const probedNodes = (
       node: `${of.name}/${node.id}`,
       schema: settingsOf(cluster).scratchSchema,
       connectTimeout: settingsOf(of).connectTimeout,
-      config: () => (also ? probeConfig(sessions, cluster, of, node, name) : sessions.config(of, node, name)),
+      config: async () =>
+        subjectToFence(
+          await (also ? probeConfig(sessions, cluster, of, node, name) : sessions.config(of, node, name)),
+        ),
     })),
   );
 

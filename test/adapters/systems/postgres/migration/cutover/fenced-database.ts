@@ -11,6 +11,7 @@ import {
 } from '../../../../../../systems/postgres/migration/cutover/database-fence.js';
 import { createMigration } from '../../../../../../systems/postgres/migration/migration.js';
 import { fenceBypass } from '../../../../../../systems/postgres/server/objects.js';
+import { createProbe } from '../../../../../../systems/postgres/server/probe.js';
 import { twoSides, type TwoSides, validated } from './two-sides.js';
 import { drained } from './under-load.js';
 
@@ -25,6 +26,11 @@ export const describeFencedDatabase = (version: string, method: FenceMethod) =>
         await two.sql('source', "ALTER ROLE locked SET local_preload_libraries = 'own'");
       await two.sql('source', "ALTER DATABASE postgres SET work_mem = '5MB'");
       await two.sql('destination', "CREATE ROLE root LOGIN SUPERUSER PASSWORD 'of-the-test'");
+      for (const side of ['source', 'destination'] as const)
+        await two.sql(
+          side,
+          'CREATE SCHEMA rollgate; CREATE TABLE rollgate.ledger (run_id text, writer int, seq bigint, PRIMARY KEY (run_id, writer, seq))',
+        );
       earlyClient = await two.login('destination', 'root');
       await two.exported();
       await two.stream.startStream(two.pair, 'forward', { synchronous: false }, two.ctx);
@@ -132,6 +138,16 @@ export const describeFencedDatabase = (version: string, method: FenceMethod) =>
       for (const client of readOnly) await expect(client.query('SELECT')).rejects.toThrow();
       await write('destination');
       expect(await readResidue(two.sessions, two.pair.destination)).not.toContain('slot rollgate_look');
+    });
+
+    it("the probe does not pass the fence with rollgate's role", async () => {
+      for (const side of ['source', 'destination'] as const) {
+        const probe = createProbe(two.sessions).connect(two.pair[side], { name: 'final write' });
+        const { kind } = await probe
+          .write({ runId: side, writer: 0, seq: 1 }, 10_000)
+          .finally(() => probe.close());
+        expect(kind === 'acknowledged').toBe(side === 'destination');
+      }
     });
 
     it('the fence survives a restart', async () => {
