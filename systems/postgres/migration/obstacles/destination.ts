@@ -204,7 +204,7 @@ async function roles(source: Look, destination: Look): Promise<Obstacle[]> {
     code: 'PG_ROLES_DIFFER',
     message: `${counted(differing.length, 'role')} on ${placeOf(destination)} that the source has not, or has with other attributes: ${listed(differing)}`,
     remedy:
-      'DROP ROLE …; on the destination, and it is copied as the source has it; or make both sides alike by CREATE ROLE or ALTER ROLE.',
+      'DROP ROLE …; on the destination, and it is copied as the source has it; or make both sides alike by CREATE ROLE or ALTER ROLE. The same password gets a different SCRAM hash on each cluster: set it to the value of pg_authid.rolpassword on the source.',
   }));
 }
 
