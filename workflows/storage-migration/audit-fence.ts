@@ -48,7 +48,8 @@ async function recordNextAudit(run: MigrationRun, side: Side, known: string): Pr
   for (;;) {
     try {
       const summary = `watch the fenced ${pair[side].name} for writes`;
-      return record(run, await watch('watchFence', summary, { ...target, side, known }));
+      record(run, await watch('watchFence', summary, { ...target, side, known }));
+      return;
     } catch (error) {
       if (isCancellation(error)) throw error;
       record(run, { side, kind: 'unverified', message: failureOf(error).message });
