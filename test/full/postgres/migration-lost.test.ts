@@ -5,10 +5,19 @@ import { Client } from 'pg';
 import { describe, expect, it } from 'vitest';
 import { failedWith, migrationIn, outcomeOf, waitsFor } from '../../../core/index.js';
 import { StorageMigrationSpec } from '../../../core/spec.js';
-import { loseNode, type SampleCluster, startAgain, until } from '../../../lab/postgres/sample-cluster.js';
+import {
+  loseNode,
+  type SampleCluster,
+  sampleContext,
+  startAgain,
+  until,
+} from '../../../lab/postgres/sample-cluster.js';
 import { type MigrationSample, runMigrationScenario } from '../../../lab/scenario/migration.js';
 import type { ScenarioContext } from '../../../lab/scenario/run.js';
+import { makePublication } from '../../../systems/postgres/migration/stream/publication.js';
+import { createSessions } from '../../../systems/postgres/server/sessions.js';
 import { Summary } from '../../../worker/report/summary-schema.js';
+import { createSecretResolver } from '../../../worker/secrets.js';
 import { sql } from '../../support/postgres/lag.js';
 
 /** Several migrations at once on few cores: a fence takes longer than it does alone. */
@@ -89,6 +98,14 @@ async function inDualWrite({
   sample,
 }: ScenarioContext<MigrationSample>): Promise<() => Promise<void>> {
   const { plan } = await reached('the stream waits', (s) => waitsFor(s)?.step === 'dual-write');
+  // The step creates the audit's publication first, which would wait for the lock below.
+  await makePublication(
+    createSessions(createSecretResolver()),
+    sample.destination,
+    'back',
+    sampleContext,
+    'rollgate_back_look',
+  );
   const release = await holdApply(sample.pair.destination, 'new-1');
   // Before the stream begins: the gate passes as soon as it sees less.
   await until('B is behind', async () => {

@@ -92,6 +92,17 @@ async function kill(side: Side): Promise<void> {
   );
 }
 
+/** A retired source keeps the fence among the settings of its database. */
+const fenced = (source: Awaited<ReturnType<typeof listing>>) => ({
+  ...source,
+  roleSettings: source.roleSettings?.map((row) =>
+    row.replace(
+      /^(\d+ 0 .*)}$/,
+      String.raw`$1,"local_preload_libraries=\"database is fenced by rollgate\""}`,
+    ),
+  ),
+});
+
 describe('R-MIG-5: discarded', () => {
   it('both sides are as they were, also when it is called twice and from the middle of a fence', async () => {
     await copied();
@@ -146,7 +157,7 @@ describe('R-MIG-5: discarded', () => {
     });
     await discard();
     await discard();
-    expect(await listing('source')).toEqual({ ...before.source, roles });
+    expect(await listing('source')).toEqual({ ...fenced(before.source), roles });
     expect(await listing('destination')).toEqual(accepted);
   });
 
@@ -230,7 +241,7 @@ describe('R-MIG-2: accepted', () => {
           ? role
           : role.replace('"rolcanlogin": true', '"rolcanlogin": false'),
       );
-    expect(source).toEqual({ ...before.source, roles: closed(before.source.roles) });
+    expect(source).toEqual({ ...fenced(before.source), roles: closed(before.source.roles) });
     const destination = await listing('destination');
     for (const kind of ['slots', 'subscriptions', 'origins', 'eventTriggers', 'held'])
       expect([kind, destination[kind]]).toEqual([kind, before.destination[kind]]);

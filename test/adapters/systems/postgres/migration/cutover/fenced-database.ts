@@ -187,7 +187,10 @@ export const describeFencedDatabase = (version: string, method: FenceMethod) =>
     });
 
     it('new tables and large objects are reported', async () => {
-      await two.sql('source', 'SET rollgate.migration = on; CREATE TABLE extra AS SELECT lo_create(7)');
+      await two.sql(
+        'source',
+        'SET rollgate.migration = on; CREATE TABLE public.extra AS SELECT lo_create(7)',
+      );
       expect(await audit('source')).toMatchObject({ tables: ['pg_largeobject', 'public.extra'] });
       await two.sql('source', 'SET rollgate.migration = on; DROP TABLE extra; SELECT lo_unlink(7)');
     });

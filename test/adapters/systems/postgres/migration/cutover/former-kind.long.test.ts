@@ -4,6 +4,7 @@ import type { MigrationFacet, Side } from '../../../../../../core/index.js';
 import { until } from '../../../../../../lab/postgres/sample-cluster.js';
 import { prepareRelease } from '../../../../../../lab/released.js';
 import type { makeBookkeeping } from '../../../../../../systems/postgres/migration/bookkeeping.js';
+import { unfenceDatabase } from '../../../../../../systems/postgres/migration/cutover/database-fence.js';
 import { createMigration } from '../../../../../../systems/postgres/migration/migration.js';
 import type { createSessions } from '../../../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../../../worker/secrets.js';
@@ -37,6 +38,8 @@ describe('R-KEEP-2: a migration that 4537821 has begun ends as it began: by orig
     // As its `prepare` begins.
     await itsBookkeeping.makeBookkeeping(two.sessions, pair.source);
     await two.exported();
+    // The release does not fence the destination's database, and cannot connect to a fenced one.
+    await two.sessions.on(pair.destination, 'new-1', unfenceDatabase);
     await released.startStream(pair, 'forward', asynchronous, ctx);
     await today.startStream(pair, 'forward', asynchronous, ctx);
     expect(await publications('source')).toEqual(['rollgate_forward']);
