@@ -114,21 +114,24 @@ function clientsOf(model: Model, standbys: number) {
   const ofGroups = model.groups.map((group) => ({
     group,
     acknowledged: [] as number[],
-    last: performance.now(),
+    waitedMs: 0,
   }));
   const found: string[] = [];
   let n = 0;
+  let lastWriteAt = performance.now();
   return {
     ofGroups,
     found,
     write(couldServe = false): void {
+      // The run shares this event loop, so a long pause between two writes is the host's delay, not the run's.
+      const elapsedMs = Math.min(20, performance.now() - lastWriteAt);
+      lastWriteAt = performance.now();
       for (const own of ofGroups) {
         const by = model.write(n, standbys, own.group);
         if (by.length > 1) found.push(`${by.join(' and ')} acknowledge writes at the same time`);
-        if (by.length > 0 || !couldServe) own.last = performance.now();
+        own.waitedMs = by.length > 0 || !couldServe ? 0 : own.waitedMs + elapsedMs;
         if (by.length > 0) own.acknowledged.push(n);
-        if (performance.now() - own.last > serviceMs)
-          found.push(`nobody of ${own.group} takes writes for ${serviceMs} ms`);
+        if (own.waitedMs > serviceMs) found.push(`nobody of ${own.group} takes writes for ${serviceMs} ms`);
       }
       n++;
     },

@@ -93,7 +93,7 @@ async function kill(side: Side): Promise<void> {
 }
 
 /** A retired source keeps the fence among the settings of its database. */
-const fenced = (source: Awaited<ReturnType<typeof listing>>) => ({
+const fenced = (source: Listing) => ({
   ...source,
   roleSettings: source.roleSettings?.map((row) =>
     row.replace(
