@@ -162,7 +162,7 @@ async function compare(run: MigrationRun): Promise<void> {
     failStep(
       code,
       message,
-      `The rows are in the report, and ${node} is kept as it is: save any rows that a client wrote there. A retry removes that copy and begins anew ${nextAttempt(run)}.`,
+      `The report lists the rows, and ${node} is unchanged. Save any rows that a client wrote there: a retry removes that copy and starts again ${nextAttempt(run)}.`,
     );
   }
   standbyOf(run).reached = 'compared';

@@ -1,4 +1,4 @@
-# Ends well where the errand could do its work: patronictl reaches the store and the REST API. Prints the lines that name callbacks.
+# Succeeds if patronictl reaches the DCS and the REST API, as the watchdog requires. Prints the lines that name callbacks.
 # `$2` the scope, `$3` the name of the member.
 . ./own-tool.sh
 said=$(ctl version "$2" "$3") || exit
