@@ -40,9 +40,25 @@ async function findFloatingAddress(
     return assigned.find((a) => a.device === device && a.family === family)?.ip !== ip;
   });
   const found = floating.find(({ ip }) => lists('used', ip));
-  if (!found) return undefined;
+  if (!found) {
+    const names = lines
+      .filter((line) => line.startsWith('named '))
+      .flatMap((line) => line.split(/\s+/).slice(1));
+    return isRoleAlias(host, names)
+      ? { floating: host, own: assigned.find(({ ip }) => lists('used', ip))?.ip }
+      : undefined;
+  }
   const permanent = assigned.filter((a) => a.family === found.family && !floating.includes(a));
   return { floating: found.ip, own: (permanent.find((a) => a.device === found.device) ?? permanent[0])?.ip };
+}
+
+/** DNS does not show whether a name moves. A name such as `primary.db.service.consul` probably does, unless it is the host's own. */
+function isRoleAlias(name: string, ownNames: readonly string[]): boolean {
+  const firstLabel = (of: string): string | undefined => of.toLowerCase().split('.')[0];
+  return (
+    /\b(?:primary|master|leader|writer?|rw|vip)\b/i.test(name) &&
+    !ownNames.some((own) => firstLabel(own) === firstLabel(name))
+  );
 }
 
 /** A virtual IP leaves its host when the primary stops, and the fence could not be verified without that host. */
@@ -57,7 +73,7 @@ export async function floatingObstacles(
     {
       code: 'FLOATING_ADDRESS',
       node,
-      message: `${node} is reached through ${found.floating}, which appears to be a virtual IP: if it moves when ${node} stops, the run loses access to ${node} and cannot finish the switchover`,
+      message: `${node} is reached through ${found.floating}, which appears to be a floating address: if it moves when ${node} stops, the run loses access to ${node} and cannot finish the switchover`,
       remedy: `Run rollgate discover again, or set address and host.machine of ${node} to the host's own address${found.own === undefined ? '' : `, ${found.own}`}. Acknowledge this only if the address never moves.`,
       acceptAs: 'floating-address',
     },

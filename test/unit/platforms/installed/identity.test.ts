@@ -36,6 +36,9 @@ test.each([
   { what: 'the first address', address: '192.0.2.1', floats: false },
   { what: 'an added address', address: '192.0.2.100', floats: true },
   { what: 'a static alias', address: '192.0.2.100', network: 'Address=192.0.2.100/32', floats: false },
+  { what: 'a DNS name of the primary role', address: 'primary.db.service.consul', floats: true },
+  { what: 'a host that is named after its role', address: 'pg-master.example.com', floats: false },
+  { what: 'another DNS name', address: 'db-1.forward.example.com', floats: false },
   { what: 'a second network', address: '198.51.100.1', floats: false },
   {
     what: 'an address of keepalived',
@@ -57,6 +60,8 @@ test.each([
       `printf '2: %s scope global\\n' 'eth0 inet 192.0.2.1/24' 'eth0 inet 192.0.2.100/32' 'eth1 inet 198.51.100.1/24'`,
     );
     desk.stand('grep', `case "$*" in */etc/network/*) echo '${network}' ;; esac`);
+    desk.stand('uname', 'echo pg-master');
+    desk.stand('getent', 'case $2 in [a-z]*) echo 192.0.2.1 STREAM ;; esac');
     desk.stand('cat', `echo '${keepalived}'`);
     expect(await floatingObstacles(createMachines()(node), `${address}:5432`, ctx)).toMatchObject(
       floats ? [{ code: 'FLOATING_ADDRESS', remedy: /192\.0\.2\.1\./ }] : [],
