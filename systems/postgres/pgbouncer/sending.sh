@@ -2,7 +2,11 @@
 # the user's to write in, so that no other file can take its place.
 . ./console.sh
 . ./put.sh
-is_closed() { "$psql" -XAtq "host=$(host_of "$1") port=${1##*:} $login connect_timeout=2" -c "$closed" 2>/dev/null; }
+# Prints `t` or `f`, and fails if the server gives no answer. A login that the database fence rejects is an answer.
+is_closed() {
+  "$psql" -XAtq "host=$(host_of "$1") port=${1##*:} $login connect_timeout=2" -c "$closed" 2>&1 |
+    sed -n 's/.*database is fenced by rollgate.*/t/; /^[tf]$/{p;q;}' | grep .
+}
 # A PgBouncer beside a node may be able to log in only through that node's Unix socket. Prints it, if the server at `$1` is up.
 socket_instead_of() {
   [ -n "$here" ] && echo "$table" | awk '$2 ~ /^\// { print $2; exit }' | grep . &&

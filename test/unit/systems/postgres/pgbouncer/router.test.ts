@@ -337,3 +337,14 @@ test('R-ROUTE-2: beside a node, a login through its Unix socket is sufficient', 
   }
   expect(await codes()).not.toContain('ROUTER_NO_LOGIN');
 });
+
+test('R-ROUTE-2: beside a node, clients stay paused while the database fence rejects logins on both clusters', async () => {
+  for (const process of ['p1', 'p2']) serve(process, 'app = host=/run/db port=5432');
+  const { hold, waiting, release } = router({ beside: 'db-1', writes: ['app'] });
+  await hold?.(cluster, old, ctx);
+  const rejection = 'FATAL: could not access file "$libdir/plugins/database is fenced by rollgate"';
+  desk.stand('psql', `case "$*" in *pg_is_in_recovery*) echo '${rejection}' >&2; exit 2 ;; esac\n${psql}`);
+  desk.stand('pg_isready');
+  await expect(release?.(cluster, next, ctx)).rejects.toThrow();
+  expect(await waiting?.(cluster, ctx)).toHaveLength(1);
+});
