@@ -152,7 +152,7 @@ async function runBehindLinks({
             done = true;
             await context.until('the run has ended', (s) => s.status.kind === 'ended');
           };
-          await Promise.race([toItsEnd(), blocked(context, () => done)]);
+          await Promise.all([toItsEnd(), blocked(context, () => done)]);
         } finally {
           acknowledged = await writer.stop();
         }
@@ -253,7 +253,8 @@ describe.concurrent('R-MIG-1: writers on A do not wait for a network that is cut
       };
       const made = close({ maxWritePauseMs: limits.maxWritePauseMs, onStep });
       const failed = expect(made).rejects.toMatchObject({
-        code: side === 'destination' ? 'FENCE_LATE' : 'SYSTEM_UNREACHABLE',
+        code: 'FENCE_LATE',
+        retryable: false,
       });
       await until('it is cut', () => Promise.resolve(isCut));
       // The network is as it was cut: whoever waits for it waits for ever.

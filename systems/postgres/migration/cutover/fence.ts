@@ -59,17 +59,7 @@ export async function fence(
   try {
     await requireSameReceiver(ready, direction);
     await requireAllSent(ready.control, ready.sender.node, direction);
-    if (!ready.closed) {
-      await requireFastEnough(ready, options.maxWritePauseMs);
-      await waitUntilNear(ready, direction, options.maxWritePauseMs, end, ctx);
-      await requireStandbys(ready, direction, Math.max(0, end - Date.now()), ctx);
-    }
-    const { sender, markers } = ready;
-    const decodeMs =
-      markers === formerMarkerTable
-        ? 0
-        : await sender.on((client) => keepForLook(client, sender.node, direction));
-    const checkMs = Math.ceil(Math.max(options.maxWritePauseMs, 4 * decodeMs));
+    const checkMs = await prepare(ready, direction, options.maxWritePauseMs, end, ctx);
     const lockedBy = ready.closed || !options.hold ? end : await holdClients(ready, options, end, ctx);
     return await close(ready, direction, { ...options, onStep, checkMs }, lockedBy, ctx);
   } catch (error) {
@@ -78,7 +68,7 @@ export async function fence(
       .giveUp()
       .then(() => unfence(sessions, pair, direction, ctx))
       .catch((undone: unknown) => {
-        throw stillClosed(ready.sender.node, error, undone);
+        throw notReverted(ready.sender.node, error, undone, reached);
       });
     // A retryable error would interrupt the clients again without an operator's decision.
     if (reached !== undefined && isUnreachable(error)) throw late(error.message);
@@ -104,6 +94,40 @@ async function requireSameReceiver({ across, receiver }: Ready, direction: Direc
       ? 'The source is open as before. Roll back and begin anew.'
       : 'The destination is open as before and has every write. `rollgate skip` stays there: there is no cut-back any more.',
   );
+}
+
+/**
+ * Waits until the cutover can be fast, unless an earlier attempt has fenced the sender already.
+ * @returns the time limit for the checks behind the fence, ms
+ * @throws FENCE_LATE
+ */
+async function prepare(
+  ready: Ready,
+  direction: Direction,
+  pauseMs: number,
+  end: number,
+  ctx: EffectContext,
+): Promise<number> {
+  const { sender, markers, closed } = ready;
+  const trialMs = Math.max(2500, pauseMs);
+  for (;;) {
+    if (!closed) {
+      await requireFastEnough(ready, pauseMs);
+      await waitUntilNear(ready, direction, pauseMs, end, ctx);
+      await requireStandbys(ready, direction, Math.max(0, end - Date.now()), ctx);
+    }
+    if (markers === formerMarkerTable) return pauseMs;
+    const decodeMs = await sender.on((client) => keepForLook(client, sender.node, direction, trialMs), {
+      statementTimeoutMs: Math.max(10_000, trialMs),
+    });
+    if (decodeMs < trialMs || closed) return Math.ceil(Math.max(pauseMs, 4 * decodeMs));
+    ctx.heartbeat();
+    if (Date.now() + trialMs >= end) {
+      throw late(
+        `checking the WAL of ${sender.node} for writes takes more than ${trialMs} ms, because of a long transaction or a high write rate`,
+      );
+    }
+  }
 }
 
 /** @throws FENCE_LATE before any client waits */
@@ -329,11 +353,17 @@ async function inTime<T>(node: string, timeoutMs: number, ask: () => Promise<T>)
 const permit = (across: ClientBase, direction: Direction, identity: FenceIdentity): Promise<void> =>
   writeFact(across, permitFact(receiverOf(direction)), identity);
 
-const stillClosed = (node: string, error: unknown, undone: unknown): RollgateError =>
+/** Retryable only while no client has been interrupted. Otherwise the workflow's compensation continues to lift the fence. */
+const notReverted = (
+  node: string,
+  error: unknown,
+  undone: unknown,
+  reached: FenceStep | undefined,
+): RollgateError =>
   new RollgateError(
-    'SYSTEM_UNREACHABLE',
-    `the fence failed (${messageOf(error)}), and ${node} could not be opened again: ${messageOf(undone)}`,
-    'The call is repeated by itself and goes on from there; `unfence` opens the side.',
+    reached !== undefined && isUnreachable(undone) ? 'FENCE_LATE' : 'SYSTEM_UNREACHABLE',
+    `the fence failed (${messageOf(error)}), and it could not be lifted on ${node} immediately: ${messageOf(undone)}`,
+    'Check both clusters and the network between them and the workers. Then check rollgate status, and retry.',
     { cause: error },
   );
 

@@ -19,15 +19,17 @@ const limitExceeded = '53400';
 
 const dropLook = 'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = $1';
 
-/** Limits the trial run of the check, ms. */
-const trialMs = 2500;
-
 /**
  * Retains WAL from the current position of the stream, and decodes it once as a trial. Runs before any client waits.
- * @returns the duration of the trial, ms
+ * @returns the duration of the trial, ms, which is canceled at `trialMs`
  * @throws SYSTEM_REFUSED
  */
-export async function keepForLook(client: ClientBase, node: string, direction: Direction): Promise<number> {
+export async function keepForLook(
+  client: ClientBase,
+  node: string,
+  direction: Direction,
+  trialMs: number,
+): Promise<number> {
   await client.query(dropLook, [lookSlot]);
   try {
     await client.query(
@@ -45,9 +47,10 @@ export async function keepForLook(client: ClientBase, node: string, direction: D
   }
   const startedAt = performance.now();
   await count(client, { slot: lookSlot, publication: lookPublication(direction) }, '0/0', trialMs).catch(
-    (error: unknown) => {
-      // The real check reports a timeout or a missing slot. It decodes only if a transaction ran behind the fence, which is rare.
-      if (![queryCanceled, undefinedObject].includes(sqlState(error))) throw error;
+    async (error: unknown) => {
+      if (sqlState(error) === queryCanceled) await shortenNextDecoding(client);
+      // The real check reports a missing slot.
+      else if (sqlState(error) !== undefinedObject) throw error;
     },
   );
   return performance.now() - startedAt;
@@ -103,12 +106,15 @@ export async function strayWrites(
     return { kind: 'counted', ...changes, last };
   } catch (error) {
     if (sqlState(error) !== queryCanceled) throw error;
-    // The log is read from where the oldest transaction began that was open not long ago; this moves that on. Before 16 the server
-    // does it by itself only, every 15 s.
-    if (await finds(client, "SELECT WHERE to_regproc('pg_log_standby_snapshot') IS NOT NULL"))
-      await client.query('SELECT pg_log_standby_snapshot()');
+    await shortenNextDecoding(client);
     return { kind: 'too-slow' };
   }
+}
+
+/** Decoding restarts at a record of running transactions. Before PostgreSQL 16, only the server writes one, every 15 s. */
+async function shortenNextDecoding(client: ClientBase): Promise<void> {
+  if (await finds(client, "SELECT WHERE to_regproc('pg_log_standby_snapshot') IS NOT NULL"))
+    await client.query('SELECT pg_log_standby_snapshot()');
 }
 
 /** A slot reads only what is on disk, and a commit need not wait for that. @returns as {@link FenceFact.last} */

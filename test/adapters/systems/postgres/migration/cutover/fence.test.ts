@@ -1,5 +1,5 @@
 import { Client } from 'pg';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { RollgateError, type Side } from '../../../../../../core/index.js';
 import { until } from '../../../../../../lab/postgres/sample-cluster.js';
 import { createLocalHost } from '../../../../../../platforms/local/host.js';
@@ -60,6 +60,26 @@ async function expectAsBefore(): Promise<void> {
 
 describe('R-MIG-2: a fence lets nobody write any more', () => {
   beforeEach(expectAsBefore);
+
+  it('no client is interrupted if the WAL cannot be checked in time', async () => {
+    const steps: FenceStep[] = [];
+    const onStep = (step: FenceStep) => Promise.resolve(void steps.push(step));
+    // Substitutes for gigabytes of WAL: the decoding statement sleeps until the server cancels it.
+    // eslint-disable-next-line @typescript-eslint/unbound-method
+    const query = Client.prototype.query as (...input: unknown[]) => void;
+    const spy = vi.spyOn(Client.prototype, 'query').mockImplementation(function (
+      this: Client,
+      ...input: unknown[]
+    ) {
+      const isDecoding = typeof input[0] === 'string' && input[0].includes('pg_logical_slot_peek');
+      return query.apply(this, isDecoding ? ['SELECT pg_sleep(600)'] : input);
+    });
+    onTestFinished(() => spy.mockRestore());
+    await expect(
+      fence(two.sessions, two.pair, 'forward', { maxWritePauseMs: 4000, timeoutMs: 8000, onStep }, two.ctx),
+    ).rejects.toMatchObject({ code: 'FENCE_LATE' });
+    expect(steps).toEqual([]);
+  });
 
   it('neither a superuser without triggers nor the owner, in sessions of before or new ones', async () => {
     const root = await two.login('source', 'root');
