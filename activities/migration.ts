@@ -145,8 +145,11 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
         const survival = await facet(pair).openSurvivor(pair, ctx);
         return { ...survival, ...(await takeClients(deps, pair, survival.node, ctx)) };
       },
-      acceptMigration: (input, ctx) =>
-        startOf(deps, input).accept(input.pair, { without: input.without, compared: input.compared }, ctx),
+      acceptMigration: async (input, ctx) => {
+        const { pair, without, compared } = input;
+        await startOf(deps, input).accept(pair, { without, compared }, ctx);
+        return without ? undefined : facet(pair).followUps?.(pair, ctx);
+      },
       discardMigration: async (input, ctx) => {
         const deadline = performance.now() + input.patienceMs - (ctx.spentMs ?? 0);
         try {

@@ -75,6 +75,12 @@ export const ofMigrations: Codes = {
       'A copy of the source would not be what the destination is said to be: its role, password or database differ, or no node may be its primary. Or the first superuser of the source, whom `pg_upgrade` needs, may not log in.',
     help: 'Give both cluster files the same `settings.user`, `password` and `database`; let that role log in.',
   },
+  PG_NO_ARCHIVE: {
+    means:
+      'The source archives its WAL and the destination does not, so point-in-time recovery would end at the cutover.',
+    help: 'Configure a separate archive on every node of the destination, or acknowledge the risk.',
+    accept: 'no-archive',
+  },
   PG_SAME_ARCHIVE: {
     means:
       'A node of the destination would archive its log by the same command as the source. Files of both have the same names.',
@@ -265,7 +271,8 @@ export const ofMigrations: Codes = {
   PG_ROLES_DIFFER: {
     means:
       'The destination has a role that the source has not, or has it with other attributes or another password.',
-    help: 'Drop it there, and it is copied; or make both alike.',
+    help: 'Drop the role on the destination, so that it is copied, or make both equal. If only the password hash differs, acknowledge that the run replaces it.',
+    accept: 'source-passwords',
   },
   PG_TABLESPACES: {
     means: 'The destination lacks tablespaces that the source uses.',
@@ -293,7 +300,7 @@ export const ofMigrations: Codes = {
   },
   PG_SETTINGS_DIFFER: {
     means:
-      'Clients would notice another configuration: time zone, formats, isolation, timeouts, preloaded libraries, fewer connections.',
+      'A server setting would change at the cutover, such as the time zone, a timeout, a preloaded library or a custom setting.',
     help: '`ALTER SYSTEM SET` on every node of the destination; or accept it.',
     accept: 'server-settings',
   },

@@ -16,6 +16,7 @@ import type {
   TableSize,
 } from '../kinds/storage-migration/migration.js';
 import type { BorrowRequest, NodeId, Observed, Obstacle } from '../view.js';
+import type { FollowUp } from './consumers.js';
 import type { EffectContext } from './context.js';
 
 /** How far the copy that receives is behind the one that sends. */
@@ -177,6 +178,8 @@ export interface MigrationFacet {
    * @returns `undefined` if replication to this cluster has not started, or a cutover is in progress
    */
   auditFence?(pair: Pair, side: Side, ctx: EffectContext): Promise<FenceAudit | undefined>;
+  /** After finalization: the protection that the source had and the destination still lacks. Changes nothing. */
+  followUps?(pair: Pair, ctx: EffectContext): Promise<readonly FollowUp[]>;
   /** Which side lets clients in now. */
   open(pair: Pair, ctx: EffectContext): Promise<Readonly<Record<Side, Observed<boolean>>>>;
 

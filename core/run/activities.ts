@@ -468,7 +468,9 @@ export interface MigrationChangingActivities {
     input: PairTarget & { direction: Direction; fence: SideFence; validation: PassedValidation },
   ): Promise<Opening & SentClients>;
   openSurvivor(input: PairTarget): Promise<Survival & SentClients>;
-  acceptMigration(input: PairTarget & { without?: 'source'; compared?: boolean }): Promise<void>;
+  acceptMigration(
+    input: PairTarget & { without?: 'source'; compared?: boolean },
+  ): Promise<readonly FollowUp[] | undefined>;
   /** `patienceMs`: after so long a side that does not answer is waited for no more. */
   discardMigration(input: PairTarget & { patienceMs: number }): Promise<void>;
 

@@ -273,8 +273,11 @@ function failure(state: RunState): ViewLine[] {
   const failed = failedWith(state);
   const { cause } = state;
   const decision = decisionText(state);
+  const prefix = ['blocked', 'ended'].includes(state.status.kind) ? '' : 'previous attempt: ';
   return [
-    ...(failed ? [line(`${failed.code}: ${failed.message}`, 'bad'), line(`  remedy: ${failed.remedy}`)] : []),
+    ...(failed
+      ? [line(`${prefix}${failed.code}: ${failed.message}`, 'bad'), line(`  remedy: ${failed.remedy}`)]
+      : []),
     ...(decision === undefined ? [] : [line(decision, 'attention')]),
     ...(cause
       ? [

@@ -29,16 +29,6 @@ export async function createRole(server: ClientConfig, { role }: ClientProfile):
   await query(server, `CREATE ROLE ${login.user} LOGIN ${superuser} PASSWORD '${login.password}'`);
 }
 
-/** The plan compares password verifiers, and the same password would get another salt on the target. */
-export async function copySuperuser(source: ClientConfig, target: ClientConfig): Promise<void> {
-  const roles = await query<{ verifier: string }>(
-    source,
-    `SELECT rolpassword AS verifier FROM pg_authid WHERE rolname = '${login.user}'`,
-  );
-  for (const { verifier } of roles)
-    await query(target, `CREATE ROLE ${login.user} LOGIN SUPERUSER PASSWORD '${verifier}'`);
-}
-
 export async function createTable(server: ClientConfig): Promise<void> {
   await query(
     server,

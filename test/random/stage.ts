@@ -8,7 +8,7 @@ import { withSpareNodes } from '../../lab/postgres/spare-nodes.js';
 import { makeMigrationSample } from '../../lab/scenario/migration.js';
 import { sampleGrowth } from '../../lab/scenario/postgres-growth.js';
 import { type Sample, sampleUpgrade, type Stage } from '../../lab/scenario/run.js';
-import { copySuperuser, createRole, createTable } from './client.js';
+import { createRole, createTable } from './client.js';
 import type { RandomRun } from './generate.js';
 
 const rules = { any: undefined, first: 'FIRST 1 (*)', nobody: null };
@@ -83,6 +83,7 @@ function majorStage(
       destination: destination.name,
       onFailure: plan.onFailure,
       copy: { from },
+      accept: ['source-passwords'],
       cutover: { approval: plan.approvals.includes('cutover'), maxWritePause: '10s' },
       // The client must reconnect between the cutover and the finalization.
       observe: {
@@ -105,9 +106,8 @@ function majorStage(
       await createTable(source.connection('pg-1'));
       destination = sample.destination;
       if (from === 'rows') {
-        // Provisioning tools create the same superusers on both clusters.
-        if (plan.client.role === 'superuser')
-          await copySuperuser(source.connection('pg-1'), target.connection('new-1'));
+        // Provisioning tools create the same roles on both clusters.
+        await createRole(target.connection('new-1'), plan.client);
         const latencyMs = plan.latencyMs.slice(sourceNodes);
         destination = await behindProxies({ ...target, cluster: destination }, { ...plan, latencyMs }, links);
       }

@@ -121,7 +121,7 @@ async function finalize(run: MigrationRun): Promise<void> {
   const { state, target } = partsOf(run);
   const summary = "check the fenced source for writes, and remove rollgate's objects";
   try {
-    await actLong('acceptMigration', summary, target);
+    run.state.followUps = await actLong('acceptMigration', summary, target);
     // Otherwise an operator has waived the comparison.
     if (
       state.fenceAudit?.side === 'source' &&
@@ -140,7 +140,7 @@ async function finalize(run: MigrationRun): Promise<void> {
         remedy,
       ),
     );
-    await actLong('acceptMigration', summary, { ...target, compared: true });
+    run.state.followUps = await actLong('acceptMigration', summary, { ...target, compared: true });
     state.sourceVerifiedBy = 'comparison';
   }
 }

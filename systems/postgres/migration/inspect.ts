@@ -14,9 +14,10 @@ import { residueOf } from './closing-down.js';
 import { chooseFenceMethod, type FenceMethod } from './cutover/database-fence.js';
 import { shortestWritePauseMs } from './cutover/fence-time.js';
 import { applyQuestions, codeQuestions } from './obstacles/code.js';
-import { configurationQuestions } from './obstacles/configuration.js';
+import { configurationQuestions, otherSettingObstacles } from './obstacles/configuration.js';
 import { localeQuestions, missingDatabase, otherDatabases } from './obstacles/databases.js';
 import { destinationQuestions } from './obstacles/destination.js';
+import { archiveObstacles, receiverNotes, synchronousNotes } from './obstacles/durability.js';
 import { askAll, type Look, placeOf, type Question, rowsOf, withLook } from './obstacles/look.js';
 import { objectQuestions } from './obstacles/objects.js';
 import { goneFrom, oldSourceQuestions } from './obstacles/old-source.js';
@@ -63,7 +64,12 @@ export function createInspect(sessions: Sessions): Inspect {
           ...view,
           obstacles: [...obstacles, ...(await obstaclesOf(sessions, source, destination))],
           goneFrom: goneFrom(source),
-          notes: [...(await notesOn(source, destination)), ...(await fenceNotes(source, destination))],
+          notes: [
+            ...(await notesOn(source, destination)),
+            ...(await fenceNotes(source, destination)),
+            ...(await receiverNotes(source)),
+            ...(await synchronousNotes(source, destination)),
+          ],
           shortestWritePauseMs: await shortestWritePauseMs(source.client, destination.client),
           tables,
           sequences,
@@ -147,6 +153,8 @@ async function obstaclesOf(sessions: Sessions, source: Look, destination: Look):
     streamQuestion(destination, source),
     ...destinationQuestions(source, destination),
     ...configurationQuestions(source, destination),
+    { what: 'its other settings', ask: () => otherSettingObstacles(source, destination) },
+    { what: 'whether it archives its WAL', ask: () => archiveObstacles(source, destination) },
     ...synchronousQuestions(destination),
     probeQuestion(sessions, source.cluster, destination),
   ];

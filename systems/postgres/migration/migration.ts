@@ -27,6 +27,7 @@ import { createExport } from './export.js';
 import { createInspect } from './inspect.js';
 import { createObstacles } from './obstacles/again.js';
 import { requireEmpty } from './obstacles/destination.js';
+import { durabilityFollowUps } from './obstacles/durability.js';
 import { roomForWal, smallDisks, walOfSource } from './obstacles/server.js';
 import { createSchemaSteps, isMade } from './schema.js';
 import { restoreWalLimit } from './stream/kept-wal.js';
@@ -107,15 +108,17 @@ export function createMigration(sessions: Sessions, host?: (node: NodeSpec) => H
     compareDefinitions: createCompareDefinitions(sessions),
     ...switches,
     async auditFence(pair, side, ctx) {
-      const audit = await auditFence(sessions, pair, side, ctx);
-      if (audit?.kind === 'bypassed') return audit;
-      // The audit is the one call that repeats for as long as replication runs.
+      // The audit is the one call that repeats for as long as replication runs. The limit matters most when it fails.
       for (const direction of ['forward', 'back'] as const) {
         const sender = await primaryIfThere(sessions, pair[senderOf(direction)]);
-        if (room && !(sender instanceof RollgateError)) await restoreWalLimit(sender, direction, room, ctx);
+        if (!room || sender instanceof RollgateError) continue;
+        await restoreWalLimit(sender, direction, room, ctx).catch((error: unknown) =>
+          ctx.warn?.(`cannot restore the WAL limit on ${sender.node}: ${messageOf(error)}`),
+        );
       }
-      return audit;
+      return auditFence(sessions, pair, side, ctx);
     },
+    followUps: (pair) => durabilityFollowUps(sessions, pair),
     openSurvivor: (pair, ctx) => openSurvivor(sessions, pair, ctx),
     accept: createAccept(sessions),
     discard: createDiscard(sessions),

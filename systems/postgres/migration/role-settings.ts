@@ -5,7 +5,7 @@ import { readFact, writeFact } from './bookkeeping.js';
 import { withoutFenceSettings } from './cutover/database-fence.js';
 import { parameterAcl } from './definitions/definition.js';
 
-/** Fact on the destination: what its database was set to before, as statements that set it so again. */
+/** Fact on the destination: statements that restore its database and its existing roles in a rollback. */
 export const databaseFact = 'database-before';
 
 /** Fact on the destination: how many connections its database is to take. */
@@ -18,32 +18,49 @@ export async function limitConnections(client: ClientBase): Promise<void> {
   await client.query(`ALTER DATABASE ${escapeIdentifier(name)} CONNECTION LIMIT ${limit}`);
 }
 
-/** Give the destination what is set for roles and for the database on the source, and record what was set there before. */
+interface SourceSettings {
+  readonly settings: readonly SettingsOf[];
+  readonly database: DatabaseProperties;
+  readonly grants: readonly ServerGrant[];
+}
+
+async function missingGrants(
+  client: ClientBase,
+  source: SourceSettings,
+  known: ReadonlySet<string>,
+): Promise<ServerGrant[]> {
+  const there = new Set((await readServerGrants(client)).map((grant) => JSON.stringify(grant)));
+  return source.grants.filter(
+    (grant) => (grant.to === null || known.has(grant.to)) && !there.has(JSON.stringify(grant)),
+  );
+}
+
+/** Statements that revert {@link copySettings}. Roles that are not `shared` by both clusters are dropped instead. */
+export async function settingsUndo(
+  client: ClientBase,
+  source: SourceSettings,
+  shared: ReadonlySet<string>,
+  known: ReadonlySet<string>,
+): Promise<string[]> {
+  const before = await readDatabase(client);
+  return [
+    ...databaseStatements(before, before.name, known),
+    ...settingStatements(await readSettings(client), before.name, shared),
+    ...(await missingGrants(client, source, known))
+      .filter((g) => g.to === null || shared.has(g.to))
+      .map((g) => `REVOKE ${g.privilege} ON ${g.on} FROM ${grantee(g)}`),
+  ];
+}
+
+/** Apply the source's settings and privileges of the database, and of the roles in `names`, to the destination. */
 export async function copySettings(
   client: ClientBase,
-  source: {
-    readonly settings: Awaited<ReturnType<typeof readSettings>>;
-    readonly database: Awaited<ReturnType<typeof readDatabase>>;
-    readonly grants: Awaited<ReturnType<typeof readServerGrants>>;
-  },
+  source: SourceSettings,
   names: ReadonlySet<string>,
   known: ReadonlySet<string>,
 ): Promise<void> {
-  const before = await readDatabase(client);
-  const { name } = before;
-  const there = new Set((await readServerGrants(client)).map((grant) => JSON.stringify(grant)));
-  const grants = source.grants.filter(
-    (grant) => (grant.to === null || known.has(grant.to)) && !there.has(JSON.stringify(grant)),
-  );
-  if ((await readFact(client, databaseFact)) === undefined) {
-    const settings = (await readSettings(client)).filter((setting) => setting.role === null);
-    await writeFact(client, databaseFact, [
-      ...databaseStatements(before, name, known),
-      ...settingStatements(settings, name, new Set()),
-      // Those of roles go with them.
-      ...grants.filter((g) => g.to === null).map((g) => `REVOKE ${g.privilege} ON ${g.on} FROM PUBLIC`),
-    ]);
-  }
+  const { name } = await readDatabase(client);
+  const grants = await missingGrants(client, source, known);
   await writeFact(client, limitFact, source.database.connections);
   const statements = [
     // Those who copy the rows are no superusers.

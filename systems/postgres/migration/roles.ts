@@ -1,12 +1,19 @@
 import { type ClientBase, escapeIdentifier, escapeLiteral } from 'pg';
-import { type EffectContext, type Pair, RollgateError } from '../../../core/index.js';
+import type { EffectContext, Pair } from '../../../core/index.js';
 import { primaryOf } from '../server/primary.js';
 import { type Sessions, settingsOf } from '../server/sessions.js';
 import { inTurn, readFact, unlogged, writeFact } from './bookkeeping.js';
 import { endDatabaseClients, isForRewind } from './cutover/clients.js';
 import { fenceIdleDatabase } from './cutover/database-fence.js';
 import { loginsFact } from './cutover/side-state.js';
-import { copySettings, readDatabase, readServerGrants, readSettings } from './role-settings.js';
+import {
+  copySettings,
+  databaseFact,
+  readDatabase,
+  readServerGrants,
+  readSettings,
+  settingsUndo,
+} from './role-settings.js';
 
 /** Fact on the destination: the names of the roles there that we have made, to be dropped if it is discarded. */
 export const rolesFact = 'roles';
@@ -28,12 +35,12 @@ interface Role {
 }
 
 /**
- * Copy the roles of the source with their verifiers, memberships and settings, and what is set for its database, in
- * one transaction on the destination. None of them may log in there until the cutover; who may on the source is kept
- * as the fact `logins`. Superusers and replication roles that the destination has already belong to its own
- * operation and keep `LOGIN`; the database fence stops them. Idempotent: roles that we have made are brought into line.
+ * Copy the roles of the source with their verifiers, memberships and settings, and the properties of its database, in one
+ * transaction on the destination. Application roles cannot log in there until the cutover; the fact `logins` lists those that will.
+ *
+ * Provisioning tools often create the same roles on both clusters. The plan has compared their attributes, and they get the rest here.
+ * Those that the destination needs for its own operation keep `LOGIN`, and the database fence stops them. Idempotent.
  * https://www.postgresql.org/docs/17/catalog-pg-authid.html
- * @throws SYSTEM_REFUSED when the destination has other roles of the same names
  */
 export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<void> {
   ctx.signal.throwIfAborted();
@@ -51,28 +58,36 @@ export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectConte
     await client.query(unlogged);
     const there = new Map((await readRoles(client)).map((role) => [role.name, role]));
     const made = new Set((await readFact<string[]>(client, rolesFact)) ?? []);
-    const own = source.roles.filter(({ name }) => made.has(name) || !there.has(name));
-    refuseStrangers(
-      source.roles.flatMap(({ name }) => (made.has(name) ? [] : (there.get(name) ?? []))),
-      settingsOf(pair.destination).user,
-      node,
-    );
-    for (const role of own) {
-      for (const statement of roleStatements(role, there.get(role.name))) await client.query(statement);
-    }
-    const names = new Set(own.map((role) => role.name));
+    const created = source.roles.filter(({ name }) => made.has(name) || !there.has(name));
+    const shared = source.roles.filter((role) => !created.includes(role));
+    const existing = shared.flatMap(({ name }) => there.get(name) ?? []);
+    const fenced = [...created, ...shared.filter((role) => !isOperational(there.get(role.name) ?? role))];
+    const names = namesOf(source.roles);
     const known = new Set([...names, ...there.keys()]);
-    for (const statement of membershipStatements(source.memberships, names, known)) {
+    if ((await readFact(client, databaseFact)) === undefined) {
+      await writeFact(client, databaseFact, [
+        ...(await settingsUndo(client, source, namesOf(shared), known)),
+        ...rolesUndo(existing, await readMemberships(client), source.memberships),
+      ]);
+    }
+    const users = [settingsOf(pair.source).user, settingsOf(pair.destination).user];
+    for (const statement of [
+      ...created.flatMap((role) => roleStatements(role, there.get(role.name))),
+      ...shared
+        .filter(({ name }) => !users.includes(name))
+        .flatMap((role) => sharedRoleStatements(role, there.get(role.name) ?? role)),
+      ...membershipStatements(source.memberships, names, known),
+    ]) {
       await client.query(statement);
     }
-    await copySettings(client, source, names, known);
-    await fenceIdleDatabase(client, pair.destination);
-    await writeFact(client, rolesFact, [...new Set([...made, ...names])]);
-    await writeFact(
-      client,
-      loginsFact,
-      own.filter((role) => role.login).map((role) => role.name),
+    // Replication runs as this role, and may depend on what an operator has set for it on the destination.
+    const kept = (await readSettings(client)).filter(
+      ({ role }) => role === settingsOf(pair.destination).user,
     );
+    await copySettings(client, { ...source, settings: [...source.settings, ...kept] }, names, known);
+    await fenceIdleDatabase(client, pair.destination);
+    await writeFact(client, rolesFact, [...new Set([...made, ...namesOf(created)])]);
+    await writeFact(client, loginsFact, [...namesOf(fenced.filter((role) => role.login))]);
   };
   await on((client) => inTurn(client, copy(client)), { statementTimeoutMs: 60_000, fresh: true });
   await on((client) => endDatabaseClients(client, node, ctx));
@@ -102,27 +117,54 @@ function roleStatements(role: Role, now: Role | undefined): string[] {
     flag(role.replication, 'REPLICATION'),
     flag(role.bypassrls, 'BYPASSRLS'),
     `CONNECTION LIMIT ${role.connections}`,
-    `PASSWORD ${role.verifier === null ? 'NULL' : escapeLiteral(role.verifier)}`,
+    passwordOf(role),
     // There is no way to take a bound in time away but to set one that never comes.
     ...(role.until === (now?.until ?? null)
       ? []
       : [`VALID UNTIL ${escapeLiteral(role.until ?? 'infinity')}`]),
   ];
+  return [`${now ? 'ALTER' : 'CREATE'} ROLE ${name} WITH ${options.join(' ')}`, commentOn(role)];
+}
+
+/** The standbys of the destination keep their own passwords. */
+const sharedRoleStatements = (role: Role, existing: Role): string[] => [
+  ...(existing.replication || existing.rewind
+    ? []
+    : [`ALTER ROLE ${escapeIdentifier(role.name)} ${passwordOf(role)}`]),
+  ...(isOperational(existing) ? [] : [`ALTER ROLE ${escapeIdentifier(role.name)} NOLOGIN`]),
+  commentOn(role),
+];
+
+/** Statements that restore the roles that the destination already had. Verifiers are secrets and are not recorded. */
+function rolesUndo(
+  roles: readonly Role[],
+  before: readonly Membership[],
+  copied: readonly Membership[],
+): string[] {
+  const names = namesOf(roles);
+  const added = copied.filter(
+    ({ role, member }) =>
+      names.has(member) &&
+      (names.has(role) || role.startsWith('pg_')) &&
+      !before.some((m) => m.role === role && m.member === member),
+  );
   return [
-    `${now ? 'ALTER' : 'CREATE'} ROLE ${name} WITH ${options.join(' ')}`,
-    `COMMENT ON ROLE ${name} IS ${role.comment === null ? 'NULL' : escapeLiteral(role.comment)}`,
+    ...roles.filter(({ login }) => login).map(({ name }) => `ALTER ROLE ${escapeIdentifier(name)} LOGIN`),
+    ...roles.map(commentOn),
+    ...added.map((m) => `REVOKE ${escapeIdentifier(m.role)} FROM ${escapeIdentifier(m.member)} CASCADE`),
   ];
 }
 
-function refuseStrangers(there: readonly Role[], own: string, node: string): void {
-  const strangers = there.filter((r) => r.name !== own && !r.superuser && !r.replication && !r.rewind);
-  if (strangers.length === 0) return;
-  throw new RollgateError(
-    'SYSTEM_REFUSED',
-    `${node} has roles of its own with names of the source: ${strangers.map((r) => r.name).join(', ')}`,
-    `Drop them on ${node}: rollgate makes them as they are on the source.`,
-  );
-}
+const isOperational = ({ superuser, replication, rewind }: Role): boolean =>
+  superuser || replication || rewind;
+
+const namesOf = (roles: readonly Role[]): Set<string> => new Set(roles.map((role) => role.name));
+
+const passwordOf = ({ verifier }: Role): string =>
+  `PASSWORD ${verifier === null ? 'NULL' : escapeLiteral(verifier)}`;
+
+const commentOn = ({ name, comment }: Role): string =>
+  `COMMENT ON ROLE ${escapeIdentifier(name)} IS ${comment === null ? 'NULL' : escapeLiteral(comment)}`;
 
 interface Membership {
   readonly role: string;

@@ -14,6 +14,7 @@ import {
   nothingMore,
   sourceQuestions,
 } from '../migration/inspect.js';
+import { receiverNotes } from '../migration/obstacles/durability.js';
 import {
   askAll,
   type Look,
@@ -99,6 +100,7 @@ async function inspect(
     notes: [
       ...wal.notes,
       ...(await fenceNotes(source, destination)),
+      ...(await receiverNotes(source)),
       ...(sortsOtherwise.length === 0
         ? []
         : [

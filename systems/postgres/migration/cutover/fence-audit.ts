@@ -66,12 +66,7 @@ async function audit(
     `${place} accepted writes that the ${otherSide(side)} does not have. Changed tables: ${listed(tables)}`;
   const { tables, isComplete } = await findForeignWrites(client, side, ctx);
   if (tables.length > 0) {
-    const resolve = `UPDATE ${factTable} SET value = to_jsonb(pg_current_wal_insert_lsn()) WHERE name = '${resolvedFact}';`;
-    return bypassed(
-      tables,
-      wrote(tables),
-      `${repairSteps(pair, side)} Confirm the repair on ${server.node}: ${resolve}`,
-    );
+    return bypassed(tables, wrote(tables), repairSteps(pair, side));
   }
   const unpublished = side === 'source' ? await findUnpublishedData(client) : [];
   if (unpublished.length > 0) {
@@ -92,7 +87,7 @@ const howToConnect = ({ cluster, node }: Server): string =>
   `To connect to the database ${settingsOf(cluster).database} on ${node}, log in as ${settingsOf(cluster).user} with PGOPTIONS='${fenceBypass} -c ${guardPass}=on'`;
 
 const repairSteps = ({ source }: Pair, side: Side): string =>
-  `Point every client at the ${otherSide(side)}. List the differing rows with "rollgate validate ${source.name}", save them, undo the changes on the ${side}, and repeat them on the ${otherSide(side)}, until both clusters are equal. If validate times out, look for a key conflict in the server log of the ${side}.`;
+  `Point every client at the ${otherSide(side)}. List the differing rows with "rollgate validate ${source.name}", save them, undo the changes on the ${side}, and repeat them on the ${otherSide(side)}, until both clusters are equal. If validate times out, look for a key conflict in the server log of the ${side}. After your last change there, confirm the repair on the ${side}: UPDATE ${factTable} SET value = to_jsonb(pg_current_wal_insert_lsn()) WHERE name = '${resolvedFact}';`;
 
 /** Verifies that emptying the destination discards no write that only the destination has. @throws FENCE_BYPASSED */
 export const requireDiscardable = (destination: Server, pair: Pair, ctx: EffectContext): Promise<void> =>

@@ -9,7 +9,7 @@ import { forceAgain } from '../row-security.js';
 import { unmute } from '../stream/muting.js';
 import { stopStream } from '../stream/stream.js';
 import { setLogIn } from './clients.js';
-import { ahead, readSequences, type SequenceValue, writeSequences } from './cut-over.js';
+import { ahead, readSequences, type SequenceValue, writeSequences } from './sequences.js';
 import { endReadOnlySessions, unfenceDatabase } from './database-fence.js';
 import { fenceFact, readSideState } from './side-state.js';
 

@@ -1,4 +1,6 @@
 import { listed, type Obstacle } from '../../../../core/index.js';
+import { mayDifferBetweenClusters } from '../../upgrade/promotion/reviewed-settings.js';
+import { describeValue, readSettings } from '../../upgrade/promotion/settings.js';
 import { type Look, obstaclesFrom, placeOf, type Question, rowsOf } from './look.js';
 
 /** What clients notice of a server's own configuration, although every row is the same. */
@@ -68,6 +70,25 @@ async function settings(source: Look, destination: Look): Promise<Obstacle[]> {
     code: 'PG_SETTINGS_DIFFER',
     message: `clients would notice that ${placeOf(destination)} is configured in another way than ${placeOf(source)}: ${listed(found.map((s) => `${s.name} '${s.other}' instead of '${s.value}'`))}`,
     remedy: `ALTER SYSTEM SET ${first.name} = …; on every node of the destination, and reload or restart them; or accept server-settings when it is meant.`,
+    acceptAs: 'server-settings',
+  }));
+}
+
+/** Every other setting that was changed on either cluster must be equal too, unless it is on the reviewed list. */
+export async function otherSettingObstacles(source: Look, destination: Look): Promise<Obstacle[]> {
+  const [from, to] = [await readSettings(source.client), await readSettings(destination.client)];
+  const found = Object.entries(from.settings).flatMap(([name, original]) => {
+    const other = to.settings[name];
+    if (same.includes(name) || mayDifferBetweenClusters(name) || original?.value === other?.value) return [];
+    // The new version may have changed the default, or removed a built-in setting.
+    if (original?.isDefault === true && other?.isDefault !== false) return [];
+    if (!other && !name.includes('.')) return [];
+    return [`${name} (source: ${describeValue(original)}; destination: ${describeValue(other)})`];
+  });
+  return obstaclesFrom(destination, found.sort(), () => ({
+    code: 'PG_SETTINGS_DIFFER',
+    message: `these settings would change at the cutover: ${found.join(', ')}`,
+    remedy: 'Set the values of the source on every node of the destination, then reload or restart them.',
     acceptAs: 'server-settings',
   }));
 }

@@ -3,16 +3,16 @@ import { ourPublications } from '../../server/objects.js';
 import { scalar } from '../../server/query.js';
 import { settingsOf } from '../../server/sessions.js';
 import { ddlGuard, isOfExtension, isUserSchema, relationName } from '../bookkeeping.js';
-import { isForRewind } from '../cutover/clients.js';
 import { isUserObject, parameterAcl } from '../definitions/definition.js';
 import type { Look, Question } from './look.js';
-import { counted, majorOf, namesOf, obstaclesFrom, placeOf, rowsOf } from './look.js';
+import { majorOf, namesOf, obstaclesFrom, placeOf, rowsOf } from './look.js';
+import { roleObstacles } from './roles.js';
 
 /** Whether the destination can take what the source has, and has nothing of its own. */
 export function destinationQuestions(source: Look, destination: Look): Question[] {
   return [
     { what: 'whether it is empty', ask: () => notEmpty(destination) },
-    { what: 'which roles it has', ask: () => roles(source, destination) },
+    { what: 'which roles it has', ask: () => roleObstacles(source, destination) },
     { what: 'which extensions it has', ask: () => extensions(source, destination) },
     { what: 'which tablespaces it has', ask: () => tablespaces(source, destination) },
     { what: 'the default tablespace of its database', ask: () => defaultTablespace(source, destination) },
@@ -185,46 +185,3 @@ async function extensions(source: Look, destination: Look): Promise<Obstacle[]> 
     })),
   ];
 }
-
-/**
- * A role of that name that may do other things would be taken for the source's, and of a role with another password
- * nobody could log in after the cutover. Roles for replication are each side's own, so are the superusers that
- * rollgate connects as. https://www.postgresql.org/docs/18/catalog-pg-authid.html
- */
-async function roles(source: Look, destination: Look): Promise<Obstacle[]> {
-  const own = [settingsOf(source.cluster).user, settingsOf(destination.cluster).user];
-  const here = new Map((await readRoles(source, own)).map((r) => [r.name, r]));
-  const differing = (await readRoles(destination, own)).flatMap((role) => {
-    const other = here.get(role.name);
-    if (!other) return role.ofServer ? [] : [`${role.name} (not on the source)`];
-    const not = Object.keys(role.attributes).filter((k) => other.attributes[k] !== role.attributes[k]);
-    return not.length === 0 ? [] : [`${role.name} (${not.join(', ')})`];
-  });
-  return obstaclesFrom(destination, differing, () => ({
-    code: 'PG_ROLES_DIFFER',
-    message: `${counted(differing.length, 'role')} on ${placeOf(destination)} that the source has not, or has with other attributes: ${listed(differing)}`,
-    remedy:
-      'DROP ROLE …; on the destination, and it is copied as the source has it; or make both sides alike by CREATE ROLE or ALTER ROLE. The same password gets a different SCRAM hash on each cluster: set it to the value of pg_authid.rolpassword on the source.',
-  }));
-}
-
-interface RoleAttributes {
-  /** Quoted where it must be. */
-  readonly name: string;
-  /** Superusers and roles for replicas may be there for the server's own sake. */
-  readonly ofServer: boolean;
-  readonly attributes: Readonly<Record<string, string>>;
-}
-
-const readRoles = (look: Look, own: readonly string[]): Promise<RoleAttributes[]> =>
-  rowsOf(
-    look,
-    `SELECT quote_ident(rolname) AS name, rolsuper OR rolreplication OR ${isForRewind} AS "ofServer", json_build_object(
-              'SUPERUSER', rolsuper::text, 'INHERIT', rolinherit::text, 'CREATEROLE', rolcreaterole::text,
-              'CREATEDB', rolcreatedb::text, 'LOGIN', rolcanlogin::text, 'REPLICATION', rolreplication::text,
-              'BYPASSRLS', rolbypassrls::text, 'CONNECTION LIMIT', rolconnlimit::text,
-              'VALID UNTIL', coalesce(to_json(rolvaliduntil AT TIME ZONE 'UTC') #>> '{}', 'infinity'),
-              'PASSWORD', CASE WHEN rolreplication OR ${isForRewind} THEN '' ELSE coalesce(rolpassword, '') END) AS attributes
-       FROM pg_authid r WHERE rolname !~ '^pg_' AND rolname <> ALL ($1) ORDER BY 1`,
-    [own],
-  );

@@ -1,4 +1,4 @@
-import { escapeIdentifier } from 'pg';
+import { escapeIdentifier, escapeLiteral } from 'pg';
 import type { EffectContext, Host, NodeSpec, Obstacle, Pair, TableSize } from '../../../../core/index.js';
 import { listed, nodeSpec, RollgateError } from '../../../../core/index.js';
 import { ourSlots, streamName } from '../../server/objects.js';
@@ -371,13 +371,21 @@ async function ruleOf(look: Look): Promise<Rule> {
  */
 async function countsEveryStandby(look: Look): Promise<Obstacle[]> {
   const { names } = await ruleOf(look);
-  if (parseStandbyNames(names)?.names.includes('*') !== true) return [];
+  const rule = parseStandbyNames(names);
+  if (rule?.names.includes('*') !== true) return [];
+  const standbys = await namesOf(
+    look,
+    `SELECT quote_ident(application_name) FROM pg_stat_replication WHERE application_name <> ALL ($1)
+      UNION SELECT quote_ident(unnest($2::text[])) ORDER BY 1`,
+    [ours, look.cluster.nodes.map(({ id }) => id)],
+  );
+  const value = escapeLiteral(`ANY ${rule.count} (${standbys.join(', ')})`);
   return [
     {
       code: 'PG_SYNCHRONOUS_STANDBYS',
       node: look.node,
       message: `synchronous_standby_names of ${placeOf(look)} is '${names}', which counts every standby: the stream ${streamName('forward')} would be one of those by which a commit is confirmed`,
-      remedy: `Name the standbys: ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (a, b)'; SELECT pg_reload_conf(); on every node of the ${look.side}, with their application_name.`,
+      remedy: `Name the standbys: ALTER SYSTEM SET synchronous_standby_names = ${value}; SELECT pg_reload_conf(); on every node of the ${look.side}.`,
     },
   ];
 }

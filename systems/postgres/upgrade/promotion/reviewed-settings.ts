@@ -33,12 +33,22 @@ const tuning = `
   log_* logging_collector syslog_* track_activity_query_size track_functions track_*_timing update_process_title
   auto_explain.* pg_stat_statements.*`;
 
+/** Settings that may also differ between the two clusters of a major upgrade, or that its plan checks separately. */
+const perCluster = `
+  archive_* wal_level wal_log_hints max_replication_slots max_active_replication_origins max_logical_replication_workers
+  max_sync_workers_per_subscription idle_replication_slot_timeout password_encryption lc_messages`;
+
 function matcher(names: string): RegExp {
   const patterns = names.trim().split(/\s+/);
   return new RegExp(`^(${patterns.join('|').replaceAll('.', '\\.').replaceAll('*', '.*')})$`);
 }
 
 const [mayDiffer, isTuning] = [matcher(perNode + checkedElsewhere), matcher(tuning)];
+
+const isPerCluster = matcher(perCluster);
+
+export const mayDifferBetweenClusters = (name: string): boolean =>
+  isPerCluster.test(name) || treatmentOf(name) !== 'block';
 
 /** What a difference in this setting means for a plan. */
 export function treatmentOf(name: string): 'ignore' | 'note' | 'block' {

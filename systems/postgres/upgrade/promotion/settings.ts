@@ -42,7 +42,7 @@ const statement = `
            'shown', CASE WHEN is_public OR value IN ('', '(disabled)') THEN value END)) AS settings
     FROM effective WHERE context IS DISTINCT FROM 'internal'`;
 
-async function readSettings(client: ClientBase): Promise<NodeSettings> {
+export async function readSettings(client: ClientBase): Promise<NodeSettings> {
   const [row] = (await client.query<NodeSettings>(statement)).rows;
   if (!row) throw new Error('the node returned no settings');
   return row;
@@ -80,7 +80,7 @@ async function findDifferences(sessions: Sessions, cluster: ClusterSpec, candida
   return { differences, silent };
 }
 
-function describeValue(setting: Setting | undefined): string {
+export function describeValue(setting: Setting | undefined): string {
   if (!setting) return 'not defined';
   return setting.shown === null ? 'set, value not shown' : `'${setting.shown}'`;
 }

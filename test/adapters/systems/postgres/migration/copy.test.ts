@@ -146,15 +146,6 @@ describe('R-MIG-1: a copy of a live source at its export', () => {
     expect(await it.sql('destination', "SELECT FROM pg_roles WHERE rolname = 'app'")).toEqual([]);
   });
 
-  test('roles of the destination with names of the source are refused, its own superuser is not', async () => {
-    await it.sql('destination', 'CREATE ROLE app');
-    await expect(it.steps.createSchema(it.pair, it.ctx)).rejects.toMatchObject({
-      code: 'SYSTEM_REFUSED',
-      message: expect.stringContaining('app') as string,
-    });
-    await it.sql('destination', 'DROP ROLE app');
-  });
-
   test('roles and definitions are those of the source, and nobody may log in yet', async () => {
     await it.steps.createSchema(it.pair, it.ctx);
     await it.steps.createSchema(it.pair, it.ctx);

@@ -445,7 +445,7 @@ const offences: readonly Offence[] = [
     make: "ALTER SYSTEM SET synchronous_standby_names = '*'\nSELECT pg_reload_conf()",
     undo: 'ALTER SYSTEM RESET synchronous_standby_names\nSELECT pg_reload_conf()',
     told: ["synchronous_standby_names of the source (pg-1) is '*'", 'rollgate_forward'],
-    remedy: "ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (a, b)';",
+    remedy: `ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 ("pg-1")';`,
     reload: true,
   },
   ...['ANY 1 (a, b)', '*'].map((rule): Offence => ({
@@ -494,8 +494,9 @@ const offences: readonly Offence[] = [
     on: 'destination',
     make: "CREATE ROLE app LOGIN PASSWORD 'another'",
     undo: 'DROP ROLE app',
-    told: ['app (PASSWORD)'],
-    remedy: 'DROP ROLE …; on the destination',
+    told: ['password of app'],
+    remedy: 'SCRAM',
+    acceptAs: 'source-passwords',
   },
   {
     code: 'PG_ROLES_DIFFER',

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { type Direction, opposite, type Side } from '../../../../../../core/index.js';
 import { startAgain, until } from '../../../../../../lab/postgres/sample-cluster.js';
 import type { SourceVersion } from '../../../../../../lab/postgres/sample-pair.js';
+import { createLocalHost } from '../../../../../../platforms/local/host.js';
 import { readResidue } from '../../../../../../systems/postgres/migration/closing-down.js';
 import { cutOver } from '../../../../../../systems/postgres/migration/cutover/cut-over.js';
 import {
@@ -211,6 +212,16 @@ export const describeFencedDatabase = (version: string, method: FenceMethod) =>
         await expect(accept()).rejects.toMatchObject({ code: 'FENCE_UNVERIFIED' });
       },
     );
+
+    it('the WAL limit is restored after the restart, even while the audit has a finding', async () => {
+      await two.sql('source', "UPDATE notes SET text = 'again'");
+      const withHosts = createMigration(two.sessions, () => createLocalHost());
+      expect(await withHosts.auditFence?.(two.pair, 'source', two.ctx)).toMatchObject({ kind: 'bypassed' });
+      expect(
+        await two.sql('source', "SELECT FROM pg_stat_activity WHERE application_name ~ 'wal-forward'"),
+      ).toHaveLength(1);
+      await followRemedy('source');
+    });
 
     it('an uncommitted write blocks finalization', async () => {
       await (

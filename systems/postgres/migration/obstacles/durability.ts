@@ -1,0 +1,87 @@
+import type { ClientBase } from 'pg';
+import type { Obstacle, Pair } from '../../../../core/index.js';
+import type { FollowUp } from '../../../../core/ports/consumers.js';
+import { primaryOf } from '../../server/primary.js';
+import type { Sessions } from '../../server/sessions.js';
+import { type Look, placeOf } from './look.js';
+
+/* The destination cannot simply copy the source's settings for WAL archiving and synchronous replication, so both are easily lost. */
+
+interface Durability {
+  /** The archive library or command; empty without archiving. It may contain credentials. */
+  readonly archiver: string;
+  readonly isSynchronous: boolean;
+  /** Clients that stream WAL without replaying it, such as Barman's `pg_receivewal`. */
+  readonly receivers: readonly string[];
+}
+
+async function readDurability(client: ClientBase): Promise<Durability> {
+  const { rows } = await client.query<Durability>(
+    `SELECT CASE WHEN current_setting('archive_mode') = 'off'
+                   OR current_setting('archive_command') ~ '^((/usr)?/bin/)?(true|:|cd \\.|exit 0)$' THEN ''
+                 ELSE concat(current_setting('archive_library', true), current_setting('archive_command')) END AS archiver,
+            current_setting('synchronous_standby_names') <> '' AS "isSynchronous",
+            ARRAY(SELECT DISTINCT application_name FROM pg_stat_replication
+                   WHERE state = 'streaming' AND replay_lsn IS NULL AND application_name !~ '^(rollgate|pg_basebackup)') AS receivers`,
+  );
+  if (!rows[0]) throw new Error('the node returned no settings');
+  return rows[0];
+}
+
+export async function archiveObstacles(source: Look, destination: Look): Promise<Obstacle[]> {
+  const [from, to] = [await readDurability(source.client), await readDurability(destination.client)];
+  if (from.archiver === '' || ![from.archiver, ''].includes(to.archiver)) return [];
+  const { node } = destination;
+  const remedy =
+    'On every node of the destination, set archive_mode = on and an archive_command that writes to a separate archive.';
+  if (to.archiver === '') {
+    const message = `${placeOf(source)} archives its WAL and ${placeOf(destination)} does not, so point-in-time recovery would end at the cutover`;
+    return [{ code: 'PG_NO_ARCHIVE', node, message, remedy, acceptAs: 'no-archive' }];
+  }
+  const message = `${placeOf(destination)} has the archive command of ${placeOf(source)}; if both write to one archive, their WAL file names collide`;
+  return [{ code: 'PG_SAME_ARCHIVE', node, message, remedy, acceptAs: 'same-archive' }];
+}
+
+/** Only a note, because synchronous reverse replication can require an empty `synchronous_standby_names` until finalization. */
+export async function synchronousNotes(source: Look, destination: Look): Promise<string[]> {
+  const [from, to] = [await readDurability(source.client), await readDurability(destination.client)];
+  return from.isSynchronous && !to.isSynchronous
+    ? [
+        `${source.cluster.name} uses synchronous replication and ${destination.cluster.name} does not: enable it there after finalization`,
+      ]
+    : [];
+}
+
+export const receiverNotes = async ({ client, cluster }: Look): Promise<string[]> =>
+  (await readDurability(client)).receivers.map(
+    (name) =>
+      `${name} streams WAL from ${cluster.name} and will not follow the cutover: set up that backup for the destination too`,
+  );
+
+/** See `MigrationFacet.followUps`. */
+export async function durabilityFollowUps(
+  sessions: Sessions,
+  { source, destination }: Pair,
+): Promise<FollowUp[]> {
+  const from = await (await primaryOf(sessions, source)).on(readDurability);
+  const to = await (await primaryOf(sessions, destination)).on(readDurability);
+  const found: FollowUp[] = from.receivers
+    .filter((name) => !to.receivers.includes(name))
+    .map((name) => ({
+      what: `${name} still streams WAL from the retired ${source.name}`,
+      command: `set up that backup for ${destination.name}, with a separate archive`,
+    }));
+  if (from.archiver !== '' && to.archiver === '') {
+    found.push({
+      what: `Unlike ${source.name}, ${destination.name} does not archive its WAL`,
+      command: 'set archive_mode and archive_command on each node, restart it, and take a base backup',
+    });
+  }
+  if (from.isSynchronous && !to.isSynchronous) {
+    found.push({
+      what: `Unlike ${source.name}, ${destination.name} had no synchronous standby at finalization`,
+      command: 'set synchronous_standby_names on each node, or check synchronous_mode under Patroni',
+    });
+  }
+  return found;
+}

@@ -1,0 +1,75 @@
+import { listed, type Obstacle } from '../../../../core/index.js';
+import { settingsOf } from '../../server/sessions.js';
+import { isForRewind } from '../cutover/clients.js';
+import { counted, type Look, obstaclesFrom, placeOf, rowsOf } from './look.js';
+
+interface Role {
+  /** Quoted if necessary. */
+  readonly name: string;
+  /** The cluster may need the role for its own operation, so it is not fenced by `NOLOGIN`. */
+  readonly isOperational: boolean;
+  readonly isUsedElsewhere: boolean;
+  readonly attributes: Readonly<Record<string, string>>;
+  readonly groups: readonly string[];
+  /** Empty for the roles of standbys, whose passwords may differ between the clusters. */
+  readonly verifier: string;
+}
+
+/** Whether the roles that the destination already has can serve the source's clients. `settings.user` is not compared. */
+export async function roleObstacles(source: Look, destination: Look): Promise<Obstacle[]> {
+  const users = [settingsOf(source.cluster).user, settingsOf(destination.cluster).user];
+  const originals = new Map((await readRoles(source, users)).map((role) => [role.name, role]));
+  const roles = await readRoles(destination, users);
+  const differing = roles.flatMap((role) => {
+    const found = conflictsOf(role, originals.get(role.name));
+    return found.length === 0 ? [] : [`${role.name} (${found.join(', ')})`];
+  });
+  const passwords = roles.flatMap(({ name, verifier }) =>
+    (originals.get(name)?.verifier ?? verifier) === verifier ? [] : [name],
+  );
+  return [
+    ...obstaclesFrom(destination, differing, () => ({
+      code: 'PG_ROLES_DIFFER',
+      message: `${counted(differing.length, 'role')} on ${placeOf(destination)} cannot be used for the source's clients: ${listed(differing)}`,
+      remedy:
+        'Run DROP ROLE …; on the destination, so that the role is copied from the source. Or make both clusters equal with CREATE ROLE or ALTER ROLE.',
+    })),
+    ...obstaclesFrom(destination, passwords, () => ({
+      code: 'PG_ROLES_DIFFER',
+      message: `the run would replace the password of ${listed(passwords)} on ${placeOf(destination)} with the source's, and a rollback would not restore it`,
+      remedy:
+        'SCRAM hashes differ even for equal passwords. Acknowledge this unless a client of the destination needs a different password.',
+      acceptAs: 'source-passwords',
+    })),
+  ];
+}
+
+function conflictsOf(role: Role, original: Role | undefined): string[] {
+  if (!original) return role.isOperational ? [] : ['not on the source'];
+  return [
+    ...Object.keys(role.attributes).filter((key) => original.attributes[key] !== role.attributes[key]),
+    ...role.groups.filter((group) => !original.groups.includes(group)).map((group) => `member of ${group}`),
+    // NOLOGIN would lock out the clients of that database.
+    ...(role.isUsedElsewhere && !role.isOperational ? ['used in another database'] : []),
+  ];
+}
+
+/** https://www.postgresql.org/docs/18/catalog-pg-authid.html */
+const readRoles = (look: Look, except: readonly string[]): Promise<Role[]> =>
+  rowsOf(
+    look,
+    `SELECT quote_ident(rolname) AS name, rolsuper OR rolreplication OR ${isForRewind} AS "isOperational",
+            rolcanlogin AND EXISTS (
+              SELECT FROM pg_database d WHERE d.datname NOT IN (current_database(), 'postgres') AND NOT d.datistemplate
+                 AND (EXISTS (SELECT FROM pg_shdepend s WHERE s.dbid = d.oid AND s.refobjid = r.oid)
+                      OR EXISTS (SELECT FROM pg_stat_activity a WHERE a.datid = d.oid AND a.usesysid = r.oid))) AS "isUsedElsewhere",
+            json_build_object(
+              'SUPERUSER', rolsuper::text, 'INHERIT', rolinherit::text, 'CREATEROLE', rolcreaterole::text,
+              'CREATEDB', rolcreatedb::text, 'LOGIN', rolcanlogin::text, 'REPLICATION', rolreplication::text,
+              'BYPASSRLS', rolbypassrls::text, 'CONNECTION LIMIT', rolconnlimit::text,
+              'VALID UNTIL', coalesce(to_json(rolvaliduntil AT TIME ZONE 'UTC') #>> '{}', 'infinity')) AS attributes,
+            ARRAY(SELECT DISTINCT m.roleid::regrole::text FROM pg_auth_members m WHERE m.member = r.oid) AS groups,
+            CASE WHEN rolreplication OR ${isForRewind} THEN '' ELSE coalesce(rolpassword, '') END AS verifier
+       FROM pg_authid r WHERE rolname !~ '^pg_' AND rolname <> ALL ($1) ORDER BY 1`,
+    [except],
+  );
