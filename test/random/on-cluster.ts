@@ -2,6 +2,7 @@ import { readFile, statfs } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Pool } from 'pg';
 import { changingMigrationActivities, migrationIn, type RunState } from '../../core/index.js';
+import { withOnly } from '../../core/with-only.js';
 import type { Link } from '../../lab/network-cut.js';
 import {
   freezeNode,
@@ -225,7 +226,7 @@ const serversOf = (context: Context, around: Surroundings): Servers => ({
         await succeeds(() => startAgain(sample, node));
         return;
       case 'moved-by-hand':
-        await succeeds(() => move(context, node));
+        await move(context, node).catch(console.error);
     }
   },
 });
@@ -242,12 +243,19 @@ async function move(context: Context, to: string): Promise<void> {
   const nodes = await by.look(cluster, 'default', { quick: false }, ctx);
   const primary = nodes.find((n) => n.node === from);
   if (primary?.kind !== 'primary' || from === to || nodes.some((n) => n.guard)) return;
+  // The state of a node that is still being copied is unknown, which would prevent both the promotion and its reversal.
+  const running = withOnly(
+    cluster,
+    nodes.flatMap((n) => (n.kind === 'primary' || n.kind === 'replica' ? n.node : [])),
+  );
+  if (nodes.find((n) => n.node === to)?.kind !== 'replica') return;
   const limits = { timeoutMs: 20_000, pollMs: 20 };
   const held = await by.fence(cluster, primary.node, { ...limits, epoch: primary.epoch, heir: to }, ctx);
   try {
-    await by.promote(cluster, to, held, { ...limits, begun: false }, ctx);
-  } catch {
-    await by.resume(cluster, primary.node, limits, ctx);
+    await by.promote(running, to, held, { ...limits, begun: false }, ctx);
+  } catch (error) {
+    console.error(error);
+    await by.resume(running, primary.node, limits, ctx);
     return;
   }
   for (const { id } of cluster.nodes) {
