@@ -5,8 +5,10 @@ import { columnOf, scalar } from '../../server/query.js';
 import { isManaged, type Sessions } from '../../server/sessions.js';
 import type { Answering } from './node.js';
 
+const loopback = "'^(127\\.|::1$|samehost$)'";
+
 /**
- * The rules by which a server lets clients of other machines in, but for our own role:
+ * The rules that admit clients. Rules for rollgate's role, and loopback rules that no application session uses, are left out.
  * https://www.postgresql.org/docs/17/view-pg-hba-file-rules.html
  */
 const ofPrimary = `
@@ -15,7 +17,11 @@ const ofPrimary = `
          type, database, user_name AS users, address, netmask
     FROM pg_hba_file_rules
    WHERE error IS NULL AND type <> 'local' AND auth_method <> 'reject' AND database <> '{replication}'
-     AND user_name <> ARRAY[current_user::text] AND address !~ '^(127\\.|::1$|samehost$)'
+     AND user_name <> ARRAY[current_user::text] AND (address !~ ${loopback} OR EXISTS (
+           SELECT FROM pg_stat_activity a
+            WHERE a.backend_type = 'client backend' AND a.application_name !~ '^(rollgate|Patroni)'
+              AND host(a.client_addr) ~ ${loopback} AND (address = 'samehost' OR (family(a.client_addr) = 6) = (address = '::1'))
+              AND (user_name && ARRAY['all', a.usename::text] OR user_name::text ~ '[+/]')))
    ORDER BY line_number) rules`;
 
 interface ClientRule {
@@ -32,7 +38,7 @@ export const clientRules = async (client: ClientBase): Promise<ClientRule[]> =>
 /** Which of these (`$1`) no rule of this server has place for. `$2`: where it listens itself. */
 const lacking = `
   SELECT p.rule FROM json_to_recordset($1) AS p(rule text, type text, database text[], users text[], address text, netmask text)
-   WHERE p.address <> $2 AND NOT EXISTS (
+   WHERE (p.address <> $2 OR p.address ~ ${loopback}) AND NOT EXISTS (
      SELECT FROM pg_hba_file_rules c
       WHERE c.error IS NULL AND c.auth_method <> 'reject' AND c.type IN ('host', p.type)
         AND ('all' = ANY (c.database) OR array_remove(p.database, 'replication') <@ c.database)

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { DefaultLogger } from '@temporalio/worker';
+import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type ActivityDependencies, createActivities } from '../../../../activities/index.js';
 import { type ClusterSpec, nodeSpec, type Obstacle } from '../../../../core/index.js';
@@ -122,7 +123,22 @@ describe('R-PLAN-2: each node logs in for replication on each that may become th
       'no rule for: host shop app 10.1.2.0 255.255.255.0 scram-sha-256, host all +staff db.example md5',
     );
     for (const id of ids) await allow(id, '');
+    // A loopback rule counts once a client uses it, for example a connection pooler on the same host.
+    await allow('pg-1', 'host all pooler 127.0.0.0/8 scram-sha-256');
+    await real.sql('pg-1', "CREATE ROLE pooler LOGIN PASSWORD 'pooler'");
     expect(await rehearse()).toEqual([]);
+    const pooler = new Client({
+      ...real.sample.connection('pg-1'),
+      user: 'pooler',
+      password: 'pooler',
+      application_name: '',
+    });
+    await pooler.connect();
+    expect(await rehearse().finally(() => pooler.end())).toMatchObject([
+      { code: 'PG_HOST_RULES' },
+      { code: 'PG_HOST_RULES' },
+    ]);
+    await allow('pg-1', '');
   });
 
   it('a password file that has a line for the present primary alone', async () => {
