@@ -1,12 +1,14 @@
-import { type Pair, RollgateError } from '../../../core/index.js';
+import { type EffectContext, listed, type Pair, RollgateError } from '../../../core/index.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
 import { program } from '../../../machines/program.js';
 import { discardCopy, endBackups, endWork } from '../growth/directory.js';
 import type { Machine } from '../growth/machine.js';
 import { hasBookkeeping } from '../migration/bookkeeping.js';
 import { readResidue } from '../migration/closing-down.js';
+import { requireDiscardable } from '../migration/cutover/fence-audit.js';
 import { readSideState } from '../migration/cutover/side-state.js';
-import { isUnreachable, primaryIfThere } from '../server/primary.js';
+import { otherDatabasesWithRows } from '../migration/obstacles/databases.js';
+import { isUnreachable, primaryIfThere, primaryOf } from '../server/primary.js';
 import { isManaged } from '../server/sessions.js';
 import { machinesOf, type StandbyDependencies } from './site.js';
 import { endStandbySlots } from './slots.js';
@@ -80,6 +82,7 @@ export const createDiscard =
     let mayGo = found.every((n) => n.whole === undefined) || found.some((n) => n.condemned !== undefined);
     if (!mayGo && (await isClosed(deps, pair))) {
       await migration.unfence(pair, 'forward', ctx);
+      await requireNoOnlyCopy(deps, pair, ctx);
       for (const { machine } of found) await notesOf(machine, 'condemned', 'yes');
       mayGo = true;
     }
@@ -96,6 +99,23 @@ export const createDiscard =
     for (const machine of machines) await unmark(machine);
     if (failure) throw failure.reason;
   };
+
+/** The whole data directory is removed. The other databases of the copy started without rows, and are not replicated. */
+async function requireNoOnlyCopy(
+  { sessions }: StandbyDependencies,
+  pair: Pair,
+  ctx: EffectContext,
+): Promise<void> {
+  const primary = await primaryOf(sessions, pair.destination);
+  await requireDiscardable(primary, pair, ctx);
+  const databases = await otherDatabasesWithRows(sessions, primary);
+  if (databases.length === 0) return;
+  throw new RollgateError(
+    'SYSTEM_REFUSED',
+    `${primary.node} has rows that were not replicated to ${pair.source.name}, in these databases: ${listed(databases)}`,
+    `The destination was not removed. Save these databases with pg_dump, drop them or their tables on ${primary.node}, then retry.`,
+  );
+}
 
 async function isClosed({ sessions }: StandbyDependencies, { destination }: Pair): Promise<boolean> {
   const primary = await primaryIfThere(sessions, destination);

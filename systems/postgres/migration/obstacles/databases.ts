@@ -1,6 +1,6 @@
 import { type ClusterSpec, listed, messageOf, type Obstacle, type Side } from '../../../../core/index.js';
-import { isUnreachable, primaryOf } from '../../server/primary.js';
-import { finds, scalar } from '../../server/query.js';
+import { isUnreachable, primaryOf, type Server } from '../../server/primary.js';
+import { columnOf, finds, scalar } from '../../server/query.js';
 import { inDatabase, type Sessions, settingsOf } from '../../server/sessions.js';
 import { isUserSchema } from '../bookkeeping.js';
 import { notUtf8 } from '../definitions/definitions.js';
@@ -49,6 +49,24 @@ export async function usedDatabases(sessions: Sessions, look: Look): Promise<str
   return used;
 }
 
+/** The other databases of a server that store rows. */
+export async function otherDatabasesWithRows(
+  sessions: Sessions,
+  { cluster, node, on }: Server,
+): Promise<string[]> {
+  const hasRows = `SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+                    WHERE c.relkind = 'r' AND c.relpersistence <> 't' AND ${isUserSchema('n.nspname')} AND pg_relation_size(c.oid) > 0
+                   UNION ALL SELECT FROM pg_largeobject_metadata LIMIT 1`;
+  const found: string[] = [];
+  for (const name of await on((client) => columnOf<string>(client, others))) {
+    if (
+      await sessions.on(inDatabase(cluster, name), node, (client) => finds(client, hasRows), { fresh: true })
+    )
+      found.push(name);
+  }
+  return found;
+}
+
 /** Only one database is migrated; others would stay behind on a side that nobody can write to any more. */
 export function otherDatabases(sessions: Sessions, look: Look): Question {
   return {
@@ -71,11 +89,11 @@ export function otherDatabases(sessions: Sessions, look: Look): Question {
         }
       }
       if (used.length === 0) return found;
-      const { database } = settingsOf(look.cluster);
+      const { database, user } = settingsOf(look.cluster);
       found.push({
         code: 'PG_OTHER_DATABASES',
         node: look.node,
-        message: `other databases on ${placeOf(look)} hold tables, views or functions of the user, and only ${database} is migrated: ${listed(used)}; after the cutover nobody can log in there`,
+        message: `other databases on ${placeOf(look)} hold tables, views or functions of the user, and only ${database} is migrated: ${listed(used)}. After the cutover, only ${user} and replication roles can log in there; their writes are not fenced, detected or replicated`,
         remedy: `Move them first (pg_dump ${used[0] ?? ''}), then DROP DATABASE; or accept other-databases when they may stay behind.`,
         acceptAs: 'other-databases',
       });

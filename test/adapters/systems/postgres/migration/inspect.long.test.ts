@@ -585,10 +585,14 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
       ...{ obstacles: [], tables: [], sequences: 0, residue: { source: [], destination: [] } },
     });
     expect(Date.parse(view.observedAt)).not.toBeNaN();
-    expect(view.notes).toEqual([]);
+    expect(view.notes).toEqual([
+      expect.stringMatching(/^until the cutover/),
+      expect.stringMatching(/^after the cutover/),
+    ]);
     await run('destination', 'CREATE ROLE keeper SUPERUSER');
     expect((await look()).notes).toEqual([
       'superusers of the destination (new-1) that are none on the source (pg-1): keeper',
+      ...(view.notes ?? []),
     ]);
     await run('destination', 'DROP ROLE keeper');
   });

@@ -12,6 +12,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type ClusterSpec, nodeSpec } from '../../../../../core/index.js';
 import { startAgain, until } from '../../../../../lab/postgres/sample-cluster.js';
 import { layoutOf } from '../../../../../platforms/local/layout.js';
+import { query } from '../../../../random/client.js';
 import { createStage, ctx, type Stage } from './stage.js';
 
 /** A face of Unicode 16. The ICU of our 17.5 does not know it and sorts it last, that of 18 sorts it before the letters. */
@@ -209,6 +210,19 @@ describe('R-MIG-8: a destination that is made of a standby of a source at rest',
     expect((await standby.obstacles(pair, 'forward', ctx)).map((o) => o.code)).toEqual([
       'PG_OTHER_DATABASES',
     ]);
+  });
+
+  it('is not removed while another of its databases has rows', async () => {
+    await stage.ask('new-1', 'CREATE DATABASE jobs');
+    await query(
+      { ...stage.destination.connection('new-1'), database: 'jobs' },
+      'CREATE TABLE job AS SELECT 1',
+    );
+    await expect(stage.standby.discard(stage.pair, ctx)).rejects.toMatchObject({
+      code: 'SYSTEM_REFUSED',
+      message: /jobs/,
+    });
+    await stage.ask('new-1', 'DROP DATABASE jobs');
   });
 
   it('is not removed while it cannot say whether it has taken writes, nor is data that somebody else has put there', async () => {
