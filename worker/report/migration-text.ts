@@ -1,5 +1,5 @@
 import { receiverOf, senderOf, type Validation } from '../../core/index.js';
-import { indexesText } from '../../core/kinds/storage-migration/view.js';
+import { asynchronousText, indexesText } from '../../core/kinds/storage-migration/view.js';
 import {
   formatAmount,
   formatBytes,
@@ -45,7 +45,7 @@ function copyLine({ rows, bytes, ms, ranges, done }: NonNullable<Migration['copy
 /** States what was verified for all clients and what only for the probe, as pairs of scope and statement. */
 export function evidenceOf({ migration, writes }: Summary): (readonly [string, string])[] {
   if (!migration) return [];
-  const { source, cuts, switches, sourceVerifiedBy, foreignWrites = [] } = migration;
+  const { source, cuts, switches, sourceVerifiedBy, asynchronousSince, foreignWrites = [] } = migration;
   const moves = switches.filter((s) => s.result === 'done');
   const atMoves = moves.map(({ direction }, i): readonly [string, string] => {
     const number = Math.floor(i / 2) + 1;
@@ -58,7 +58,10 @@ export function evidenceOf({ migration, writes }: Summary): (readonly [string, s
       : ['not verified', `that both clusters were equal after ${move}`];
   });
   const afterCutover = {
-    audit: ['all clients', `the WAL of ${source} shows no write from the cutover to finalization`],
+    audit: [
+      'all clients',
+      `the WAL of ${source} shows no write to a replicated table from the cutover to finalization`,
+    ],
     comparison: ['all clients', 'every replicated row was equal on both clusters at finalization'],
     none: ['not verified', `that ${source} accepted no write from the cutover to finalization`],
   } as const;
@@ -67,6 +70,7 @@ export function evidenceOf({ migration, writes }: Summary): (readonly [string, s
       ({ side, tables }) =>
         ['fence bypassed', `${migration[side]} accepted writes to ${tables.join(', ')}`] as const,
     ),
+    ...(asynchronousSince === undefined ? [] : [['degraded', asynchronousText(asynchronousSince)] as const]),
     ...atMoves,
     ...(migration.authority === 'destination' ? [afterCutover[sourceVerifiedBy ?? 'none']] : []),
     ...(writes

@@ -146,6 +146,7 @@ export function migrationOf(state: RunState, asOf: string): Migration | undefine
         const tables = migration.foreignWrites?.[side];
         return tables ? [{ side, tables: [...tables] }] : [];
       }),
+    asynchronousSince: migration.asynchronousSince,
     sourceVerifiedBy: migration.sourceVerifiedBy,
   };
 }

@@ -172,6 +172,12 @@ const Migration = z.strictObject({
     .array(z.strictObject({ side: z.enum(['source', 'destination']), tables: z.array(z.string()) }))
     .optional()
     .describe('Tables that were written on a fenced cluster, including those repaired since.'),
+  asynchronousSince: z
+    .string()
+    .optional()
+    .describe(
+      'When commits on the destination stopped waiting for the source, because of `observe.maxCommitWait`.',
+    ),
   sourceVerifiedBy: z
     .enum(['audit', 'comparison'])
     .optional()

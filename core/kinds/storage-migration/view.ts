@@ -11,13 +11,18 @@ type Names = Pick<StorageMigrationSpec, 'source' | 'destination'>;
 export const migrationText = ({ phase, authority }: MigrationState, names: Names): string =>
   `phase ${phase}, ${names[authority]} takes the writes`;
 
+export const asynchronousText = (since: string): string =>
+  `reverse replication became asynchronous at ${since}, because commits had waited too long for the source`;
+
 /** Where a storage migration stands, what is in progress, and what was compared and moved. */
 export function detailsOf(state: MigrationRunState, at: string): ViewLine[] {
   const names = state.spec.migration;
   const indexes = checkedIndexes(state.migration);
+  const since = state.migration.asynchronousSince;
   const progress = state.status.kind === 'ended' ? undefined : progressText(state, at);
   return [
     line(`migration: ${migrationText(state.migration, names)}`),
+    ...(since === undefined ? [] : [line(asynchronousText(since), 'attention')]),
     ...(progress === undefined ? [] : [line(progress, 'busy')]),
     ...(indexes ? [line(`indexes: ${indexesText(indexes)}`)] : []),
     ...state.migration.validations.flatMap(cutLines),

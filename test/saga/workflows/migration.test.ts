@@ -2,6 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { migrationIn, RollgateError, type RunState } from '../../../core/index.js';
+import { viewOf } from '../../../core/run/view.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { createHarness, type Harness, type TestRun } from './harness.js';
 import {
@@ -90,6 +91,7 @@ describe.concurrent('R-MIG-1: one phase after the other', () => {
     expect(model.synchronous).toBe(false);
     expect(state.timeline.map((e) => e.text).join()).toContain('it confirms them alone from now on');
     expect(migrationIn(state)?.asynchronousSince).toBeDefined();
+    expect(JSON.stringify(viewOf(state, new Date().toISOString()))).toContain('became asynchronous');
     back.stalled = false;
     await approve(run, 'accept');
     expectAccepted(model, await run.result());
