@@ -265,7 +265,7 @@ export const ofMigrations: Codes = {
   PG_OTHER_DATABASES: {
     means:
       'Other databases of the source server hold tables, views, functions or large objects, and only one database is carried over.',
-    help: 'Move them first, then drop them; or accept that they stay behind, where nobody can log in any more.',
+    help: 'Move them first, then drop them; or accept that they stay behind. `settings.user` can still write to them after the cutover.',
     accept: 'other-databases',
   },
   PG_ROLES_DIFFER: {

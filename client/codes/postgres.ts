@@ -182,6 +182,12 @@ export const ofPostgres: Codes = {
       'The WAL archive contains the history file of a later timeline than that of the primary. A restarted replica would try to follow it.',
     help: 'Turn archiving off on the server that created the timeline, and move its files out of the archive.',
   },
+  PG_ARCHIVE_BACKLOG: {
+    means:
+      'WAL archiving on the primary is failing, more than a minute behind, or more than 32 files behind. A new primary does not archive those files.',
+    help: 'Fix `archive_command` and wait until it has caught up. If you acknowledge the gap instead, take a new base backup after the run.',
+    accept: 'archive-gap',
+  },
   PG_FEW_CONNECTIONS: {
     means:
       'Applications leave fewer free connections on a node than a run needs. A step could fail, or the run could use connections that applications need.',

@@ -17,7 +17,7 @@ export interface FollowUp {
 }
 
 export interface ConsumersFacet {
-  /** What consumers whose loss was acknowledged have left on the previous primaries `nodes`. Changes nothing. */
+  /** What consumers have left on the previous primaries `nodes`. Changes nothing. */
   findAbandoned?(
     cluster: ClusterSpec,
     options: { readonly nodes: readonly NodeId[]; readonly accept: readonly string[] },

@@ -194,7 +194,7 @@ export interface ReadingActivities extends NodeReadingActivities {
   watchPrimaries(input: Target & { known?: string; pollMs: number }): Promise<string>;
   /** @returns `identities`, completed by those of the cluster's nodes that are not pinned yet */
   identifyNodes(input: Target & { accessibleOnly: boolean }): Promise<Identities>;
-  /** See `ConsumersFacet.findStalled`. It may complete a WAL segment, and changes no data. */
+  /** See `ConsumersFacet.findStalled`. It may complete and archive WAL segments, and changes no data. */
   findStalledConsumers(
     input: Target & { consumers: readonly Consumer[]; accept: readonly string[]; timeoutMs: number },
   ): Promise<readonly string[]>;

@@ -77,7 +77,7 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
       ]);
       return { ...archives, notes: [...archives.notes, ...notes.flat()] };
     },
-    consumers: createConsumers(sessions),
+    consumers: createConsumers({ sessions, host: deps.host }),
     waiting: (cluster: ClusterSpec) => waiting(sessions, cluster),
     launch,
     async startAsReplica(

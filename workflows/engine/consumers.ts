@@ -11,9 +11,11 @@ export const hasConsumersToVerify = ({ state: { consumers = [], direction, switc
   switchovers.some((s) => s.result === 'done') &&
   patched('consumers-are-verified');
 
-/** Only an acknowledged risk lets a switchover abandon a consumer. */
+/** A switchover abandons a subscriber only if that risk was acknowledged. Unarchived WAL can remain after any run that ends early. */
 export const mayHaveAbandonedConsumers = ({ state, settings }: Run): boolean =>
-  state.consumers !== undefined && settings.accept.length > 0 && patched('abandoned-consumers-are-reported');
+  state.consumers !== undefined &&
+  (settings.accept.length > 0 || state.consumers.some(({ kind }) => kind === 'archive')) &&
+  patched('abandoned-consumers-are-reported');
 
 /** Record what the operator has to clean up on previous primaries. A failure of this check does not fail the run. */
 export async function reportAbandonedConsumers(run: Run): Promise<void> {
@@ -22,7 +24,7 @@ export async function reportAbandonedConsumers(run: Run): Promise<void> {
   try {
     state.followUps = await act(
       'findAbandonedConsumers',
-      'check previous primaries for abandoned subscribers',
+      'check previous primaries for abandoned slots and unarchived WAL',
       { ...target, nodes, accept: settings.accept },
     );
     for (const { what, command } of state.followUps) addEvent(run, 'step', `${what}: ${command}`);
@@ -30,7 +32,7 @@ export async function reportAbandonedConsumers(run: Run): Promise<void> {
     addEvent(
       run,
       'failure',
-      `${nodes.join(', ')} could not be checked for abandoned subscribers: ${failureOf(error).message}`,
+      `${nodes.join(', ')} could not be checked for abandoned slots and unarchived WAL: ${failureOf(error).message}`,
     );
   }
 }

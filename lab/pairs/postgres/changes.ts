@@ -302,9 +302,13 @@ export const postgresChanges: readonly PostgresChange[] = [
   },
   {
     name: 'archive-command-fails',
-    expects: 'possible',
+    expects: /PG_ARCHIVE_BACKLOG/,
     of: ['archive-command'],
     settings: { archive_mode: 'on', archive_command: 'false' },
+    async then(s) {
+      await s.ask(s.node(1), "SELECT pg_create_restore_point('lab'); SELECT pg_switch_wal()");
+      await isThere(s, 'SELECT FROM pg_stat_archiver WHERE failed_count > 0');
+    },
   },
   {
     name: 'archive-command-of-the-manual',

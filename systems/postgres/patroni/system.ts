@@ -12,6 +12,7 @@ import { repmgrObstacles } from '../upgrade/repmgr/checks.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
 import { withSlotLimit } from '../growth/with-slot-limit.js';
 import { settingObstacles } from '../upgrade/promotion/settings.js';
+import { backlogObstacles } from '../upgrade/promotion/unarchived.js';
 import { unloggedObstacles } from '../upgrade/promotion/unlogged.js';
 import { createStandbyStart } from '../standby/standby-start.js';
 import { createPatroniClient } from './client.js';
@@ -96,6 +97,7 @@ export function withPatroni(
         const found = await Promise.all([
           by(cluster).rehearse?.(cluster, candidates, ...input) ?? [],
           settingObstacles(sessions, cluster, candidates),
+          backlogObstacles(sessions, cluster),
           unloggedObstacles(sessions, cluster),
           repmgrObstacles(sessions, cluster, candidates),
         ]);

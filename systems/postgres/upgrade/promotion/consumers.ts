@@ -4,8 +4,9 @@ import { repmgrConsumers, whyRepmgrIsBehind } from '../repmgr/checks.js';
 import { primaryOf, type Server } from '../../server/primary.js';
 import { columnOf, finds, scalar } from '../../server/query.js';
 import { findAbandonedSlots } from './abandoned-slots.js';
-import { isManaged, type Sessions, settingsOf } from '../../server/sessions.js';
+import { isManaged, settingsOf } from '../../server/sessions.js';
 import { whyVirtualIpIsUnused } from '../virtual-ip.js';
+import { type ArchiveDependencies, archiveGap, archiveSaved, findUnarchived } from './unarchived.js';
 
 /**
  * An `archive_command` that hangs reports no failure, so an old backlog counts as one.
@@ -13,7 +14,8 @@ import { whyVirtualIpIsUnused } from '../virtual-ip.js';
  */
 const archivingWorks = `
   SELECT FROM pg_stat_archiver
-   WHERE current_setting('archive_mode') <> 'off' AND last_archived_time >= coalesce(last_failed_time, '-infinity')
+   WHERE current_setting('archive_mode') <> 'off' AND coalesce(last_archived_time, '-infinity') >= coalesce(last_failed_time, '-infinity')
+     AND concat(current_setting('archive_library', true), current_setting('archive_command')) <> ''
      AND NOT EXISTS (SELECT FROM pg_ls_archive_statusdir()
                       WHERE name LIKE '%.ready' AND modification < now() - interval '1 minute')`;
 
@@ -71,7 +73,7 @@ async function watchSubscriber(
 }
 
 /** WAL archiving, logical subscribers, the virtual IP and repmgr. */
-export const createConsumers = (sessions: Sessions): ConsumersFacet => ({
+export const createConsumers = ({ sessions, host }: ArchiveDependencies): ConsumersFacet => ({
   list: (cluster, primary) =>
     sessions.on(cluster, primary, async (client): Promise<Consumer[]> => {
       const slots = await columnOf<string>(client, activeSlots);
@@ -82,11 +84,16 @@ export const createConsumers = (sessions: Sessions): ConsumersFacet => ({
       return (await finds(client, archivingWorks)) ? [{ kind: 'archive' }, ...found] : found;
     }),
 
-  findAbandoned: async (cluster, { nodes, accept }) =>
-    accept.includes('logical-slots-lost') ? findAbandonedSlots(sessions, cluster, nodes) : [],
+  findAbandoned: async (cluster, { nodes, accept }) => [
+    ...(accept.includes('logical-slots-lost') ? await findAbandonedSlots(sessions, cluster, nodes) : []),
+    ...(await findUnarchived(sessions, cluster, nodes)),
+  ],
 
   async findStalled(cluster, consumers, { timeoutMs, accept }, ctx) {
     const primary = await primaryOf(sessions, cluster);
+    const gap = consumers.some(({ kind }) => kind === 'archive')
+      ? await archiveSaved({ sessions, host }, cluster, ctx)
+      : undefined;
     const stalled = new Map<Check, string>();
     const watch = async (consumer: Consumer): Promise<Check> => {
       switch (consumer.kind) {
@@ -110,6 +117,6 @@ export const createConsumers = (sessions: Sessions): ConsumersFacet => ({
       return stalled.size === 0;
     };
     await waitUntil(allAdvanced, { timeoutMs, pollMs: 250 }, ctx);
-    return [...stalled.values()];
+    return [...stalled.values(), ...(gap === undefined || accept.includes(archiveGap) ? [] : [gap])];
   },
 });

@@ -4,6 +4,7 @@ import { waitUntil } from '../../../wait.js';
 import { finds } from '../../server/query.js';
 import { tidy } from '../carry-slots.js';
 import { commitsPass } from '../commits.js';
+import { saveUnarchived } from '../promotion/unarchived.js';
 import { pauseSlotSync, repoint, startAsReplica, streamsFrom } from '../replica.js';
 import { registerTopology } from '../repmgr/metadata.js';
 import { hostUnknown, type SwitchoverDependencies } from './control-file.js';
@@ -32,6 +33,7 @@ export const rejoin =
         ctx.warn?.(`could not update repmgr.nodes: ${messageOf(error)}`),
       );
       await end(deps, cluster, node, { ...limits, lingerMs: stopMs, isNeeded }, ctx);
+      await saveUnarchived(deps, cluster, { node, upstream }, ctx);
       await startAsReplica(deps, cluster, node, upstream, ctx);
       await pauseSlotSync(deps, cluster, { node, upstream }, ctx);
       await host.start(spec, launch, ctx);

@@ -1,6 +1,8 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { createLocalHost } from '../../../../platforms/local/host.js';
 import { createSessions } from '../../../../systems/postgres/server/sessions.js';
 import { createConsumers } from '../../../../systems/postgres/upgrade/promotion/consumers.js';
+import { backlogObstacles } from '../../../../systems/postgres/upgrade/promotion/unarchived.js';
 import { createSecretResolver } from '../../../../worker/secrets.js';
 import { type Real, realCluster } from './fixture.js';
 
@@ -11,7 +13,7 @@ beforeAll(async () => {
 afterAll(() => real.dispose());
 
 const sessions = createSessions(createSecretResolver());
-const facet = createConsumers(sessions);
+const facet = createConsumers({ sessions, host: () => createLocalHost() });
 const list = () => facet.list(real.cluster, 'pg-1', real.ctx);
 const stalled = (
   consumer: Parameters<typeof facet.findStalled>[1][number],
@@ -33,10 +35,14 @@ it('archiving is verified by archiving a segment', async () => {
   expect(await stalled(archive, 0, ['setting/archive_mode'])).toEqual([]);
   await archiveWith('false');
   expect(await stalled(archive, 1000)).toEqual([expect.stringContaining('pg-1 archives no WAL')]);
+  await expect
+    .poll(() => backlogObstacles(sessions, real.cluster))
+    .toMatchObject([{ code: 'PG_ARCHIVE_BACKLOG' }]);
   expect(await list()).toEqual([]);
   await archiveWith('true');
   expect(await stalled(archive, 60_000)).toEqual([]);
   expect(await list()).toEqual([archive]);
+  await expect.poll(() => backlogObstacles(sessions, real.cluster)).toEqual([]);
 });
 
 it('a subscriber counts while it is connected and receives WAL', async () => {

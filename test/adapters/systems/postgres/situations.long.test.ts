@@ -233,13 +233,18 @@ describe('R-ROLL-7, R-ROLL-8: a switchover ends with one primary that all follow
     await endsWell('pg-2', writer);
   });
 
-  it('a shutdown that does not end, because the archive hangs, is a fence all the same', async () => {
+  it('a shutdown that does not end, because the archive hangs, is a fence and leaves no gap in the archive', async () => {
     real = await realCluster();
-    await real.sql('pg-1', 'ALTER SYSTEM SET archive_mode = on');
-    await real.sql('pg-1', "ALTER SYSTEM SET archive_command = 'sleep 600'");
-    await real.stop('pg-1');
-    await real.start('pg-1');
-    await real.ready('pg-1');
+    for (const [id, command] of [
+      ['pg-1', 'sleep 600'],
+      ['pg-2', 'true'],
+    ] as const) {
+      await real.sql(id, 'ALTER SYSTEM SET archive_mode = on');
+      await real.sql(id, `ALTER SYSTEM SET archive_command = '${command}'`);
+      await real.stop(id);
+      await real.start(id);
+      await real.ready(id);
+    }
     await real.streaming('pg-1', ['pg-2', 'pg-3']);
     const writer = await writing();
     await real.sql('pg-1', 'SELECT pg_switch_wal()');
@@ -257,6 +262,28 @@ describe('R-ROLL-7, R-ROLL-8: a switchover ends with one primary that all follow
     expect(settled.did[0]).toMatchObject({ node: 'pg-1', text: /^fenced/ });
     expect(atPromotion).toBe('running');
     await endsWell('pg-2', writer);
+
+    // A restartpoint recycles the unarchived segments.
+    for (const id of ['pg-2', 'pg-1']) await real.sql(id, 'CHECKPOINT');
+    const { consumers } = system;
+    const remaining = () =>
+      consumers?.findAbandoned?.(real.cluster, { nodes: ['pg-1'], accept: [] }, real.ctx);
+    const stalled = () =>
+      consumers?.findStalled(
+        real.cluster,
+        [{ kind: 'archive' }],
+        { timeoutMs: 60_000, accept: [] },
+        real.ctx,
+      );
+    const segments = (await remaining())?.[0]?.what.match(/[0-9A-F]{24}/g) ?? [];
+    expect(segments.length).toBeGreaterThan(1);
+    await setting('pg-1', "SET archive_command = 'false'");
+    expect(await stalled()).toEqual([expect.stringContaining('rollgate-unarchived')]);
+    await setting('pg-1', "SET archive_command = 'mkdir -p archive && cp %p archive/%f'");
+    expect([await stalled(), await remaining()]).toEqual([[], []]);
+    expect(await real.sql('pg-1', "SELECT pg_ls_dir('archive') AS name ORDER BY 1")).toEqual(
+      segments.map((name) => ({ name })),
+    );
   });
 
   it('a candidate is asked while it looks for its upstream again: it takes over all the same', async () => {

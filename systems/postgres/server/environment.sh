@@ -1,0 +1,6 @@
+# `as_server COMMAND` runs a shell command with the environment of the server in the current directory. Archive tools read their
+# configuration from it.
+as_server() (
+  eval "$(tr '\0' '\n' 2>/dev/null <"/proc/$(sed 1q postmaster.pid)/environ" | sed -n "s/'/'\"'\"'/g; s/^[A-Za-z_][A-Za-z0-9_]*=.*/command export '&'/p")"
+  eval "$1" >/dev/null
+)

@@ -1,0 +1,125 @@
+import type { ClientBase } from 'pg';
+import {
+  type ClusterSpec,
+  type EffectContext,
+  listed,
+  type NodeId,
+  nodeSpec,
+  type Obstacle,
+} from '../../../../core/index.js';
+import type { FollowUp } from '../../../../core/ports/consumers.js';
+import { program } from '../../../../machines/program.js';
+import { DataDirectory } from '../../../data-directory.js';
+import { runScript } from '../../server/job.js';
+import { columnOf, scalar } from '../../server/query.js';
+import type { Sessions } from '../../server/sessions.js';
+import { toldBy } from '../rehearsal/told.js';
+import type { ReplicaDependencies } from '../replica.js';
+import { hostUnknown } from '../switchover/control-file.js';
+
+/*
+ * With `archive_mode = on`, only the primary that wrote a WAL segment archives it, and a standby recycles unarchived segments. A
+ * switchover cannot wait for a slow archive, so it would leave a permanent gap. The previous primary's remaining segments are therefore
+ * copied before it restarts as a standby, and archived with its own `archive_command` before the run completes.
+ * https://www.postgresql.org/docs/18/warm-standby.html#CONTINUOUS-ARCHIVING-IN-STANDBY
+ */
+
+export type ArchiveDependencies = Pick<ReplicaDependencies, 'sessions' | 'host'>;
+
+const save = program(import.meta.url, './save-unarchived.sh');
+const archive = program(import.meta.url, './archive-saved.sh');
+const notSaved = 44;
+
+const directory = 'pg_wal/rollgate-unarchived';
+/** Limits the disk space and the time that the copies take. */
+const maxSaved = 64;
+export const archiveGap = 'archive-gap';
+
+const backlog = `
+  SELECT count(*)::int FROM pg_ls_archive_statusdir(), pg_stat_archiver
+   WHERE name LIKE '%.ready' AND current_setting('archive_mode') = 'on' AND NOT pg_is_in_recovery()
+  HAVING count(*) > ${maxSaved / 2}
+      OR bool_or(modification < now() - interval '1 minute' OR last_failed_time > coalesce(last_archived_time, '-infinity'))`;
+
+const allNodes = ({ nodes }: ClusterSpec): NodeId[] => nodes.map(({ id }) => id);
+
+export async function backlogObstacles(sessions: Sessions, cluster: ClusterSpec): Promise<Obstacle[]> {
+  const { told, silent } = await toldBy(sessions, cluster, allNodes(cluster), (client) =>
+    columnOf<number>(client, backlog),
+  );
+  const found = told.flatMap(([node, counts]) =>
+    counts.map((count): Obstacle => ({
+      code: 'PG_ARCHIVE_BACKLOG',
+      node,
+      message: `WAL archiving on ${node} is failing or behind (waiting files: ${count}), so a switchover could leave a permanent gap in the archive`,
+      remedy: `Check pg_stat_archiver and the server log of ${node}, and wait until archiving has caught up. If you acknowledge the gap, take a new base backup after the run.`,
+      acceptAs: archiveGap,
+      blocksSwitchover: true,
+    })),
+  );
+  return [...silent, ...found];
+}
+
+/** Call this while the previous primary `node` is stopped. Idempotent. @throws HOST_UNKNOWN */
+export async function saveUnarchived(
+  { sessions, host }: ArchiveDependencies,
+  cluster: ClusterSpec,
+  { node, upstream }: { readonly node: NodeId; readonly upstream: NodeId },
+  ctx: EffectContext,
+): Promise<void> {
+  const spec = nodeSpec(cluster, node);
+  const data = DataDirectory.parse(spec.host);
+  // The plan has compared this setting, and the stopped node cannot be queried.
+  const mode = await sessions.on(cluster, upstream, (client) => scalar<string>(client, 'SHOW archive_mode'));
+  if (mode !== 'on' || data === undefined) return;
+  const args = [data, directory, String(maxSaved)];
+  const { code, stderr } = await runScript(host(spec), spec, { script: save, args }, ctx);
+  if (code !== 0) throw hostUnknown(node, `its unarchived WAL could not be saved in ${directory}: ${stderr}`);
+}
+
+const savedSegments = (client: ClientBase): Promise<string[]> =>
+  columnOf(
+    client,
+    `SELECT name FROM pg_ls_dir('${directory}', true, false) name WHERE name ~ '^[0-9A-F]{24}$' ORDER BY 1`,
+  );
+
+/** Archives the saved segments of all nodes. @returns why one of them remains */
+export async function archiveSaved(
+  { sessions, host }: ArchiveDependencies,
+  cluster: ClusterSpec,
+  ctx: EffectContext,
+): Promise<string | undefined> {
+  const { told, silent } = await toldBy(sessions, cluster, allNodes(cluster), savedSegments);
+  for (const [node, name] of told.flatMap(([id, names]) => names.map((each) => [id, each] as const))) {
+    const spec = nodeSpec(cluster, node);
+    const path = `${directory}/${name}`;
+    const remains = (reason: string): string =>
+      `the archive lacks WAL of the previous primary ${node}: ${reason}. Archive the files in its ${directory} or take a new base backup, then remove that directory`;
+    const command = await sessions.on(cluster, node, (client) =>
+      scalar<string>(client, 'SHOW archive_command'),
+    );
+    if (!command) return remains('it has no archive_command');
+    const placeholders: Readonly<Record<string, string>> = { '%f': name, '%p': path, '%%': '%' };
+    // The command and its error output may contain credentials, so neither appears in arguments or messages.
+    const env = { ARCHIVE: command.replaceAll(/%./g, (found) => placeholders[found] ?? found) };
+    const args = [DataDirectory.parse(spec.host) ?? '', path];
+    const { code } = await runScript(host(spec), spec, { script: archive, args, env }, ctx);
+    if (code !== 0)
+      return remains(code === notSaved ? `${name} could not be saved` : `archive_command failed for ${name}`);
+  }
+  return silent[0]?.message;
+}
+
+export async function findUnarchived(
+  sessions: Sessions,
+  cluster: ClusterSpec,
+  nodes: readonly NodeId[],
+): Promise<FollowUp[]> {
+  const { told } = await toldBy(sessions, cluster, nodes, savedSegments);
+  return told
+    .filter(([, names]) => names.length > 0)
+    .map(([node, names]) => ({
+      what: `The previous primary ${node} has not archived ${listed(names)}`,
+      command: `archive the files in its ${directory} or take a new base backup, then remove that directory`,
+    }));
+}
