@@ -1,4 +1,4 @@
-import { readFile, statfs } from 'node:fs/promises';
+import { chmod, readFile, statfs } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Pool } from 'pg';
 import { changingMigrationActivities, migrationIn, type RunState } from '../../core/index.js';
@@ -47,6 +47,8 @@ export async function runOnCluster(plan: RandomRun, temporal: MortalTemporal): P
     if (!around.disks.has(id)) around.disks.set(id, await makeSmallDisk(600 * MiB));
   }
   try {
+    // A storage change creates directories next to the data directory, as the server's user.
+    for (const { path } of around.disks.values()) await chmod(path, 0o777);
     return await runAmong(plan, around);
   } finally {
     await Promise.all([...around.links.values()].map((link) => link.close()));
