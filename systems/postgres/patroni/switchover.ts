@@ -13,6 +13,7 @@ import {
 } from '../../../core/index.js';
 import { waitUntil } from '../../wait.js';
 import { settingsOf } from '../server/sessions.js';
+import { saveUnarchived } from '../upgrade/promotion/unarchived.js';
 import { standbySignal } from '../upgrade/replica.js';
 import { liftResuming } from '../upgrade/switchover/guard.js';
 import { requireNoPrimary } from '../upgrade/switchover/node-state.js';
@@ -83,8 +84,19 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
   const endMaintenance = async (cluster: ClusterSpec, ctx: EffectContext): Promise<void> => {
     const { pause, members } = await maintenance.look(cluster);
     const leader = members.find(isLeader)?.name;
-    if (pause !== true || (leader !== undefined && (await answersAs(deps, cluster, leader, 'primary'))))
+    if (pause !== true) return maintenance.end(cluster, ctx);
+    if (leader !== undefined && (await answersAs(deps, cluster, leader, 'primary'))) {
+      // Patroni is about to restart the previous primary as a standby. An unreachable host must not prevent that, and `rejoin` tries again.
+      const stopped = members.filter(
+        ({ name, state }) =>
+          name !== leader && state !== 'streaming' && cluster.nodes.some(({ id }) => id === name),
+      );
+      for (const { name: node } of stopped)
+        await saveUnarchived(deps, cluster, { node, upstream: leader }, ctx).catch(
+          logFailure(ctx, `save the unarchived WAL of ${node}`),
+        );
       return maintenance.end(cluster, ctx);
+    }
     await Promise.all(cluster.nodes.map(({ id }) => maintenance.wake(cluster, id)));
     throw new RollgateError(
       'NO_PRIMARY',
@@ -265,6 +277,7 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
 
     async rejoin(cluster, node, upstream, { timeoutMs, pollMs }, ctx) {
       await endMaintenance(cluster, ctx);
+      await saveUnarchived(deps, cluster, { node, upstream }, ctx);
       const spec = nodeSpec(cluster, node);
       const runs = await client
         .get(cluster, node, '/cluster', ClusterStatus)

@@ -60,7 +60,7 @@ export async function backlogObstacles(sessions: Sessions, cluster: ClusterSpec)
   return [...silent, ...found];
 }
 
-/** Call this while the previous primary `node` is stopped. Idempotent. @throws HOST_UNKNOWN */
+/** Call this before the previous primary `node` makes its first restartpoint. Idempotent. @throws HOST_UNKNOWN */
 export async function saveUnarchived(
   { sessions, host }: ArchiveDependencies,
   cluster: ClusterSpec,
