@@ -82,6 +82,11 @@ export interface RandomRun {
 const effectsOf = (kind: KindOfRun, nodes: number): number =>
   kind === 'major' ? 20 : { upgrade: 5, growth: 9, storage: 16 }[kind] * nodes + 3;
 
+function shuffledIndexes(length: number, upTo: (n: number) => number): number[] {
+  const remaining = Array.from({ length }, (_, i) => i);
+  return Array.from({ length }, () => remaining.splice(upTo(remaining.length), 1)).flat();
+}
+
 export function generate(seed: number, kind: KindOfRun = 'upgrade'): RandomRun {
   const next = random(seed);
   const upTo = (n: number): number => Math.floor(next() * n);
@@ -123,10 +128,9 @@ export function generate(seed: number, kind: KindOfRun = 'upgrade'): RandomRun {
   // Commits that wait for a replica need another one than that which is made anew.
   const rebuilds = kind === 'growth' && (members === nodes || (members > 2 && next() < 0.5));
   // New draws go last, so that the seeds of regression tests keep their faults.
-  const remaining = Array.from({ length: nodes }, (_, i) => i);
   const client: ClientProfile = {
     role: oneOf(['ordinary', 'superuser', 'settings.user']),
-    order: Array.from({ length: nodes }, () => remaining.splice(upTo(remaining.length), 1)).flat(),
+    order: shuffledIndexes(nodes, upTo),
     reconnectMs: oneOf([10, 200, 1000, 5000]),
   };
   // The other kinds need many more round trips, and would take too long on distant nodes.
@@ -190,6 +194,8 @@ export function generateShards(seed: number, kind: KindOfRun = 'upgrade', shards
     groups: Array.from({ length: nodes }, (_, i) => `s${Math.min(count, Math.floor(i / 3) + 1)}`),
     ...(next() < 0.7 && { transfers: { attaches: next() < 0.5, handsOver: next() < 0.5 } }),
     mishaps: mishaps.sort((a, b) => a.before - b.before),
+    client: { ...run.client, order: shuffledIndexes(nodes, upTo) },
+    latencyMs: Array.from({ length: nodes }, () => upTo(3) * 10),
   };
 }
 

@@ -8,6 +8,7 @@ import type { ShelfCluster } from '../../lab/shelf/cluster.js';
 import type { MortalTemporal } from '../support/mortal-temporal.js';
 import type { RandomRun } from './generate.js';
 import { judgeEnd, type Verdict } from './judge.js';
+import { type ShelfClient, startShelfClient } from './shelf-client.js';
 import { type Servers, succeeds, World } from './world.js';
 
 /** The same run on shards of the sample service. */
@@ -27,6 +28,8 @@ export async function runOnShelf(plan: RandomRun, temporal: MortalTemporal): Pro
   const links = new Map<string, Link>();
   /** Nodes that may be down by no fault of the run. */
   const excused = new Set([...add, ...rebuild]);
+  const clients: ShelfClient[] = [];
+  const writes = { acknowledged: 0, lost: 0 };
   let world: World | undefined;
   try {
     const { state } = await runShelfScenario({
@@ -44,7 +47,16 @@ export async function runOnShelf(plan: RandomRun, temporal: MortalTemporal): Pro
             await moveTo(sample, id);
             return (await statusOf(sample, id))['role'] === 'leader';
           });
-        for (const { id, address } of cluster.nodes) links.set(id, await openLink(address));
+        // The storage tool recognizes a stopped node by a refused connection, which a proxy cannot relay.
+        const proxied = plan.kind === 'storage' ? [] : cluster.nodes;
+        for (const [i, { id, address }] of proxied.entries())
+          links.set(id, await openLink(address, plan.latencyMs[i]));
+        for (const group of groupsIn(cluster)) {
+          const addresses = plan.client.order.flatMap((i) =>
+            plan.groups[i] === group ? (cluster.nodes[i]?.address ?? []) : [],
+          );
+          clients.push(startShelfClient(addresses, plan.client.reconnectMs));
+        }
         return {
           ...cluster,
           nodes: cluster.nodes.map((n) => ({ ...n, address: links.get(n.id)?.address ?? n.address })),
@@ -62,19 +74,22 @@ export async function runOnShelf(plan: RandomRun, temporal: MortalTemporal): Pro
       async after({ sample }, { state: ended }) {
         for (const wrong of await judgeNodes(sample, plan, ended, world?.terminated === true))
           found.add(wrong);
+        for (const { acknowledged, lost } of await Promise.all(clients.map((client) => client.verify()))) {
+          writes.acknowledged += acknowledged;
+          writes.lost += lost;
+        }
       },
     });
     if (!world) throw new Error('the run did not start');
-    // The independent client speaks only PostgreSQL, so these counts come from the run itself.
     const { summary, violations } = judgeEnd(plan, state, {
       ...world.interventions,
-      acknowledged: state.writes?.acknowledged ?? 0,
-      lost: state.writes?.lost ?? 0,
+      ...writes,
       fences: state.switchovers.length,
       plannedFences: world.plannedSwitchovers,
     });
     return { summary, violations: [...found, ...violations] };
   } finally {
+    await Promise.all(clients.map((client) => client.stop()));
     await Promise.all([...links.values()].map((link) => link.close()));
   }
 }
@@ -178,6 +193,7 @@ function serversOf(
           later(() => signal('SIGCONT'));
           return;
         case 'cut-off':
+          if (!links.has(node)) return this.suffer({ ...mishap, kind: 'frozen-node' }, node, later);
           links.get(node)?.cut({ kind: mishap.reset ? 'reset' : 'silent' });
           later(() => links.get(node)?.mend());
           return;
