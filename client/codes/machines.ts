@@ -62,7 +62,7 @@ export const ofMachines: Codes = {
   FAILOVER_MANAGER: {
     means:
       'Pacemaker, pg_auto_failover or Stolon runs on the machine, and may move the primary when a node is taken down.',
-    help: 'Set its maintenance mode for the time of the run; or accept it.',
+    help: 'Enable its maintenance mode for the run, then acknowledge the risk.',
     accept: 'failover-manager',
   },
   PACKAGE_SHARED: {

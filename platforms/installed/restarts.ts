@@ -60,7 +60,7 @@ export async function restartObstacles(machine: Machine, ctx: EffectContext): Pr
       code: 'FAILOVER_MANAGER',
       node,
       message: `${one} runs on the machine of ${node}, and may move the primary or start a server when the run takes a node down`,
-      remedy: `Have it leave the nodes alone for the time of the run (its maintenance mode, or systemctl stop ${one}).`,
+      remedy: `Enable its maintenance mode for the run, then acknowledge this risk. Do not stop ${one}: that would also stop the servers that it manages.`,
       acceptAs: 'failover-manager',
     })),
     ...(found.length === 0
