@@ -52,8 +52,8 @@ export async function verifyConsumers(run: Run): Promise<void> {
   if (stalled.length > 0) {
     failStep(
       'CONSUMER_STALLED',
-      `this worked before the switchover, and has not resumed within ${timeouts.rejoin} ms: ${stalled.join('; ')}`,
-      'Check the server log of the new primary, point each subscriber at it, and check any daemon named above. Then retry, or roll back.',
+      `the checks after the switchover failed (time limit ${timeouts.rejoin} ms): ${stalled.join('; ')}`,
+      'Check the logs of the nodes and tools named above, and point each subscriber at the new primary. Then retry, or roll back.',
     );
   }
   addEvent(

@@ -26,7 +26,13 @@ it('unarchived segments are saved up to a limit, and removed only after they wer
   expect(run('save-unarchived', ['saved', '1'])).toBe(0);
 
   expect(run('archive-saved', [`saved/${first}`], 'false')).toBe(1);
-  expect(run('archive-saved', [`saved/${first}`], `cp saved/${first} archived`)).toBe(0);
+  expect(
+    run(
+      'archive-saved',
+      [`saved/${first}`],
+      `test -e saved/archive_status/${first}.ready && cp saved/${first} archived`,
+    ),
+  ).toBe(0);
   expect(run('archive-saved', [`saved/${second}`], 'true')).toBe(44);
   expect(readFileSync(join(data, 'archived'), 'utf8')).toBe('records');
   expect(readdirSync(join(data, 'saved'))).toEqual([second]);
