@@ -85,7 +85,9 @@ export async function runOnShelf(plan: RandomRun, temporal: MortalTemporal): Pro
       ...world.interventions,
       ...writes,
       fences: state.switchovers.length,
-      plannedFences: world.plannedSwitchovers,
+      // A fault on a node can cause an election, after which the run needs one more leadership transfer.
+      plannedFences:
+        world.plannedSwitchovers + world.interventions.injected.filter((fault) => 'node' in fault).length,
     });
     return { summary, violations: [...found, ...violations] };
   } finally {
@@ -105,10 +107,11 @@ async function moveTo(sample: ShelfCluster, node: string): Promise<void> {
   if (leader && leader !== node) await succeeds(() => sample.admin(leader, 'transfer', node));
 }
 
+/** Checks one node at a time, because spawning a process blocks the event loop that also serves the proxies. */
 async function downOnes(sample: ShelfCluster): Promise<string[]> {
-  const ids = sample.cluster.nodes.map((n) => n.id);
-  const pids = await Promise.all(ids.map((id) => sample.node(id, 'status')));
-  return ids.filter((_, i) => pids[i] === '');
+  const down: string[] = [];
+  for (const { id } of sample.cluster.nodes) if ((await sample.node(id, 'status')) === '') down.push(id);
+  return down;
 }
 
 async function judgeNodes(
