@@ -1,6 +1,6 @@
 import { listed, type Obstacle } from '../../../../core/index.js';
-import { mayDifferBetweenClusters } from '../../upgrade/promotion/reviewed-settings.js';
-import { describeValue, readSettings } from '../../upgrade/promotion/settings.js';
+import { mayDifferBetweenClusters } from '../../server/reviewed-settings.js';
+import { describeValue, readSettings } from '../../server/effective-settings.js';
 import { type Look, obstaclesFrom, placeOf, type Question, rowsOf } from './look.js';
 
 /** What clients notice of a server's own configuration, although every row is the same. */

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { inDatabase } from '../../../../systems/postgres/server/sessions.js';
-import { treatmentOf } from '../../../../systems/postgres/upgrade/promotion/reviewed-settings.js';
+import { treatmentOf } from '../../../../systems/postgres/server/reviewed-settings.js';
 import { settingObstacles, tuningNotes } from '../../../../systems/postgres/upgrade/promotion/settings.js';
 import { unloggedObstacles } from '../../../../systems/postgres/upgrade/promotion/unlogged.js';
 import { pendingRestarts } from '../../../../systems/postgres/upgrade/rehearsal/pending-restart.js';

@@ -65,8 +65,7 @@ describe('R-MIG-2: a fence lets nobody write any more', () => {
     const steps: FenceStep[] = [];
     const onStep = (step: FenceStep) => Promise.resolve(void steps.push(step));
     // Substitutes for gigabytes of WAL: the decoding statement sleeps until the server cancels it.
-    // eslint-disable-next-line @typescript-eslint/unbound-method
-    const query = Client.prototype.query as (...input: unknown[]) => void;
+    const query = Client.prototype.query as (...input: unknown[]) => unknown;
     const spy = vi.spyOn(Client.prototype, 'query').mockImplementation(function (
       this: Client,
       ...input: unknown[]

@@ -1,0 +1,50 @@
+import type { ClientBase } from 'pg';
+
+export interface Setting {
+  readonly value: string;
+  /** The value for messages. `null` for free text, which may contain credentials. */
+  readonly shown: string | null;
+  readonly isDefault: boolean;
+  /** The entry in the configuration files, and whether it awaits a restart. */
+  readonly configured: string | null;
+  readonly isPending: boolean;
+}
+
+interface NodeSettings {
+  readonly isPrimary: boolean;
+  readonly settings: Readonly<Record<string, Setting | undefined>>;
+}
+
+/**
+ * The server-level value of every setting. Role and database settings are replicated, so they cannot differ; where one
+ * of them or a startup option hides the server's value from this session, the configuration files supply it. The files
+ * also supply custom settings, which `pg_settings` omits. https://www.postgresql.org/docs/18/view-pg-settings.html
+ */
+const statement = `
+  WITH files AS (
+    SELECT DISTINCT ON (1) lower(name) AS name, setting, error FROM pg_file_settings WHERE name IS NOT NULL ORDER BY 1, seqno DESC),
+  effective AS (
+    SELECT coalesce(lower(s.name), f.name) AS name, s.context, f.setting AS configured,
+           (s.context = 'postmaster' AND s.source <> 'command line'
+            AND (f.error IS NOT NULL OR f.name IS NULL AND s.source = 'configuration file')) IS TRUE AS is_pending,
+           s.vartype <> 'string' OR s.name LIKE '%\\_libraries' AS is_public,
+           CASE WHEN hidden THEN f.name IS NULL ELSE s.source = 'default' END AS is_default,
+           CASE WHEN hidden THEN coalesce(f.setting, s.boot_val, '') ELSE current_setting(s.name) END AS value
+      FROM pg_settings s FULL JOIN files f ON f.name = lower(s.name),
+           LATERAL (SELECT s.name IS NULL OR s.source IN ('global', 'database', 'user', 'database user', 'client', 'session')) h(hidden))
+  SELECT NOT pg_is_in_recovery() AS "isPrimary",
+         json_object_agg(name, json_build_object('value', value, 'isDefault', is_default,
+           'configured', configured, 'isPending', is_pending,
+           'shown', CASE WHEN is_public OR value IN ('', '(disabled)') THEN value END)) AS settings
+    FROM effective WHERE context IS DISTINCT FROM 'internal'`;
+
+export async function readSettings(client: ClientBase): Promise<NodeSettings> {
+  const [row] = (await client.query<NodeSettings>(statement)).rows;
+  if (!row) throw new Error('the node returned no settings');
+  return row;
+}
+
+export function describeValue(setting: Setting | undefined): string {
+  if (!setting) return 'not defined';
+  return setting.shown === null ? 'set, value not shown' : `'${setting.shown}'`;
+}
