@@ -397,6 +397,9 @@ describe('R-SAFE-4: a cutover through a fence that does not hold', () => {
       code: 'FENCE_VOID',
       message: expect.stringContaining('may log in: app') as string,
     });
+    // The database fence still stops that role, until it is lifted too.
+    expect(await open('source')).toEqual({ kind: 'known', value: false });
+    await two.sql('source', 'ALTER DATABASE postgres RESET local_preload_libraries');
     expect(await open('source')).toMatchObject({ kind: 'unknown' });
     await unfence();
   });
