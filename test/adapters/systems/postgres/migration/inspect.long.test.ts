@@ -795,7 +795,7 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
     await run('source', 'CREATE TABLE t (id int)', 'crm');
     const found = only(await look());
     expect(found).toMatchObject({ code: 'PG_OTHER_DATABASES', node: 'pg-1', acceptAs: 'other-databases' });
-    expect(found.message).toContain('only postgres is migrated: crm;');
+    expect(found.message).toContain('only postgres is migrated: crm.');
     expect(found.remedy).toContain('pg_dump crm');
     await run('source', 'DROP DATABASE crm WITH (FORCE)');
     // A server refuses sessions in such a database.
