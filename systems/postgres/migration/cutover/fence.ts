@@ -353,7 +353,7 @@ async function inTime<T>(node: string, timeoutMs: number, ask: () => Promise<T>)
 const permit = (across: ClientBase, direction: Direction, identity: FenceIdentity): Promise<void> =>
   writeFact(across, permitFact(receiverOf(direction)), identity);
 
-/** Retryable only while no client has been interrupted. Otherwise the workflow's compensation continues to lift the fence. */
+/** After lost contact, a retry would interrupt the clients again. The workflow's compensation lifts the fence instead. */
 const notReverted = (
   node: string,
   error: unknown,

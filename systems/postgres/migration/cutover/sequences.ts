@@ -2,7 +2,7 @@ import type { ClientBase } from 'pg';
 import { RollgateError } from '../../../../core/index.js';
 import { isOfExtension, isUserSchema } from '../bookkeeping.js';
 
-/** Where a sequence is to go on, on the other side. */
+/** The value at which a sequence continues on the other cluster. */
 export interface SequenceValue {
   /** Quoted. */
   readonly name: string;
@@ -10,7 +10,7 @@ export interface SequenceValue {
   readonly called: boolean;
 }
 
-/** How many values are left out: none is given twice even if the side that gave the last ones loses some of its log. */
+/** The number of values to skip, so that none is issued twice even if the fenced cluster loses its most recent WAL. */
 const headroom = 32n;
 
 interface Row {
@@ -22,8 +22,8 @@ interface Row {
 }
 
 /**
- * Every sequence of the user's as it stands, whoever owns it, with headroom. To be read when nobody is left who
- * could take a value; locks on tables do not keep anybody from that.
+ * The current value of every user sequence, with headroom. Call this after all client sessions have ended, because
+ * table locks do not block `nextval`.
  * https://www.postgresql.org/docs/17/logical-replication-restrictions.html
  */
 export async function readSequences(client: ClientBase): Promise<SequenceValue[]> {
@@ -45,16 +45,16 @@ export async function readSequences(client: ClientBase): Promise<SequenceValue[]
   );
 }
 
-const atOnce = 200;
+const batchSize = 200;
 
-/** Where they would begin; that is in the sequence itself only. */
+/** The next value of an uncalled sequence is stored only in the sequence itself. */
 async function readUncalled(client: ClientBase, names: readonly string[]): Promise<Map<string, string>> {
   const found = new Map<string, string>();
-  // Of thousands in one statement a server says that its stack is too small.
-  for (let from = 0; from < names.length; from += atOnce) {
+  // A UNION of thousands of queries exceeds `max_stack_depth`.
+  for (let from = 0; from < names.length; from += batchSize) {
     const { rows } = await client.query<{ name: string; value: string }>(
       names
-        .slice(from, from + atOnce)
+        .slice(from, from + batchSize)
         .map((name) => `SELECT ${client.escapeLiteral(name)} AS name, last_value::text AS value FROM ${name}`)
         .join(' UNION ALL '),
     );
@@ -63,13 +63,13 @@ async function readUncalled(client: ClientBase, names: readonly string[]): Promi
   return found;
 }
 
-/** Without headroom where it would run over the end: the value is exact, and what is left is all used. */
+/** Adds the headroom, unless the result would be outside the range of the sequence. */
 export function ahead({ increment, min, max }: Pick<Row, 'increment' | 'min' | 'max'>, last: bigint): string {
   const value = last + BigInt(increment) * headroom;
   return (value >= BigInt(min) && value <= BigInt(max) ? value : last).toString();
 }
 
-/** @throws SYSTEM_REFUSED naming those that are not there */
+/** @throws SYSTEM_REFUSED if a sequence is missing */
 export async function writeSequences(client: ClientBase, values: readonly SequenceValue[]): Promise<void> {
   const names = values.map((one) => one.name);
   const { rows } = await client.query<{ name: string; missing: boolean }>(

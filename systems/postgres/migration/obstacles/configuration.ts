@@ -74,7 +74,7 @@ async function settings(source: Look, destination: Look): Promise<Obstacle[]> {
   }));
 }
 
-/** Every other setting that was changed on either cluster must be equal too, unless it is on the reviewed list. */
+/** Every other setting of the source must be equal too, unless it is on the reviewed list. */
 export async function otherSettingObstacles(source: Look, destination: Look): Promise<Obstacle[]> {
   const [from, to] = [await readSettings(source.client), await readSettings(destination.client)];
   const found = Object.entries(from.settings).flatMap(([name, original]) => {

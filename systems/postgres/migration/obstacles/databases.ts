@@ -67,7 +67,7 @@ export async function otherDatabasesWithRows(
   return found;
 }
 
-/** Only one database is migrated; others would stay behind on a side that nobody can write to any more. */
+/** Only one database is migrated; the others stay on the retired source. */
 export function otherDatabases(sessions: Sessions, look: Look): Question {
   return {
     what: 'what is in its other databases',

@@ -71,7 +71,11 @@ export async function saveUnarchived(
   const data = DataDirectory.parse(spec.host);
   // The plan has compared this setting, and the stopped node cannot be queried.
   const mode = await sessions.on(cluster, upstream, (client) => scalar<string>(client, 'SHOW archive_mode'));
-  if (mode !== 'on' || data === undefined) return;
+  if (mode !== 'on') return;
+  if (data === undefined) {
+    ctx.warn?.(`cannot save the unarchived WAL of ${node}: its data directory is unknown`);
+    return;
+  }
   const args = [data, directory, String(maxSaved)];
   const { code, stderr } = await runScript(host(spec), spec, { script: save, args }, ctx);
   if (code !== 0) throw hostUnknown(node, `its unarchived WAL could not be saved in ${directory}: ${stderr}`);
@@ -115,11 +119,16 @@ export async function findUnarchived(
   cluster: ClusterSpec,
   nodes: readonly NodeId[],
 ): Promise<FollowUp[]> {
-  const { told } = await toldBy(sessions, cluster, nodes, savedSegments);
-  return told
+  const { told, silent } = await toldBy(sessions, cluster, nodes, savedSegments);
+  const unchecked = silent.map(({ node = '' }) => ({
+    what: `The previous primary ${node} was unreachable. Check it for unarchived WAL`,
+    command: `SELECT pg_ls_dir('${directory}', true, false);`,
+  }));
+  const saved = told
     .filter(([, names]) => names.length > 0)
     .map(([node, names]) => ({
       what: `The previous primary ${node} has not archived ${listed(names)}`,
       command: `archive the files in its ${directory} or take a new base backup, then remove that directory`,
     }));
+  return [...saved, ...unchecked];
 }

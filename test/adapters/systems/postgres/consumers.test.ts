@@ -63,3 +63,10 @@ it('a subscriber counts while it is connected and receives WAL', async () => {
   await end();
   await ended;
 });
+
+it('a previous primary that is unreachable is reported as unchecked', async () => {
+  const remaining = () => facet.findAbandoned?.(real.cluster, { nodes: ['pg-1'], accept: [] }, real.ctx);
+  expect(await remaining()).toEqual([]);
+  await real.stop('pg-1');
+  expect(await remaining()).toMatchObject([{ command: /rollgate-unarchived/ }]);
+});
