@@ -15,23 +15,19 @@ const rooms = {
   // the command that runs one.
   client: [
     'core',
-    ...[
-      'systems/settings.ts',
-      'systems/program/protocol.ts',
-      'platforms/settings.ts',
-      'platforms/artifact-digest.ts',
-      'platforms/installed/access.ts',
-    ],
-    ...[
-      'worker/connection.ts',
-      'worker/version.ts',
-      'worker/plugins.ts',
-      'worker/codec.ts',
-      'worker/report',
-      'worker/run-end.ts',
-      'worker/train/packs.ts',
-      'worker/index.ts',
-    ],
+    'systems/settings.ts',
+    'systems/program/protocol.ts',
+    'platforms/settings.ts',
+    'platforms/artifact-digest.ts',
+    'platforms/installed/access.ts',
+    'worker/connection.ts',
+    'worker/version.ts',
+    'worker/plugins.ts',
+    'worker/codec.ts',
+    'worker/report',
+    'worker/run-end.ts',
+    'worker/train/packs.ts',
+    'worker/index.ts',
   ],
 };
 

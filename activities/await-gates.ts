@@ -105,8 +105,12 @@ async function tryObserve(
 }
 
 const nothingBut = ({ name, system }: ClusterSpec, positionUnit: string): ClusterView => ({
-  ...{ cluster: name, system, observedAt: new Date().toISOString() },
-  ...{ positionUnit, groups: [], obstacles: [] },
+  cluster: name,
+  system,
+  observedAt: new Date().toISOString(),
+  positionUnit,
+  groups: [],
+  obstacles: [],
 });
 
 /** A look that fails gives `unknown`, with the reason, and the next poll looks again. */

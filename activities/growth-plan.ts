@@ -55,7 +55,12 @@ export async function makeGrowthPlan(
   ]);
   const { artifacts, reports } = pinArtifacts(cluster.artifacts, joiners.artifacts);
   const plan = planGrowth({
-    ...{ cluster: { ...cluster, artifacts }, growth, wanted, prospect, modes, empty },
+    cluster: { ...cluster, artifacts },
+    growth,
+    wanted,
+    prospect,
+    modes,
+    empty,
     facts: {
       ...facts,
       cluster: serving,

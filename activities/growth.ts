@@ -111,7 +111,10 @@ async function joinerOf(
     );
   };
   return {
-    ...{ facet, record, reach, forget: () => host.writeMode(node, undefined, ctx) },
+    facet,
+    record,
+    reach,
+    forget: () => host.writeMode(node, undefined, ctx),
 
     /** @throws SYSTEM_REFUSED when it has not even reached that checkpoint */
     isPast: (checkpoint: Checkpoint): boolean => {

@@ -48,7 +48,10 @@ export async function makePlan(
       declared.filter((id) => named.includes(id)),
     ) ?? [];
   const plan = planByMembership({
-    ...{ ...facts, view: { ...facts.view, obstacles: [...unfit, ...against, ...running] }, upgrade, seen },
+    ...facts,
+    view: { ...facts.view, obstacles: [...unfit, ...against, ...running] },
+    upgrade,
+    seen,
     cluster: { ...facts.cluster, nodes: cluster.nodes.filter((n) => ids.includes(n.id)) },
     declared,
     file: cluster,

@@ -300,7 +300,8 @@ async function leftPreparing(
   const { runId, resumeHint } = record;
   return [
     {
-      ...{ code: 'HOST_PREPARING', node: node.id },
+      code: 'HOST_PREPARING',
+      node: node.id,
       message: `run ${runId} left the data directory of ${node.id} marked as incomplete (mode "preparing"), so rollgate cannot restart the node`,
       remedy: `If the node's data is complete, remove the file <data directory>.rollgate-mode.json. Otherwise, resume the interrupted operation: ${resumeHint}`,
     },

@@ -168,7 +168,14 @@ async function byFence(
     const unstartable = own.failedStarts >= mostStarts;
     const unasked = own.fence !== undefined && !own.asked;
     const step = nextSwitchoverStep({
-      ...{ nodes, move: wanted, patient, leave, hopeless, unstartable, unasked, asides },
+      nodes,
+      move: wanted,
+      patient,
+      leave,
+      hopeless,
+      unstartable,
+      unasked,
+      asides,
     });
     const isGoingBack = nodes.some((n) => n.kind === 'primary' && n.node === back?.from);
     const next = asManaged(
@@ -319,7 +326,12 @@ const closedBy = (
   heir: NodeId,
   { runId }: EffectContext,
 ): NodeState => ({
-  ...{ node, kind: 'closed', epoch, latest: epoch, position, ours: true },
+  node,
+  kind: 'closed',
+  epoch,
+  latest: epoch,
+  position,
+  ours: true,
   guard: { runId, was: 'primary', heir, at },
 });
 

@@ -70,7 +70,10 @@ const memoOf = ({ id, fleet }: Train, { progress: { status, waits } }: TrainDeci
 });
 
 const markOf = (trainId: string, { name: train, to }: ReleaseTrainSpec, attempt: number): RunMark => ({
-  ...{ train, trainId, to, attempt },
+  train,
+  trainId,
+  to,
+  attempt,
 });
 
 export async function lookAt(ports: TrainMeans, train: Train): Promise<TrainLook> {
@@ -164,6 +167,8 @@ export async function act(
 }
 
 const plannedIn = (plan: Plan): ActionOutcome => ({
-  ...{ kind: 'planned', plan: plan.kind, ...termsIn(plan) },
+  kind: 'planned',
+  plan: plan.kind,
+  ...termsIn(plan),
   why: clipped(plan.refusals.map((r) => `${r.code}: ${r.message}`).join('; ')),
 });

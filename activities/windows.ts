@@ -26,7 +26,8 @@ function lookAt(calendars: readonly Calendar[], now: number): CalendarLook {
     // The reason of a freeze comes to terminals: it must not steer them.
     const why = seen.why.replace(/\p{Cc}+/gu, ' ');
     return {
-      ...{ kind: 'closed', why },
+      kind: 'closed',
+      why,
       ...(next && { opens: { at: next.from, text: wallTime(next.from, timeZoneOf(calendars)) } }),
     };
   } catch (error) {

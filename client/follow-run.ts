@@ -55,7 +55,9 @@ function endedInTemporal(state: RunState, description: WorkflowExecutionDescript
     ...state,
     ...(state.pipeline && { pipeline: { ...state.pipeline, outcome: 'failed' } }),
     status: {
-      ...{ kind: 'ended', outcome: 'failed', at },
+      kind: 'ended',
+      outcome: 'failed',
+      at,
       failure: {
         code: 'INTERNAL',
         message: `the Temporal workflow closed before the run finished (workflow status: ${description.status.name.toLowerCase().replaceAll('_', ' ')})${before ? `; earlier failure: ${before.message}` : ''}`,

@@ -114,9 +114,15 @@ export function drainRun({
   accept,
 }: StartDrainInput): RunStart {
   const drain = NodeDrainSpec.parse({
-    ...{ name: `drain of ${node}`, cluster: cluster.name, node, accept, poll: `${pollMs}ms` },
+    name: `drain of ${node}`,
+    cluster: cluster.name,
+    node,
+    accept,
+    poll: `${pollMs}ms`,
     timeouts: { drain: `${withinMs}ms`, gate: `${withinMs}ms` },
-    ...{ soak: '0ms', onFailure: 'rollback', probe: { enabled: false } },
+    soak: '0ms',
+    onFailure: 'rollback',
+    probe: { enabled: false },
   });
   return announced({ cluster, drain });
 }

@@ -182,7 +182,9 @@ export const otherServer = 'OTHER_SERVER';
 export const wrongGroup = 'WRONG_GROUP';
 
 export const otherServerAt = (node: NodeId, message: string): Obstacle => ({
-  ...{ code: otherServer, node, message },
+  code: otherServer,
+  node,
+  message,
   remedy: `Correct the address, directory or dataDir of ${node} in the cluster file.`,
 });
 

@@ -43,7 +43,8 @@ const prepareFirefox = (say: (line: string) => void) =>
     const directory = join(dirname(to), 'package');
     await withCondaPackage(`firefox=${version}${desktop}`, { directory, home }, say, () =>
       cp(directory, to, {
-        ...{ recursive: true, verbatimSymlinks: true },
+        recursive: true,
+        verbatimSymlinks: true,
         filter: (path) => isNeeded(relative(directory, path)),
       }),
     );

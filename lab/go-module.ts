@@ -24,7 +24,10 @@ export interface GoModule {
 
 /** Nothing of the machine or the checkout gets into the programs, and go.mod stays as it is. */
 const flagsOf = ({ tags }: GoModule): string[] => [
-  ...['-trimpath', '-buildvcs=false', '-mod=readonly', '-ldflags=-s -w'],
+  '-trimpath',
+  '-buildvcs=false',
+  '-mod=readonly',
+  '-ldflags=-s -w',
   ...(tags === undefined ? [] : ['-tags', tags]),
 ];
 const environment = { CGO_ENABLED: '0', GOWORK: 'off' };

@@ -36,8 +36,12 @@ export async function makeSmallDisk(bytes: number): Promise<SmallDisk> {
 
 /** A remount too has to name type and source, or an ordinary user is refused. */
 const mountArguments = (place: string, bytes: number, remount: boolean): string[] => [
-  ...['-t', 'tmpfs', '-o', `${remount ? 'remount,' : ''}size=${bytes},mode=0755`],
-  ...['none', place],
+  '-t',
+  'tmpfs',
+  '-o',
+  `${remount ? 'remount,' : ''}size=${bytes},mode=0755`,
+  'none',
+  place,
 ];
 
 async function mounted(place: string, bytes: number): Promise<SmallDisk> {

@@ -70,7 +70,14 @@ export async function startTemporal(options: TemporalOptions = {}): Promise<Temp
   const started = await runServer(
     binary,
     [
-      ...['server', 'start-dev', '--ip', '127.0.0.1', '--port', String(port), '--log-level', 'error'],
+      'server',
+      'start-dev',
+      '--ip',
+      '127.0.0.1',
+      '--port',
+      String(port),
+      '--log-level',
+      'error',
       ...(uiPort === undefined ? ['--headless'] : ['--ui-port', String(uiPort)]),
       ...(options.dbFile === undefined ? [] : ['--db-filename', options.dbFile]),
       ...Object.entries({ ...unthrottled, ...options.settings }).flatMap(([name, value]) => [

@@ -162,13 +162,11 @@ async function inspect(
   ctx: EffectContext,
 ): Promise<GrowthProspect> {
   const prospect: GrowthProspect = {
-    ...{
-      joinsAs: 'learner',
-      before: {},
-      cures: [],
-      obstacles: tooFew(cluster),
-      notes: notesOf(cluster, wanted),
-    },
+    joinsAs: 'learner',
+    before: {},
+    cures: [],
+    obstacles: tooFew(cluster),
+    notes: notesOf(cluster, wanted),
     effects: {
       fill: ['adds the node to the cluster as a learner (non-voting member)'],
       admit: ['promotes the learner to a voting member'],
@@ -186,7 +184,8 @@ async function inspect(
   }
   const own = await deps.inspect?.(cluster, wanted, seen, ctx);
   return {
-    ...{ ...prospect, ...own },
+    ...prospect,
+    ...own,
     obstacles: [...prospect.obstacles, ...listObstacles(wanted, seen), ...(own?.obstacles ?? [])],
     notes: [...prospect.notes, ...(own?.notes ?? [])],
   };
@@ -235,14 +234,16 @@ function listObstacles({ members, rebuild }: WantedGrowth, seen: Seen): Obstacle
     } else if (rebuild.indexOf(node) > 0) {
       // Gates and effects would not see it, and it counts for the quorum.
       found.push({
-        ...{ code: 'SECOND_REBUILD', node },
+        code: 'SECOND_REBUILD',
+        node,
         message: `cannot rebuild ${rebuild[0] ?? ''} and ${node} in the same run while ${node} is still in the member list`,
         remedy:
           'Rebuild one member per run. If several members have failed, choose one to rebuild first. Stop the other failed members and remove them from the member list.',
       });
     } else if (role === 'learner' && members.includes(node)) {
       found.push({
-        ...{ code: 'LEARNER_LEFT_OVER', node },
+        code: 'LEARNER_LEFT_OVER',
+        node,
         message: `${node} is still a learner, and only one node can join at a time`,
         remedy: `Promote ${node} to a voting member, or rebuild it before any other node with rollgate grow FILE --rebuild ${node}.`,
       });

@@ -124,7 +124,8 @@ export async function discoverUpgrade(
   const { system, settings, nodes } = found.destination;
   const hostAt = (address: string) => hostForMajor(model?.host ?? {}, reachOf(address, options), from, major);
   return {
-    ...{ name, source },
+    name,
+    source,
     destination: {
       name: second,
       spec: {

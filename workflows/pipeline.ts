@@ -118,7 +118,9 @@ function again(
   return {
     ...fresh,
     run: { ...fresh.run, id: `${run.id}.back` },
-    ...{ plan, approved, pipeline },
+    plan,
+    approved,
+    pipeline,
     nodes: nodes.map((n) => ({ ...n, swappedAt: undefined, startedAt: undefined, endedAt: undefined })),
   };
 }

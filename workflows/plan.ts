@@ -56,7 +56,8 @@ export const planPipeline = ({ cluster, stages }: PipelineInput) =>
 
 export const planMigration = ({ cluster: source, destination, migration }: MigrationInput) =>
   actToPlan('makeMigrationPlan', `Plan the major upgrade from ${source.name} to ${destination.name}`, {
-    ...{ pair: { source, destination }, migration },
+    pair: { source, destination },
+    migration,
     ...ofThisRun(),
   });
 

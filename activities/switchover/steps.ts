@@ -63,7 +63,9 @@ export const timestamped = (changes: readonly Done[] = []): Done[] =>
   changes.map((change) => ({ ...change, at: change.at ?? new Date().toISOString() }));
 
 export const reportOf = ({ did, fenced, promotedAt, clientsWaitedMs }: Own): SettledPrimary => ({
-  ...{ did, ...(fenced && { fenced }), ...(promotedAt !== undefined && { promotedAt }) },
+  did,
+  ...(fenced && { fenced }),
+  ...(promotedAt !== undefined && { promotedAt }),
   ...(clientsWaitedMs !== undefined && { clientsWaitedMs }),
 });
 

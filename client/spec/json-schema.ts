@@ -55,7 +55,8 @@ export function adapterSchema(): JsonSchema {
     { io: 'input', reused: 'inline' },
   );
   return {
-    ...{ $schema, title: 'rollgate adapter' },
+    $schema,
+    title: 'rollgate adapter',
     description:
       'rollgate starts one adapter process per request. It passes the operation name (the verb) as the last argument, writes the request to standard input and reads the response from standard output. A nonzero exit code means that the operation may or may not have taken effect.',
     ...rest,

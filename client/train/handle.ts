@@ -71,7 +71,9 @@ export function followTrain(sessions: SessionSource, name: string, runId: string
     async (input: TrainControlInput = {}): Promise<ControlReply> =>
       sendControl(await sessions.open(), { ...key, noun: 'train', ...commands }, action, input);
   return {
-    ...{ name, ...key, status },
+    name,
+    ...key,
+    status,
     wait: (options) =>
       waitForEnd<Train>(
         sessions,
@@ -84,8 +86,12 @@ export function followTrain(sessions: SessionSource, name: string, runId: string
         if (train.progress.endedAt === undefined) throw error;
         return train;
       }),
-    ...{ pause: control('pause'), resume: control('resume'), approve: control('approve') },
-    ...{ skip: control('skip'), retry: control('retry'), abort: control('abort') },
+    pause: control('pause'),
+    resume: control('resume'),
+    approve: control('approve'),
+    skip: control('skip'),
+    retry: control('retry'),
+    abort: control('abort'),
     update: async ({ by, reason, ...specs }) =>
       control('update')({ by, reason, documents: documentsOf(specs) }),
   };
@@ -128,8 +134,13 @@ function endedInTemporal(train: Train, { status, closeTime }: WorkflowExecutionD
     ...train,
     wanted: { ...wanted, aborted: { by: 'Temporal', reason, at } },
     progress: {
-      ...{ ...progress, status: 'aborted', endedAt: at, isOver: true },
-      ...{ waits: [], approval: undefined, forecast: undefined },
+      ...progress,
+      status: 'aborted',
+      endedAt: at,
+      isOver: true,
+      waits: [],
+      approval: undefined,
+      forecast: undefined,
       events: [...progress.events, { at, text: `Aborted: ${reason}` }],
     },
   };

@@ -36,11 +36,15 @@ export async function listTrains({ client }: Session, limit: number): Promise<Tr
       const { workflowId, memo = {}, raw } = found;
       const text = (key: string): string => (typeof memo[key] === 'string' ? memo[key] : '');
       trains.push({
-        ...{ name: workflowId.slice(trainIdOf('').length), workflowId },
+        name: workflowId.slice(trainIdOf('').length),
+        workflowId,
         // Not every server lists the first execution of a workflow that has continued as new.
         runId: text('id') || (raw.firstRunId ?? '') || found.runId,
-        ...{ system: text('system'), to: text('to'), clusters: Number(memo['clusters'] ?? 0) },
-        ...{ status: text('status'), workflow: found.status.name.toLowerCase() },
+        system: text('system'),
+        to: text('to'),
+        clusters: Number(memo['clusters'] ?? 0),
+        status: text('status'),
+        workflow: found.status.name.toLowerCase(),
         // Its history begins anew every day.
         startedAt: text('startedAt') || found.startTime.toISOString(),
         endedAt: found.closeTime?.toISOString(),

@@ -115,21 +115,22 @@ export async function planTrain(specs: TrainSpecs, planner: Planner, clock = Dat
   const clusters = fleet.clusters.map(({ name, wave }): PlannedCluster => {
     const run = likely.runs.get(name);
     return {
-      ...{ name, wave, ...(verdicts.get(name) ?? busy) },
-      ...{ earliest: iso(earliest.runs.get(name)?.from), likely: iso(run?.from) },
+      name,
+      wave,
+      ...(verdicts.get(name) ?? busy),
+      earliest: iso(earliest.runs.get(name)?.from),
+      likely: iso(run?.from),
       isLate: run !== undefined && run.to > deadline,
     };
   });
   const isRefused = clusters.some((c) => c.verdict === 'refused');
   return {
     kind: isRefused ? 'refused' : clusters.every((c) => c.verdict === 'done') ? 'done' : 'possible',
-    ...{
-      train: spec.name,
-      system: fleet.system,
-      to: spec.to,
-      timezone: zoneOf(documents),
-      deadline: spec.deadline,
-    },
+    train: spec.name,
+    system: fleet.system,
+    to: spec.to,
+    timezone: zoneOf(documents),
+    deadline: spec.deadline,
     waves: spec.waves.map(({ name, atOnce, apart, approval, soak }) => ({
       name,
       atOnce,

@@ -40,8 +40,11 @@ export async function startTrain(session: Session, documents: TrainDocuments): P
   const workflowId = trainIdOf(name);
   try {
     const handle = await session.client.workflow.start(trainWorkflowType, {
-      ...{ workflowId, taskQueue: session.taskQueue, args: [documents] },
-      ...{ workflowIdConflictPolicy: 'FAIL', workflowIdReusePolicy: 'ALLOW_DUPLICATE' },
+      workflowId,
+      taskQueue: session.taskQueue,
+      args: [documents],
+      workflowIdConflictPolicy: 'FAIL',
+      workflowIdReusePolicy: 'ALLOW_DUPLICATE',
       staticSummary: `Release train ${name}: upgrade ${counted(clusters.length, `${system} cluster`)} to ${to}`,
       memo: { to, system, clusters: clusters.length, status: 'running', startedAt: new Date().toISOString() },
     });

@@ -12,8 +12,12 @@ export const restartTable = (
   rows: nodes.map((n) => ({
     tone: toneOfNode(n.status),
     cells: [
-      ...[n.id, n.status, n.roleAfter ?? n.roleBefore, cell(n) ?? ''],
-      ...[String(n.lag ?? ''), n.restartedAt === undefined ? 'no' : 'yes'],
+      n.id,
+      n.status,
+      n.roleAfter ?? n.roleBefore,
+      cell(n) ?? '',
+      String(n.lag ?? ''),
+      n.restartedAt === undefined ? 'no' : 'yes',
     ],
   })),
 });

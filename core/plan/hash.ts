@@ -68,8 +68,12 @@ export function finished(
 ): Plan {
   const plan = { ...decided, refusals: withoutEchoesOfRights(decided.refusals) };
   return {
-    ...{ ...plan, ...more, hash: planHash(input, plan, details) },
-    ...{ cluster: input.cluster.name, system: input.cluster.system, observedAt: input.view.observedAt },
+    ...plan,
+    ...more,
+    hash: planHash(input, plan, details),
+    cluster: input.cluster.name,
+    system: input.cluster.system,
+    observedAt: input.view.observedAt,
     ...(plan.kind === 'possible' && { clientImpact: clientImpactOf(input, plan.steps) }),
     means: keptFor(input.capabilities),
     pointOfNoReturn: plan.steps.find((s) => s.reversibility === 'none')?.id,

@@ -159,6 +159,8 @@ export const unknownNodeRefusals = ({ name, nodes }: ClusterSpec, named: readonl
   named
     .filter((node) => !nodes.some((n) => n.id === node))
     .map((node) => ({
-      ...{ code: 'UNKNOWN_NODE', node, message: `node ${node} is not defined in cluster ${name}` },
+      code: 'UNKNOWN_NODE',
+      node,
+      message: `node ${node} is not defined in cluster ${name}`,
       remedy: `Specify one of ${nodes.map((n) => n.id).join(', ')}.`,
     }));

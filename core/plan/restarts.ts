@@ -15,8 +15,11 @@ export function restartSteps(input: PlanInput, group: GroupView, isMoved: boolea
   const isFenced = input.capabilities.switchover === 'fence';
   const { action, gates, effects } = switchOver(input, group, home);
   const there: Draft = {
-    ...{ id: `restart-primary/${group.id}`, title: 'Switch over to restart the primary' },
-    ...{ action, gates, reversibility: 'free' },
+    id: `restart-primary/${group.id}`,
+    title: 'Switch over to restart the primary',
+    action,
+    gates,
+    reversibility: 'free',
     effects: [
       ...(isMoved
         ? [`performs a second switchover${group.nodes.some((n) => n.id === home) ? `, back to ${home}` : ''}`]
@@ -30,7 +33,10 @@ export function restartSteps(input: PlanInput, group: GroupView, isMoved: boolea
   const ids = group.nodes.map((n) => n.id);
   if (isMoved) return [...restarts(ids), there];
   const back: Draft = {
-    ...{ id: `return/${group.id}`, title: `Switch back to ${home}`, gates, reversibility: 'free' },
+    id: `return/${group.id}`,
+    title: `Switch back to ${home}`,
+    gates,
+    reversibility: 'free',
     action: { kind: 'return', node: home },
     effects: [`switches over to ${home}, the original primary, without requiring another approval`],
   };
@@ -38,7 +44,9 @@ export function restartSteps(input: PlanInput, group: GroupView, isMoved: boolea
 }
 
 export const restartStep = (input: PlanInput, group: GroupView, node: NodeId): Draft => ({
-  ...{ id: `restart/${node}`, title: `Restart ${node}`, action: { kind: 'restart', node } },
+  id: `restart/${node}`,
+  title: `Restart ${node}`,
+  action: { kind: 'restart', node },
   reversibility: 'free',
   gates: gateNames(restartGates(node, group.id, input.change)),
   effects: [

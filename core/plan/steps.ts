@@ -211,9 +211,12 @@ const switchNames = (
   gateNames(
     switchGates(
       {
-        ...{ ...step, group: group.id, versions: targetsOf(input, group) },
-        ...{ members: group.nodes.map((n) => n.id) },
-        ...{ burnIn: input.change.switch.burnIn, means: input.capabilities },
+        ...step,
+        group: group.id,
+        versions: targetsOf(input, group),
+        members: group.nodes.map((n) => n.id),
+        burnIn: input.change.switch.burnIn,
+        means: input.capabilities,
       },
       input.change,
     ),
@@ -250,7 +253,11 @@ function replaceReplica(input: PlanInput, group: GroupView, node: NodeId, active
   const late = group.nodes.some((n) => n.id === node && n.aside?.late);
   const { before, artifact, ...later } = replaceGates(
     {
-      ...{ node, group: group.id, to: change.to, versions: [change.to], since: input.view.observedAt },
+      node,
+      group: group.id,
+      to: change.to,
+      versions: [change.to],
+      since: input.view.observedAt,
       level: goesDown(input, group, node) ? series(change.to, input.rules) : undefined,
       understood: understoodLevels(input, []),
     },
@@ -295,7 +302,11 @@ export function switchOver(input: PlanInput, group: GroupView, from: NodeId): Dr
     gates: gateNames(
       plannedSwitchover(
         {
-          ...{ group: group.id, from, candidates, version: change.to, versions: [change.to] },
+          group: group.id,
+          from,
+          candidates,
+          version: change.to,
+          versions: [change.to],
           how: input.capabilities.switchover,
         },
         change,

@@ -84,7 +84,9 @@ function down(from: string, to: string, rules: VersionRules, allowed: boolean): 
   if (canLower(from, to, rules)) return badTarget(to, rules) ?? { kind: 'direct' };
   if (from.startsWith(`${to}.`)) {
     return {
-      ...{ kind: 'refused', code: 'VERSION_DOWNGRADE', source: ours },
+      kind: 'refused',
+      code: 'VERSION_DOWNGRADE',
+      source: ours,
       reason: `${to} is a release series, not a specific release`,
       remedy: `Specify a full version number, in the same form as ${from}.`,
     };

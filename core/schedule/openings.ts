@@ -97,7 +97,8 @@ function spanOn({ days, from, to, timezone, reserve = 0 }: WindowSpec, day: numb
 }
 
 const frozen = ({ from, to, timezone, reason }: FreezeSpec, usual: string) => ({
-  ...{ from: momentOf(from, timezone ?? usual, 'begin'), to: momentOf(to, timezone ?? usual, 'end') },
+  from: momentOf(from, timezone ?? usual, 'begin'),
+  to: momentOf(to, timezone ?? usual, 'end'),
   reason,
 });
 

@@ -35,12 +35,17 @@ const zone = text(/^[A-Za-z][\w+/-]{0,63}$/);
 
 const window = objectOf({
   days: optional(listOf(text(/^(mon|tue|wed|thu|fri|sat|sun)$/), 1, Infinity)),
-  ...{ from: time, to: time, timezone: zone },
+  from: time,
+  to: time,
+  timezone: zone,
   reserve: optional((value) => typeof value === 'number' && value >= 0),
 } satisfies Record<keyof WindowSpec, Check>);
 
 const freeze = objectOf({
-  ...{ from: date, to: date, timezone: optional(zone), reason: optional(text(/^[^]{1,200}$/)) },
+  from: date,
+  to: date,
+  timezone: optional(zone),
+  reason: optional(text(/^[^]{1,200}$/)),
 } satisfies Record<keyof FreezeSpec, Check>);
 
 const calendar = objectOf({

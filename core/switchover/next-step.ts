@@ -198,10 +198,8 @@ function withoutPrimary({
   if (begun && hopeless !== true) return finishPromotion(heir, last);
   // A successor that has begun a later epoch cannot follow the last primary: another node leads, if any can.
   const anyone = (begun || unstartable === true) && {
-    ...{
-      from: last.node,
-      candidates: nodes.map((n) => n.node).filter((id) => id !== heir?.node && !asides[id]),
-    },
+    from: last.node,
+    candidates: nodes.map((n) => n.node).filter((id) => id !== heir?.node && !asides[id]),
   };
   const wish = move?.from === last.node ? move : anyone || undefined;
   const found = wish && last.kind === 'closed' ? successorOf(nodes, last, wish, patient) : 'none';

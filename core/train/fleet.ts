@@ -161,7 +161,9 @@ export function trainDocuments(
     });
     const bare = { ...cluster, labels: undefined, windows: undefined, freezes: undefined };
     return {
-      ...{ name: cluster.name, wave: wave.name, nodes: cluster.nodes.length },
+      name: cluster.name,
+      wave: wave.name,
+      nodes: cluster.nodes.length,
       digest: digest(JSON.stringify(bare)).slice(0, 10),
       ...(apart.length > 0 && { apart }),
       ...(calendars.has(key) && { calendar: calendars.get(key)?.index }),

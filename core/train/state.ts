@@ -378,11 +378,26 @@ export interface TrainInput extends TrainDocuments {
 }
 
 export const newTrain = ({ spec, fleet, packs }: TrainDocuments, id: string, at: string): TrainState => ({
-  ...{ schemaVersion: 1, id, startedAt: at, spec, fleet, packs, underway: [], outcomes: [], requests: [] },
+  schemaVersion: 1,
+  id,
+  startedAt: at,
+  spec,
+  fleet,
+  packs,
+  underway: [],
+  outcomes: [],
+  requests: [],
   wanted: { revision: 0, endedHalt: 0, skipped: {}, retried: {}, approved: {} },
   progress: {
-    ...{ status: 'running', revision: -1, clusters: {}, waves: {}, waits: [] },
-    ...{ metrics: {}, took: [], outbox: [], events: [] },
+    status: 'running',
+    revision: -1,
+    clusters: {},
+    waves: {},
+    waits: [],
+    metrics: {},
+    took: [],
+    outbox: [],
+    events: [],
   },
 });
 

@@ -11,15 +11,16 @@ export const upgradeOf = (
   cluster: string,
   isApproved: boolean,
 ): RollingUpgradeSpec => ({
-  ...{
-    ...train.upgrade,
-    name: train.name,
-    cluster,
-    to: train.to,
-    windows: train.windows,
-    freezes: train.freezes,
-  },
-  ...{ strategy: 'in-place', install: 'by-rollgate', replacements: {}, learnerLag: 0 },
+  ...train.upgrade,
+  name: train.name,
+  cluster,
+  to: train.to,
+  windows: train.windows,
+  freezes: train.freezes,
+  strategy: 'in-place',
+  install: 'by-rollgate',
+  replacements: {},
+  learnerLag: 0,
   ...(isApproved && { switch: { ...train.upgrade.switch, approval: false } }),
 });
 

@@ -26,8 +26,13 @@ export const clustersOf = (train: Train): ShownCluster[] =>
   });
 
 const tones: Readonly<Record<TrainStatus, Tone>> = {
-  ...{ running: 'busy', waiting: 'attention', paused: 'attention', halted: 'bad' },
-  ...{ completed: 'good', incomplete: 'attention', aborted: 'bad' },
+  running: 'busy',
+  waiting: 'attention',
+  paused: 'attention',
+  halted: 'bad',
+  completed: 'good',
+  incomplete: 'attention',
+  aborted: 'bad',
 };
 
 const shownClusters = 12;
@@ -162,7 +167,8 @@ export interface TrainEvent {
 /** What has happened and what people have asked for, the oldest first. */
 export function eventsOf({ progress, requests }: Train): TrainEvent[] {
   const asked = requests.map(({ at, action, by, reason, accepted, what }): TrainEvent => ({
-    ...{ at, kind: 'request' },
+    at,
+    kind: 'request',
     text: `${accepted ? 'Accepted' : 'Rejected'} ${action} request from ${by}${reason === '' ? '' : ` (${reason})`}: ${what}`,
   }));
   const happened = progress.events.map((event): TrainEvent => ({ ...event, kind: 'train' }));
@@ -184,13 +190,14 @@ export function headline({ spec, progress, wanted }: Train): string {
 }
 
 const briefWords: Readonly<Partial<Record<TrainWait['kind'], string>>> = {
-  ...{ halt: 'an operator', pause: 'an operator', person: 'an operator', approval: 'approval' },
-  ...{
-    soak: 'the soak period to end',
-    window: 'a maintenance window',
-    metric: 'a metric',
-    busy: 'another run',
-  },
+  halt: 'an operator',
+  pause: 'an operator',
+  person: 'an operator',
+  approval: 'approval',
+  soak: 'the soak period to end',
+  window: 'a maintenance window',
+  metric: 'a metric',
+  busy: 'another run',
 };
 
 /** One line for the first page of the Temporal UI. It has no text of users: Temporal refuses a summary of more than 400 bytes. */
@@ -205,10 +212,17 @@ export function briefOf(train: Train): string {
 }
 
 const waitWords: Readonly<Record<TrainWait['kind'], string>> = {
-  ...{ halt: 'Halted until an operator resumes the train', pause: 'Paused' },
-  ...{ approval: 'Action required', person: 'Action required' },
-  ...{ soak: 'Waiting', window: 'Waiting' },
-  ...{ metric: 'Waiting', busy: 'Waiting', apart: 'Waiting', unknown: 'Waiting', plans: 'Planning' },
+  halt: 'Halted until an operator resumes the train',
+  pause: 'Paused',
+  approval: 'Action required',
+  person: 'Action required',
+  soak: 'Waiting',
+  window: 'Waiting',
+  metric: 'Waiting',
+  busy: 'Waiting',
+  apart: 'Waiting',
+  unknown: 'Waiting',
+  plans: 'Planning',
 };
 
 export function waitLines({ kind, text, commands = [] }: TrainWait): ViewLine[] {

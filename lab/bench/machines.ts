@@ -55,7 +55,10 @@ export function rollOnMachines(): Promise<RunState> {
         client.start({
           cluster,
           upgrade: RollingUpgradeSpec.parse({
-            ...{ name: 'bench', cluster: cluster.name, to: '17.10', soak: '0ms' },
+            name: 'bench',
+            cluster: cluster.name,
+            to: '17.10',
+            soak: '0ms',
             probe: { writers: 8, interval: `${intervalMs}ms` },
           }),
         }),

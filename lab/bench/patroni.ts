@@ -158,7 +158,8 @@ async function heldSwitchover(sample: PatroniCluster): Promise<void> {
   await onMachine(routerMachine, toPgBouncer('PAUSE app'));
   await Promise.all([
     fetch(`http://${machineAddress(machineOf(leader))}:8008/switchover`, {
-      ...{ method: 'POST', body: JSON.stringify({ leader, candidate }) },
+      method: 'POST',
+      body: JSON.stringify({ leader, candidate }),
     }),
     onMachine(
       routerMachine,
@@ -195,7 +196,10 @@ function upgradeByRollgate(sample: PatroniCluster): Promise<RunState> {
       client.start({
         cluster,
         upgrade: RollingUpgradeSpec.parse({
-          ...{ name: 'bench', cluster: cluster.name, to: '17.10', soak: '0ms' },
+          name: 'bench',
+          cluster: cluster.name,
+          to: '17.10',
+          soak: '0ms',
         }),
       }),
   });

@@ -24,7 +24,8 @@ export async function benchPlan(signal: AbortSignal): Promise<void> {
   await writeFile(upgrade, JSON.stringify(document));
   const env = (name: string) => ({
     ...process.env,
-    ...{ TEMPORAL_ADDRESS: temporal.address, ROLLGATE_TASK_QUEUE: `bench-${name}` },
+    TEMPORAL_ADDRESS: temporal.address,
+    ROLLGATE_TASK_QUEUE: `bench-${name}`,
   });
   const program = (build: string): string => join(build, 'dist/client/cli/main.js');
   const workers = Object.entries(builds).map(([name, build]) =>

@@ -32,7 +32,10 @@ export async function playMachines(stage: DemoStage): Promise<boolean> {
 
   stage.plan([]);
   const upgrade = RollingUpgradeSpec.parse({
-    ...{ name: 'to-17.10', cluster: 'orders', to: '17.10', soak: '2s' },
+    name: 'to-17.10',
+    cluster: 'orders',
+    to: '17.10',
+    soak: '2s',
     approvals: { before: ['switchover'] },
     probe: { writers: 8, interval: '5ms' },
   });

@@ -70,7 +70,9 @@ export async function playMajor(stage: DemoStage, { size }: { readonly size: str
   stage.plan([]);
 
   const migration = StorageMigrationSpec.parse({
-    ...{ name: 'orders-to-18', source: cluster.name, destination: destination.name },
+    name: 'orders-to-18',
+    source: cluster.name,
+    destination: destination.name,
     copy: { from: 'standby' },
     observe: { for: '5s' },
     probe: { writers: 2, interval: '20ms' },

@@ -24,7 +24,10 @@ export async function playPatroni(stage: DemoStage): Promise<boolean> {
   stage.plan(kills);
 
   const upgrade = RollingUpgradeSpec.parse({
-    ...{ name: 'to-17.10', cluster: cluster.name, to: '17.10', soak: '2s' },
+    name: 'to-17.10',
+    cluster: cluster.name,
+    to: '17.10',
+    soak: '2s',
   });
   const plan = await stage.show(() => client.plan(cluster, upgrade));
   say(

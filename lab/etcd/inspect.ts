@@ -63,7 +63,12 @@ async function inspect(node: NodeId, address: string, settings: EtcdSettings): P
   const { version, isLeader, isLearner, term, clusterVersion, storageVersion } = status;
   return {
     kind: 'answering',
-    ...{ node, version, isLeader, isLearner, term, clusterVersion },
+    node,
+    version,
+    isLeader,
+    isLearner,
+    term,
+    clusterVersion,
     storageVersion:
       storageVersion === undefined
         ? unknown(`${version} told no storage version: before 3.6 none does, and later ones not at once`)
@@ -205,8 +210,10 @@ async function countAt(address: string, prefix: string, timeoutMs?: number): Pro
   // The first key after all that begin with the prefix; a prefix here is plain text, which never ends in 0xff.
   end.writeUInt8(end.readUInt8(end.length - 1) + 1, end.length - 1);
   const body = {
-    ...{ key: encode(prefix), range_end: end.toString('base64') },
-    ...{ count_only: true, serializable: true },
+    key: encode(prefix),
+    range_end: end.toString('base64'),
+    count_only: true,
+    serializable: true,
   };
   return (await post(address, '/v3/kv/range', body, Range, timeoutMs)).count;
 }

@@ -73,7 +73,9 @@ export async function createEtcdMachines({
   const artifacts: Record<string, unknown> = {};
   for (const each of versions) artifacts[each] = await artifactOf(each);
   const cluster = ClusterSpec.parse({
-    ...{ name, system: 'etcd', artifacts },
+    name,
+    system: 'etcd',
+    artifacts,
     settings: { peers: Object.fromEntries(numbers.map((n) => [idOf(n), `${machineAddress(n)}:2380`])) },
     nodes: numbers.map((n) => ({
       id: idOf(n),

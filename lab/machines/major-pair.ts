@@ -52,12 +52,17 @@ export async function createDebianPair({
   readonly content: string;
 }): Promise<MajorPair> {
   const settings = {
-    ...{ user: 'postgres', password: 'env:LAB_PASSWORD', database: 'app', pgDump: await samplePgDump() },
+    user: 'postgres',
+    password: 'env:LAB_PASSWORD',
+    database: 'app',
+    pgDump: await samplePgDump(),
     replication: { user: 'replicator', password: 'env:LAB_REPLICATOR_PASSWORD' },
   };
   const specOf = (called: string, major: number, ids: readonly NodeId[]): ClusterSpec =>
     ClusterSpec.parse({
-      ...{ name: called, system: 'postgres', settings },
+      name: called,
+      system: 'postgres',
+      settings,
       nodes: ids.map((id) => packagedNode(id, { major, unit: unitOf(major), dataDir: dataOf(major) })),
     });
   const [cluster, destination] = [specOf(name, 14, ['n1', 'n2']), specOf(`${name}-18`, 18, newIds(2))];
@@ -97,7 +102,9 @@ export async function createDebianPair({
     async () => (await runSql(1, 'app', 'SELECT state FROM pg_stat_replication')) === 'streaming',
   );
   return {
-    ...{ directory, cluster, destination },
+    directory,
+    cluster,
+    destination,
     async destroy() {
       await scrapMachines(destination);
       await Promise.all([1, 2].map((n) => onMachine(n, `systemctl stop ${unitOf(14)}\n${removeMajor(14)}`)));

@@ -30,7 +30,9 @@ export const packagedNode = (
   id,
   address: `${machineAddress(machineOf(id))}:5432`,
   host: {
-    ...{ kind: 'installed', dataDir, user: 'postgres' },
+    kind: 'installed',
+    dataDir,
+    user: 'postgres',
     machine: { kind: 'ssh', destination: `rollgate@${machineName(machineOf(id))}`, config: sshConfig() },
     service: { kind: 'systemd', unit },
     package: { kind: 'apt', name: `postgresql-${major}` },

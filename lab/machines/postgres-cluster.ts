@@ -164,7 +164,10 @@ async function specOf(name: string, by: 'packages' | 'commands'): Promise<Cluste
     };
   };
   return ClusterSpec.parse({
-    ...{ name, system: 'postgres', settings: { user: 'postgres' }, ...(by === 'packages' && { artifacts }) },
+    name,
+    system: 'postgres',
+    settings: { user: 'postgres' },
+    ...(by === 'packages' && { artifacts }),
     nodes: await Promise.all(
       ids.map(async (id) => ({
         id,

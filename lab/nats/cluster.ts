@@ -55,7 +55,9 @@ export async function createNatsCluster({
   for (const [each, folder] of Object.entries(folders)) {
     const kept = await prepareGoModule(
       {
-        ...{ name: folder, sources: inCheckout('lab/programs', folder), label: `nats-server ${each}` },
+        name: folder,
+        sources: inCheckout('lab/programs', folder),
+        label: `nats-server ${each}`,
         programs: { 'nats-server': 'github.com/nats-io/nats-server/v2' },
         takes: 'about a minute on two cores plus download time',
       },
@@ -65,22 +67,29 @@ export async function createNatsCluster({
   }
   const places = await Promise.all(
     ['n1', 'n2', 'n3'].map(async (id) => ({
-      ...{ id, own: join(directory, id) },
+      id,
+      own: join(directory, id),
       client: `127.0.0.1:${await freePort()}`,
       monitor: `127.0.0.1:${await freePort()}`,
       route: `127.0.0.1:${await freePort()}`,
     })),
   );
   const cluster = ClusterSpec.parse({
-    ...{ name, system: 'program' },
+    name,
+    system: 'program',
     settings: {
-      ...{ adapter: ['python3', join(example, 'adapter.py')], process: 'nats-server', answerWithin: '5s' },
+      adapter: ['python3', join(example, 'adapter.py')],
+      process: 'nats-server',
+      answerWithin: '5s',
       parameters: { bucket, monitor: Object.fromEntries(places.map((p) => [p.id, p.monitor])) },
     },
     nodes: places.map(({ id, client, own }) => ({
-      ...{ id, address: client },
+      id,
+      address: client,
       host: {
-        ...{ kind: 'installed', machine: { kind: 'local' }, user: userInfo().username },
+        kind: 'installed',
+        machine: { kind: 'local' },
+        user: userInfo().username,
         service: {
           kind: 'command',
           start: [nodeScript, own, 'start'],
@@ -98,7 +107,10 @@ export async function createNatsCluster({
     await mkdir(join(own, 'data'), { recursive: true });
     await symlink(releaseOf(version), join(own, 'release'));
     const lines = [
-      ...[`server_name: ${id}`, 'server_tags: [$NODE_TAG]', `listen: ${client}`, `http: ${monitor}`],
+      `server_name: ${id}`,
+      'server_tags: [$NODE_TAG]',
+      `listen: ${client}`,
+      `http: ${monitor}`,
       `jetstream { store_dir: "${join(own, 'data')}", max_file_store: 1GB }`,
       `cluster { name: ${name}, listen: ${route}, routes: [${routes}] }`,
     ];
@@ -143,9 +155,15 @@ export async function createNatsCluster({
 /** What `nats kv add config --replicas=3` asks for. */
 async function createBucket(address: string): Promise<boolean> {
   const config = {
-    ...{ name: `KV_${bucket}`, subjects: [`$KV.${bucket}.>`], num_replicas: 3, storage: 'file' },
-    ...{ max_msgs_per_subject: 1, discard: 'new', allow_direct: true },
-    ...{ allow_rollup_hdrs: true, deny_delete: true },
+    name: `KV_${bucket}`,
+    subjects: [`$KV.${bucket}.>`],
+    num_replicas: 3,
+    storage: 'file',
+    max_msgs_per_subject: 1,
+    discard: 'new',
+    allow_direct: true,
+    allow_rollup_hdrs: true,
+    deny_delete: true,
   };
   return 'config' in (await ask(address, `STREAM.CREATE.KV_${bucket}`, config));
 }

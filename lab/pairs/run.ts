@@ -99,8 +99,14 @@ async function upgrade(
   const { cluster, to } = changed;
   const specOf = (accept: readonly string[]): RollingUpgradeSpec =>
     RollingUpgradeSpec.parse({
-      ...{ name: 'u', cluster: cluster.name, to, accept, soak: '1s', onFailure: 'rollback' },
-      ...{ switch: { approval: false }, timeouts: { gate: '60s', start: '60s' } },
+      name: 'u',
+      cluster: cluster.name,
+      to,
+      accept,
+      soak: '1s',
+      onFailure: 'rollback',
+      switch: { approval: false },
+      timeouts: { gate: '60s', start: '60s' },
     });
   const planned = async (accept: readonly string[]): Promise<Plan> => {
     for (let tries = 0; ; tries++) {

@@ -289,7 +289,8 @@ postgresql:
 function specOf(name: string, major: number): ClusterSpec {
   const { pgbouncer, haproxy } = routing();
   return ClusterSpec.parse({
-    ...{ name, system: 'postgres' },
+    name,
+    system: 'postgres',
     settings: { user: 'postgres', manager: 'patroni', patroni: { port: 8008 } },
     routing: [pgbouncer, haproxy],
     artifacts: Object.fromEntries(

@@ -32,7 +32,7 @@ export async function createPatroniDestination(name: string): Promise<Omit<Sampl
     `${stop}
   sed s,/etc/patroni/config.yml,${config}, /lib/systemd/system/patroni.service > /etc/systemd/system/${unit}.service
   cat > ${config} <<'X'
-${configuration({ ...{ id: 'm1', machine, scope: name, synchronous: false }, ...{ binDir: `${home}/bin`, dataDir, port, api } })}X
+${configuration({ id: 'm1', machine, scope: name, synchronous: false, binDir: `${home}/bin`, dataDir, port, api })}X
   systemctl daemon-reload; systemctl start ${unit}`,
   );
   await until('m1 is the primary', async () => {
@@ -57,13 +57,17 @@ ${configuration({ ...{ id: 'm1', machine, scope: name, synchronous: false }, ...
   });
   return {
     cluster: ClusterSpec.parse({
-      ...{ name, system: 'postgres' },
-      settings: { ...{ user: 'postgres', database: 'app', manager: 'patroni' }, patroni: { port: api } },
+      name,
+      system: 'postgres',
+      settings: { user: 'postgres', database: 'app', manager: 'patroni', patroni: { port: api } },
       nodes: [
         {
-          ...{ id: 'm1', address: `${machineAddress(machine)}:${port}` },
+          id: 'm1',
+          address: `${machineAddress(machine)}:${port}`,
           host: {
-            ...{ kind: 'installed', dataDir, user: 'postgres' },
+            kind: 'installed',
+            dataDir,
+            user: 'postgres',
             machine: { kind: 'ssh', destination: machineName(machine), config: sshConfig() },
             service: { kind: 'systemd', unit },
             package: { kind: 'apt', name: 'postgresql-17' },

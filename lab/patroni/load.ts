@@ -28,8 +28,10 @@ interface Entry {
 /** As an application has them: each keeps its connection, and after an error connects again and asks once more. */
 async function begin({ writers, readers, pauseMs }: LoadOptions): Promise<() => Promise<ClientsAccount>> {
   const [primary, replicas]: ClientConfig[] = ['app', 'app_ro'].map((database) => ({
-    ...{ ...pooler, database },
-    ...{ connectionTimeoutMillis: patience, query_timeout: patience },
+    ...pooler,
+    database,
+    connectionTimeoutMillis: patience,
+    query_timeout: patience,
   }));
   const table = 'CREATE TABLE IF NOT EXISTS entry (client int, no int, PRIMARY KEY (client, no))';
   // Routers may still lead to the former primary when the cluster has just been changed.
@@ -121,8 +123,13 @@ async function begin({ writers, readers, pauseMs }: LoadOptions): Promise<() => 
       return true;
     });
     return {
-      ...{ writes: confirmed.length, reads, errors: Object.fromEntries(errors) },
-      ...{ longestWriteMs, longestReadMs, writeGapMs, writeGapAt: writeGapAt.toISOString() },
+      writes: confirmed.length,
+      reads,
+      errors: Object.fromEntries(errors),
+      longestWriteMs,
+      longestReadMs,
+      writeGapMs,
+      writeGapAt: writeGapAt.toISOString(),
       lost: confirmed.filter(([client, no]) => !there.has(`${client}/${no}`)).length,
     };
   };

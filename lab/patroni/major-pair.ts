@@ -34,11 +34,16 @@ export async function createPatroniPair({
 }): Promise<PatroniPair> {
   const scope = `${name}-18`;
   const settings = {
-    ...{ user: 'postgres', database: 'app', pgDump: await samplePgDump() },
-    ...{ manager: 'patroni', patroni: { port: 8008 } },
+    user: 'postgres',
+    database: 'app',
+    pgDump: await samplePgDump(),
+    manager: 'patroni',
+    patroni: { port: 8008 },
   };
   const destination = ClusterSpec.parse({
-    ...{ name: scope, system: 'postgres', settings },
+    name: scope,
+    system: 'postgres',
+    settings,
     nodes: newIds(newNodes).map((id) => packagedNode(id, { major: 18, unit, dataDir: dataDirOf(18) })),
   });
   const [source] = await Promise.all([

@@ -58,16 +58,23 @@ onFailover('undici:request:create', 'nobody has the lock');
 onFailover('undici:request:bodySent', 'a promotion is asked for');
 
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'move', token: Date.now() },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'move',
+  token: Date.now(),
 };
 if (begun !== true) await own.prepare(cluster, from, [to], ctx);
 dieWhen('the maintenance mode has begun');
 const settled = await settlePrimary(
   { system: () => ({ ...system, switchover }), router: createRouters() },
   {
-    ...{ cluster, group: cluster.nodes[0]?.group ?? '', runId: ctx.runId },
-    ...{ move: { from, candidates: [to], epoch, timeoutMs: 30_000 } },
-    ...{ stopMs: 60_000, startMs: 60_000, pollMs: 20 },
+    cluster,
+    group: cluster.nodes[0]?.group ?? '',
+    runId: ctx.runId,
+    move: { from, candidates: [to], epoch, timeoutMs: 30_000 },
+    stopMs: 60_000,
+    startMs: 60_000,
+    pollMs: 20,
   },
   ctx,
   300_000,

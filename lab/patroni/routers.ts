@@ -10,11 +10,16 @@ export const pooler = { host: machineAddress(routerMachine), port: 6432, user: '
 /** `routing` of a cluster file for them. */
 export function routing() {
   const machine = {
-    ...{ kind: 'ssh', destination: `rollgate@${machineName(routerMachine)}`, config: sshConfig() },
+    kind: 'ssh',
+    destination: `rollgate@${machineName(routerMachine)}`,
+    config: sshConfig(),
   };
   const pgbouncer = {
-    ...{ kind: 'pgbouncer', machine, sockets: ['/run/pgbouncer-1', '/run/pgbouncer-2'] },
-    ...{ writes: ['app'], reads: ['app_ro'] },
+    kind: 'pgbouncer',
+    machine,
+    sockets: ['/run/pgbouncer-1', '/run/pgbouncer-2'],
+    writes: ['app'],
+    reads: ['app_ro'],
   };
   const haproxy = { kind: 'haproxy', machine, writes: ['primary'] };
   return { pgbouncer, haproxy };
@@ -135,7 +140,9 @@ ${listen('primary-new', 5002, '/primary', destination)}X
     ({ id }: Server) =>
       [id, `127.0.0.1:${port}`] as const;
   return {
-    ...{ ...routing().pgbouncer, writes: ['app', 'app_ro'], reads: [] },
+    ...routing().pgbouncer,
+    writes: ['app', 'app_ro'],
+    reads: [],
     nodes: Object.fromEntries([...source.map(at(5000)), ...destination.map(at(5002))]),
   };
 }

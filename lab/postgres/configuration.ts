@@ -97,7 +97,8 @@ const quoted = (value: string): string => `'${value.replaceAll("'", "''")}'`;
 
 export function sampleNode(id: string, port: number, directory: string, dataDirectory?: string): NodeSpec {
   const host = {
-    ...{ kind: 'local', directory: join(directory, id) },
+    kind: 'local',
+    directory: join(directory, id),
     ...(dataDirectory !== undefined && { dataDir: join(dataDirectory, id) }),
     ...(sampleUser && { runAs: sampleUser }),
   };

@@ -25,8 +25,19 @@ export async function initialise(
   await writeOwned(passwordFile, `${options.password}\n`, owner);
   try {
     const args = [
-      ...['--pgdata', layout.dataDir, '--username', superuser, '--pwfile', passwordFile],
-      ...['--auth', 'scram-sha-256', '--encoding', 'UTF8', '--locale', 'C', '--data-checksums'],
+      '--pgdata',
+      layout.dataDir,
+      '--username',
+      superuser,
+      '--pwfile',
+      passwordFile,
+      '--auth',
+      'scram-sha-256',
+      '--encoding',
+      'UTF8',
+      '--locale',
+      'C',
+      '--data-checksums',
       // Processes are killed here, not machines: what is written need not be on the disk yet.
       '--no-sync',
       ...(hasScramIterations(options.version) ? ['--set', `scram_iterations=${scramIterations}`] : []),

@@ -52,7 +52,10 @@ export async function createSamplePair(options: SamplePairOptions = {}): Promise
       name: name === undefined ? side : side === 'source' ? name : `${name}-18`,
       ...(directory !== undefined && { directory: join(directory, side) }),
       ...(dataDirectory !== undefined && { dataOf: () => dataDirectory }),
-      ...{ prefix, version, nodes, logical: true },
+      prefix,
+      version,
+      nodes,
+      logical: true,
       artifacts: version === '17.5' ? ['17.5', '17.10'] : [version],
       // A single node has no standby that could confirm its commits.
       ...((nodes === 1 || synchronous === null) && { synchronous: null }),

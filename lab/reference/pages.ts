@@ -65,7 +65,10 @@ const meanings: Readonly<Record<keyof typeof exitCodes, string>> = {
 
 function commandsPage(): string {
   const { program } = buildProgram({
-    ...{ stdout: process.stdout, stderr: process.stderr, env: {}, signal: new AbortController().signal },
+    stdout: process.stdout,
+    stderr: process.stderr,
+    env: {},
+    signal: new AbortController().signal,
     createClient: () => {
       throw new Error('nothing is run for a page');
     },

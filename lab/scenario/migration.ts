@@ -119,11 +119,18 @@ export const runPipelineScenario = (scenario: PipelineScenario): Promise<Scenari
         const { destination } = made;
         const common = { onFailure: 'rollback', probe: { writers: 4, interval: '50ms' } };
         const upgrade = RollingUpgradeSpec.parse({
-          ...{ name: 'to-17.10', cluster: cluster.name, to: '17.10', soak: '300ms', ...common },
+          name: 'to-17.10',
+          cluster: cluster.name,
+          to: '17.10',
+          soak: '300ms',
+          ...common,
           ...scenario.upgrade,
         });
         const migration = StorageMigrationSpec.parse({
-          ...{ name: 'to-18', source: cluster.name, destination: destination.name, ...common },
+          name: 'to-18',
+          source: cluster.name,
+          destination: destination.name,
+          ...common,
           cutover: { approval: false, maxWritePause: '10s' },
           observe: { for: '1s', acceptance: false },
           ...scenario.migration,
@@ -135,7 +142,9 @@ export const runPipelineScenario = (scenario: PipelineScenario): Promise<Scenari
             { cluster, destination, migration },
           ],
           pipeline: PipelineSpec.parse({
-            ...{ name: 'by-way-of-17.10', cluster: cluster.name, stages: ['to-17.10', 'to-18'] },
+            name: 'by-way-of-17.10',
+            cluster: cluster.name,
+            stages: ['to-17.10', 'to-18'],
             ...scenario.pipeline,
           }),
         });

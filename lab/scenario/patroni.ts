@@ -32,7 +32,11 @@ export const runPatroniScenario = (
         client.start({
           cluster,
           upgrade: RollingUpgradeSpec.parse({
-            ...{ name: 'u', cluster: cluster.name, to: '17.10', soak: '500ms', onFailure: 'rollback' },
+            name: 'u',
+            cluster: cluster.name,
+            to: '17.10',
+            soak: '500ms',
+            onFailure: 'rollback',
             probe: { writers: 2, interval: '50ms' },
             ...upgrade,
           }),

@@ -87,7 +87,11 @@ export interface ScenarioResult {
 /** To 17.10 under load. @param fields as a user writes them */
 export const sampleUpgrade = ({ name }: ClusterSpec, fields?: object): RollingUpgradeSpec =>
   RollingUpgradeSpec.parse({
-    ...{ name: 'u', cluster: name, to: '17.10', soak: '500ms', onFailure: 'rollback' },
+    name: 'u',
+    cluster: name,
+    to: '17.10',
+    soak: '500ms',
+    onFailure: 'rollback',
     probe: { writers: 4, interval: '50ms' },
     ...fields,
   });

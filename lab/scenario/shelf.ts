@@ -40,7 +40,10 @@ export async function runShelfScenario(scenario: ShelfScenario): Promise<Scenari
       make: (where) => createShelfCluster({ ...where, ...scenario.sample }),
       start: (client, cluster: ClusterSpec) => {
         const common = {
-          ...{ name: 'u', cluster: cluster.name, soak: '500ms', onFailure: 'rollback' },
+          name: 'u',
+          cluster: cluster.name,
+          soak: '500ms',
+          onFailure: 'rollback',
           probe: { writers: 2, interval: isLong ? '500ms' : '50ms' },
         };
         const { upgrade, versionSwitch, growth, storageChange, drain: node } = scenario;

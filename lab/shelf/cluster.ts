@@ -65,12 +65,12 @@ export async function createShelfCluster({
   for (const each of versions) {
     const kept = await prepareGoModule(
       {
-        ...{ name: `shelf-${each}`, sources: inCheckout('lab/programs/shelf'), programs: { shelf: '.' } },
-        ...{
-          tags: `release${each.charAt(0)}`,
-          label: `shelf ${each}`,
-          takes: 'a few seconds plus download time',
-        },
+        name: `shelf-${each}`,
+        sources: inCheckout('lab/programs/shelf'),
+        programs: { shelf: '.' },
+        tags: `release${each.charAt(0)}`,
+        label: `shelf ${each}`,
+        takes: 'a few seconds plus download time',
       },
       onProgress,
     );
@@ -90,7 +90,9 @@ export async function createShelfCluster({
   const host = (id: NodeId) => {
     const script = (verb: string) => [nodeScript, join(directory, id), verb];
     return {
-      ...{ kind: 'installed', machine: { kind: 'local' }, user: userInfo().username },
+      kind: 'installed',
+      machine: { kind: 'local' },
+      user: userInfo().username,
       service: { kind: 'command', start: script('start'), stop: script('stop'), status: script('status') },
       package: {
         kind: 'command',
@@ -102,7 +104,8 @@ export async function createShelfCluster({
     };
   };
   const cluster = ClusterSpec.parse({
-    ...{ name, system: 'program' },
+    name,
+    system: 'program',
     settings: {
       adapter: [inCheckout('lab/shelf/adapter.sh'), programOf('2.0.0')],
       process: 'shelf',
@@ -191,8 +194,11 @@ export async function createShelfCluster({
 }
 
 const engineOf: Readonly<Record<string, string>> = {
-  ...{ 'raft.db': 'bolt', snapshots: 'bolt' },
-  ...{ 'journal.log': 'journal', 'journal-snapshots': 'journal', 'storage.json': 'journal' },
+  'raft.db': 'bolt',
+  snapshots: 'bolt',
+  'journal.log': 'journal',
+  'journal-snapshots': 'journal',
+  'storage.json': 'journal',
 };
 
 const leaderIn = (status: string): string => /^leader=(.*)$/m.exec(status)?.[1] ?? '';

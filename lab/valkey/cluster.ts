@@ -51,7 +51,8 @@ export interface ValkeyCluster {
 
 /** An adapter of `docs/examples/valkey` as a command. It needs no site packages, and leaves no bytecode in the checkout. */
 export const valkeyExample = async (file: string): Promise<string[]> => [
-  ...[await findPython('Valkey'), '-SB'],
+  await findPython('Valkey'),
+  '-SB',
   inCheckout('docs/examples/valkey', file),
 ];
 
@@ -79,13 +80,18 @@ export async function createValkeyCluster(options: ValkeyOptions = {}): Promise<
     }
   }
   const cluster = ClusterSpec.parse({
-    ...{ name, system: 'program', artifacts },
+    name,
+    system: 'program',
+    artifacts,
     settings: { adapter, process: 'valkey-server', answerWithin: '5s' },
     nodes: places.map(({ id, group, port, own }) => ({
-      ...{ id, address: `127.0.0.1:${port}` },
+      id,
+      address: `127.0.0.1:${port}`,
       ...(mode === 'cluster' && { group }),
       host: {
-        ...{ kind: 'installed', machine: { kind: 'local' }, user: userInfo().username },
+        kind: 'installed',
+        machine: { kind: 'local' },
+        user: userInfo().username,
         service: {
           kind: 'command',
           start: [nodeScript, own, 'start'],
@@ -101,8 +107,11 @@ export async function createValkeyCluster(options: ValkeyOptions = {}): Promise<
     await mkdir(join(own, 'data'), { recursive: true });
     await symlink(release, join(own, 'release'));
     const lines = [
-      ...['bind 127.0.0.1', `port ${port}`, `dir "${join(own, 'data')}"`],
-      ...['appendonly yes', 'repl-diskless-sync-delay 0'],
+      'bind 127.0.0.1',
+      `port ${port}`,
+      `dir "${join(own, 'data')}"`,
+      'appendonly yes',
+      'repl-diskless-sync-delay 0',
       ...(mode === 'cluster'
         ? ['cluster-enabled yes', `cluster-port ${bus}`, 'cluster-allow-replica-migration no']
         : []),

@@ -31,17 +31,39 @@ export const exactPackages = ({ packages }: PackageArtifact): string[] =>
 
 /** Nothing is removed, configuration files stay as they are, and no other service is restarted for it. */
 export const installCommand = (artifact: PackageArtifact): readonly string[] => [
-  ...['env', 'DEBIAN_FRONTEND=noninteractive', 'NEEDRESTART_SUSPEND=1'],
-  ...['apt-get', 'install', '-y', '--no-remove', '--allow-downgrades', '--allow-change-held-packages'],
-  ...['--no-install-recommends', '-o', 'Dpkg::Options::=--force-confold', '-o', 'DPkg::Lock::Timeout=300'],
+  'env',
+  'DEBIAN_FRONTEND=noninteractive',
+  'NEEDRESTART_SUSPEND=1',
+  'apt-get',
+  'install',
+  '-y',
+  '--no-remove',
+  '--allow-downgrades',
+  '--allow-change-held-packages',
+  '--no-install-recommends',
+  '-o',
+  'Dpkg::Options::=--force-confold',
+  '-o',
+  'DPkg::Lock::Timeout=300',
   ...exactPackages(artifact),
 ];
 
 /** What gets packages there without installing them. */
 export const fetchCommand = (artifact: PackageArtifact): readonly string[] => [
-  ...['env', 'DEBIAN_FRONTEND=noninteractive', 'apt-get', 'install', '-y', '--download-only', '--no-remove'],
-  ...['--reinstall', '--allow-downgrades', '--allow-change-held-packages', '--no-install-recommends'],
-  ...['-o', 'DPkg::Lock::Timeout=300', ...exactPackages(artifact)],
+  'env',
+  'DEBIAN_FRONTEND=noninteractive',
+  'apt-get',
+  'install',
+  '-y',
+  '--download-only',
+  '--no-remove',
+  '--reinstall',
+  '--allow-downgrades',
+  '--allow-change-held-packages',
+  '--no-install-recommends',
+  '-o',
+  'DPkg::Lock::Timeout=300',
+  ...exactPackages(artifact),
 ];
 
 /** What a run needs beside {@link rootCommands} where the packages of the target do not lie there yet. */
@@ -58,7 +80,10 @@ const keptAt = (one: string): string => `/var/cache/rollgate/${one}`;
 
 /** What installs packages that were kept, in whichever order they need. */
 export const restoreCommand = (artifact: PackageArtifact): readonly string[] => [
-  ...['dpkg', '--force-confold', '-i', '-R'],
+  'dpkg',
+  '--force-confold',
+  '-i',
+  '-R',
   ...exactPackages(artifact).map(keptAt),
 ];
 
@@ -84,8 +109,17 @@ export const repackCommands = (artifact: PackageArtifact): readonly (readonly st
 
 /** Without `NEEDRESTART_SUSPEND`, Ubuntu's needrestart restarts services after any installation, the database included. */
 export const installRepack = [
-  ...['env', 'DEBIAN_FRONTEND=noninteractive', 'NEEDRESTART_SUSPEND=1', 'apt-get', 'install', '-y'],
-  ...['--no-remove', '--no-install-recommends', '-o', 'DPkg::Lock::Timeout=300', 'dpkg-repack'],
+  'env',
+  'DEBIAN_FRONTEND=noninteractive',
+  'NEEDRESTART_SUSPEND=1',
+  'apt-get',
+  'install',
+  '-y',
+  '--no-remove',
+  '--no-install-recommends',
+  '-o',
+  'DPkg::Lock::Timeout=300',
+  'dpkg-repack',
 ] as const;
 
 export const packageNames = (artifacts: Readonly<Record<string, ArtifactSpec>>): string[] => [
@@ -159,8 +193,11 @@ export function sudoers(
     const artifact = { packages };
     if (installer.kind === 'dnf')
       return [
-        ...[fetchRpms('install', artifact), fetchRpms('reinstall', artifact), ...keepRpms(artifact)],
-        ...[installRemaker, ...remakeRpms(artifact)],
+        fetchRpms('install', artifact),
+        fetchRpms('reinstall', artifact),
+        ...keepRpms(artifact),
+        installRemaker,
+        ...remakeRpms(artifact),
       ];
     return [...fetchCommands(artifact), ...keepCommands(artifact), ...repackCommands(artifact)];
   });

@@ -37,7 +37,10 @@ export async function lookAtMachine(
 ): Promise<FoundHost> {
   const { process } = node;
   const settings: InstalledHostSettings = {
-    ...{ kind: 'installed', machine: at, dataDir: process.dataDir ?? '/unknown', user: 'root' },
+    kind: 'installed',
+    machine: at,
+    dataDir: process.dataDir ?? '/unknown',
+    user: 'root',
     service: { kind: 'systemd', unit: 'unknown' },
     package: { kind: 'apt', name: 'unknown' },
   };
@@ -123,7 +126,8 @@ export async function lookAtMachine(
   const from = process.releases?.replaceAll('{arch}', makersNames[arch] ?? arch);
   return {
     host: {
-      ...{ kind: 'installed', machine: at },
+      kind: 'installed',
+      machine: at,
       ...(unit !== undefined && { service: { kind: 'systemd', unit } }),
       ...(link !== undefined && { package: { kind: 'directory', link } }),
       ...(link === undefined &&

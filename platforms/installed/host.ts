@@ -196,9 +196,13 @@ export function createInstalledHost({
       const machine = machineOf(node);
       const place = artifact === '' ? '' : `${await placeNow(machine, artifact, ctx)}/`;
       const words = [
-        ...[machine.dataDir, String(Math.ceil(timeoutMs / 1000)), input],
-        ...[...Object.entries(env).map(([name, value]) => `${name}=${value}`), '--'],
-        ...[`${place}${executable}`, ...args],
+        machine.dataDir,
+        String(Math.ceil(timeoutMs / 1000)),
+        input,
+        ...Object.entries(env).map(([name, value]) => `${name}=${value}`),
+        '--',
+        `${place}${executable}`,
+        ...args,
       ];
       const { code, stdout, stderr } = await machine.asOwner(tool, words, ctx, timeoutMs + 3000);
       return { code, stdout: stdout.toString('utf8'), stderr };
@@ -216,7 +220,8 @@ async function errandObstacles(
   const { node } = machine;
   return [
     {
-      ...{ code: 'HOST_ENDS_PROCESSES', node },
+      code: 'HOST_ENDS_PROCESSES',
+      node,
       message: `the host of ${node} kills user processes at logout (KillUserProcesses), which would also kill the watchdog process that undoes temporary changes if the worker fails`,
       remedy:
         'Set KillUserProcesses=no in logind.conf on the host, then run "systemctl restart systemd-logind".',

@@ -12,7 +12,8 @@ export function hostForMajor(host: Host, machine: Reach, from: number, to: numbe
     name.replaceAll(new RegExp(`(?<![\\d.])${from}(?!\\d|\\.\\d)`, 'g'), String(to));
   const { service, package: software, dataDir, record } = host;
   return {
-    ...{ ...host, machine },
+    ...host,
+    machine,
     ...(service?.kind === 'systemd' && { service: { ...service, unit: later(service.unit) } }),
     ...((software?.kind === 'apt' || software?.kind === 'dnf') && {
       package: { ...software, name: later(software.name) },

@@ -100,7 +100,9 @@ const foreign = ({ node, user }: Machine, { pid, program, owner }: Found): Obsta
     ? []
     : [
         {
-          ...{ code: 'HOST_RIGHTS', node, remedy: `Set the node's host.user to ${owner}.` },
+          code: 'HOST_RIGHTS',
+          node,
+          remedy: `Set the node's host.user to ${owner}.`,
           message: `user ${user} cannot stop ${node}: process ${pid} (${program}) is owned by ${owner}`,
         },
       ];

@@ -26,7 +26,9 @@ export async function placeObstacles(layout: Layout): Promise<Obstacle[]> {
   ]);
   const places = new Map(found.flatMap((one) => (one ? [[one.path, one]] : [])));
   return [...places.values()].map(({ path, seen, remedy }) => ({
-    ...{ code: 'HOST_FILES', node: layout.node, remedy },
+    code: 'HOST_FILES',
+    node: layout.node,
+    remedy,
     message: `${path} on the host of ${layout.node} ${seen}`,
   }));
 }
@@ -38,11 +40,9 @@ export async function signalObstacles(layout: Layout, launch: LaunchSpec): Promi
   const { node } = layout;
   return [
     {
-      ...{
-        code: 'HOST_RIGHTS',
-        node,
-        remedy: 'Run the worker as root or as the user that owns the server process.',
-      },
+      code: 'HOST_RIGHTS',
+      node,
+      remedy: 'Run the worker as root or as the user that owns the server process.',
       message: `the worker (UID ${String(process.getuid?.())}) lacks permission to stop ${node} (process ${located.process.pid})`,
     },
   ];

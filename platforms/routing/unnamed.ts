@@ -23,7 +23,9 @@ export async function unnamedRouters(
     if (!leaves) return [];
     return [
       {
-        ...{ code: 'ROUTER_UNNAMED', node: id, acceptAs: 'router-unnamed' },
+        code: 'ROUTER_UNNAMED',
+        node: id,
+        acceptAs: 'router-unnamed',
         message: `PgBouncer on the host of ${id} appears to point directly to a node but is not listed in the routing section of the cluster file. After a switchover, its clients would still be sent to the old primary and their writes would fail`,
         remedy:
           'Add PgBouncer to the routing section of the cluster file. You can generate the entry with rollgate discover.',

@@ -35,7 +35,11 @@ export async function discoverEtcd(
     host: { kind: 'unknown' },
   });
   const asked: ClusterSpec = {
-    ...{ name: 'discovered', system: 'etcd', nodes: [first], artifacts: {}, routing: { kind: 'none' } },
+    name: 'discovered',
+    system: 'etcd',
+    nodes: [first],
+    artifacts: {},
+    routing: { kind: 'none' },
     settings: { ...own, peers: {} },
   };
   try {
@@ -87,7 +91,9 @@ async function membersAt(
 }
 
 const etcdProcess: FoundProcess = {
-  ...{ program: 'etcd', file: 'member/snap/db', dataDirBy: ['data-dir', 'ETCD_DATA_DIR'] },
+  program: 'etcd',
+  file: 'member/snap/db',
+  dataDirBy: ['data-dir', 'ETCD_DATA_DIR'],
   // https://etcd.io/docs/v3.6/install/
   releases:
     'https://github.com/etcd-io/etcd/releases/download/v{version}/etcd-v{version}-linux-{arch}.tar.gz',

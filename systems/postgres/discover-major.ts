@@ -64,7 +64,8 @@ export async function discoverMajor(
       (n, i) => versions[i] === undefined || !isAmong(there, n.address, n === running),
     );
     return {
-      ...{ source, from: 'rows' },
+      source,
+      from: 'rows',
       destination: { ...there, settings: { ...there.settings, database } },
       decide: [
         ...decide,
@@ -180,7 +181,11 @@ function newNodes(
 function usageOf(sessions: Sessions, settings: FoundCluster['settings'], address: string) {
   const node = NodeSpec.parse({ id: 'node', address, host: { kind: 'unknown' } });
   const cluster: ClusterSpec = {
-    ...{ name: 'discovered', system: 'postgres', settings, nodes: [node], artifacts: {} },
+    name: 'discovered',
+    system: 'postgres',
+    settings,
+    nodes: [node],
+    artifacts: {},
     routing: { kind: 'none' },
   };
   return sessions.on(

@@ -187,7 +187,9 @@ function nodeView(node: Seen, seen: readonly Seen[], context: Context): NodeView
     );
   const { lag, inSync } = syncOf(node, context);
   return {
-    ...{ id: spec.id, group: spec.group, address: spec.address },
+    id: spec.id,
+    group: spec.group,
+    address: spec.address,
     lag: asMember(() => lag),
     reachable: when(() => known(true)),
     role: asMember((s) => (s.role === 'none' ? unknown('') : known(s.role))),

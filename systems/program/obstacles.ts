@@ -87,7 +87,8 @@ export function voterObstacles(
     if (!verbs.includes('raise')) return [];
     return [
       {
-        ...{ code: 'MEMBERS_UNKNOWN', node: spec.id },
+        code: 'MEMBERS_UNKNOWN',
+        node: spec.id,
         message:
           'the adapter does not report the voting members, so rollgate cannot verify that every member supports a new feature level',
         remedy: `Include "voters" in the adapter's "observe" response, or check manually that the cluster file lists every member.`,

@@ -63,7 +63,8 @@ function connect(
   };
   const registerKey = (register: number): string => `${ownKeys(cluster, group)}register/${register}`;
   const within = (timeoutMs: number, { verbs }: Description): Limits => ({
-    ...{ signal: closed.signal, timeoutMs },
+    signal: closed.signal,
+    timeoutMs,
     ...(verbs.includes(sessionVerb) && { by: session.ask }),
   });
   return {

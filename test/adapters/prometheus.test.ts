@@ -75,13 +75,16 @@ describe('R-TRAIN-3, failure 9: what a real Prometheus says', () => {
 
   it('is not known from another path, from nobody, or without its token', async () => {
     expect(await ask('1', { prometheus: `${prometheus}elsewhere` })).toMatchObject({
-      ...{ verdict: 'unknown', observed: expect.stringContaining('status 404') as string },
+      verdict: 'unknown',
+      observed: expect.stringContaining('status 404') as string,
     });
     expect(await ask('1', { prometheus: `http://127.0.0.1:${await freePort()}` })).toMatchObject({
-      ...{ verdict: 'unknown', observed: expect.stringContaining('ECONNREFUSED') as string },
+      verdict: 'unknown',
+      observed: expect.stringContaining('ECONNREFUSED') as string,
     });
     expect(await ask('1', { token: 'env:ROLLGATE_NO_SUCH_TOKEN' })).toMatchObject({
-      ...{ verdict: 'unknown', observed: expect.stringContaining('ROLLGATE_NO_SUCH_TOKEN') as string },
+      verdict: 'unknown',
+      observed: expect.stringContaining('ROLLGATE_NO_SUCH_TOKEN') as string,
     });
   });
 
@@ -104,7 +107,8 @@ describe('R-TRAIN-3, failure 9: what a real Prometheus says', () => {
     await once(proxy.listen(port, '127.0.0.1'), 'listening');
     try {
       expect(await ask('1', { prometheus: `http://127.0.0.1:${port}` })).toEqual({
-        ...{ verdict: 'unknown', observed: expect.stringContaining(observed) as string },
+        verdict: 'unknown',
+        observed: expect.stringContaining(observed) as string,
       });
     } finally {
       proxy.closeAllConnections();

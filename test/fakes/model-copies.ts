@@ -59,8 +59,16 @@ export interface ModelStream {
 }
 
 const newCopy = (open: boolean): ModelCopy => ({
-  ...{ tables: new Map(), open, fenced: false, log: [], sequence: 1, bookkeeping: false, guard: false },
-  ...{ schema: 'none', copied: new Map(), held: new Map() },
+  tables: new Map(),
+  open,
+  fenced: false,
+  log: [],
+  sequence: 1,
+  bookkeeping: false,
+  guard: false,
+  schema: 'none',
+  copied: new Map(),
+  held: new Map(),
 });
 
 /** Two copies in memory, the streams between them, and the clients that write to whichever is open. */

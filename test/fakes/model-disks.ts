@@ -36,8 +36,15 @@ export interface ModelDisks {
 }
 
 export const newDisks = (): ModelDisks => ({
-  ...{ areFixed: false, empty: new Set(), joining: new Set(), storages: new Map(), obstacles: [] },
-  ...{ stopsNode: true, unusable: new Set(), wire: () => 'protocol 1', compared: () => ({}) },
+  areFixed: false,
+  empty: new Set(),
+  joining: new Set(),
+  storages: new Map(),
+  obstacles: [],
+  stopsNode: true,
+  unusable: new Set(),
+  wire: () => 'protocol 1',
+  compared: () => ({}),
   sticking: new Set(),
 });
 
@@ -81,7 +88,11 @@ export function growthOf(model: Model): GrowthFacet {
   return {
     inspect: () =>
       Promise.resolve({
-        ...{ obstacles: disks.obstacles, cures: ['ALONE'], notes: [], joinsAs: 'replica', before: {} },
+        obstacles: disks.obstacles,
+        cures: ['ALONE'],
+        notes: [],
+        joinsAs: 'replica',
+        before: {},
         effects: { fill: ['copies the primary'], admit: ['lets it confirm commits'] },
       }),
     async retire(_cluster, { node }, { suffix }) {

@@ -114,8 +114,13 @@ export interface CommandedLevel {
 }
 
 export const newCommanded = ({ lowers }: { lowers: boolean }): CommandedLevel => ({
-  ...{ active: '1', ofGroup: new Map(), since: 7, lowers },
-  ...{ stuck: new Set(), astray: new Set(), mute: new Set() },
+  active: '1',
+  ofGroup: new Map(),
+  since: 7,
+  lowers,
+  stuck: new Set(),
+  astray: new Set(),
+  mute: new Set(),
 });
 
 export const levelIn = ({ active, ofGroup }: CommandedLevel, group: string): string =>

@@ -32,17 +32,19 @@ export const newMembers = (ids: readonly string[]): ModelMembers => ({
 
 /** A node that has no data and no software yet. */
 export const spareNode = (id: string): ModelNode => ({
-  ...{
-    id,
-    group: 'default',
-    version: '',
-    installed: '',
-    role: 'learner',
-    running: false,
-    lag: 0,
-    inSync: true,
-  },
-  ...{ routed: true, ours: false, oldestTransactionMs: 0, silent: false, identity: 'model-1' },
+  id,
+  group: 'default',
+  version: '',
+  installed: '',
+  role: 'learner',
+  running: false,
+  lag: 0,
+  inSync: true,
+  routed: true,
+  ours: false,
+  oldestTransactionMs: 0,
+  silent: false,
+  identity: 'model-1',
   level: undefined,
   epoch: 0,
   log: [],
@@ -119,8 +121,11 @@ export function memberFacets(
         if (model.node(seed).running) refuse(`${seed} runs`);
         if (!made.has('snapshot')) await model.effect(`snapshot ${seed}`, () => made.add('snapshot'));
         return {
-          ...{ path: '/snapshot', sha256: 'd'.repeat(64), bytes: 1024 },
-          ...{ content: 'revision 7', hash: 'hash 7' },
+          path: '/snapshot',
+          sha256: 'd'.repeat(64),
+          bytes: 1024,
+          content: 'revision 7',
+          hash: 'hash 7',
         };
       },
       restore: async (_cluster, seed) => {

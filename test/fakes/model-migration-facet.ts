@@ -169,9 +169,11 @@ export function migrationFacet(model: MigrationModel): MigrationFacet {
       const exportHeld = source.held.get('export');
       const [there, here] = [of ? exportHeld : source.held.get(name), destination.held.get(name)];
       const cutOf = (a: ModelSnapshot, b: ModelSnapshot): Cut => ({
-        ...{ name, position: of?.position ?? copies.position(senderOf(direction ?? 'forward')) },
+        name,
+        position: of?.position ?? copies.position(senderOf(direction ?? 'forward')),
         snapshots: { source: heldOf(a), destination: heldOf(b) },
-        ...{ writePauseMs: direction ? 3 : 0, at: at() },
+        writePauseMs: direction ? 3 : 0,
+        at: at(),
       });
       if (there && here) return cutOf(there, here);
       if (of && exportHeld?.id !== of.snapshot.id) refuse('CUT_LOST', 'the snapshot of the export is lost');
@@ -248,8 +250,14 @@ export function migrationFacet(model: MigrationModel): MigrationFacet {
       const position = copies.position(from);
       const snapshots = { source: heldOf(held.source), destination: heldOf(held.destination) };
       return sideFenceFrom({
-        ...{ side: from, position, closedTo: ['app'], sessionsGone: true, applied: true },
-        ...{ from: at(), at: at(), cut: { name, position, snapshots, writePauseMs: 20, at: at() } },
+        side: from,
+        position,
+        closedTo: ['app'],
+        sessionsGone: true,
+        applied: true,
+        from: at(),
+        at: at(),
+        cut: { name, position, snapshots, writePauseMs: 20, at: at() },
       });
     },
 

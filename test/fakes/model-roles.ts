@@ -19,7 +19,9 @@ export interface ModelLeading {
 }
 
 export const newLeading = (ids: readonly string[]): ModelLeading => ({
-  ...{ leads: new Map(ids.map((id) => [id, 2])), barred: new Set(), clinging: new Set() },
+  leads: new Map(ids.map((id) => [id, 2])),
+  barred: new Set(),
+  clinging: new Set(),
 });
 
 export const isDetached = (model: Model, node: ModelNode): boolean =>

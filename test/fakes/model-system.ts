@@ -119,8 +119,12 @@ const copyFacets = (model: Model): Required<Pick<DataSystem, 'backup' | 'offers'
   offers: () =>
     Promise.resolve({
       versionRules: inOneSeries,
-      ...{ switchover: 'fence', versionSwitch: undefined, probe: true, membership: false },
-      ...{ backup: 'unrestored', compare: true },
+      switchover: 'fence',
+      versionSwitch: undefined,
+      probe: true,
+      membership: false,
+      backup: 'unrestored',
+      compare: true,
     }),
   backup: {
     save: (_cluster, path) =>

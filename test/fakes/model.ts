@@ -394,7 +394,9 @@ export class Model {
 
   private elsewhere(): Obstacle[] {
     return [...this.hosts].map(([node, other]) => ({
-      ...{ code: otherServer, node, message: `the host of ${node} has the data of ${other}` },
+      code: otherServer,
+      node,
+      message: `the host of ${node} has the data of ${other}`,
       remedy: 'Correct the cluster file.',
     }));
   }

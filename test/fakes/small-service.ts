@@ -55,7 +55,8 @@ export class SmallService {
   level = { active: '1', since: 0 };
   readonly holders = new Map<NodeId, Holder>();
   readonly cluster: ClusterSpec = ClusterSchema.parse({
-    ...{ name: 'small', system: 'small' },
+    name: 'small',
+    system: 'small',
     nodes: this.nodes.map(({ id }, i) => ({ id, address: `127.0.0.1:${i + 1}`, host: { kind: 'model' } })),
   });
 
@@ -124,33 +125,41 @@ export class SmallService {
       const when = <T>(value: T): Observed<T> => (n.state === 'running' ? known(value) : unknown(n.state));
       const isPrimary = n.id === this.primary;
       const node: NodeView = {
-        ...{ id: n.id, group: 'default', address: n.id, reachable: when(true), serving: when(true) },
-        ...{ role: when(isPrimary ? 'primary' : 'replica'), version: when('1.0'), epoch: when(this.epoch) },
-        ...{ position: when({ offset: n.log.length, text: '' }), lag: when(end.length - n.log.length) },
-        ...{
-          inSync: when(true),
-          upstream: when(isPrimary ? undefined : this.primary),
-          identity: when('one'),
-        },
-        ...{ inFlight: when({ count: 0, oldestMs: 0 }), startedAt: unknown('') },
+        id: n.id,
+        group: 'default',
+        address: n.id,
+        reachable: when(true),
+        serving: when(true),
+        role: when(isPrimary ? 'primary' : 'replica'),
+        version: when('1.0'),
+        epoch: when(this.epoch),
+        position: when({ offset: n.log.length, text: '' }),
+        lag: when(end.length - n.log.length),
+        inSync: when(true),
+        upstream: when(isPrimary ? undefined : this.primary),
+        identity: when('one'),
+        inFlight: when({ count: 0, oldestMs: 0 }),
+        startedAt: unknown(''),
         stop: { verdict: 'pass', evidence: '' },
-        ...{ featureLevel: when(this.level.active), understands: when(['1', '2']) },
+        featureLevel: when(this.level.active),
+        understands: when(['1', '2']),
         levelSince: when({ offset: this.level.since, text: `entry ${this.level.since}` }),
       };
       return { ...node, ...this.flaws.says?.(node, this) };
     });
     const { otherProcess } = this.flaws;
     return {
-      ...{ cluster: 'small', system: 'small', observedAt: new Date().toISOString(), positionUnit: 'entries' },
+      cluster: 'small',
+      system: 'small',
+      observedAt: new Date().toISOString(),
+      positionUnit: 'entries',
       obstacles: otherProcess === undefined ? [] : [otherServerAt(otherProcess, 'another process answers')],
       groups: [
         {
-          ...{
-            id: 'default',
-            primaries: [this.primary],
-            epoch: known(this.epoch),
-            durability: known('quorum'),
-          },
+          id: 'default',
+          primaries: [this.primary],
+          epoch: known(this.epoch),
+          durability: known('quorum'),
           featureLevel: { active: known(this.level.active), downgrade: known(undefined) },
           nodes,
         },
@@ -159,9 +168,12 @@ export class SmallService {
   }
 
   readonly system: DataSystem = {
-    ...{ name: 'small', positionUnit: 'entries' },
+    name: 'small',
+    positionUnit: 'entries',
     versionRules: {
-      ...{ seriesDepth: 1, step: 'same-series', rows: [] },
+      seriesDepth: 1,
+      step: 'same-series',
+      rows: [],
       beyond: { code: '', reason: '', remedy: '', source: '' },
     },
     observe: () => this.view(),

@@ -13,7 +13,11 @@ const ctx: EffectContext = {
   runId: 'access',
 };
 const launch: LaunchSpec = {
-  ...{ executable: 'bin/postgres', args: [], env: {}, stopSignal: 'SIGINT', pidFile: 'postmaster.pid' },
+  executable: 'bin/postgres',
+  args: [],
+  env: {},
+  stopSignal: 'SIGINT',
+  pidFile: 'postmaster.pid',
 };
 
 describe('rights on a machine', () => {

@@ -22,7 +22,10 @@ it.each([
     const sample = await make({ name: 'found', directory });
     try {
       const found = await discoverCluster({
-        ...{ url: new URL(url), login: 'rollgate', sshConfig: sshConfig(), tls: {} },
+        url: new URL(url),
+        login: 'rollgate',
+        sshConfig: sshConfig(),
+        tls: {},
         signal: new AbortController().signal,
       });
       const { nodes, artifacts, settings } = sample.cluster;

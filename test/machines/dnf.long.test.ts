@@ -12,7 +12,10 @@ import { installedNode } from '../support/machines/installed-node.js';
 import { createRedHat, remaker, type RedHat } from '../support/machines/red-hat.js';
 
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r-1', token: 1 },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r-1',
+  token: 1,
 };
 const launch: LaunchSpec = { executable: 'postgres', args: [], env: {}, stopSignal: 'SIGINT' };
 const names = ['postgresql17', 'postgresql17-contrib', 'postgresql17-libs', 'postgresql17-server'];
@@ -84,7 +87,8 @@ it('R-HOST-3: packages without the signature that their repository has to have a
   const settings = desk.read(repository);
   desk.write(repository, settings.replace('gpgcheck=0', 'gpgcheck=1'));
   await expect(host.fetch?.(node, '17.10', artifacts['17.10'], ctx)).rejects.toMatchObject({
-    ...{ code: 'HOST_INSTALL_FAILED', message: expect.stringContaining('GPG check FAILED') as unknown },
+    code: 'HOST_INSTALL_FAILED',
+    message: expect.stringContaining('GPG check FAILED') as unknown,
   });
   desk.write(repository, settings);
   expect(await stateOf('17.10')).toMatchObject({ kind: 'ok', fetch: true });
@@ -93,7 +97,8 @@ it('R-HOST-3: packages without the signature that their repository has to have a
 it('R-HOST-3: where no repository has the former version any more dnf goes back by packages that were made anew', async () => {
   redHat.drop('17.5');
   expect(await stateOf('17.5')).toMatchObject({
-    ...{ kind: 'missing', remedy: expect.stringContaining('dnf install epel-release') as unknown },
+    kind: 'missing',
+    remedy: expect.stringContaining('dnf install epel-release') as unknown,
   });
   desk.stand('rpmrebuild', remaker(redHat.root));
   for (const version of ['17.5', '17.10'] as const) {

@@ -8,8 +8,12 @@ const directories = {
   // What runs, and that nothing is left beside the data but the record.
   look: 'readlink /opt/etcd; ls -A /var/lib/etcd; ls /opt',
   expected: (version: string) => [
-    ...[`/opt/etcd-v${version}-linux`, '.rollgate', 'member'],
-    ...['etcd', 'etcd-v3.5.35-linux', 'etcd-v3.6.16-linux'],
+    `/opt/etcd-v${version}-linux`,
+    '.rollgate',
+    'member',
+    'etcd',
+    'etcd-v3.5.35-linux',
+    'etcd-v3.6.16-linux',
   ],
 } as const;
 const packages = {

@@ -25,9 +25,12 @@ import {
 import { toldOf } from './upgrade.js';
 
 export const inputOf = ({ cluster, destination }: MajorPair) => ({
-  ...{ cluster, destination },
+  cluster,
+  destination,
   migration: StorageMigrationSpec.parse({
-    ...{ name: 'm', source: cluster.name, destination: destination.name },
+    name: 'm',
+    source: cluster.name,
+    destination: destination.name,
     copy: { from: 'standby' },
     observe: { for: '1s' },
     probe: { writers: 2, interval: '50ms' },

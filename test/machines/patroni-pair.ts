@@ -56,7 +56,8 @@ export async function migrateUnderPatroni({
         start: (client, cluster) => {
           const { destination } = both();
           return client.startMigration({
-            ...{ cluster, destination },
+            cluster,
+            destination,
             migration: StorageMigrationSpec.parse({
               name: 'm',
               source: cluster.name,
@@ -69,7 +70,8 @@ export async function migrateUnderPatroni({
         },
       },
       {
-        ...{ faults: faults ?? [], workers: 2 },
+        faults: faults ?? [],
+        workers: 2,
         before: async ({ cluster }) => {
           await askPatroni('n1', 'config', { ignore_slots: others });
           await leadStraight();

@@ -16,8 +16,11 @@ describe('PostgreSQL under Patroni', () => {
       faults: [{ activity: 'settlePrimary', node: 'n3', nth: 1, at: 'during', step: 'promote' }],
       before: async ({ cluster }) => {
         const found = await discoverCluster({
-          ...{ url: new URL(`http://${machineAddress(2)}:8008`), login: 'rollgate', sshConfig: sshConfig() },
-          ...{ tls: {}, signal: new AbortController().signal },
+          url: new URL(`http://${machineAddress(2)}:8008`),
+          login: 'rollgate',
+          sshConfig: sshConfig(),
+          tls: {},
+          signal: new AbortController().signal,
         });
         expect(found.decide.flat()).toEqual([]);
         expect(found.spec).toMatchObject({ system: 'postgres', settings: { manager: 'patroni' } });

@@ -10,7 +10,9 @@ import { until } from '../../lab/postgres/sample-cluster.js';
 import { createRouters } from '../../platforms/routing/registry.js';
 
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'beside' },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'beside',
 };
 
 let directory: string;

@@ -19,7 +19,9 @@ import { createRouters } from '../../platforms/routing/registry.js';
 import { behindRouters, expectUntroubled, leadStraight, pgbouncer } from './routers.js';
 
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'pgbouncer' },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'pgbouncer',
 };
 const databases = '/etc/pgbouncer/databases.ini';
 const inFile = (change: string): Promise<string> =>

@@ -13,7 +13,12 @@ async function expectUpgraded(cluster: ClusterSpec, state: RunState): Promise<vo
        dpkg-query -W -f '\${Version}\\n' postgresql-17; ls /var/lib/postgresql/17 | grep -v pristine`,
     );
     expect(seen.split('\n')).toEqual([
-      ...['active', 'auto', packageOf('17.10'), 'main', 'main.rollgate-journal', 'main.rollgate-token'],
+      'active',
+      'auto',
+      packageOf('17.10'),
+      'main',
+      'main.rollgate-journal',
+      'main.rollgate-token',
     ]);
   }
 }

@@ -21,7 +21,9 @@ import { routerContract } from '../support/platforms/router-contract.js';
 import { behindRouters, expectUntroubled, haproxy, leadStraight, pgbouncer } from './routers.js';
 
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'routing' },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'routing',
 };
 
 describe('routers on a machine', () => {

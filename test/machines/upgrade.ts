@@ -26,7 +26,9 @@ export const upgradePostgres = (
         client.start({
           cluster,
           upgrade: RollingUpgradeSpec.parse({
-            ...{ ...common, cluster: cluster.name, to: '17.10' },
+            ...common,
+            cluster: cluster.name,
+            to: '17.10',
             probe: { writers: 4, interval: '50ms' },
             ...steps.upgrade,
           }),
@@ -56,7 +58,10 @@ export async function upgradeEtcd(
         client.start({
           cluster,
           upgrade: RollingUpgradeSpec.parse({
-            ...{ ...common, cluster: cluster.name, to, switch: { approval: false } },
+            ...common,
+            cluster: cluster.name,
+            to,
+            switch: { approval: false },
             probe: { writers: 4, interval: '100ms' },
           }),
         }),

@@ -190,7 +190,13 @@ export function generateShards(seed: number, kind: KindOfRun = 'upgrade', shards
     before: upTo(effects),
   }));
   return {
-    ...{ ...run, nodes, add, rebuild, commits: 'any', settings: {}, swapped: false },
+    ...run,
+    nodes,
+    add,
+    rebuild,
+    commits: 'any',
+    settings: {},
+    swapped: false,
     groups: Array.from({ length: nodes }, (_, i) => `s${Math.min(count, Math.floor(i / 3) + 1)}`),
     ...(next() < 0.7 && { transfers: { attaches: next() < 0.5, handsOver: next() < 0.5 } }),
     mishaps: mishaps.sort((a, b) => a.before - b.before),

@@ -33,7 +33,8 @@ export async function runOnModel(
   if (plan.kind === 'major') throw new Error('major upgrades run only on real servers');
   const model = new Model('1.0', 'abcdefghij'.slice(0, plan.nodes).split(''), {
     groups: plan.groups,
-    ...{ transfers: plan.transfers !== undefined, handsOver: plan.transfers?.handsOver === true },
+    transfers: plan.transfers !== undefined,
+    handsOver: plan.transfers?.handsOver === true,
     ...(plan.transfers?.attaches === true && { attaches: 'replica' }),
   });
   const [add = [], rebuild = []] = [plan.add, plan.rebuild].map((some) =>

@@ -16,7 +16,9 @@ export async function runOnShelf(plan: RandomRun, temporal: MortalTemporal): Pro
   if (plan.kind === 'major') throw new Error('the sample service has no major upgrade');
   const [add = [], rebuild = []] = [plan.add, plan.rebuild].map((some) => some.map((i) => `n${i + 1}`));
   const fields = {
-    ...{ approvals: { before: plan.approvals }, onFailure: plan.onFailure, soak: '0ms' },
+    approvals: { before: plan.approvals },
+    onFailure: plan.onFailure,
+    soak: '0ms',
     timeouts: { gate: '30s', drain: '20s', start: '30s', rejoin: '30s' },
   };
   const kinds = {

@@ -43,7 +43,9 @@ async function tryIn(directory: string, language: string): Promise<void> {
   // Where the made-up service keeps its log.
   process.env['TMPDIR'] = own;
   const cluster = ClusterSpec.parse({
-    ...{ name: 'made-up', system: 'program', settings: { ...written.settings, answerWithin: '20s' } },
+    name: 'made-up',
+    system: 'program',
+    settings: { ...written.settings, answerWithin: '20s' },
     nodes: [{ id: 'n1', address: '127.0.0.1:1', host: { kind: 'installed' } }],
   });
   const ask = <V extends Verb>(verb: V, args: Arguments[V]): Promise<Answer<V>> => {

@@ -7,12 +7,16 @@ export const running = (work: Work = 'rolling'): RunStatus => ({
 });
 
 export const blocked = (failure: RunFailure, work: Work = 'rolling'): RunStatus => ({
-  ...{ kind: 'blocked', work, pauseRequested: false },
+  kind: 'blocked',
+  work,
+  pauseRequested: false,
   failure,
 });
 
 export const asking = (approval: AwaitedApproval, work: Work = 'rolling'): RunStatus => ({
-  ...{ kind: 'waiting-for-approval', work, pauseRequested: false },
+  kind: 'waiting-for-approval',
+  work,
+  pauseRequested: false,
   approval,
 });
 

@@ -31,7 +31,8 @@ export async function replicationWith(sample: ValkeyCluster, lines: string): Pro
     `import sys; sys.path.insert(0, ${JSON.stringify(dirname(example))})`,
     'from replication import *',
     'verbs = {f.__name__: f for f in (describe, observe, write, read, erase, transfer, attach)}',
-    ...[lines, 'serve(verbs)\n'],
+    lines,
+    'serve(verbs)\n',
   ];
   await writeFile(path, source.join('\n'));
   return { ...sample.cluster, settings: { ...sample.cluster.settings, adapter: [python, flags, path] } };

@@ -33,12 +33,16 @@ export async function testAdapter({
   const secrets = createSecretResolver();
   const slow: string[] = [];
   const { host, system: systemOf } = createAdapters({
-    ...{ secrets, plugins: await loadPlugins(plugins) },
+    secrets,
+    plugins: await loadPlugins(plugins),
     onSlow: (what) => void slow.push(what),
   });
   const tried: Tried[] = [];
   await runChecks({
-    ...{ ...options, cluster, host, system: systemOf(cluster.system) },
+    ...options,
+    cluster,
+    host,
+    system: systemOf(cluster.system),
     patience: { look: 10_000, recovery: 60_000, poll: 100 },
     onTried(found) {
       const [last, ...more] = slow.splice(0).reverse();

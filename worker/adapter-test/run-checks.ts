@@ -17,8 +17,22 @@ import { ledger, writes } from './writes.js';
 
 /** Those that break nothing come first: a node is broken only where all of them hold. */
 const checks: readonly Check[] = [
-  ...[answersFit, steady, oneCluster, sameProcess, writes, ledger, copies, backup],
-  ...[frozenNode, deadNode, drain, switchover, deadPrimary, level, members, storage],
+  answersFit,
+  steady,
+  oneCluster,
+  sameProcess,
+  writes,
+  ledger,
+  copies,
+  backup,
+  frozenNode,
+  deadNode,
+  drain,
+  switchover,
+  deadPrimary,
+  level,
+  members,
+  storage,
 ];
 
 /** The result of one adapter conformance check. */

@@ -101,7 +101,12 @@ const settle = (
   settlePrimary(
     { system: () => system, router: createNoRouter },
     {
-      ...{ cluster, group, runId: ctx.runId, stopMs: 30_000, startMs: 60_000, pollMs: 50 },
+      cluster,
+      group,
+      runId: ctx.runId,
+      stopMs: 30_000,
+      startMs: 60_000,
+      pollMs: 50,
       ...(move && {
         move: { from: move.from, candidates: [move.to], epoch: move.epoch, timeoutMs: moveMs },
       }),

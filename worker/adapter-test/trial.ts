@@ -153,7 +153,11 @@ export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoA
   const undoLater: Trial['undoLater'] = (what, run) => void undos.push({ what, run });
 
   return {
-    ...{ ...tested, ctx, look, until, undoLater },
+    ...tested,
+    ctx,
+    look,
+    until,
+    undoLater,
     offers: () => offersOf(system, cluster, ctx),
 
     async whole(id = groupsIn(cluster)[0]) {

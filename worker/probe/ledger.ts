@@ -96,7 +96,11 @@ function groupsOf(
     const { acknowledged, lost, unknown } = keys.tally((writer) => writer % ids.length === i);
     const { writes, reads, longestWait } = crowdOf(crowds, i);
     return {
-      ...{ id, writers: Math.ceil((writers - i) / ids.length), acknowledged, lost, unknown },
+      id,
+      writers: Math.ceil((writers - i) / ids.length),
+      acknowledged,
+      lost,
+      unknown,
       writeGaps: writes.longest.slice(0, most).map(gapOf),
       readGaps: reads.longest.slice(0, 1).map(gapOf),
       longestWait: longestWait && waitOf(longestWait),

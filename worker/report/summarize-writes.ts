@@ -51,8 +51,17 @@ export function writesOf(
     gaps: named(writeGaps),
   });
   return {
-    ...{ acknowledged, lost, unknown, resurrected, lostKeys, lostBetween, reads, writers },
-    ...{ linearizability, startedAt, endedAt },
+    acknowledged,
+    lost,
+    unknown,
+    resurrected,
+    lostKeys,
+    lostBetween,
+    reads,
+    writers,
+    linearizability,
+    startedAt,
+    endedAt,
     ...pauses(writes),
     unobserved: named(unobserved),
     ...(groups && {
@@ -60,7 +69,11 @@ export function writesOf(
       longestReadGapGroup: longest(writes.readGaps)?.group,
       longestWaitGroup: writes.longestWait?.group,
       groups: groups.map((g) => ({
-        ...{ id: g.id, writers: g.writers, acknowledged: g.acknowledged, lost: g.lost, unknown: g.unknown },
+        id: g.id,
+        writers: g.writers,
+        acknowledged: g.acknowledged,
+        lost: g.lost,
+        unknown: g.unknown,
         ...pauses({ ...g, writeGaps: keptGaps(g, writes) }),
       })),
     }),
@@ -154,7 +167,10 @@ export function migrationOf(state: RunState, asOf: string): Migration | undefine
 function copyOf({ copy }: MigrationState): Migration['copy'] {
   return (
     copy && {
-      ...{ rows: copy.rows, bytes: copy.bytes, ranges: copy.ranges, done: copy.done },
+      rows: copy.rows,
+      bytes: copy.bytes,
+      ranges: copy.ranges,
+      done: copy.done,
       ms: copy.endedAt === undefined ? undefined : msBetween(copy.startedAt, copy.endedAt),
     }
   );

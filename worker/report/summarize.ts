@@ -33,7 +33,11 @@ export function summarize(state: RunState): Summary {
       hash: plan.hash,
       kind: plan.kind,
       steps: plan.steps.map(({ id, title, action, reversibility, approval }) => ({
-        ...{ id, title, node: action.kind === 'replace' ? action.node : undefined, reversibility, approval },
+        id,
+        title,
+        node: action.kind === 'replace' ? action.node : undefined,
+        reversibility,
+        approval,
       })),
       refusals: plan.refusals,
       notes: plan.notes,

@@ -17,9 +17,12 @@ export const createNotify =
     let response: Response;
     try {
       response = await fetch(url, {
-        ...{ method: 'POST', body, headers: { 'content-type': 'application/json', ...signature } },
+        method: 'POST',
+        body,
+        headers: { 'content-type': 'application/json', ...signature },
         // A redirect would turn it into a GET, which looks delivered and is not.
-        ...{ redirect: 'manual', signal: AbortSignal.any([signal, AbortSignal.timeout(answerMs)]) },
+        redirect: 'manual',
+        signal: AbortSignal.any([signal, AbortSignal.timeout(answerMs)]),
       });
       await response.body?.cancel();
     } catch (error) {

@@ -110,20 +110,22 @@ export function createTrainRuns(temporal: Temporal): TrainRuns {
       const { workflow, start } = kindOfSpec(input);
       const { target, aim, memo } = start(input);
       const shown = {
-        ...{ [searchAttributes.cluster]: cluster.name, [searchAttributes.system]: cluster.system },
-        ...{
-          [searchAttributes.target]: target,
-          [searchAttributes.phase]: 'planning',
-          [trainAttribute]: mark.train,
-        },
+        [searchAttributes.cluster]: cluster.name,
+        [searchAttributes.system]: cluster.system,
+        [searchAttributes.target]: target,
+        [searchAttributes.phase]: 'planning',
+        [trainAttribute]: mark.train,
       };
       const without = missing.some((name) => name !== trainAttribute);
       try {
         // Also a worker that has stood still since it looked at its clock starts nothing late.
         const handle = await connection.withDeadline(Math.min(notAfter, Date.now() + answerMs), () =>
           client.workflow.start(workflow, {
-            ...{ workflowId: workflowIdOf(cluster.name), taskQueue, args: [input] },
-            ...{ workflowIdConflictPolicy: 'FAIL', workflowIdReusePolicy: 'ALLOW_DUPLICATE' },
+            workflowId: workflowIdOf(cluster.name),
+            taskQueue,
+            args: [input],
+            workflowIdConflictPolicy: 'FAIL',
+            workflowIdReusePolicy: 'ALLOW_DUPLICATE',
             staticSummary: `${cluster.name}: ${cluster.system} ${aim} (release train ${mark.train})`,
             memo: {
               ...memo,
@@ -195,14 +197,12 @@ async function seen(client: Client, run: WorkflowExecutionDescription): Promise<
   }
   const { status, writes, plan } = state;
   return {
-    ...{
-      kind: 'ended',
-      runId,
-      startedAt: state.run.startedAt,
-      endedAt: status.at,
-      outcome: status.outcome,
-      plan: plan?.kind,
-    },
+    kind: 'ended',
+    runId,
+    startedAt: state.run.startedAt,
+    endedAt: status.at,
+    outcome: status.outcome,
+    plan: plan?.kind,
     why: (status.failure ?? state.cause)?.message,
     ...(writes && {
       acknowledged: writes.acknowledged,

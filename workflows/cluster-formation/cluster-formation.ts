@@ -41,7 +41,10 @@ function createRun(input: FormationInput): FormationRun {
     input.state ?? begin(input),
     { goBack, giveUp, isHalfDone, probed, isResumable: true },
     (state) => ({
-      ...{ cluster, formation, stages, state },
+      cluster,
+      formation,
+      stages,
+      state,
     }),
   );
 }
@@ -191,8 +194,10 @@ async function goBackToStandalone(run: FormationRun, view: FormationView): Promi
     const runs = view.standalone && valueOf(view.standalone.running) === true;
     await act('restoreStandalone', `Restore ${seed} as a standalone node`, {
       ...run.target,
-      ...{ seed, start: state.wasRunning === true && runs !== true },
-      ...{ timeoutMs: run.settings.timeouts.start, pollMs: run.settings.poll },
+      seed,
+      start: state.wasRunning === true && runs !== true,
+      timeoutMs: run.settings.timeouts.start,
+      pollMs: run.settings.poll,
     });
     state.mode = 'standalone';
     state.checkpoint = '';

@@ -75,14 +75,17 @@ export async function initSeed(run: FormationRun): Promise<void> {
   });
   await act('stopStandalone', `Stop standalone node ${seed}`, {
     ...run.target,
-    ...{ seed, timeoutMs: timeouts.stop, pollMs: poll },
+    seed,
+    timeoutMs: timeouts.stop,
+    pollMs: poll,
   });
   setStatus(run, seed, 'drained');
 
   addEvent(run, 'step', `Saving a snapshot of ${seed}`, seed);
   const snapshot = await act('snapshotStandalone', `Save a snapshot of ${seed}`, {
     ...run.target,
-    ...{ seed, version },
+    seed,
+    version,
   });
   state.snapshot = snapshot;
   await reach(run, { ...preparing, name: 'snapshot-saved' });
@@ -90,14 +93,19 @@ export async function initSeed(run: FormationRun): Promise<void> {
   setStatus(run, seed, 'upgrading');
   await act('restoreSeed', 'Restore the snapshot as the first member of a new cluster', {
     ...run.target,
-    ...{ seed, version, snapshot, token: state.token },
+    seed,
+    version,
+    snapshot,
+    token: state.token,
   });
   await reach(run, { ...preparing, name: 'seed-restored' });
 
   addEvent(run, 'step', 'Verifying the restored data against the snapshot', seed);
   const verdict = await act('verifySeed', 'Verify the restored data against the snapshot', {
     ...run.target,
-    ...{ seed, version, snapshot },
+    seed,
+    version,
+    snapshot,
   });
   requirePass(
     run,
@@ -109,7 +117,8 @@ export async function initSeed(run: FormationRun): Promise<void> {
 
   const { kept } = await act('finalizeSeed', `Replace the data directory of ${seed} with the restored data`, {
     ...run.target,
-    ...{ seed, version },
+    seed,
+    version,
   });
   state.kept = kept;
   await reach(run, {

@@ -26,7 +26,9 @@ function joinerOf(run: GrowthRun, node: NodeId): JoiningNode {
   const { synchronous, maxRate, timeouts } = run.state.spec.growth;
   return {
     joining: { node, synchronous, maxRate, before: run.state.plan?.growth?.before ?? {} },
-    ...{ how: howOf(run, node), stopMs: timeouts.stop, resumeHint: goOnCommand(run) },
+    how: howOf(run, node),
+    stopMs: timeouts.stop,
+    resumeHint: goOnCommand(run),
   };
 }
 
@@ -96,7 +98,8 @@ function rehearse(run: GrowthRun, version: string): Promise<void> {
     open.filter((id) => howOf(run, id) === how),
   );
   return act('rehearseGrowth', 'Repeat the preflight checks', {
-    ...{ ...run.target, cluster: spec.cluster },
+    ...run.target,
+    cluster: spec.cluster,
     wanted: { members, rebuild, add, version, synchronous, maxRate },
   });
 }

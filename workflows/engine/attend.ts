@@ -69,7 +69,9 @@ const describeRoles = (roles: string): string =>
 async function watchRoles(run: Run): Promise<void> {
   try {
     run.roles = await watch('watchPrimaries', 'Monitor the cluster for failovers', {
-      ...{ ...run.target, known: run.roles, pollMs: run.settings.poll * leisure },
+      ...run.target,
+      known: run.roles,
+      pollMs: run.settings.poll * leisure,
     });
   } catch (error) {
     if (!isCancellation(error))

@@ -33,7 +33,9 @@ export async function rest(run: Run): Promise<void> {
   if (!has(run, 'data-lock')) return;
   await unlessItFails(run, 'Could not re-enable automatic package updates on one or more hosts', () =>
     act('releaseData', 'Re-enable automatic package updates while the run is waiting', {
-      ...{ ...target, cluster: state.spec.cluster, timersOnly: true },
+      ...target,
+      cluster: state.spec.cluster,
+      timersOnly: true,
     }),
   );
 }

@@ -22,7 +22,9 @@ export async function holdData(run: Run): Promise<void> {
 export async function runProbe(run: Run, what: string): Promise<void> {
   const { state, settings, target } = run;
   state.probePlace = await act('startProbe', what, {
-    ...{ ...target, probe: settings.probe, place: state.probePlace },
+    ...target,
+    probe: settings.probe,
+    place: state.probePlace,
     ...run.procedure.probed?.(run),
   });
 }

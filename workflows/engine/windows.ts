@@ -177,7 +177,10 @@ function endWait({ waits }: RunState, at: string = now()): void {
 }
 
 const awaited = ({ step, from }: WindowWait, title: string, { why, opens }: Closed): AwaitedWindow => ({
-  ...{ step, title, since: from, why },
+  step,
+  title,
+  since: from,
+  why,
   ...(opens && { opensAt: new Date(opens.at).toISOString() }),
   text: opens
     ? `Step ${stepName(step)} is waiting until ${opens.text} because the current time is ${why}`

@@ -29,7 +29,8 @@ async function look(run: Run): Promise<boolean> {
   const before = state.stall;
   try {
     const seen = await watch('watchWriters', 'Monitor the cluster for blocked writes', {
-      ...{ ...run.target, cluster: writable(run) },
+      ...run.target,
+      cluster: writable(run),
       ...(before && { known: before }),
     });
     if (seen.kind === 'unwatched') return false;

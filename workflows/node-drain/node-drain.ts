@@ -48,7 +48,12 @@ async function plan(run: DrainRun, expected: string | undefined): Promise<void> 
     made = await make();
   }
   run.state.nodes = made.nodes.map((n) => ({
-    ...{ id: n.id, group: n.group, from: n.from, to: n.to, version: n.from, roleBefore: n.role },
+    id: n.id,
+    group: n.group,
+    from: n.from,
+    to: n.to,
+    version: n.from,
+    roleBefore: n.role,
     status: n.id === drain.node ? 'pending' : 'complete',
   }));
   acceptPlan(run, made, expected, 'drain');

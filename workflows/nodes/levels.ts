@@ -33,7 +33,11 @@ export async function switchLevel(
   const { state, settings } = run;
   const gates = switchGates(
     {
-      ...{ group, how, to, from: record.from, last: step.last },
+      group,
+      how,
+      to,
+      from: record.from,
+      last: step.last,
       versions: Object.fromEntries(Object.entries(targets).filter(([id]) => groupOf(state, id) === group)),
       members: (view.groups.find((g) => g.id === group)?.nodes ?? []).map((n) => n.id),
       burnIn: how === 'by-last-node' ? run.state.spec.upgrade.switch.burnIn : 0,

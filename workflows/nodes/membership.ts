@@ -28,8 +28,13 @@ export async function addMember(
   const upstream = seen.view?.groups[0]?.primaries[0];
   const gates = joinGates(
     {
-      ...{ node, group, version, learnerLag, level },
-      ...{ joined: membersOf(seen).includes(node), members: membersOf(seen) },
+      node,
+      group,
+      version,
+      learnerLag,
+      level,
+      joined: membersOf(seen).includes(node),
+      members: membersOf(seen),
     },
     run.settings,
   );
@@ -88,7 +93,11 @@ async function prove(run: Run, from: NodeId, on: NodeId): Promise<void> {
   const { timeouts, poll } = run.settings;
   const canary = await act('proveReplication', `Verify replication from ${from} to ${on}`, {
     ...run.target,
-    ...{ token: `member/${on}/${now()}`, from, on: [on], timeoutMs: timeouts.rejoin, pollMs: poll },
+    token: `member/${on}/${now()}`,
+    from,
+    on: [on],
+    timeoutMs: timeouts.rejoin,
+    pollMs: poll,
   });
   const remedy = `Find out why writes on ${from} are not replicated to ${on}, then retry the step.`;
   requirePass(run, { ...canary, node: on }, 'CANARY_MISSING', remedy);
@@ -139,7 +148,10 @@ export async function takeOutMember(run: Run, node: NodeId, seen: MembersView): 
   await begin(run, node, (limit) =>
     act('removeMember', `Remove ${node} from the cluster`, {
       ...run.target,
-      ...{ ...limit, node, timeoutMs: timeouts.stop, pollMs: poll },
+      ...limit,
+      node,
+      timeoutMs: timeouts.stop,
+      pollMs: poll,
     }),
   );
   focus(

@@ -154,7 +154,10 @@ export function borrowRouting(run: Run, node: NodeId, staysOut = false): void {
 export const gatesOf = (run: Run, step: Replace, since = '') =>
   replaceGates(
     {
-      ...{ ...step, versions: allowedVersions(run), level: levelBelow(run, step.node), since },
+      ...step,
+      versions: allowedVersions(run),
+      level: levelBelow(run, step.node),
+      since,
       understood: run.state.plan?.understands,
     },
     run.settings,
@@ -221,7 +224,9 @@ export async function startAgain(run: Run, step: Replace): Promise<void> {
   const upstream = asidesIn(run)[node]?.follows;
   addEvent(run, 'step', `Starting ${node}`, node);
   await act('startNode', `Start ${node} on version ${to}`, {
-    ...{ ...run.target, node, replica: true },
+    ...run.target,
+    node,
+    replica: true,
     ...(upstream !== undefined && { upstream }),
   });
   await attach(run, step, settings.timeouts.start);
@@ -247,8 +252,12 @@ export async function attach(run: Run, { node, group }: Replace, timeoutMs: numb
     'settlePrimary',
     `Configure ${node} to replicate from the primary of group ${group}`,
     {
-      ...{ ...target, group, leave: [node], pollMs: settings.poll },
-      ...{ stopMs: settings.timeouts.stop, startMs: settings.timeouts.start },
+      ...target,
+      group,
+      leave: [node],
+      pollMs: settings.poll,
+      stopMs: settings.timeouts.stop,
+      startMs: settings.timeouts.start,
     },
   );
   recordChanges(run, 'step', did, scheduledAt);

@@ -18,7 +18,9 @@ const once = {
 } as const;
 const { findStandBys } = proxyActivities<Activities>({ ...once, startToCloseTimeout: '3s' });
 const { standBy } = proxyActivities<StandByActivities>({
-  ...{ ...once, startToCloseTimeout: '5m', heartbeatTimeout: '5m' },
+  ...once,
+  startToCloseTimeout: '5m',
+  heartbeatTimeout: '5m',
 });
 
 /**

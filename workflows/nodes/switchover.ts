@@ -54,7 +54,9 @@ export async function switchOver(
     );
   }
   const record: SwitchoverRecord = {
-    ...{ group: id, from, epochBefore: epoch },
+    group: id,
+    from,
+    epochBefore: epoch,
     startedAt: now(),
     result: 'in-progress',
   };
@@ -125,7 +127,9 @@ async function makeReady(run: Run, { from, candidates }: Switchover, view: Clust
   if (settings.probe.enabled) await runProbe(run, 'Ensure that the write probe is running');
   if (seesToPrimary(run.state.plan?.means)) {
     const prepared = await act('prepareSwitchover', `Prepare the switchover from ${from}`, {
-      ...{ ...target, from, candidates },
+      ...target,
+      from,
+      candidates,
       staying: staying(asidesIn(run)),
       // A rollback must remain possible, and a running workflow cannot acknowledge a new risk.
       ...(run.state.direction === 'forward' && { accept: settings.accept }),
@@ -168,12 +172,19 @@ export async function settlePrimary(
   for (;;) {
     const ask = (): Promise<SettledPrimary> => {
       const input = {
-        ...{ ...target, group, leave, reported, waitMs, asides: asidesIn(run) },
+        ...target,
+        group,
+        leave,
+        reported,
+        waitMs,
+        asides: asidesIn(run),
         ...(refused && { refused }),
         // A switchover that has left the group without a primary has begun.
         ...(reported === undefined && wanted && limit),
         ...(wanted && { move: { ...wanted, timeoutMs: timeouts.switchover } }),
-        ...{ stopMs: timeouts.stop, startMs: timeouts.start, pollMs: Math.min(poll, 20) },
+        stopMs: timeouts.stop,
+        startMs: timeouts.start,
+        pollMs: Math.min(poll, 20),
       };
       const settle = (): Promise<SettledPrimary> => call('settlePrimary', what, input);
       const mayFence = wanted && reported === undefined && seesToPrimary(state.plan?.means);
@@ -289,8 +300,11 @@ async function prove(run: Run, token: string, from: NodeId, nodes: readonly Node
     `Verify replication from ${from} to ${on.join(', ')}`,
     {
       ...run.target,
-      ...{ token: `${token}/${now()}`, from, on },
-      ...{ timeoutMs: timeouts.switchover, pollMs: Math.min(poll, 20) },
+      token: `${token}/${now()}`,
+      from,
+      on,
+      timeoutMs: timeouts.switchover,
+      pollMs: Math.min(poll, 20),
     },
   );
   requirePass(

@@ -169,7 +169,11 @@ async function cutOver(run: StorageRun, node: NodeId, use: WhichStorage): Promis
 /** Nothing gives it back by itself: a run that ends before says that it is there. */
 export const noteBoth = (run: StorageRun, node: NodeId, value: OtherStorage = 'kept'): void =>
   borrow(run, {
-    ...{ id: `second-storage/${node}`, kind: 'storage', node, name: 'a second copy of the data', value },
+    id: `second-storage/${node}`,
+    kind: 'storage',
+    node,
+    name: 'a second copy of the data',
+    value,
     borrowedAt: now(),
     giveBack: `if the run has ended, start the same storage change again; then approve the finalize step${value === 'kept' ? ' or roll back' : ''}`,
   });

@@ -82,11 +82,9 @@ async function change(run: StorageRun): Promise<Ending> {
   const { skipped } = run.state;
   if (ending !== 'completed' || skipped.length === 0) return ending;
   setFailure(run.state, {
-    ...{
-      code: 'STUCK',
-      at: now(),
-      message: `the storage change is incomplete because an operator skipped ${skipped.join(', ')}`,
-    },
+    code: 'STUCK',
+    at: now(),
+    message: `the storage change is incomplete because an operator skipped ${skipped.join(', ')}`,
     remedy:
       'Fix the problem, then start the storage change again. Nodes that already use the new storage keep it.',
   });

@@ -111,7 +111,12 @@ export async function compareCut(
     return { side, ranges, work: workOf(ranges, sizes[side]) };
   });
   const progress: Progress & { cut: string } = {
-    ...{ cut: name, done: 0, rows: 0, bytes: 0, worked: 0, startedAt },
+    cut: name,
+    done: 0,
+    rows: 0,
+    bytes: 0,
+    worked: 0,
+    startedAt,
     ranges: sides.reduce((n, s) => n + s.ranges.length, 0),
     work: sides.reduce((n, s) => n + s.work, 0),
     totalBytes: sizes.source.reduce((sum, t) => sum + t.bytes, 0),
@@ -143,7 +148,10 @@ export async function compareCut(
       only === undefined
         ? await actLong('locateMismatches', `Find mismatched rows in ${table}`, {
             ...target,
-            ...{ cut, table, limit: spec.validation.mismatches, values: spec.validation.values },
+            cut,
+            table,
+            limit: spec.validation.mismatches,
+            values: spec.validation.values,
           })
         : [];
     differing.push({ table, rows, mismatches });

@@ -48,8 +48,14 @@ export async function bootstrap(run: MigrationRun): Promise<void> {
     const tables = await tablesOf(run, 'source', undefined);
     const ranges = rangesOf(tables, streams);
     const progress: Progress = {
-      ...{ ranges: ranges.length, done: 0, rows: 0, bytes: 0, startedAt: now() },
-      ...{ totalBytes: bytesOf(ranges, tables), work: workOf(ranges, tables), worked: 0 },
+      ranges: ranges.length,
+      done: 0,
+      rows: 0,
+      bytes: 0,
+      startedAt: now(),
+      totalBytes: bytesOf(ranges, tables),
+      work: workOf(ranges, tables),
+      worked: 0,
     };
     state.copy = progress;
     // A rollback need not wait for the whole copy, nor for a destination that is gone.
@@ -106,7 +112,8 @@ export async function startForward(run: MigrationRun): Promise<void> {
   try {
     await actLong('startStream', 'Start forward replication', {
       ...target,
-      ...{ direction: 'forward', synchronous: false },
+      direction: 'forward',
+      synchronous: false,
     });
   } catch (error) {
     if (failureOf(error).code === 'MIGRATION_RESTART') {

@@ -59,7 +59,8 @@ export const pairTarget = (
   { cluster, destination, migration }: MigrationRunSpec,
   runId: string,
 ): PairTarget => ({
-  ...{ pair: { source: cluster, destination }, runId },
+  pair: { source: cluster, destination },
+  runId,
   ...(migration.copy.from === 'standby' && { start: 'standby' }),
 });
 
@@ -78,7 +79,8 @@ export async function tablesOf(
     const what = `List the tables in ${pair[side].name}`;
     const page: Awaited<ReturnType<Activities['listTables']>> = await actLong('listTables', what, {
       ...target,
-      ...{ side, from },
+      side,
+      from,
       ...(direction !== undefined && { direction }),
     });
     found.push(...page.tables);
@@ -107,8 +109,12 @@ export function enter(run: MigrationRun, phase: MigrationPhase): void {
 const byHand = 'fix the cause, then run rollgate major discard';
 
 const ofOurs = (id: string, name: string): BorrowedSetting => ({
-  ...{ id, kind: 'migration', name, value: 'present' },
-  ...{ borrowedAt: now(), giveBack: byHand },
+  id,
+  kind: 'migration',
+  name,
+  value: 'present',
+  borrowedAt: now(),
+  giveBack: byHand,
 });
 
 export const migrationId = 'migration';
@@ -126,8 +132,13 @@ export const exportedSnapshot = (): BorrowedSetting =>
 export const fenceId = (direction: Direction): string => `fence/${direction}`;
 /** @param cluster the one that is closed */
 export const fenceOf = (direction: Direction, cluster: string): BorrowedSetting => ({
-  ...{ id: fenceId(direction), kind: 'fence', name: `client access to ${cluster}` },
-  ...{ formerValue: 'open', value: 'closed', borrowedAt: now(), giveBack: byHand },
+  id: fenceId(direction),
+  kind: 'fence',
+  name: `client access to ${cluster}`,
+  formerValue: 'open',
+  value: 'closed',
+  borrowedAt: now(),
+  giveBack: byHand,
 });
 
 export const cutId = (name: string): string => `cut/${name}`;

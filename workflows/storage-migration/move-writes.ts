@@ -73,8 +73,10 @@ async function switchSides(
 ): Promise<void> {
   const { state } = partsOf(run);
   const record: SideSwitch = {
-    ...{ direction, validation: validation.id },
-    ...{ startedAt: now(), result: 'in-progress' },
+    direction,
+    validation: validation.id,
+    startedAt: now(),
+    result: 'in-progress',
   };
   state.switches.push(record);
   try {
@@ -167,7 +169,9 @@ async function closeSender(run: MigrationRun, direction: Direction, limit: NotAf
     state.fence = await actPatiently('fenceSide', `Fence ${closes}`, {
       ...target,
       ...limit,
-      ...{ direction, maxWritePauseMs: spec.cutover.maxWritePause, timeoutMs: spec.timeouts.switchover },
+      direction,
+      maxWritePauseMs: spec.cutover.maxWritePause,
+      timeoutMs: spec.timeouts.switchover,
     });
     const { from, at, position } = state.fence;
     addEvent(run, 'migration', `Paused writes on ${closes}`, undefined, from);

@@ -60,7 +60,12 @@ async function plan(run: MigrationRun, expected: string | undefined): Promise<vo
   const what = `Plan the major upgrade from ${pair.source.name} to ${pair.destination.name}`;
   const made = await actToPlan('makeMigrationPlan', what, { ...target, migration: spec });
   run.state.nodes = made.nodes.map((n) => ({
-    ...{ id: n.id, group: n.group, from: n.from, to: n.to, roleBefore: n.role, version: n.from },
+    id: n.id,
+    group: n.group,
+    from: n.from,
+    to: n.to,
+    roleBefore: n.role,
+    version: n.from,
     status: 'pending' as const,
   }));
   acceptPlan(run, made, expected, 'plan');

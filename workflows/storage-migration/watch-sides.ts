@@ -21,7 +21,8 @@ export async function requireNothingLeftBehind(run: MigrationRun, direction: Dir
   const { target, pair, spec } = partsOf(run);
   const found = await actLong('findObstacles', 'Repeat the preflight checks', {
     ...target,
-    ...{ direction, migration: spec },
+    direction,
+    migration: spec,
   });
   recordVerdicts(run, [verdictOn(found)]);
   if (found.length > 0) {
@@ -72,7 +73,8 @@ async function keepCommitting(run: MigrationRun): Promise<void> {
       try {
         reason ??= await watch('awaitStall', `Monitor ${pair.destination.name} for blocked commits`, {
           ...target,
-          ...{ direction: 'back', forMs: spec.observe.maxCommitWait },
+          direction: 'back',
+          forMs: spec.observe.maxCommitWait,
         });
         await confirmAlone(run, reason);
       } catch (error) {
@@ -110,7 +112,8 @@ function lookForObstacles(run: MigrationRun): Promise<void> {
   return againAndAgain(run, leastPauseMs, ['no-obstacles', 'definitions-equal'], async () => {
     const found = await glance('findObstacles', 'Check for changes that a rollback would not replicate', {
       ...target,
-      ...{ direction: 'back', migration: spec },
+      direction: 'back',
+      migration: spec,
     });
     return [
       verdictOn(found),
@@ -126,7 +129,10 @@ const verdictOn = (found: readonly Obstacle[]): GateVerdict =>
   found.length === 0 ? verdictOf('pass', 'no blockers found') : verdictOf('hold', listOf(found));
 
 const verdictOf = (verdict: GateVerdict['verdict'], observed: string): GateVerdict => ({
-  ...{ name: 'no-obstacles', verdict, observed, at: now() },
+  name: 'no-obstacles',
+  verdict,
+  observed,
+  at: now(),
   required: 'no failed preflight checks',
 });
 
@@ -165,7 +171,10 @@ async function seen(
     if (isCancellation(error)) throw error;
     const { message } = failureOf(error);
     return gates.map((name) => ({
-      ...{ name, verdict: 'unknown' as const, observed: message, at: now() },
+      name,
+      verdict: 'unknown' as const,
+      observed: message,
+      at: now(),
       required: 'a response from both clusters',
     }));
   }

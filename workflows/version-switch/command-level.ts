@@ -52,8 +52,12 @@ export async function commandLevel(
       record: recordOf(state, { group, from, to }),
       gates: commandGates(
         {
-          ...{ group, from: forward ? from : undefined, to, members: nodes.map((n) => n.id) },
-          ...{ burnIn: holdMs, means: plan?.means },
+          group,
+          from: forward ? from : undefined,
+          to,
+          members: nodes.map((n) => n.id),
+          burnIn: holdMs,
+          means: plan?.means,
         },
         settings,
       ),

@@ -62,7 +62,10 @@ async function plan(run: SwitchRun, expected: string | undefined): Promise<void>
     },
   );
   run.state.nodes = made.nodes.map(({ role, level, ...node }) => ({
-    ...{ ...node, level, roleBefore: role, version: node.from },
+    ...node,
+    level,
+    roleBefore: role,
+    version: node.from,
     status: level === spec.to ? 'complete' : 'pending',
   }));
   acceptPlan(run, made, expected, 'plan');

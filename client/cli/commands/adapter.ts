@@ -48,7 +48,11 @@ function testCommand(cli: Cli): Command {
           const { testAdapter } = await import('../../../worker/index.js');
           try {
             const checks = await testAdapter({
-              ...{ cluster, plugins, signal, breakNodes: options.breakNodes === true, announce: run.log },
+              cluster,
+              plugins,
+              signal,
+              breakNodes: options.breakNodes === true,
+              announce: run.log,
               accept: options.accept,
               onTried: (tried) => {
                 if (run.output !== 'json') run.data(tried, triedLines(tried, run.paint).join('\n'));
@@ -81,8 +85,12 @@ const words: Readonly<Record<Tried['kind'], string>> = {
 
 function triedLines(tried: Tried, paint: Paint): string[] {
   const mark = {
-    ...{ holds: paint('green', 'ok  '), fails: paint('red', 'FAIL'), blocked: paint('red', 'FAIL') },
-    ...{ 'not-offered': '-   ', 'not-tried': '-   ', 'not-put-back': paint('yellow', 'note') },
+    holds: paint('green', 'ok  '),
+    fails: paint('red', 'FAIL'),
+    blocked: paint('red', 'FAIL'),
+    'not-offered': '-   ',
+    'not-tried': '-   ',
+    'not-put-back': paint('yellow', 'note'),
   }[tried.kind];
   return [
     `${mark}  ${tried.name}: ${tried.claim}`,
@@ -141,15 +149,14 @@ function initCommand(cli: Cli): Command {
             ...(build === undefined
               ? []
               : ['', 'After each change, build the adapter in its directory:', `  ${build}`]),
-            ...['', 'Add these settings to the cluster file:', '  system: program', '  settings:'],
-            ...[
-              `    adapter: ${JSON.stringify(program)}`,
-              `    process: ${settings.process} # The process name shown by \`ps -o comm\``,
-            ],
-            ...[
-              '',
-              'Edit the sections marked YOURS, then test the adapter: rollgate adapter test -f cluster.yaml',
-            ],
+            '',
+            'Add these settings to the cluster file:',
+            '  system: program',
+            '  settings:',
+            `    adapter: ${JSON.stringify(program)}`,
+            `    process: ${settings.process} # The process name shown by \`ps -o comm\``,
+            '',
+            'Edit the sections marked YOURS, then test the adapter: rollgate adapter test -f cluster.yaml',
           ].join('\n'),
         );
         return exitCodes.done;

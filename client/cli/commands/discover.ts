@@ -64,7 +64,11 @@ export function discoverCommand(cli: Cli): Command {
         // Loaded here alone, as for the command `worker`.
         const { discoverCluster, discoverUpgrade } = await import('../../../worker/index.js');
         const asked = {
-          ...{ url: addressIn(words), tls, login, sshConfig, signal: run.context.signal },
+          url: addressIn(words),
+          tls,
+          login,
+          sshConfig,
+          signal: run.context.signal,
           name: name === undefined ? undefined : checkName(name),
         };
         let open: number;

@@ -47,7 +47,9 @@ export function hostAccessCommand(cli: Cli): Command {
           );
         }
         const found = [...files].map(([text, { nodes, routers, once }]) => ({
-          ...{ nodes, text, ...(once.size > 0 && { once: [...once] }) },
+          nodes,
+          text,
+          ...(once.size > 0 && { once: [...once] }),
           ...(routers.length > 0 && { routers }),
         }));
         const shown = found.map(

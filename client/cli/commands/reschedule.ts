@@ -35,9 +35,13 @@ export function rescheduleCommand(cli: Cli): Command {
           throw new RollgateError('USAGE', seen, 'Pass the cluster file with -f.');
         }
         const documents = {
-          ...{ RollingUpgrade: specs.upgrades, VersionSwitch: specs.switches, NodeDrain: undefined },
-          ...{ StorageMigration: specs.migrations, StorageChange: specs.storageChanges },
-          ...{ ClusterFormation: specs.formations, ClusterGrowth: specs.growths },
+          RollingUpgrade: specs.upgrades,
+          VersionSwitch: specs.switches,
+          NodeDrain: undefined,
+          StorageMigration: specs.migrations,
+          StorageChange: specs.storageChanges,
+          ClusterFormation: specs.formations,
+          ClusterGrowth: specs.growths,
         }[state.kind];
         const own = documentOf(state.spec).name;
         const document = documents?.get(own);

@@ -20,7 +20,10 @@ export function trainCommand(cli: Cli): Command {
     'Monitor and control a release train (fleet upgrade).\n\nA release train upgrades many clusters in waves. To plan or start a train, pass its files to "rollgate plan" or "rollgate start".',
   );
   const commands = [
-    ...[status(cli), watch(cli), list(cli), report(cli)],
+    status(cli),
+    watch(cli),
+    list(cli),
+    report(cli),
     ofTrain(
       cli,
       'pause',

@@ -34,7 +34,10 @@ export async function watchTrain(
   const news = createEventTeller<TrainEvent>();
   let said: readonly string[] = [];
   const last = await follow({
-    ...{ handle, signal: run.context.signal, timeoutMs: options.timeout, pollMs },
+    handle,
+    signal: run.context.signal,
+    timeoutMs: options.timeout,
+    pollMs,
     goesOn: `The release train continues in the background. To watch it, use: rollgate train watch ${handle.name}`,
     isEnd: ({ progress }) =>
       progress.endedAt !== undefined || (options.exitOnApproval === true && progress.approval !== undefined),

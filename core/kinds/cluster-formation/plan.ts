@@ -178,8 +178,13 @@ const expand = ({ formation, cluster }: FormationPlanInput, node: NodeId): PlanS
     gates: gateNames(
       joinGates(
         {
-          ...{ node, group: groupOf(cluster, node), version: formation.version },
-          ...{ learnerLag: formation.learnerLag, joined: false, members: [], level: undefined },
+          node,
+          group: groupOf(cluster, node),
+          version: formation.version,
+          learnerLag: formation.learnerLag,
+          joined: false,
+          members: [],
+          level: undefined,
         },
         formation,
       ),
@@ -198,7 +203,10 @@ const groupOf = ({ nodes }: ClusterSpec, node: NodeId): GroupId =>
 const leading = ({ cluster, formation }: FormationPlanInput, node: NodeId): StepGates =>
   plannedSwitchover(
     {
-      ...{ group: groupOf(cluster, node), from: node, candidates: [], version: formation.version },
+      group: groupOf(cluster, node),
+      from: node,
+      candidates: [],
+      version: formation.version,
       how: 'transfer',
     },
     formation,

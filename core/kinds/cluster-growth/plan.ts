@@ -78,7 +78,8 @@ export function planGrowth(seen: SeenGrowth): Plan {
       windows: isDone ? [] : acceptedWindows(input, []),
     },
     {
-      ...{ target: growthWords(growth), cutOff },
+      target: growthWords(growth),
+      cutOff,
       notes: isPossible
         ? [...(facts.notes ?? []), ...(prospect?.notes ?? []), ...(restartsAll ? clientNotes(input) : [])]
         : [],
@@ -111,7 +112,12 @@ function nodesOf(input: PlanInput, { cluster, wanted }: SeenGrowth): PlanNode[] 
     ...planNodes(input).map((n): PlanNode => ({ ...n, to: n.from, joins: 'no' })),
     ...(['rebuild', 'add'] as const).flatMap((joins) =>
       wanted[joins].map((id) => ({
-        ...{ id, group: groupOf(cluster, id), role: 'none', from: version, to: version, joins },
+        id,
+        group: groupOf(cluster, id),
+        role: 'none',
+        from: version,
+        to: version,
+        joins,
         aside: declaredAside(cluster)[id],
       })),
     ),
@@ -143,18 +149,14 @@ function documentRefusals({ cluster, growth, wanted, prospect, facts, forgotten 
       remedy: `Pass \`--add ${node}\`, or \`--rebuild ${node}\` if it was a member before. To add the node later, remove it from the cluster file for now.`,
     })),
     ...leading.map((node) => ({
-      ...{
-        code: 'JOINER_LEADS',
-        node,
-        message: `cannot add or rebuild ${node}, because it accepts writes and may have data that exists on no other node`,
-      },
+      code: 'JOINER_LEADS',
+      node,
+      message: `cannot add or rebuild ${node}, because it accepts writes and may have data that exists on no other node`,
       remedy: `If ${node} is the primary, switch over to another node first. If it is an unused server, stop it.`,
     })),
     ...(leading.length > 0 ? [] : unled).map((group) => ({
-      ...{
-        code: 'NO_PRIMARY',
-        message: `every node in group ${group} is listed to be added or rebuilt, so there is no node to copy data from`,
-      },
+      code: 'NO_PRIMARY',
+      message: `every node in group ${group} is listed to be added or rebuilt, so there is no node to copy data from`,
       remedy: 'Leave at least the primary out of `--add` and `--rebuild`, so that its data can be copied.',
     })),
   ];
@@ -167,11 +169,9 @@ function joinerRefusals({ wanted, empty, modes, facts }: SeenGrowth, install: re
       mode.kind === 'known'
         ? []
         : {
-            ...{
-              code: 'HOST_UNKNOWN',
-              node,
-              message: `could not read rollgate's state file on the host of ${node}: ${mode.reason}`,
-            },
+            code: 'HOST_UNKNOWN',
+            node,
+            message: `could not read rollgate's state file on the host of ${node}: ${mode.reason}`,
             remedy:
               'Check the host settings in the cluster file, and that the worker can connect to the host.',
           },

@@ -42,7 +42,9 @@ export function standingOf(
   const add = growth.add.filter((id) => ids.includes(id) && !isAdded(id));
   const joining = [...rebuild, ...add];
   return {
-    ...{ rebuild, add, members: ids.filter((id) => !joining.includes(id)) },
+    rebuild,
+    add,
+    members: ids.filter((id) => !joining.includes(id)),
     begun: joining.filter((id) => isBegun(recordOf(id))),
   };
 }

@@ -28,7 +28,9 @@ export function planNodeDrain({ drain, ...facts }: DrainPlanInput): Plan {
     ...facts,
     // The successor of a primary has the version of the other nodes; nothing is installed.
     change: {
-      ...{ ...drain, to: group ? successorsOf(group, node).version : '', install: 'by-caller' },
+      ...drain,
+      to: group ? successorsOf(group, node).version : '',
+      install: 'by-caller',
       switch: { approval: false, burnIn: 0 },
     },
     // Nothing that a backup could bring back is changed.
@@ -42,7 +44,7 @@ export function planNodeDrain({ drain, ...facts }: DrainPlanInput): Plan {
   const refusals = cutOff ? [cutOffRefusal(cutOff)] : found;
   const kind: Plan['kind'] = refusals.length > 0 ? 'refused' : 'possible';
   const steps = kind === 'possible' && group ? stepsOf(input, group, node) : [];
-  const plan = { ...{ kind, nodes, steps, refusals }, windows: acceptedWindows(input, changes) };
+  const plan = { kind, nodes, steps, refusals, windows: acceptedWindows(input, changes) };
   return finished(input, plan, { target: node, notes: input.notes ?? [], cutOff });
 }
 
@@ -77,7 +79,8 @@ function refusalsOf(input: PlanInput, changes: readonly PlanNode[], node: NodeId
 }
 
 const noSwitchover = ({ view }: PlanInput, node: NodeId): Refusal => ({
-  ...{ code: 'SWITCHOVER_UNSUPPORTED', node },
+  code: 'SWITCHOVER_UNSUPPORTED',
+  node,
   message: `cannot drain primary ${node}, because switchover is not supported for ${view.system}`,
   remedy: `Switch over to another node manually, then drain ${node}.`,
 });
@@ -90,12 +93,10 @@ function stepsOf(input: PlanInput, group: GroupView, node: NodeId): PlanStep[] {
   const { caughtUp, canary } = rejoinGates({ node, to: change.to, soak: 0 });
   const routers = routersOf(cluster).join(', ');
   const drain: Draft = {
-    ...{
-      id: `drain/${node}`,
-      title: `Drain ${node}`,
-      action: { kind: 'drain', node },
-      reversibility: 'free',
-    },
+    id: `drain/${node}`,
+    title: `Drain ${node}`,
+    action: { kind: 'drain', node },
+    reversibility: 'free',
     gates: gateNames({ before, draining }),
     effects: [
       ...windowEffects(input, node),
@@ -105,7 +106,9 @@ function stepsOf(input: PlanInput, group: GroupView, node: NodeId): PlanStep[] {
     ],
   };
   const rejoin: Draft = {
-    ...{ id: `rejoin/${node}`, title: `Return ${node} to service`, reversibility: 'free' },
+    id: `rejoin/${node}`,
+    title: `Return ${node} to service`,
+    reversibility: 'free',
     action: { kind: 'rejoin', node },
     gates: gateNames({ caughtUp, canary }),
     effects: [

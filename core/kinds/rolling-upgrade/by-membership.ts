@@ -184,8 +184,13 @@ function joining(input: Input, node: NodeId): StepGates {
   const down = levels !== undefined && compareVersions(levels.to, levels.from) < 0;
   return joinGates(
     {
-      ...{ node, group: groupOf(input), version: to, learnerLag, joined: false },
-      ...{ members: nodesOf(input.view).map((n) => n.id), level: down ? levels.to : undefined },
+      node,
+      group: groupOf(input),
+      version: to,
+      learnerLag,
+      joined: false,
+      members: nodesOf(input.view).map((n) => n.id),
+      level: down ? levels.to : undefined,
     },
     input.change,
   );
@@ -218,10 +223,7 @@ const switchOver = (
   action: { kind: 'switchover', group: group.id, from, candidates },
   reversibility: 're-roll',
   gates: gateNames(
-    plannedSwitchover(
-      { ...{ group: group.id, from, candidates, version: change.to }, how: 'transfer' },
-      change,
-    ),
+    plannedSwitchover({ group: group.id, from, candidates, version: change.to, how: 'transfer' }, change),
   ),
   effects: [
     `transfers leadership from ${from} to a member that has caught up (candidates: ${candidates.join(', ')})`,

@@ -87,10 +87,16 @@ const risingRefusals = (input: PlanInput): Refusal[] =>
 
 /** Refusals that follow from nodes being down, or without a primary. */
 const ofStoppedNodes: readonly string[] = [
-  ...['NO_PRIMARY', 'NODE_UNREACHABLE', 'NODE_NOT_SERVING', 'NODE_STATE_UNKNOWN'],
-  ...['NOT_IN_SYNC', 'NOT_FOLLOWING_PRIMARY', 'NO_QUORUM'],
+  'NO_PRIMARY',
+  'NODE_UNREACHABLE',
+  'NODE_NOT_SERVING',
+  'NODE_STATE_UNKNOWN',
+  'NOT_IN_SYNC',
+  'NOT_FOLLOWING_PRIMARY',
+  'NO_QUORUM',
   // While nodes are down, clients wait at the router, and the router cannot log in.
-  ...['ROUTER_PAUSED', 'ROUTER_NO_LOGIN'],
+  'ROUTER_PAUSED',
+  'ROUTER_NO_LOGIN',
 ];
 
 /** Groups that a run has left stopped. Other refusals come first: the cluster file may name other data. */

@@ -74,7 +74,8 @@ export function planStorageChange(seen: SeenStorage): Plan {
       windows: isDone ? [] : acceptedWindows(input, nodes),
     },
     {
-      ...{ target: storageWords(storageChange.to), cutOff },
+      target: storageWords(storageChange.to),
+      cutOff,
       notes: isPossible ? [...(facts.notes ?? []), ...(prospect?.notes ?? []), ...clientNotes(input)] : [],
     },
     {
@@ -102,11 +103,9 @@ const unknownRefusals = (storages: StorageViews): Refusal[] =>
     seen.kind === 'known'
       ? []
       : {
-          ...{
-            code: 'NODE_STATE_UNKNOWN',
-            node,
-            message: `could not inspect the storage of ${node}: ${seen.reason}`,
-          },
+          code: 'NODE_STATE_UNKNOWN',
+          node,
+          message: `could not inspect the storage of ${node}: ${seen.reason}`,
           remedy: 'Fix the reported error, then run the plan again.',
         },
   );
@@ -116,7 +115,10 @@ function stepsOf(input: PlanInput, seen: SeenStorage, open: readonly OpenNode[])
   const moves = (group: GroupView, { node, cutsOver }: OpenNode): boolean =>
     cutsOver && group.primaries.includes(node.id);
   const accept: Draft = {
-    ...{ id: 'accept', title: 'Delete the old storage', action: { kind: 'accept' }, reversibility: 'none' },
+    id: 'accept',
+    title: 'Delete the old storage',
+    action: { kind: 'accept' },
+    reversibility: 'none',
     gates: finish(input).gates,
     effects: [
       `deletes the old storage of ${open
@@ -161,7 +163,9 @@ function change(input: PlanInput, { storageChange, prospect }: SeenStorage, open
     `verifies that the identity and replication protocol settings of ${id} are unchanged`,
   ];
   return {
-    ...{ id: `change/${id}`, title: `Change the storage of ${id}`, action: { kind: 'change', node: id } },
+    id: `change/${id}`,
+    title: `Change the storage of ${id}`,
+    action: { kind: 'change', node: id },
     reversibility: open.storage.isOldPartial ? 'free' : 'cut-back',
     gates: gateNames(storageGates(id, group, storageChange)),
     effects: [

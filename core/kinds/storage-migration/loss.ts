@@ -36,7 +36,9 @@ export function lossWindowOf(state: RunState): LossWindow | undefined {
   const closed = migration.phases.findLast((p) => p.phase === 'cut-back');
   if (opened?.openedAt === undefined || !closed) return undefined;
   return {
-    ...{ window: reverseAsynchronous, from: asynchronousSince ?? opened.openedAt, to: closed.at },
+    window: reverseAsynchronous,
+    from: asynchronousSince ?? opened.openedAt,
+    to: closed.at,
     ...(writes && { lost: writes.lost }),
   };
 }

@@ -127,11 +127,17 @@ function refusalsOf({ pair, migration, view, obstacles }: MigrationPlanInput): R
 
 const approvable = ({ copy }: StorageMigrationSpec): Set<string> =>
   new Set([
-    ...['start', 'prepare', 'export', 'bootstrap'],
+    'start',
+    'prepare',
+    'export',
+    'bootstrap',
     ...(copy.from === 'standby'
       ? ['dual-write', 'indexes', 'validate/first', 'replicas']
       : ['validate/export', 'dual-write']),
-    ...['validate/cutover', 'cutover', 'observe', 'accept'],
+    'validate/cutover',
+    'cutover',
+    'observe',
+    'accept',
   ]);
 
 /** The steps until B is whole and current, where rows are copied. */

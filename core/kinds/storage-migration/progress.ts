@@ -66,7 +66,8 @@ export function underWay(migration: MigrationState): UnderWay | undefined {
     // A copy of a new export counts from its own beginning.
     const startedAt = Date.parse(copy.startedAt) < Date.parse(entered) ? entered : copy.startedAt;
     return {
-      ...{ what: 'Copy', progress: { ...copy, startedAt } },
+      what: 'Copy',
+      progress: { ...copy, startedAt },
       then: 'building indexes and constraints',
     };
   }

@@ -77,8 +77,12 @@ function command(input: PlanInput, from: string): Draft {
       ...view.groups.map((g) =>
         commandGates(
           {
-            ...{ group: g.id, from, to, members: g.nodes.map((n) => n.id) },
-            ...{ burnIn, means: capabilities },
+            group: g.id,
+            from,
+            to,
+            members: g.nodes.map((n) => n.id),
+            burnIn,
+            means: capabilities,
           },
           change,
         ),

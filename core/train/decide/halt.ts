@@ -26,7 +26,9 @@ export function halt(turn: CalledTurn, metrics: Readonly<Record<string, MetricVe
   const number = (progress.halt?.number ?? 0) + 1;
   const all = [...lost, ...(before?.causes ?? []), ...causes.slice(lost.length)];
   progress.halt = {
-    ...{ number, at: before?.at ?? at, causes: all.slice(0, shownCauses) },
+    number,
+    at: before?.at ?? at,
+    causes: all.slice(0, shownCauses),
     ...((lost.length > 0 || before?.hasLost) && { hasLost: true }),
   };
   const more = causes.length > shownCauses ? `; and ${causes.length - shownCauses} more` : '';

@@ -176,14 +176,23 @@ function learnRun(turn: Turn, cluster: string, seen: SeenRun, seenAt = turn.now)
     if (was.status !== 'running') note(turn, `The upgrade of ${cluster} is already in progress`);
     else if (waits && !isAsBefore) note(turn, `${cluster}: ${waits.why}`);
     change(turn, cluster, {
-      ...{ status: 'running', runId, startedAt, waits, busySince: undefined, why: undefined },
+      status: 'running',
+      runId,
+      startedAt,
+      waits,
+      busySince: undefined,
+      why: undefined,
       // A run that has gone on may be news again.
       known: isAsBefore ? was.known : undefined,
     });
   } else if (was.status === 'running') {
     learnEnd(turn, cluster, {
-      ...{ kind: 'ended', runId: was.runId ?? '', startedAt: was.startedAt ?? turn.at, endedAt: turn.at },
-      ...{ outcome: 'cut-off', why: 'the run no longer exists in Temporal, and its outcome is unknown' },
+      kind: 'ended',
+      runId: was.runId ?? '',
+      startedAt: was.startedAt ?? turn.at,
+      endedAt: turn.at,
+      outcome: 'cut-off',
+      why: 'the run no longer exists in Temporal, and its outcome is unknown',
     });
   } else if (was.status === 'pending') {
     // Whoever has worked on it may have changed it.
@@ -220,7 +229,14 @@ function learnEnd(turn: Turn, cluster: string, seen: Extract<SeenRun, { kind: 'e
       : `${endings[outcome]}${seen.why === undefined ? '' : `: ${seen.why}`}`;
   // Whole anew: what a run in progress needs would fill the state of a thousand clusters.
   turn.progress.clusters[cluster] = {
-    ...{ status, attempt, runId, startedAt, tookMs, acknowledged, lost, gapMs },
+    status,
+    attempt,
+    runId,
+    startedAt,
+    tookMs,
+    acknowledged,
+    lost,
+    gapMs,
     ...(!isWell && { why: clipped(why), known: known?.filter((k) => k !== 'told') }),
   };
   if (lost) turn.progress.lost = (turn.progress.lost ?? 0) + lost;

@@ -25,8 +25,12 @@ export function send(
   const { train, progress, at } = turn;
   const { name } = train.spec;
   const message = {
-    ...{ id: `${train.id}/${kind}/${key}`, kind, train: name, at },
-    ...{ text: clipped(`Release train ${name} ${text}`, 1000), ...(commands.length > 0 && { commands }) },
+    id: `${train.id}/${kind}/${key}`,
+    kind,
+    train: name,
+    at,
+    text: clipped(`Release train ${name} ${text}`, 1000),
+    ...(commands.length > 0 && { commands }),
   };
   const down = progress.outbox.filter((m) => m.error !== undefined).length;
   for (const to of train.spec.notify) {

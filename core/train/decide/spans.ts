@@ -9,8 +9,10 @@ const keptSpans = 80;
 const ofTrain = ['halt', 'pause', 'approval', 'window', 'metric'] as const;
 
 const ofPhase: Readonly<Partial<Record<Phase, TrainSpan['kind']>>> = {
-  ...{ blocked: 'blocked', paused: 'pause' },
-  ...{ 'waiting-for-approval': 'approval', 'waiting-for-window': 'window' },
+  blocked: 'blocked',
+  paused: 'pause',
+  'waiting-for-approval': 'approval',
+  'waiting-for-window': 'window',
 };
 
 const keyOf = ({ kind, cluster = '' }: Pick<TrainSpan, 'kind' | 'cluster'>): string => `${kind} ${cluster}`;

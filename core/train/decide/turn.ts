@@ -28,7 +28,11 @@ export interface Turn {
 export function beginTurn(train: Train, now: number, digest: Turn['digest']): Turn {
   const { progress, underway, wanted } = train;
   return {
-    ...{ train, now, at: new Date(now).toISOString(), digest, actions: [] },
+    train,
+    now,
+    at: new Date(now).toISOString(),
+    digest,
+    actions: [],
     progress: {
       ...progress,
       revision: wanted.revision,

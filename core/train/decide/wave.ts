@@ -170,14 +170,13 @@ function start(turn: Turn, wave: WaveSpec, each: TrainCluster, { to }: Chance): 
   }
   change(turn, cluster, { status: 'starting', startedAt: at });
   act(turn, {
-    ...{
-      kind: 'start',
-      title: `Start the upgrade of ${cluster}`,
-      cluster,
-      attempt,
-      isApproved: wave.approval,
-    },
-    ...{ notAfter: iso(Math.min(now + startWithinMs, to)), calendars: calendarsDigest(turn, each) },
+    kind: 'start',
+    title: `Start the upgrade of ${cluster}`,
+    cluster,
+    attempt,
+    isApproved: wave.approval,
+    notAfter: iso(Math.min(now + startWithinMs, to)),
+    calendars: calendarsDigest(turn, each),
   });
 }
 

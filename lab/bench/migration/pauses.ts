@@ -56,7 +56,8 @@ export async function measurePauses(
   return {
     cuts: made.map((cut) => cut.pauseMs),
     gapsAtCuts: made.map(({ from, to }) => longestGap(times, from, to)),
-    ...{ cutovers: gaps('forward'), cutBacks: gaps('back') },
+    cutovers: gaps('forward'),
+    cutBacks: gaps('back'),
     told: (migrationIn(state)?.switches ?? []).flatMap((s) =>
       s.writeGapMs === undefined ? [] : [s.writeGapMs],
     ),
@@ -124,8 +125,11 @@ export async function startRun(
   fields: Record<string, unknown>,
 ): Promise<BenchRun> {
   const migration = StorageMigrationSpec.parse({
-    ...{ name: 'bench', source: cluster.name, destination: destination.name, onFailure: 'wait' },
-    ...{ observe: { for: '24h' } },
+    name: 'bench',
+    source: cluster.name,
+    destination: destination.name,
+    onFailure: 'wait',
+    observe: { for: '24h' },
     ...fields,
   });
   const handle = await firstServed(() => client.startMigration({ cluster, destination, migration }), signal);
@@ -152,7 +156,9 @@ export async function startRun(
   const untilWaiting = () =>
     until('the cutover waits', (s) => waitsFor(s)?.step.startsWith('cutover') === true);
   return {
-    ...{ handle, until, untilWaiting },
+    handle,
+    until,
+    untilWaiting,
     async cutOver() {
       for (let state = await untilWaiting(); migrationIn(state)?.phase !== 'observing';) {
         await approve(state);

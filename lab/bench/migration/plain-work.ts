@@ -138,9 +138,18 @@ export async function installDataDiff(
         const start = await timed(['--version'], signal);
         const found = await timed(
           [
-            ...[urlOf(sides.source), `bench.${table}`, urlOf(sides.destination), `bench.${table}`],
+            urlOf(sides.source),
+            `bench.${table}`,
+            urlOf(sides.destination),
+            `bench.${table}`,
             ...keysOf[table].flatMap((key) => ['-k', key]),
-            ...['-c', '%', '-j', String(threads), '--algorithm', 'hashdiff', '--no-tracking'],
+            '-c',
+            '%',
+            '-j',
+            String(threads),
+            '--algorithm',
+            'hashdiff',
+            '--no-tracking',
           ],
           signal,
         );

@@ -66,7 +66,10 @@ export async function onBenchStage<T>(
     cleanUp.push(() => worker.stop());
     const { probe } = wire({ artifacts, temporal: namespace });
     return await body({
-      ...{ work, artifacts, signal, say },
+      work,
+      artifacts,
+      signal,
+      say,
       client: createRollgateClient({ connection, namespace, taskQueue }),
       workflows: new WorkflowClient({ connection, namespace }),
       withPair: (name, fill, use) => withPair({ name, fill, directory: join(work, name), signal }, use),
@@ -98,7 +101,8 @@ async function withPair<T>(
     return await use({
       cluster: withTool(pair.source.cluster),
       destination: withTool(pair.destination.cluster),
-      ...{ sides, bytes },
+      sides,
+      bytes,
     });
   } finally {
     await pair.destroy();

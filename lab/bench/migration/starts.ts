@@ -56,7 +56,9 @@ async function measure(
     stage,
     { cluster: source.cluster, destination: { ...destination.cluster, settings } },
     {
-      ...{ copy: { from }, approvals: { before: ['export'] }, timeouts: { gate: '2h' } },
+      copy: { from },
+      approvals: { before: ['export'] },
+      timeouts: { gate: '2h' },
       // Nobody changes a row of the table without a key.
       accept: ['full-identity-scans'],
       probe: { writers, interval: `${intervalMs}ms` },

@@ -27,7 +27,8 @@ export function rowsOf(spans: readonly Span[], shown: Stretch): Row[] {
   return [...new Set(inside.map(labelOf))].map((label) => {
     const same = inside.filter((span) => labelOf(span) === label);
     return {
-      ...{ label, kind: same[0]?.kind ?? 'wait' },
+      label,
+      kind: same[0]?.kind ?? 'wait',
       parts: same.map(({ from, to }) => ({
         from: Math.max(from, shown.from) - shown.from,
         to: Math.min(to, shown.to) - shown.from,

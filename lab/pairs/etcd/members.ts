@@ -99,7 +99,9 @@ export async function makeMembers(
   let token: string | undefined;
   const ask = async (member: Member, path: string, body?: object): Promise<Record<string, unknown>> => {
     const answer = await request(`https://127.0.0.1:${member.client}${path}`, {
-      ...{ dispatcher, headersTimeout: 5000, bodyTimeout: 5000 },
+      dispatcher,
+      headersTimeout: 5000,
+      bodyTimeout: 5000,
       method: body ? 'POST' : 'GET',
       ...(body && { body: JSON.stringify(body) }),
       headers: token === undefined ? {} : { authorization: token },
@@ -119,7 +121,9 @@ export async function makeMembers(
     }
   };
   const all: Members = {
-    ...{ directory, members, password },
+    directory,
+    members,
+    password,
     async call(path, body = {}, member) {
       const errors: string[] = [];
       for (const each of member ? [member] : members) {
@@ -154,7 +158,8 @@ export async function makeMembers(
   }));
   const start = async (member: Member, more: Flags): Promise<void> => {
     const flags: Flags = {
-      ...{ name: member.name, 'data-dir': join(member.directory, 'data') },
+      name: member.name,
+      'data-dir': join(member.directory, 'data'),
       'listen-client-urls': `https://127.0.0.1:${member.client}`,
       'advertise-client-urls': `https://${host}:${member.client}`,
       'listen-peer-urls': `${scheme}://127.0.0.1:${member.peer}`,
@@ -194,20 +199,26 @@ export async function makeMembers(
     for (const { then } of changes) await then?.(all);
     await writeFile(join(directory, 'password'), password, { mode: 0o600 });
     const cluster = ClusterSpec.parse({
-      ...{ name, system: 'etcd' },
+      name,
+      system: 'etcd',
       settings: Object.assign(
         {
           peers: Object.fromEntries(members.map((m) => [m.name, `${host}:${m.peer}`])),
           tls: { ca: join(tls, 'ca.pem'), cert: join(tls, 'client.pem'), key: join(tls, 'client.key') },
-          ...{ peerTls: scheme === 'https', user: 'root', password: `file:${join(directory, 'password')}` },
+          peerTls: scheme === 'https',
+          user: 'root',
+          password: `file:${join(directory, 'password')}`,
           requestTimeout: '10s',
         },
         ...changes.map((c) => c.settings?.(all)),
       ) as object,
       nodes: members.map((m) => ({
-        ...{ id: m.name, address: `127.0.0.1:${m.client}` },
+        id: m.name,
+        address: `127.0.0.1:${m.client}`,
         host: {
-          ...{ kind: 'installed', machine: { kind: 'local' }, user: userInfo().username },
+          kind: 'installed',
+          machine: { kind: 'local' },
+          user: userInfo().username,
           service: {
             kind: 'command',
             start: [script, m.directory, 'start'],
@@ -221,7 +232,9 @@ export async function makeMembers(
       artifacts: Object.fromEntries(versions.map((version) => [version, { path: releases[version] }])),
     });
     return {
-      ...{ cluster, to: '3.6.16', destroy },
+      cluster,
+      to: '3.6.16',
+      destroy,
       write: () =>
         keepWriting(
           (no) => all.call('/v3/kv/put', { key: encode(`app/${no}`), value: '' }).then(() => undefined),

@@ -63,7 +63,10 @@ export async function makeManaged(
   let { cluster } = sample;
   for (const { file } of changes) cluster = (await file?.(cluster, where.directory)) ?? cluster;
   return {
-    ...{ cluster, to: '17.10', isRouted: true, write },
+    cluster,
+    to: '17.10',
+    isRouted: true,
+    write,
     async look(version) {
       let faults: string[] = [];
       const isWell = async (): Promise<boolean> => {
@@ -90,7 +93,9 @@ async function write(): Promise<Writer> {
       const { writes, lost, writeGapMs, errors } = await clients.finish();
       const counted = Object.entries(errors).map(([error, times]) => [error, times.length] as const);
       return {
-        ...{ acknowledged: writes, lost, gapMs: Math.round(writeGapMs) },
+        acknowledged: writes,
+        lost,
+        gapMs: Math.round(writeGapMs),
         errors: Object.fromEntries(counted),
       };
     },

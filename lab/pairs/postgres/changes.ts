@@ -40,7 +40,8 @@ const archive =
     await mkdir(directory);
     const to = Object.entries({
       ...everyServer(s),
-      ...{ user: replicationUser, passfile: join(s.sample.directory, 'replication.pgpass') },
+      user: replicationUser,
+      passfile: join(s.sample.directory, 'replication.pgpass'),
     });
     const program = join(s.sample.cluster.artifacts['17.5']?.path ?? '', 'bin/pg_receivewal');
     const args = ['-n', '-D', directory, '-d', to.map((pair) => pair.join('=')).join(' '), ...more];
@@ -141,13 +142,15 @@ export const postgresChanges: readonly PostgresChange[] = [
     expects: 'possible',
     of: ['hba'],
     conninfo: (s) => ({
-      ...{ sslmode: 'verify-ca', sslrootcert: join(s.sample.directory, 'tls/ca.pem') },
-      ...{ sslcert: join(s.sample.directory, 'tls/client.pem') },
+      sslmode: 'verify-ca',
+      sslrootcert: join(s.sample.directory, 'tls/ca.pem'),
+      sslcert: join(s.sample.directory, 'tls/client.pem'),
       sslkey: join(s.sample.directory, 'tls/client.key'),
     }),
     settings: (s) => ({
-      ...{ ssl: 'on', ssl_ca_file: join(s.sample.directory, 'tls/ca.pem') },
-      ...{ ssl_cert_file: join(s.sample.directory, 'tls/server.pem') },
+      ssl: 'on',
+      ssl_ca_file: join(s.sample.directory, 'tls/ca.pem'),
+      ssl_cert_file: join(s.sample.directory, 'tls/server.pem'),
       ssl_key_file: join(s.sample.directory, 'tls/server.key'),
     }),
     async files(s) {
@@ -359,8 +362,12 @@ export const postgresChanges: readonly PostgresChange[] = [
     name: 'role-with-other-formats',
     expects: 'possible',
     then: ofRollgate({
-      ...{ datestyle: 'SQL, DMY', intervalstyle: 'sql_standard', bytea_output: 'escape' },
-      ...{ standard_conforming_strings: 'off', search_path: 'nowhere', timezone: 'Asia/Kolkata' },
+      datestyle: 'SQL, DMY',
+      intervalstyle: 'sql_standard',
+      bytea_output: 'escape',
+      standard_conforming_strings: 'off',
+      search_path: 'nowhere',
+      timezone: 'Asia/Kolkata',
     }),
   },
   {

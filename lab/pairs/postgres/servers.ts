@@ -131,7 +131,10 @@ export async function makeServers(
       }
     };
     const servers: Servers = {
-      ...{ sample, all, ask, port: portOf },
+      sample,
+      all,
+      ask,
+      port: portOf,
       ids: all.nodes.map((n) => n.id),
       node: (number) => all.nodes[number - 1]?.id ?? '',
       owner: await ownerOf(layoutOf(first)),
@@ -161,7 +164,9 @@ export async function makeServers(
     for (const { file } of changes) cluster = (await file?.(cluster, servers)) ?? cluster;
     const before = await settingsOf(servers);
     return {
-      ...{ cluster, to: '17.10', destroy },
+      cluster,
+      to: '17.10',
+      destroy,
       write: () => write(servers),
       look: (version) => look(servers, cluster, version, { before, changes }),
       left: () => leftBehind(changes, servers),

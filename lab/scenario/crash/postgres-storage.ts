@@ -79,14 +79,12 @@ function runChange(nodes: readonly string[] | undefined, steps: ScenarioSteps) {
         client.startStorageChange({
           cluster,
           storageChange: StorageChangeSpec.parse({
-            ...{
-              name: 's',
-              cluster: cluster.name,
-              nodes,
-              feedFor: '500ms',
-              soak: '500ms',
-              onFailure: 'rollback',
-            },
+            name: 's',
+            cluster: cluster.name,
+            nodes,
+            feedFor: '500ms',
+            soak: '500ms',
+            onFailure: 'rollback',
             to: { directory: join(disk, '{node}'), checksums: true },
             probe: { writers: 2, interval: '100ms' },
             timeouts: { switchover: '3m' },

@@ -103,7 +103,8 @@ export const everyBoundary = (where: Disturbed): PlannedFault[] =>
   firstCalls(where).flatMap((call) => [
     { ...call, at: 'before' as const },
     ...(call.activity === 'settlePrimary' ? (where.switchover?.steps ?? []) : []).map((step) => ({
-      ...{ ...call, step },
+      ...call,
+      step,
       at: 'during' as const,
     })),
     { ...call, at: 'after' as const },

@@ -84,7 +84,8 @@ export const shelfNodeCrashes = (): Record<string, CrashScenario> =>
       crashScenario<ShelfCluster>(crash, {
         run: ({ faults = [], after }) =>
           runShelfScenario({
-            ...{ ...crash.scenario, after },
+            ...crash.scenario,
+            after,
             faults: faults.map((f) => ({ ...f, nth: f.nth + (crash.passed?.[f.activity] ?? 0) })),
           }),
         judge: async (expect, { sample, cluster }, { state }) => {

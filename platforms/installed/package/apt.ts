@@ -56,7 +56,9 @@ export const apt = ({ name }: Extract<PackageSettings, { kind: 'apt' }>): Packag
     if (await isInstalled(machine, artifact, ctx)) return;
     await stopped();
     const words = [
-      ...[repairCommand.join(' '), restoreCommand(artifact).join(' '), exactPackages(artifact).join(' ')],
+      repairCommand.join(' '),
+      restoreCommand(artifact).join(' '),
+      exactPackages(artifact).join(' '),
       (await repackInstaller(machine, ctx)).join(' '),
       ...installCommand(artifact),
     ];
@@ -144,7 +146,8 @@ async function inspect(
   if (supply.kind === 'missing') return supply;
   const sums = lines.filter((line) => line.startsWith('sum ')).join('\n');
   return {
-    ...{ kind: 'ok', sha256: createHash('sha256').update(sums).digest('hex') },
+    kind: 'ok',
+    sha256: createHash('sha256').update(sums).digest('hex'),
     ...(artifact !== declared && { packages: artifact.packages }),
     ...(supply.kind === 'to-fetch' && { fetch: true }),
   };

@@ -14,8 +14,14 @@ export const exactRpms = ({ packages }: PackageArtifact): string[] =>
 
 /** What is locked or kept out of updates is changed all the same, and what dnf has fetched for others stays in its cache. */
 const dnf = (command: string, ...words: readonly string[]): readonly string[] => [
-  ...['dnf', command, '-y', '--disableplugin=versionlock', '--disableexcludes=main'],
-  ...['--setopt=install_weak_deps=False', '--setopt=keepcache=True', ...words],
+  'dnf',
+  command,
+  '-y',
+  '--disableplugin=versionlock',
+  '--disableexcludes=main',
+  '--setopt=install_weak_deps=False',
+  '--setopt=keepcache=True',
+  ...words,
 ];
 
 /** Changes nothing, and downloads nothing. */
@@ -59,8 +65,13 @@ export const remakeRpms = (artifact: PackageArtifact): readonly (readonly string
     .sort()
     .map((name) => [
       // By `env` the right to it can be tried where it is not installed yet.
-      ...['env', 'rpmrebuild', '--batch', '--notest-install', '--comment-missing=yes'],
-      ...[`--directory=${keptRpms(artifact)}`, name],
+      'env',
+      'rpmrebuild',
+      '--batch',
+      '--notest-install',
+      '--comment-missing=yes',
+      `--directory=${keptRpms(artifact)}`,
+      name,
     ]);
 
 export const installRemaker = dnf('install', 'rpmrebuild');

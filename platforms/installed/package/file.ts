@@ -43,7 +43,8 @@ export const programFile = ({ path, from }: Extract<PackageSettings, { kind: 'fi
       const [lacking] = await missingRights(machine, commands, ctx);
       if (!lacking) return undefined;
       return {
-        ...{ kind: 'missing', seen: `${seen}, but ${lacking.message}` },
+        kind: 'missing',
+        seen: `${seen}, but ${lacking.message}`,
         remedy: declared
           ? lacking.remedy.replace(/\.$/, '')
           : `Add '${version}': { path: ${release.path} } to artifacts in the cluster file, and install the updated sudoers rules from "rollgate host-access"`,
@@ -54,10 +55,8 @@ export const programFile = ({ path, from }: Extract<PackageSettings, { kind: 'fi
       const tried = await machine.asLogin(tryRelease, [address, basename(release.path)], ctx, releaseMs);
       if (tried.code !== 0) {
         return {
-          ...{
-            kind: 'missing',
-            seen: `${release.path} does not exist, and ${address} could not be downloaded: ${tried.stderr.trim()}`,
-          },
+          kind: 'missing',
+          seen: `${release.path} does not exist, and ${address} could not be downloaded: ${tried.stderr.trim()}`,
           remedy: `Unpack release ${version} into ${release.path} on the host, or set host.package.from to another URL, such as an internal mirror`,
         };
       }
@@ -67,10 +66,8 @@ export const programFile = ({ path, from }: Extract<PackageSettings, { kind: 'fi
         // The next look is at what is there then.
         await machine.asLogin('rm -rf "$1"', [place], ctx);
         return {
-          ...{
-            kind: 'missing',
-            seen: `archive ${address} contains ${found === undefined ? `no ${name} binary` : `${name} ${found} instead of ${version}`}`,
-          },
+          kind: 'missing',
+          seen: `archive ${address} contains ${found === undefined ? `no ${name} binary` : `${name} ${found} instead of ${version}`}`,
           remedy:
             "Replace the archive on the download server, or correct the node's host.package.from setting",
         };

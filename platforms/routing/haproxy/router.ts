@@ -78,8 +78,10 @@ export function createHaproxy(settings: HaproxySettings, scriptsOn: (at: Reach) 
     // Its checks may still see what was: they are off for a moment, and on again whatever becomes of us.
     const checksOn = new Set(found.map((s) => `enable health ${s.health}`));
     const errand = {
-      ...{ name: errandName(cluster.name, settings), afterMs: toldForMs },
-      ...{ script: talk, args: [settings.socket, [...checksOn].join(';')] },
+      name: errandName(cluster.name, settings),
+      afterMs: toldForMs,
+      script: talk,
+      args: [settings.socket, [...checksOn].join(';')],
     };
     await ask(name, () => setErrand(run, errand, ctx), ctx);
     return () =>

@@ -147,7 +147,9 @@ export async function restoreSnapshot(
 ): Promise<void> {
   const { path, dataDir, name, peerUrl, token, timeoutMs } = options;
   const args = [
-    ...['snapshot', 'restore', path],
+    'snapshot',
+    'restore',
+    path,
     `--name=${name}`,
     `--initial-cluster=${name}=${peerUrl}`,
     `--initial-advertise-peer-urls=${peerUrl}`,

@@ -36,7 +36,9 @@ export function placesOf(deps: FormationDeps, cluster: ClusterSpec, seed: NodeId
   const host = deps.host(node);
   const scratch = (name: string) => host.scratchNode(node, name);
   return {
-    ...{ cluster, node, host },
+    cluster,
+    node,
+    host,
     copy: scratch('formation-copy'),
     files: scratch('formation'),
     seed: scratch('formation-seed'),

@@ -51,12 +51,11 @@ export function firstStartOn(host: Host, node: NodeSpec, ctx: EffectContext) {
     begin(id: string, unit: UnitStart, initialCluster: string): Promise<void> {
       const own = `${data}/rollgate-joining-${id}`;
       const { args, env, file } = withSettings(unit, {
-        ...{
-          'data-dir': `${own}/data`,
-          'initial-cluster': initialCluster,
-          'initial-cluster-state': 'existing',
-        },
-        ...{ 'log-outputs': ['stderr'], 'enable-log-rotation': false },
+        'data-dir': `${own}/data`,
+        'initial-cluster': initialCluster,
+        'initial-cluster-state': 'existing',
+        'log-outputs': ['stderr'],
+        'enable-log-rotation': false,
       });
       const flags = file ? [`--config-file=${own}/config`] : args;
       return change('begin', id, {

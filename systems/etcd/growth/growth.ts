@@ -15,7 +15,9 @@ export function createGrowth(deps: MembershipDeps): GrowthFacet {
   const unitOf = (cluster: ClusterSpec, node: NodeId) =>
     deps.host(nodeSpec(cluster, node)).startsAsBefore && { ...deps, cluster, node };
   return growthByMembership({
-    ...{ host: deps.host, launch, bar },
+    host: deps.host,
+    launch,
+    bar,
     observe: (cluster, ctx) => observe(deps, cluster, ctx),
     inspect: (cluster, wanted, _seen, ctx) => inspectGrowth(deps, cluster, wanted, ctx),
     membership: {

@@ -68,7 +68,8 @@ function loopbackPeers({ cluster, wanted, list }: Look): Obstacle[] {
     const url = `${peerTls ? 'https' : 'http'}://${better}`;
     return [
       {
-        ...{ code: 'PEER_UNREACHABLE', node },
+        code: 'PEER_UNREACHABLE',
+        node,
         message: `the peer URL of ${node} is ${member.peerUrls.join(', ')}, which other hosts cannot reach`,
         remedy: `Configure ${node} to listen on ${url} (listen-peer-urls requires an IP address) and restart it. Then run "etcdctl member update ${hex(member.id)} --peer-urls=${url}", and set "${node}: ${better}" in spec.settings.peers.`,
       },
@@ -125,7 +126,8 @@ async function networkObstacles(look: Look, node: NodeId): Promise<Obstacle[]> {
   const own = peerOf(look, node);
   const found: Obstacle[] = [];
   const unreached = (from: NodeId, to: NodeId, why: string): Obstacle => ({
-    ...{ code: 'PEER_UNREACHABLE', node: to },
+    code: 'PEER_UNREACHABLE',
+    node: to,
     message: `${from} cannot connect to ${to} at peer address ${peerOf(look, to)}: ${why}`,
     remedy: `Allow traffic on the peer port between the two hosts, and check that listen-peer-urls on ${to} includes the peer address.`,
   });

@@ -58,7 +58,9 @@ export async function unitObstacles(
     wrong.push(['advertise-client-urls', client]);
   const remedy = `Correct the etcd configuration of ${node.id} or the cluster file. If you edit the systemd unit, run systemctl daemon-reload. Do not start the node yourself.`;
   const found: Obstacle[] = wrong.map(([name, needed, own]) => ({
-    ...{ code: 'JOINER_SETTINGS', node: node.id, remedy: own ?? remedy },
+    code: 'JOINER_SETTINGS',
+    node: node.id,
+    remedy: own ?? remedy,
     message: `etcd setting ${name} on ${node.id} is ${settingOf(unit, name) || 'not set'}, but must be ${needed}`,
   }));
   const refused = await settingsRefused(

@@ -24,24 +24,22 @@ const alike = [
 ];
 const tlsFiles = ['ssl_cert_file', 'ssl_key_file', 'ssl_ca_file'];
 const asked = [
-  ...[...alike, ...tlsFiles, ...Object.keys(recoveryTargets)],
-  ...[
-    'data_directory',
-    'hba_file',
-    'port',
-    'listen_addresses',
-    'cluster_name',
-    'ssl',
-    'hot_standby',
-    'max_replication_slots',
-  ],
-  ...[
-    'primary_conninfo',
-    'primary_slot_name',
-    'shared_preload_libraries',
-    'synchronous_commit',
-    'recovery_min_apply_delay',
-  ],
+  ...alike,
+  ...tlsFiles,
+  ...Object.keys(recoveryTargets),
+  'data_directory',
+  'hba_file',
+  'port',
+  'listen_addresses',
+  'cluster_name',
+  'ssl',
+  'hot_standby',
+  'max_replication_slots',
+  'primary_conninfo',
+  'primary_slot_name',
+  'shared_preload_libraries',
+  'synchronous_commit',
+  'recovery_min_apply_delay',
 ];
 
 /** What a node that joins will start with, but for whom it follows. */
@@ -156,7 +154,8 @@ export function adapted({ id, spec }: Machine, { node, spec: theirs, settings }:
   const addresses = entriesOf(settings['listen_addresses']);
   const kept = isLoopback(own.host) ? [] : addresses.filter(isLoopback);
   return {
-    ...{ primary_conninfo: '', primary_slot_name: '' },
+    primary_conninfo: '',
+    primary_slot_name: '',
     ...(own.port !== other.port && { port: String(own.port) }),
     ...(own.host !== other.host &&
       !addresses.some(isAny) && { listen_addresses: [...kept, own.host].join(',') }),
@@ -280,7 +279,8 @@ async function wantedSettings(
       alike.filter((name) => !hasMore(name)).map((name) => [name, primary.settings[name] ?? '']),
     ),
     // One that applies with a delay would never be seen to have caught up.
-    ...{ hot_standby: 'on', recovery_min_apply_delay: '0' },
+    hot_standby: 'on',
+    recovery_min_apply_delay: '0',
     ...(isDirect && next?.env['PGPORT'] !== String(port) && { port: String(port) }),
     ...(isDirect && !(await listens(settings, host)) && { listen_addresses: `localhost,${host}` }),
     ...(settingsOf(cluster).tls && { ssl: 'on' }),

@@ -45,8 +45,13 @@ export async function lookAtDisks(machine: Machine, tablespaces: readonly Tables
   return {
     own,
     places: places.map(([, link = '', path = '', whose, how = '', entries, device = '', free]) => ({
-      ...{ link, path, how, device, isOwn: whose === 'own' },
-      ...{ entries: Number(entries), freeBytes: Number(free) },
+      link,
+      path,
+      how,
+      device,
+      isOwn: whose === 'own',
+      entries: Number(entries),
+      freeBytes: Number(free),
     })),
   };
 }

@@ -155,13 +155,15 @@ function rebuildObstacles(
         ? []
         : [
             {
-              ...{ code: 'COMMITS_WOULD_WAIT', node: primary.node },
+              code: 'COMMITS_WOULD_WAIT',
+              node: primary.node,
               message: `commits would block while ${id} is rebuilt, because synchronous_standby_names is "${primary.settings['synchronous_standby_names'] ?? ''}" (other streaming replicas: ${[...left].join(', ') || 'none'})`,
               remedy: `Add another replica first, or require fewer standbys in synchronous_standby_names on ${primary.node} until ${id} is rebuilt.`,
             },
           ]),
       ...followers.map(({ node }) => ({
-        ...{ code: 'PG_GROWTH_SOURCE', node },
+        code: 'PG_GROWTH_SOURCE',
+        node,
         message: `${node} streams from ${id}, and rebuilding ${id} would remove WAL that ${node} may need`,
         remedy: `Point ${node} at ${primary.node} first, or rebuild ${node} as well.`,
       })),

@@ -12,7 +12,10 @@ export interface Machine {
 }
 
 export const machineOf = (host: Host, spec: NodeSpec, ctx: EffectContext): Machine => ({
-  ...{ id: spec.id, spec, host, ctx },
+  id: spec.id,
+  spec,
+  host,
+  ctx,
   dataDir: (DataDirectory.parse(spec.host) ?? '').replace(/\/+$/, ''),
 });
 

@@ -25,8 +25,12 @@ export function obstacleOf(error: unknown, node?: string): Obstacle {
 }
 
 export const noProspect = (error: unknown): GrowthProspect => ({
-  ...{ obstacles: [obstacleOf(error)], cures: [], notes: [], before: {} },
-  ...{ joinsAs: 'replica', effects: { fill: [], admit: [] } },
+  obstacles: [obstacleOf(error)],
+  cures: [],
+  notes: [],
+  before: {},
+  joinsAs: 'replica',
+  effects: { fill: [], admit: [] },
 });
 
 /** @param slots of the nodes that join, by node */
@@ -190,7 +194,8 @@ export async function findPrograms(
   const bin = await programsIn(machine, major, places);
   return (
     bin ?? {
-      ...{ code: 'PG_JOINER_SOFTWARE', node: machine.id },
+      code: 'PG_JOINER_SOFTWARE',
+      node: machine.id,
       message: `could not find postgres, pg_basebackup and psql for PostgreSQL ${major} on ${machine.id} (${places.length === 0 ? 'no installation directory is declared in artifacts' : `searched ${listed([...new Set(places)].map((p) => p || 'PATH'))}`})`,
       remedy: `Install the same PostgreSQL server and client packages on ${machine.id} as on ${primary.node}.`,
     }
@@ -247,7 +252,9 @@ export async function softwareObstacles(
   if (own === theirs) return [];
   return [
     {
-      ...{ code: 'PG_COLLATIONS', node: id, acceptAs: 'collation-versions' },
+      code: 'PG_COLLATIONS',
+      node: id,
+      acceptAs: 'collation-versions',
       message: `the C library differs between ${id} (${own}) and ${primary.node} (${theirs}), so indexes on text columns could return wrong results on ${id}`,
       remedy: `Use a host with the same operating system release as ${primary.node}.`,
     },

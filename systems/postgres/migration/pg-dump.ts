@@ -64,10 +64,17 @@ export async function dumpSchema(
     PGOPTIONS: '-c lc_messages=C',
   };
   const args = [
-    ...['--schema-only', `--section=${section}`, `--snapshot=${snapshot}`, '--encoding=UTF8'],
+    '--schema-only',
+    `--section=${section}`,
+    `--snapshot=${snapshot}`,
+    '--encoding=UTF8',
     // The source quotes what it takes for a keyword, and the destination may know more of them.
-    ...['--quote-all-identifiers', `--lock-wait-timeout=${lockMs}`],
-    ...['--no-publications', '--no-subscriptions', `--exclude-schema=${bookkeeping}`, '--no-password'],
+    '--quote-all-identifiers',
+    `--lock-wait-timeout=${lockMs}`,
+    '--no-publications',
+    '--no-subscriptions',
+    `--exclude-schema=${bookkeeping}`,
+    '--no-password',
   ];
   for (const end = performance.now() + patienceMs; ;) {
     try {

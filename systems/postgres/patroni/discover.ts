@@ -68,7 +68,8 @@ export async function discoverPatroni(url: URL, tls: Tls, secrets: SecretResolve
     system: 'postgres',
     settings: {
       ...settings,
-      ...{ manager: 'patroni', patroni: { ...whereFrom(url, members), ...tlsIn(url, tls), ...login } },
+      manager: 'patroni',
+      patroni: { ...whereFrom(url, members), ...tlsIn(url, tls), ...login },
     },
     nodes: nodes.map((node, i) =>
       i > 0 || !login || process.env[apiUser] !== undefined
@@ -106,7 +107,8 @@ const portOf = ({ port, protocol }: URL): number => Number(port || (protocol ===
 /** One port says it all where each API listens beside its server. */
 function whereFrom(url: URL, members: readonly Member[]): Record<string, unknown> {
   const apis = members.map(({ name, host, api_url: api }) => ({
-    ...{ name, host },
+    name,
+    host,
     at: api !== undefined && URL.canParse(api) ? new URL(api) : undefined,
   }));
   const port = portOf(url);
@@ -121,7 +123,8 @@ function whereFrom(url: URL, members: readonly Member[]): Record<string, unknown
 
 const asked = (url: URL, tls: Tls): ClusterSpec =>
   ClusterSchema.parse({
-    ...{ name: 'discovered', system: 'postgres' },
+    name: 'discovered',
+    system: 'postgres',
     nodes: [{ id: 'first', address: `${url.hostname}:5432`, host: { kind: 'unknown' } }],
     settings: {
       ...role,

@@ -77,7 +77,9 @@ export async function joinerObstacles(
 ): Promise<Obstacle[]> {
   const { id, host, spec, ctx } = machine;
   const untried = (why: string): Obstacle => ({
-    ...{ code: 'PATRONI_JOINER_UNTRIED', node: id, acceptAs: 'patroni-untried' },
+    code: 'PATRONI_JOINER_UNTRIED',
+    node: id,
+    acceptAs: 'patroni-untried',
     message: `could not verify that Patroni on ${id} would join this cluster instead of bootstrapping a new one: ${why}`,
     remedy:
       'Run patroni directly from a systemd unit, with configuration files that the PostgreSQL system user can read. Alternatively, check the scope, name, namespace and DCS settings manually.',

@@ -13,8 +13,12 @@ import { confirms, hasTag, isLeader, isStrict, isSynchronous, streams } from './
  * https://github.com/patroni/patroni/blob/v4.1.4/patroni/postgresql/config.py (effective_configuration)
  */
 const managed = [
-  ...['PG_ASYNCHRONOUS', 'PG_CONNINFO_URI', 'PG_COMMAND_LINE', 'PG_ALTER_SYSTEM'],
-  ...['PG_HOT_STANDBY', 'PG_STANDBY_SETTINGS'],
+  'PG_ASYNCHRONOUS',
+  'PG_CONNINFO_URI',
+  'PG_COMMAND_LINE',
+  'PG_ALTER_SYSTEM',
+  'PG_HOT_STANDBY',
+  'PG_STANDBY_SETTINGS',
 ];
 
 const ofSlots = ['PG_ARCHIVE_SLOT', 'PG_LOGICAL_SLOTS'];

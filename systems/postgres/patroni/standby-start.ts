@@ -88,7 +88,8 @@ async function bootObstacles({ id, host, spec, ctx }: Machine): Promise<Obstacle
   if (!(await host.nextStart?.(spec, ctx))?.isAtBoot) return [];
   return [
     {
-      ...{ code: 'PATRONI_JOINER', node: id },
+      code: 'PATRONI_JOINER',
+      node: id,
       message: `Patroni on ${id} starts at boot, so a reboot during the copy would bootstrap an empty cluster`,
       remedy:
         'Disable the Patroni unit with systemctl disable. Enable it again after the run has created the replicas.',

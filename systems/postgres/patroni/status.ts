@@ -38,7 +38,10 @@ export const ClusterStatus = z.looseObject({
       pending_restart_reason: z.record(z.string(), z.unknown()).optional(),
       tags: z
         .looseObject({
-          ...{ nofailover: Tag, failover_priority: Tag, nosync: Tag, sync_priority: Tag },
+          nofailover: Tag,
+          failover_priority: Tag,
+          nosync: Tag,
+          sync_priority: Tag,
           replicatefrom: z.string().optional(),
         })
         .optional(),

@@ -52,7 +52,10 @@ export function withPatroni(
     ...(isManaged(cluster) && { supervisor: 'active' }),
   });
   const managed = createPatroniSwitchover({
-    ...{ sessions, host: deps.host, launch, client },
+    sessions,
+    host: deps.host,
+    launch,
+    client,
     maintenance: createMaintenance(client, deps.host),
   });
   const by = (cluster: ClusterSpec) => (isManaged(cluster) ? managed : own.switchover);
@@ -84,7 +87,11 @@ export function withPatroni(
       isManaged(cluster) ? Promise.resolve() : own.startAsReplica(cluster, ...input),
     migration,
     standbyStart: createStandbyStart({
-      ...{ ...deps, sessions, launch, migration, growth: anyGrowth },
+      ...deps,
+      sessions,
+      launch,
+      migration,
+      growth: anyGrowth,
       manager: patroniAsManager({ client, sessions }),
     }),
     storage: storageUnderPatroni({ client, sessions, host: deps.host }),

@@ -22,7 +22,9 @@ export async function requireTool(
   const { code, stdout, stderr } = await host.runTool(
     node,
     {
-      ...{ artifact: '', executable: '/bin/sh', timeoutMs: 20_000 },
+      artifact: '',
+      executable: '/bin/sh',
+      timeoutMs: 20_000,
       args: ['-c', tryTool, 'rollgate', dataDirOf(node), scope, node.id],
     },
     ctx,

@@ -36,6 +36,13 @@ export const scriptArguments = (
   nodes: readonly string[],
   here = '',
 ): string[] => [
-  ...[sockets.join(' '), String(port), admin, files.join(' '), writes.join(' ')],
-  ...[`user=${login.user} dbname=${login.database} application_name=rollgate`, nodes.join(' '), closed, here],
+  sockets.join(' '),
+  String(port),
+  admin,
+  files.join(' '),
+  writes.join(' '),
+  `user=${login.user} dbname=${login.database} application_name=rollgate`,
+  nodes.join(' '),
+  closed,
+  here,
 ];

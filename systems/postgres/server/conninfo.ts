@@ -24,7 +24,9 @@ function parseUri(text: string): Conninfo {
   const options = more.replace(/(^|&)ssl=true(?=&|$)/, '$1sslmode=require');
   const named = options.split('&').map((option) => option.split('=', 2));
   const found = Object.entries({
-    ...{ user, password, dbname },
+    user,
+    password,
+    dbname,
     host: each.map(([, host = '']) => host).join(','),
     port: each.map(([, , port = '']) => port).join(','),
     ...Object.fromEntries(named.map(([keyword = '', value = '']) => [keyword, value])),

@@ -291,8 +291,11 @@ function createPools() {
     const found = pools.get(key);
     if (found) return found;
     const pool = new Pool({
-      ...{ ...patiently(options), Client: PatientClient },
-      ...{ max: atOnce, idleTimeoutMillis: keptMs, allowExitOnIdle: true },
+      ...patiently(options),
+      Client: PatientClient,
+      max: atOnce,
+      idleTimeoutMillis: keptMs,
+      allowExitOnIdle: true,
     });
     // A kept session that the server ends is dropped by the pool; the next call connects anew.
     pool.on('error', () => undefined);

@@ -121,8 +121,12 @@ async function lifeOf({ sessions }: StandbyDependencies, { source }: Pair): Prom
 
 /** A standby needs these as high as its primary has them: https://www.postgresql.org/docs/18/hot-standby.html#HOT-STANDBY-ADMIN */
 const alike = [
-  ...['max_connections', 'max_worker_processes', 'max_wal_senders'],
-  ...['max_prepared_transactions', 'max_locks_per_transaction', 'max_wal_size'],
+  'max_connections',
+  'max_worker_processes',
+  'max_wal_senders',
+  'max_prepared_transactions',
+  'max_locks_per_transaction',
+  'max_wal_size',
 ];
 
 /**
@@ -145,7 +149,9 @@ export async function catchUp(
     ...Object.fromEntries(alike.map((name) => [name, primary.settings[name]])),
     primary_conninfo: formatConninfo(new Map([...options, ['application_name', slot]])),
     primary_slot_name: slot,
-    ...{ max_logical_replication_workers: '0', autovacuum: 'off', wal_retrieve_retry_interval: '500ms' },
+    max_logical_replication_workers: '0',
+    autovacuum: 'off',
+    wal_retrieve_retry_interval: '500ms',
     // In pages: up to 2 GiB of what the source has, whose machine may be the larger one.
     shared_buffers: String(Math.min(2 ** 18, Number(primary.settings['shared_buffers']))),
   });

@@ -43,7 +43,9 @@ export function noticedRules(
     return [];
   return [
     {
-      ...{ code: 'PG_HOST_RULES', node, acceptAs: 'host-rules' },
+      code: 'PG_HOST_RULES',
+      node,
+      acceptAs: 'host-rules',
       message: `pg_hba.conf on ${node} would not match ${primary.node}: ${differingRules(here, there)}`,
       remedy: `Copy ${primary.settings['hba_file'] ?? ''} from ${primary.node} to ${place}. If the rules already allow the same clients, acknowledge the difference with --accept host-rules.`,
     },
@@ -69,7 +71,9 @@ export async function noticedSettingsAtRest(
   if (found.length === 0) return [];
   return [
     {
-      ...{ code: 'PG_SETTINGS_DIFFER', node: machine.id, acceptAs: 'server-settings' },
+      code: 'PG_SETTINGS_DIFFER',
+      node: machine.id,
+      acceptAs: 'server-settings',
       message: `client-visible settings on ${machine.id} differ from those on ${primary.node}: ${listed(found.map((s) => `${s.name} '${s.other}' instead of '${s.value}'`))}`,
       remedy: `In ${file} on ${machine.id}, set ${found.map((s) => `${s.name} = '${s.value}'`).join(', ')}. If the differences are intended, acknowledge them with --accept server-settings.`,
     },

@@ -71,8 +71,12 @@ async function inspect(
   const [major = 0, minor = 0] = site.version.split('.').map((part) => parseInt(part, 10));
   // It will be a copy of the source, on another version.
   const destination: Look = {
-    ...{ ...source, side: 'destination', cluster: pair.destination, node: site.machine.id },
-    ...{ version: site.version, versionNumber: major * 10_000 + minor },
+    ...source,
+    side: 'destination',
+    cluster: pair.destination,
+    node: site.machine.id,
+    version: site.version,
+    versionNumber: major * 10_000 + minor,
   };
   const first = versions(source, destination);
   if (first.length > 0) return { ...nothingMore(first), ...view };
@@ -88,7 +92,10 @@ async function inspect(
   ];
   const machines = sites.map((s) => s.machine);
   return {
-    ...{ ...view, tables, sequences, goneFrom: goneFrom(source) },
+    ...view,
+    tables,
+    sequences,
+    goneFrom: goneFrom(source),
     shortestWritePauseMs: await shortestWritePauseMs(source.client),
     obstacles: [
       ...obstacles,
@@ -129,7 +136,8 @@ async function lookAtMachines(deps: StandbyDependencies, pair: Pair, primary: Me
       if (mark !== undefined) marked.push(`${dataDir}.rollgate-major on ${id}`);
       else if (data !== 'none' || answering.includes(id)) {
         unfit.push({
-          ...{ code: 'PG_DESTINATION_NOT_EMPTY', node: id },
+          code: 'PG_DESTINATION_NOT_EMPTY',
+          node: id,
           message: `cannot create ${destination.name} as a physical copy of the source: ${data === 'none' ? `a server is already running at ${spec.address}` : `data directory ${dataDir} on ${id} is not empty`}`,
           remedy: `Stop the service on ${id} and move the contents of ${dataDir} elsewhere (installing the package may have created a default cluster). Do not remove configuration files that are located outside that directory. Alternatively, remove the copy.from setting, so that rollgate copies rows into the existing cluster.`,
         });

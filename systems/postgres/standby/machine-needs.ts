@@ -80,7 +80,8 @@ async function extensionObstacles(
     );
     if (missing.length === 0) continue;
     found.push({
-      ...{ code: 'PG_EXTENSION_MISSING', node: machine.id },
+      code: 'PG_EXTENSION_MISSING',
+      node: machine.id,
       message: `extensions used by the source are not installed for PostgreSQL ${parseInt(of, 10)} on ${machine.id}: ${listed(missing)}`,
       remedy:
         'Install the extension packages for both PostgreSQL versions on the target host, or drop the extensions on the source.',
@@ -99,7 +100,8 @@ async function releaseObstacles(primary: Member, { machine, later, version }: Si
   if ((await failing(machine, 'grep -q pg_attver "$each"', [`${later}/postgres`])).length === 0) return [];
   return [
     {
-      ...{ code: 'PG_DESTINATION_OLDER', node: machine.id },
+      code: 'PG_DESTINATION_OLDER',
+      node: machine.id,
       message: `PostgreSQL ${version} on ${machine.id} does not support the column option pg_attver, which the source (${primary.settings['server_version'] ?? ''}) uses`,
       remedy: `Install the latest minor release of PostgreSQL ${parseInt(version, 10)} on ${machine.id}.`,
     },
@@ -121,7 +123,8 @@ async function subscriberObstacles(
   if (code === 0) return [];
   return [
     {
-      ...{ code: 'REPLICATION_LOGIN', node: primary.node },
+      code: 'REPLICATION_LOGIN',
+      node: primary.node,
       message: `${id} could not connect to ${primary.node} as ${options.get('user') ?? ''} for logical replication: ${wordsOf(stderr)}`,
       remedy: `In pg_hba.conf on every node, allow ${options.get('user') ?? ''} to connect to database ${options.get('dbname') ?? ''} from every host of both clusters. If you use settings.tls, the TLS files must exist at the same paths on these hosts.`,
     },
@@ -160,7 +163,8 @@ async function settingObstacles(
   if (ownFile === undefined && !isBelow(theirData, theirs)) {
     return [
       {
-        ...{ code: 'PG_JOINER_SETTINGS', node: id },
+        code: 'PG_JOINER_SETTINGS',
+        node: id,
         message: `${id} would have no configuration file: its service does not specify one, and ${theirs} on ${primary.node} is outside the data directory, so it is not copied`,
         remedy: `Configure the service on ${id} to start PostgreSQL with its own config_file, as services created by pg_createcluster do.`,
       },
@@ -189,7 +193,8 @@ export function ownSettingObstacles(node: string, place: string, own: Settings, 
   const found: Obstacle[] = [];
   if (rule !== '') {
     found.push({
-      ...{ code: 'PG_JOINER_SETTINGS', node },
+      code: 'PG_JOINER_SETTINGS',
+      node,
       message: `${node} would start with synchronous_standby_names = '${rule}' before its replicas exist, so commits would block indefinitely`,
       remedy: `Remove synchronous_standby_names from ${place}. If the source uses synchronous replication and the target has at least two eligible replicas, rollgate sets it at finalization.`,
     });
@@ -198,7 +203,9 @@ export function ownSettingObstacles(node: string, place: string, own: Settings, 
     primary.settings['archive_mode'] !== 'off' && command === primary.settings['archive_command'];
   if (!['off', 'false'].includes(mode) && isTheirs) {
     found.push({
-      ...{ code: 'PG_SAME_ARCHIVE', node, acceptAs: 'same-archive' },
+      code: 'PG_SAME_ARCHIVE',
+      node,
+      acceptAs: 'same-archive',
       message: `${node} would use the same archive_command as ${primary.node}, so their WAL file names could collide and corrupt the archive`,
       remedy: `Configure a separate WAL archive in ${place}. If the command already writes to a different archive on that host, acknowledge the risk with --accept same-archive.`,
     });

@@ -39,9 +39,17 @@ export const settingsText = (settings: Readonly<Record<string, string | undefine
 
 /** Settings of the source that are about its place, its standbys and its archive, into which the destination must not write. */
 const ofSource = [
-  ...['data_directory', 'hba_file', 'ident_file', 'external_pid_file'],
-  ...['primary_conninfo', 'primary_slot_name', 'recovery_[a-z_]+', 'synchronous_standby_names'],
-  ...['synchronized_standby_slots', 'archive_(mode|command|library|cleanup_command)', 'restore_command'],
+  'data_directory',
+  'hba_file',
+  'ident_file',
+  'external_pid_file',
+  'primary_conninfo',
+  'primary_slot_name',
+  'recovery_[a-z_]+',
+  'synchronous_standby_names',
+  'synchronized_standby_slots',
+  'archive_(mode|command|library|cleanup_command)',
+  'restore_command',
 ];
 const ofItsAddress = ['port', 'listen_addresses', 'cluster_name'];
 
@@ -56,7 +64,10 @@ export async function newDataOf(primary: Member, { machine, version, ownFile, ma
   const isCarried = ownFile === undefined && !managed;
   return {
     args: [
-      ...[owner, `--encoding=${encoding}`, `--lc-collate=${collate}`, `--lc-ctype=${ctype}`],
+      owner,
+      `--encoding=${encoding}`,
+      `--lc-collate=${collate}`,
+      `--lc-ctype=${ctype}`,
       `--wal-segsize=${Number(settings['wal_segment_size']) / 2 ** 20}`,
       ...(settings['data_checksums'] === 'on' ? ['--data-checksums'] : withoutChecksums),
     ],
@@ -66,7 +77,8 @@ export async function newDataOf(primary: Member, { machine, version, ownFile, ma
         max_locks_per_transaction: settings['max_locks_per_transaction'],
         max_connections: settings['max_connections'],
         // Nothing but ourselves may write there: no job of an extension either.
-        ...{ max_worker_processes: '0', autovacuum: 'off' },
+        max_worker_processes: '0',
+        autovacuum: 'off',
       }),
       FILES: isCarried ? 'carried' : managed?.hasFilesElsewhere === false ? 'base' : 'elsewhere',
       LEFT_OUT: [...ofSource, ...(isCarried ? [] : ofItsAddress)].join('|'),

@@ -86,7 +86,9 @@ export async function lookAtSite(
 ): Promise<Site | Obstacle> {
   const { id, host, spec, dataDir, ctx } = machine;
   const lacking = (what: string, remedy: string): Obstacle => ({
-    ...{ code: 'PG_JOINER_SOFTWARE', node: id, remedy },
+    code: 'PG_JOINER_SOFTWARE',
+    node: id,
+    remedy,
     message: `could not find ${what} on ${id}`,
   });
   const version = await versionOf(destination, machine);
@@ -131,7 +133,11 @@ export async function lookAtSite(
   const conninfo = managed?.conninfo ?? new Map(Object.entries(own));
   const named = managed ? undefined : fileNamedBy(next);
   return {
-    ...{ machine, version, former, later, managed },
+    machine,
+    version,
+    former,
+    later,
+    managed,
     login: { bin: former, conninfo, env: next?.env ?? {} },
     ownFile: named !== undefined && !isBelow(dataDir, named) ? named : undefined,
   };

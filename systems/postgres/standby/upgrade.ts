@@ -132,7 +132,8 @@ export const createUpgrade =
     const said = await onCopy(site.machine, `upgrade the standby to ${site.version}`, upgrade, {
       args,
       env: {
-        ...{ ...env, JOBS: String(jobs) },
+        ...env,
+        JOBS: String(jobs),
         LOGINS: `SELECT coalesce(jsonb_agg(rolname), '[]') FROM ${others}`,
         // The fence must be active before the server first listens for clients.
         CLOSE: [

@@ -51,7 +51,11 @@ export function siteOf(deps: StorageDependencies, cluster: ClusterSpec, node: st
     linesOf(name, await attempt(name, args, more));
   return {
     ...serverOf(deps.sessions, cluster, node),
-    ...{ spec, data, ctx, attempt, read },
+    spec,
+    data,
+    ctx,
+    attempt,
+    read,
     async change(name: Name, args: readonly string[], more?: More) {
       ctx.heartbeat({ node, kind: name });
       await host.claim(spec, ctx);
@@ -61,7 +65,9 @@ export function siteOf(deps: StorageDependencies, cluster: ClusterSpec, node: st
     async job(name: Name, args: readonly string[]) {
       ctx.heartbeat({ node, kind: name });
       const job = {
-        ...{ script: scripts[name], args: [data, ...args], directory: `${data}.rollgate-storage-job` },
+        script: scripts[name],
+        args: [data, ...args],
+        directory: `${data}.rollgate-storage-job`,
         env: { PGUSER: user, PGDATABASE: database },
       };
       return linesOf(name, await runJob(host, spec, job, ctx));
@@ -109,6 +115,9 @@ export async function readDisks(site: Site, to: WantedStorage): Promise<Disks> {
   const isOldPartial = serves === 'new' && hasOther && made === '';
   return {
     view: { serves, name: `${real}, ${pages}`, hasOther, ...(isOldPartial && { isOldPartial }) },
-    ...{ isCutOver, wanted, run, position },
+    isCutOver,
+    wanted,
+    run,
+    position,
   };
 }

@@ -71,18 +71,39 @@ export async function logIn(
 
 /** The server refuses a second target, even an empty one, that comes after the first. */
 const emptied = [
-  ...['recovery_target', 'recovery_target_name', 'recovery_target_time', 'recovery_target_xid'],
-  ...['listen_addresses', 'unix_socket_group', 'synchronous_standby_names', 'promote_trigger_file'],
-  ...['restore_command', 'archive_cleanup_command', 'recovery_end_command'],
+  'recovery_target',
+  'recovery_target_name',
+  'recovery_target_time',
+  'recovery_target_xid',
+  'listen_addresses',
+  'unix_socket_group',
+  'synchronous_standby_names',
+  'promote_trigger_file',
+  'restore_command',
+  'archive_cleanup_command',
+  'recovery_end_command',
 ];
 const turnedOff = [
-  ...['archive_mode', 'ssl', 'huge_pages', 'logging_collector', 'hot_standby_feedback'],
-  ...['sync_replication_slots', 'pg_prewarm.autoprewarm', 'ignore_checksum_failure', 'zero_damaged_pages'],
+  'archive_mode',
+  'ssl',
+  'huge_pages',
+  'logging_collector',
+  'hot_standby_feedback',
+  'sync_replication_slots',
+  'pg_prewarm.autoprewarm',
+  'ignore_checksum_failure',
+  'zero_damaged_pages',
 ];
 /** A replica needs as much as its upstream, whose command line may have them. */
 const asTheNode = [
-  ...['max_connections', 'max_worker_processes', 'max_wal_senders', 'max_prepared_transactions'],
-  ...['max_locks_per_transaction', 'max_replication_slots', 'wal_level', 'track_commit_timestamp'],
+  'max_connections',
+  'max_worker_processes',
+  'max_wal_senders',
+  'max_prepared_transactions',
+  'max_locks_per_transaction',
+  'max_replication_slots',
+  'wal_level',
+  'track_commit_timestamp',
 ];
 
 interface Course {
@@ -98,13 +119,24 @@ export function shadowSettings({ settings }: ServerFacts, { connection, timeline
     ...Object.fromEntries(emptied.map((name) => [name, ''])),
     ...Object.fromEntries(turnedOff.map((name) => [name, 'off'])),
     ...Object.fromEntries(asTheNode.map((name) => [name, settings[name] ?? ''])),
-    ...{ port: '5432', unix_socket_directories: '.', unix_socket_permissions: '0700', hot_standby: 'on' },
-    ...{ cluster_name: shadowName, shared_buffers: '128MB', stats_temp_directory: 'pg_stat_tmp' },
-    ...{ log_destination: 'stderr', lc_messages: 'C', update_process_title: 'on' },
-    ...{ primary_conninfo: connection, primary_slot_name: shadowName, wal_retrieve_retry_interval: '1s' },
+    port: '5432',
+    unix_socket_directories: '.',
+    unix_socket_permissions: '0700',
+    hot_standby: 'on',
+    cluster_name: shadowName,
+    shared_buffers: '128MB',
+    stats_temp_directory: 'pg_stat_tmp',
+    log_destination: 'stderr',
+    lc_messages: 'C',
+    update_process_title: 'on',
+    primary_conninfo: connection,
+    primary_slot_name: shadowName,
+    wal_retrieve_retry_interval: '1s',
     // A position is the end of a record: replay stops before the first one that begins there or later.
-    ...{ recovery_target_lsn: until?.text ?? '', recovery_target_inclusive: 'off' },
-    ...{ recovery_target_action: 'pause', recovery_target_timeline: timeline },
+    recovery_target_lsn: until?.text ?? '',
+    recovery_target_inclusive: 'off',
+    recovery_target_action: 'pause',
+    recovery_target_timeline: timeline,
   };
   return Object.entries(all).flatMap(([name, value]) => (name in settings ? [`--${name}=${value}`] : []));
 }

@@ -9,9 +9,16 @@ export const ofDatabases = 'FROM pg_database WHERE datallowconn AND datconnlimit
 /** What a value prints as must be the same on both servers. */
 export const readerSettings: Readonly<Record<string, string>> = {
   ...withoutTimeouts,
-  ...{ datestyle: 'ISO', intervalstyle: 'postgres', timezone: 'UTC', extra_float_digits: '1' },
-  ...{ bytea_output: 'hex', lc_monetary: 'C', quote_all_identifiers: 'off', row_security: 'off' },
-  ...{ jit: 'off', lock_timeout: '10s' },
+  datestyle: 'ISO',
+  intervalstyle: 'postgres',
+  timezone: 'UTC',
+  extra_float_digits: '1',
+  bytea_output: 'hex',
+  lc_monetary: 'C',
+  quote_all_identifiers: 'off',
+  row_security: 'off',
+  jit: 'off',
+  lock_timeout: '10s',
 };
 
 /**

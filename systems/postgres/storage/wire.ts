@@ -3,8 +3,16 @@ import type { Site } from './disks.js';
 import { factsOf } from './shadow.js';
 
 const told = [
-  ...['server_version_num', 'block_size', 'segment_size', 'wal_block_size', 'wal_segment_size', 'wal_level'],
-  ...['cluster_name', 'listen_addresses', 'port', 'ssl'],
+  'server_version_num',
+  'block_size',
+  'segment_size',
+  'wal_block_size',
+  'wal_segment_size',
+  'wal_level',
+  'cluster_name',
+  'listen_addresses',
+  'port',
+  'ssl',
 ];
 
 /** What peers know a node by, and the format of the log that it takes and gives. Checksums of pages are no part of that. */

@@ -42,7 +42,8 @@ export async function logsGone(
     }
     return [
       {
-        ...{ code: 'PG_LOG_GONE', node: spec.id },
+        code: 'PG_LOG_GONE',
+        node: spec.id,
         message: `replica ${spec.id} cannot catch up: it needs WAL from LSN ${facts.received}, which primary ${primary} has already removed`,
         remedy: `Rebuild the replica: rollgate grow FILE --rebuild ${spec.id}`,
       },

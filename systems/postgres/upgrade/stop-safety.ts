@@ -87,7 +87,8 @@ function primaryStop(primary: Answer, answers: readonly Answer[], streaming: rea
     verdict: 'hold',
     evidence: `with ${first.node} as primary, ${first.evidence}`,
     window: {
-      ...{ name: windowName, risk },
+      name: windowName,
+      risk,
       borrow: [...short.map((s) => s.node), ...alone].map((node) => ({ node, setting, value: '' })),
     },
   };

@@ -28,7 +28,9 @@ export async function inspect(
   if (obstacles.length === 0)
     obstacles.push(...(await Promise.all(nodes.map((of) => tryNode(deps, cluster, of, ctx)))).flat());
   return {
-    ...{ obstacles, cures: [], stopsNode: description.storage?.cutover !== 'running' },
+    obstacles,
+    cures: [],
+    stopsNode: description.storage?.cutover !== 'running',
     notes: [
       'free disk space is not checked for custom services; each node needs space for an export and a second copy of its data',
     ],

@@ -12,8 +12,11 @@ afterEach(() => valkey.destroy());
 
 const tryOn = (cluster: ClusterSpec, breakNodes = true): Promise<readonly Tried[]> =>
   testAdapter({
-    ...{ cluster, breakNodes, signal: new AbortController().signal },
-    ...{ onTried: () => undefined, announce: () => undefined },
+    cluster,
+    breakNodes,
+    signal: new AbortController().signal,
+    onTried: () => undefined,
+    announce: () => undefined,
   });
 
 const named = (tried: readonly Tried[], ...kinds: Tried['kind'][]): string[] =>

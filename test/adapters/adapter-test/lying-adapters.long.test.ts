@@ -24,8 +24,11 @@ const adapterThat = (lines: string): Promise<ClusterSpec> =>
 async function failing(cluster: ClusterSpec): Promise<Record<string, string>> {
   const { signal } = new AbortController();
   const tried = await testAdapter({
-    ...{ cluster, breakNodes: true, signal },
-    ...{ onTried: () => undefined, announce: () => undefined },
+    cluster,
+    breakNodes: true,
+    signal,
+    onTried: () => undefined,
+    announce: () => undefined,
   });
   return Object.fromEntries(
     tried.filter((t) => t.kind === 'fails' || t.kind === 'blocked').map((t) => [t.name, t.seen]),

@@ -28,9 +28,18 @@ async function tryOn(make: () => Promise<Sample>): Promise<{ kinds: Record<strin
 }
 
 const all = {
-  ...{ answers: 'holds', steady: 'holds', 'one-cluster': 'holds', 'same-process': 'holds' },
-  ...{ writes: 'holds', ledger: 'holds', 'frozen-node': 'holds', 'dead-node': 'holds' },
-  ...{ switchover: 'holds', 'dead-primary': 'holds', storage: 'not-offered', drain: 'not-offered' },
+  answers: 'holds',
+  steady: 'holds',
+  'one-cluster': 'holds',
+  'same-process': 'holds',
+  writes: 'holds',
+  ledger: 'holds',
+  'frozen-node': 'holds',
+  'dead-node': 'holds',
+  switchover: 'holds',
+  'dead-primary': 'holds',
+  storage: 'not-offered',
+  drain: 'not-offered',
 };
 
 test('R-OWN-2: a service with an adapter of its own passes every check', async () => {

@@ -118,7 +118,12 @@ describe('R-PROOF-2: what could not be checked is not claimed', () => {
   });
   /** Enough to fill the pipe to a program that does not read it. */
   const many = Array.from({ length: 5000 }, (_, n): Operation => ({
-    ...{ client: 0, register: 0, kind: 'write', value: `0:${n}`, call: n * 2, return: n * 2 + 1 },
+    client: 0,
+    register: 0,
+    kind: 'write',
+    value: `0:${n}`,
+    call: n * 2,
+    return: n * 2 + 1,
   }));
   const script = async (body: string): Promise<string> => {
     const path = join(directory, `program-${Math.random().toString(36).slice(2)}`);

@@ -60,7 +60,9 @@ export class Execution {
     const runId = randomUUID();
     const isLong = (): boolean => this.#calls >= most;
     this.info = {
-      ...{ workflowId, runId, firstExecutionRunId: first ?? runId },
+      workflowId,
+      runId,
+      firstExecutionRunId: first ?? runId,
       get continueAsNewSuggested() {
         return isLong();
       },
@@ -153,7 +155,11 @@ export class Execution {
     let heartbeatDetails: unknown;
     for (let attempt = 1; ; attempt += 1) {
       const info = {
-        ...{ activityId: '1', activityType: name, attempt, heartbeatDetails, scheduledTimestampMs },
+        activityId: '1',
+        activityType: name,
+        attempt,
+        heartbeatDetails,
+        scheduledTimestampMs,
         workflowExecution: this.info,
         currentAttemptScheduledTimestampMs: Date.now(),
         startToCloseTimeoutMs: msOptionalToNumber(startToCloseTimeout) ?? longestMs,

@@ -10,7 +10,9 @@ import { expectMembers, expectProof, starts } from '../../support/etcd/proof.js'
 const old: readonly NodeId[] = ['etcd-1', 'etcd-2', 'etcd-3'];
 const fresh: readonly NodeId[] = ['etcd-4', 'etcd-5', 'etcd-6'];
 const replacements: Readonly<Record<NodeId, NodeId>> = {
-  ...{ 'etcd-1': 'etcd-4', 'etcd-2': 'etcd-5', 'etcd-3': 'etcd-6' },
+  'etcd-1': 'etcd-4',
+  'etcd-2': 'etcd-5',
+  'etcd-3': 'etcd-6',
 };
 const strategy = { strategy: 'by-membership', replacements };
 const sample = { spares: fresh };
@@ -66,8 +68,11 @@ describe.concurrent('R-ROLL-11: new members on the target join, old ones are rem
         expect(await answering(sample)).toEqual(fresh);
         const upgrade = (to: string, exchanged: Readonly<Record<NodeId, NodeId>>) =>
           RollingUpgradeSpec.parse({
-            ...{ name: 'u', cluster: cluster.name, to },
-            ...{ ...strategy, replacements: exchanged },
+            name: 'u',
+            cluster: cluster.name,
+            to,
+            ...strategy,
+            replacements: exchanged,
           });
         expect((await client.plan(cluster, upgrade('3.6.16', replacements))).kind).toBe('done');
         const back = Object.fromEntries(Object.entries(replacements).map(([o, f]) => [f, o]));

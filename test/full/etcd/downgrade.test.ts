@@ -73,7 +73,10 @@ describe('R-SWITCH-3: the downgrade is the rollback', () => {
         const handle = await client.start({
           cluster,
           upgrade: RollingUpgradeSpec.parse({
-            ...{ name: 'up-again', cluster: cluster.name, to: '3.6.16', soak: '300ms' },
+            name: 'up-again',
+            cluster: cluster.name,
+            to: '3.6.16',
+            soak: '300ms',
             switch: { approval: false },
             probe: { writers: 4, interval: '100ms' },
           }),

@@ -30,8 +30,11 @@ const whole = { leader: 'etcd-2', remove: ['etcd-1'] };
 
 /** In the order in which an init reaches them. */
 const milestones = [
-  ...['mode-preparing-written', 'snapshot-saved', 'seed-restored'],
-  ...['seed-verified', 'seeded-finalized'],
+  'mode-preparing-written',
+  'snapshot-saved',
+  'seed-restored',
+  'seed-verified',
+  'seeded-finalized',
 ];
 
 /** The call of `writeMode`, counted over all runs, after which the n-th run is killed: at its n-th milestone. */
@@ -85,7 +88,9 @@ async function refusals(context: Context): Promise<void> {
   await rm(dataDir, { recursive: true });
 
   const three = await createEtcdSampleCluster({
-    ...{ name: `${sample.cluster.name}-three`, version: '3.6.16', artifacts: ['3.6.16'] },
+    name: `${sample.cluster.name}-three`,
+    version: '3.6.16',
+    artifacts: ['3.6.16'],
   });
   try {
     const running = await plan(context, three, { expand: [] });
@@ -145,8 +150,11 @@ it('R-FORM-3: killed at every checkpoint, made a standalone again, and gone on w
         ...Array.from({ length: 4 }, () => ['completed', 'possible']),
       ]);
       expect(runs.flatMap((run) => formationIn(run)?.checkpoints.map((c) => c.name) ?? [])).toEqual([
-        ...['serving', 'member-added/etcd-2', 'member-added/etcd-3'],
-        ...['leader-moved/etcd-2', 'member-removed/etcd-1'],
+        'serving',
+        'member-added/etcd-2',
+        'member-added/etcd-3',
+        'leader-moved/etcd-2',
+        'member-removed/etcd-1',
       ]);
       for (const run of runs.slice(2)) expectProof(run, 'completed');
 

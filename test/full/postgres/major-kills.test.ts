@@ -12,8 +12,16 @@ import type { ScenarioContext } from '../../../lab/scenario/run.js';
 type Context = ScenarioContext<MigrationSample>;
 
 const activities = [
-  ...['followSource', 'promoteStandby', 'upgradeStandby', 'startDestination', 'checkIndexes'],
-  ...['startStream', 'gatherStatistics', 'makeCut', 'hashRanges', 'addReplicas'],
+  'followSource',
+  'promoteStandby',
+  'upgradeStandby',
+  'startDestination',
+  'checkIndexes',
+  'startStream',
+  'gatherStatistics',
+  'makeCut',
+  'hashRanges',
+  'addReplicas',
 ];
 
 /** Those that take long are hit in their middle, which shows on the first node of the destination or the second. */

@@ -52,7 +52,10 @@ describe.each(['rows', 'standby'] as const)('R-MIG-1, R-PROOF-1: to 18, beginnin
       expect(validations.map((v) => [v.cut, v.mismatches])).toEqual(
         [
           ...(from === 'rows' ? ['at-export'] : []),
-          ...['before-cutover-1', 'cutover-1', 'cut-back-1', 'cutover-2'],
+          'before-cutover-1',
+          'cutover-1',
+          'cut-back-1',
+          'cutover-2',
         ].map((cut) => [cut, 0]),
       );
     },

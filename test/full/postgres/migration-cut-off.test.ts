@@ -103,8 +103,16 @@ describe.concurrent('R-SAGA-1: the network is away for 30 s in a phase, and the 
 });
 
 const theWay = [
-  ...['preflight', 'exporting', 'bootstrapping', 'validating-export', 'dual-writing', 'validating-cutover'],
-  ...['awaiting-approval', 'cutting-over', 'observing', 'accepted'],
+  'preflight',
+  'exporting',
+  'bootstrapping',
+  'validating-export',
+  'dual-writing',
+  'validating-cutover',
+  'awaiting-approval',
+  'cutting-over',
+  'observing',
+  'accepted',
 ];
 const phasesOf = (state: RunState): readonly string[] | undefined =>
   migrationIn(state)?.phases.map((p) => p.phase);

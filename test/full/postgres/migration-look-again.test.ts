@@ -21,7 +21,8 @@ describe.concurrent('R-MIG-4: what forbids a migration is looked for again, on r
     const result = await runMigrationScenario({
       migration: {
         approvals: { before: ['validate/cutover'] },
-        ...{ cutover: { approval: true, maxWritePause: '10s' }, observe: { for: '1h' } },
+        cutover: { approval: true, maxWritePause: '10s' },
+        observe: { for: '1h' },
       },
       during: async ({ until, handle, sample }) => {
         const { source, destination } = sample.pair;

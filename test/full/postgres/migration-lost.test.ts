@@ -186,7 +186,9 @@ describe.concurrent('R-MIG-5: A is lost during dual write, on real servers', () 
           cluster,
           destination: sample.destination,
           migration: StorageMigrationSpec.parse({
-            ...{ name: 'm', source: cluster.name, destination: destination.cluster.name },
+            name: 'm',
+            source: cluster.name,
+            destination: destination.cluster.name,
           }),
         };
         expect(state.leftUndone.map((l) => [l.what, l.command])).toEqual([

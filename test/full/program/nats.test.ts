@@ -25,7 +25,11 @@ describe('NATS JetStream, through the adapter of docs/examples/nats (needs Pytho
           client.start({
             cluster,
             upgrade: RollingUpgradeSpec.parse({
-              ...{ name: 'u', cluster: cluster.name, to: '2.12.15', soak: '500ms', onFailure: 'rollback' },
+              name: 'u',
+              cluster: cluster.name,
+              to: '2.12.15',
+              soak: '500ms',
+              onFailure: 'rollback',
               probe: { writers: 1, interval: '200ms' },
             }),
           }),
@@ -49,7 +53,10 @@ describe('NATS JetStream, through the adapter of docs/examples/nats (needs Pytho
     let drained: string | undefined;
     try {
       const tried = testAdapter({
-        ...{ cluster: sample.cluster, breakNodes: true, signal: interrupt.signal, announce: () => undefined },
+        cluster: sample.cluster,
+        breakNodes: true,
+        signal: interrupt.signal,
+        announce: () => undefined,
         onTried({ name, kind, seen }) {
           if (name !== 'drain') return;
           expect(kind, seen).toBe('holds');

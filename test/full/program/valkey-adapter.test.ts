@@ -193,7 +193,10 @@ describe('R-OWN-1: the adapter for Valkey Cluster', () => {
       const port = String(await freePort());
       await sample.call(
         ...([node.id, 'CONFIG', 'SET', 'tls-port', port, 'tls-ca-cert-file', file('ca.pem')] as const),
-        ...['tls-cert-file', file('server.pem'), 'tls-key-file', file('server.key')],
+        'tls-cert-file',
+        file('server.pem'),
+        'tls-key-file',
+        file('server.key'),
       );
       nodes.push({ ...node, address: `127.0.0.1:${port}` });
     }
@@ -224,7 +227,9 @@ describe('R-OWN-1: the adapter for Valkey Cluster', () => {
   it('R-OWN-2: passes adapter test, also where it breaks nodes', async () => {
     const told: string[] = [];
     const tried = await testAdapter({
-      ...{ cluster: sample.cluster, breakNodes: true, signal },
+      cluster: sample.cluster,
+      breakNodes: true,
+      signal,
       onTried: (one) => void told.push(JSON.stringify(one)),
       announce: (line) => void told.push(line),
     });

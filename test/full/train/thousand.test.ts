@@ -80,13 +80,15 @@ it(
     const { packs } = packTrain(end.spec, clusters);
     const upgraded = Object.fromEntries(clusters.map(({ name }) => [name, runsOf('canary')[0]]));
     const figures = {
-      ...{ upgrades, runs: Object.values(end.progress.clusters).filter((c) => c.runId).length },
+      upgrades,
+      runs: Object.values(end.progress.clusters).filter((c) => c.runId).length,
       tookMs: Date.parse(end.progress.endedAt ?? '') - cleared.canary,
       peakBytes: yard.peakOf(worker),
       // With every cluster's end, and the documents.
       stateBytes: JSON.stringify({ ...end, packs }).length,
       ifAllWereUpgradedBytes: JSON.stringify({
-        ...{ ...end, packs },
+        ...end,
+        packs,
         progress: { ...end.progress, clusters: upgraded },
       }).length,
       largestPayloadBytes: Math.max(...sizes.flat()),

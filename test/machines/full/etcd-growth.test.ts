@@ -30,7 +30,10 @@ async function mendPeerUrl(
   growth: ClusterGrowthSpec,
 ): Promise<void> {
   const found = await discoverCluster({
-    ...{ url: new URL(`http://${clientOf(1)}`), login: 'rollgate', sshConfig: sshConfig(), tls: {} },
+    url: new URL(`http://${clientOf(1)}`),
+    login: 'rollgate',
+    sshConfig: sshConfig(),
+    tls: {},
     signal: new AbortController().signal,
   });
   expect(found.spec).toMatchObject({
@@ -68,8 +71,12 @@ it.each([
         make: (where) => createEtcdMachines({ ...where, version, by, single: true }),
         async start(client, cluster) {
           const growth = ClusterGrowthSpec.parse({
-            ...{ name: 'g', cluster: cluster.name, soak: '500ms', onFailure: 'rollback' },
-            ...{ probe: { writers: 4, interval: '50ms' }, ...runs.shift() },
+            name: 'g',
+            cluster: cluster.name,
+            soak: '500ms',
+            onFailure: 'rollback',
+            probe: { writers: 4, interval: '50ms' },
+            ...runs.shift(),
           });
           if (growth.add.length > 0) await mendPeerUrl(client, cluster, growth);
           return client.startGrowth({ cluster, growth });

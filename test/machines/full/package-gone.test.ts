@@ -8,10 +8,16 @@ import { createMachineCluster, unit } from '../../../lab/machines/postgres-clust
 import { createHosts } from '../../../platforms/registry.js';
 
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'gone' },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'gone',
 };
 const launch: LaunchSpec = {
-  ...{ executable: 'bin/postgres', args: [], env: {}, stopSignal: 'SIGINT', pidFile: 'postmaster.pid' },
+  executable: 'bin/postgres',
+  args: [],
+  env: {},
+  stopSignal: 'SIGINT',
+  pidFile: 'postmaster.pid',
 };
 
 it('R-HOST-3: a version that no repository has any more is kept, and installed again', async () => {

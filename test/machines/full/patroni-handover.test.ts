@@ -34,7 +34,11 @@ describe.each([true, false])('Patroni moves the primary by itself; synchronous: 
           client.start({
             cluster,
             upgrade: RollingUpgradeSpec.parse({
-              ...{ name: 'u', cluster: cluster.name, to: '17.10', soak: '500ms', onFailure: 'rollback' },
+              name: 'u',
+              cluster: cluster.name,
+              to: '17.10',
+              soak: '500ms',
+              onFailure: 'rollback',
               probe: { writers: 4, interval: '50ms' },
               accept: synchronous ? [] : ['asynchronous-replication', 'switchover-by-patroni'],
             }),

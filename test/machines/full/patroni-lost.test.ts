@@ -31,7 +31,9 @@ describe('something of a cluster under Patroni is lost while we move its primary
   let sample: PatroniCluster;
   let directory: string;
   const ctx: EffectContext = {
-    ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'test' },
+    signal: new AbortController().signal,
+    heartbeat: () => undefined,
+    runId: 'test',
   };
   const system = createSystems({ host: createHosts(), secrets: createSecretResolver() })('postgres');
   const deps = { system: () => system, router: createRouters() };
@@ -52,9 +54,13 @@ describe('something of a cluster under Patroni is lost while we move its primary
       const settled = await settlePrimary(
         deps,
         {
-          ...{ cluster, group: cluster.nodes[0]?.group ?? '', runId: ctx.runId },
-          ...{ move: { from, candidates: [to], epoch, timeoutMs: 15_000 } },
-          ...{ stopMs: 60_000, startMs: 60_000, pollMs: 20 },
+          cluster,
+          group: cluster.nodes[0]?.group ?? '',
+          runId: ctx.runId,
+          move: { from, candidates: [to], epoch, timeoutMs: 15_000 },
+          stopMs: 60_000,
+          startMs: 60_000,
+          pollMs: 20,
         },
         ctx,
         60_000,

@@ -31,7 +31,11 @@ it('R-ROLL-1: the etcd below Patroni is upgraded, and the clients of PostgreSQL 
         client.start({
           cluster,
           upgrade: RollingUpgradeSpec.parse({
-            ...{ name: 'u', cluster: cluster.name, to: '3.6.16', soak: '500ms', onFailure: 'rollback' },
+            name: 'u',
+            cluster: cluster.name,
+            to: '3.6.16',
+            soak: '500ms',
+            onFailure: 'rollback',
             switch: { approval: false },
           }),
         }),

@@ -29,7 +29,9 @@ describe.each([true, false])('a switchover under Patroni that goes wrong; synchr
   let directory: string;
   const limits = { timeoutMs: 20_000, pollMs: 20 };
   const ctx: EffectContext = {
-    ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'test' },
+    signal: new AbortController().signal,
+    heartbeat: () => undefined,
+    runId: 'test',
   };
 
   beforeAll(async () => {

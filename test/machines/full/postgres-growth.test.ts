@@ -22,8 +22,11 @@ it('R-FORM-5: no unit starts a copy that is half made; it outlasts its worker, a
     {
       async before(sample) {
         const found = await discoverCluster({
-          ...{ url: `postgres://postgres@${machineAddress(1)}`, login: 'rollgate', sshConfig: sshConfig() },
-          ...{ tls: {}, signal: new AbortController().signal },
+          url: `postgres://postgres@${machineAddress(1)}`,
+          login: 'rollgate',
+          sshConfig: sshConfig(),
+          tls: {},
+          signal: new AbortController().signal,
         });
         expect(found.decide).toEqual([[]]);
         expect(clusterFile(found)).toContain('rollgate grow FILE --add');
@@ -55,7 +58,7 @@ it('R-FORM-5: no unit starts a copy that is half made; it outlasts its worker, a
         expect(senders.size).toBe(1);
         await copies('n3');
         // Otherwise the run could finish a new copy and start it while the test still waits for the boot.
-        process.kill(worker.pids.at(-1), 'SIGSTOP');
+        process.kill(Number(worker.pids.at(-1)), 'SIGSTOP');
         try {
           await cutPower(3);
           await boot(3);

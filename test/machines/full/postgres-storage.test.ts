@@ -34,7 +34,11 @@ async function withDisks(body: () => Promise<unknown>): Promise<void> {
 const changeOf = (cluster: ClusterSpec, checksums: boolean) => ({
   cluster,
   storageChange: StorageChangeSpec.parse({
-    ...{ name: 's', cluster: cluster.name, feedFor: '1s', soak: '500ms', onFailure: 'wait' },
+    name: 's',
+    cluster: cluster.name,
+    feedFor: '1s',
+    soak: '500ms',
+    onFailure: 'wait',
     to: { directory: '/mnt/fast/data', checksums },
     probe: { writers: 2, interval: '100ms' },
   }),

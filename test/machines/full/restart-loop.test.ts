@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { assert, expect, it } from 'vitest';
 import { createEtcdMachines } from '../../../lab/machines/etcd-cluster.js';
 import { onMachine } from '../../../lab/machines/machine.js';
 import { sampleContext } from '../../../lab/postgres/sample-cluster.js';
@@ -19,6 +19,7 @@ it('R-HOST-3: a unit that restarts in a loop is started although it has reached 
   );
   expect(await onMachine(1, 'systemctl show -p SubState --value etcd')).toBe('auto-restart');
 
+  assert(node);
   await createHosts()(node).start(node, launch(cluster, node.id), sampleContext);
 
   await expect.poll(() => onMachine(1, 'systemctl show -p SubState --value etcd')).toBe('running');

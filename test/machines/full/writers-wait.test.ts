@@ -39,7 +39,9 @@ const passwords = (host: string): string => file('replicas.pgpass', `${host}:543
 
 const ways: Readonly<Record<string, Way>> = {
   'pg_hba.conf': {
-    ...{ rule: 'host replication replicator 10.78.0.0/24 trust', ruleOf: 'the first', options: '' },
+    rule: 'host replication replicator 10.78.0.0/24 trust',
+    ruleOf: 'the first',
+    options: '',
     mend: () => `echo 'host replication replicator 10.78.0.0/24 trust' >> ${etc}/pg_hba.conf`,
   },
   'a password file': {

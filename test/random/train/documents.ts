@@ -37,7 +37,8 @@ const ofClusters = [
 const dateOf = (time: number): string => new Date(time).toISOString().slice(0, 10);
 
 const freeze = (dice: Dice, from: number) => ({
-  ...{ from: dateOf(from), to: dateOf(from + dice.between(0, 3) * day) },
+  from: dateOf(from),
+  to: dateOf(from + dice.between(0, 3) * day),
   timezone: dice.oneOf(['UTC', 'Europe/Berlin', 'America/New_York']),
 });
 
@@ -45,8 +46,11 @@ export function randomClusters(dice: Dice, count: number, start: number): Cluste
   const frozen = [freeze(dice, start + dice.between(0, 30) * day)];
   const products = dice.between(8, 60);
   return Array.from({ length: count }, (_, i) => ({
-    ...{ name: i === 17 ? 'constructor' : `db-${i}`, system: 'model', settings: { edition: 0 } },
-    ...{ artifacts: {}, routing: { kind: 'none' } },
+    name: i === 17 ? 'constructor' : `db-${i}`,
+    system: 'model',
+    settings: { edition: 0 },
+    artifacts: {},
+    routing: { kind: 'none' },
     labels: { tier: String(i % 7), product: `p${dice.between(1, products)}`, site: `s${dice.between(1, 9)}` },
     nodes: ['a', 'b', 'c'].map((id) => ({
       id,
@@ -76,11 +80,17 @@ export function randomTrain(
     approval: dice.chance(0.3),
   }));
   const metrics = ['burn rate', 'errors'].slice(0, dice.between(0, 2)).map((metric) => ({
-    ...{ name: metric, prometheus: 'http://prometheus.example', query: 'up', above: 2 },
+    name: metric,
+    prometheus: 'http://prometheus.example',
+    query: 'up',
+    above: 2,
     for: dice.oneOf(['0s', '5m']),
   }));
   const spec = ReleaseTrainSpec.parse({
-    ...{ name, to, waves, onHalt: dice.oneOf(['pause', 'finish']) },
+    name,
+    to,
+    waves,
+    onHalt: dice.oneOf(['pause', 'finish']),
     halt: { failed: dice.oneOf([1, 1, 3, '1%', '5%']), metrics, ...(dice.chance(0.6) && { writeGap: '5s' }) },
     freezes: Array.from({ length: dice.between(0, 2) }, () =>
       freeze(dice, start + dice.between(0, 35) * day),

@@ -42,7 +42,8 @@ export function meansIn(world: World, { judge, train, packs }: Actor, action?: T
       const kind = planOf(cluster, to);
       if (kind === 'done') judge.foundDone(name);
       const plan = {
-        ...{ kind, nodes: [{ from: `17.${cluster.minor}`, to }] },
+        kind,
+        nodes: [{ from: `17.${cluster.minor}`, to }],
         refusals: kind === 'refused' ? [{ code: 'NO_QUORUM', message: 'a node is gone' }] : [],
         windows: cluster.isRisky ? [{ name: 'asynchronous-replication' }] : [],
       };

@@ -27,8 +27,16 @@ export function startRun(
   if (openRunOf(cluster) && world.sabotage.ownIds !== true) return undefined;
   if (openRunOf(cluster)) throw new Broken(1, `${cluster.name} has two runs in progress`);
   const run: Run = {
-    ...{ id: `${cluster.name}/${cluster.runs.length}`, cluster, to, mark, startedAt: world.clock.now },
-    ...{ calendars, due: calendars, stepsLeft: 4, pauses: new Set<string>(), turn: 0 },
+    id: `${cluster.name}/${cluster.runs.length}`,
+    cluster,
+    to,
+    mark,
+    startedAt: world.clock.now,
+    calendars,
+    due: calendars,
+    stepsLeft: 4,
+    pauses: new Set<string>(),
+    turn: 0,
   };
   cluster.runs.push(run);
   world.open.add(run);
@@ -98,7 +106,9 @@ function afterStep(world: World, run: Run): void {
   run.cluster.minor = Number(run.to.slice(3));
   const lost = befalls(world, 'write lost', 0.002) ? dice.between(1, 9) : 0;
   endRun(world, run, {
-    ...{ outcome: lost > 0 ? 'failed' : 'completed', acknowledged: 100_000, lost },
+    outcome: lost > 0 ? 'failed' : 'completed',
+    acknowledged: 100_000,
+    lost,
     gapMs: befalls(world, 'long write gap', 0.003) ? 9000 : dice.between(50, 900),
   });
 }

@@ -36,14 +36,15 @@ export async function simulate(seed: number, sabotage: Sabotage = {}): Promise<S
   const clusters = randomClusters(dice, 300, start);
   const lines: Line[] = [];
   const world: World = {
-    ...{
-      dice,
-      clock,
-      sabotage,
-      calmAt: start + faultsMs,
-      retentionMs: dice.oneOf([day, day, 3 * day, 30 * day]),
-    },
-    ...{ open: new Set(), metrics: new Map(), met: {}, back: { workers: 0, temporal: 0, receivers: 0 } },
+    dice,
+    clock,
+    sabotage,
+    calmAt: start + faultsMs,
+    retentionMs: dice.oneOf([day, day, 3 * day, 30 * day]),
+    open: new Set(),
+    metrics: new Map(),
+    met: {},
+    back: { workers: 0, temporal: 0, receivers: 0 },
     clusters: new Map(
       clusters.map(({ name }) => [
         name,

@@ -58,9 +58,15 @@ const textOf = (path: string): string => readFileSync(join(installed, path), 'ut
 describe('what is published', () => {
   it('is everything that runs, and neither tests nor tools', () => {
     const wanted = [
-      ...['package.json', 'README.md', 'LICENSE', 'CHANGELOG.md'],
-      ...['dist/client/cli/main.js', 'dist/workflow-bundle.js', 'dist/worker/probe/main.js'],
-      ...['dist/workflow-bundle-encoded.cjs', 'dist/worker/encoded-failures.cjs'],
+      'package.json',
+      'README.md',
+      'LICENSE',
+      'CHANGELOG.md',
+      'dist/client/cli/main.js',
+      'dist/workflow-bundle.js',
+      'dist/worker/probe/main.js',
+      'dist/workflow-bundle-encoded.cjs',
+      'dist/worker/encoded-failures.cjs',
       ...['client', 'core', 'worker'].map((entry) => `dist/${entry}/index.d.ts`),
       ...['cluster', 'upgrade', 'destination', 'migration', 'pipeline'].map(
         (name) => `docs/examples/postgres/${name}.yaml`,
@@ -268,10 +274,15 @@ describe('the plugin that the docs show', () => {
     await once(balancer.listen(0, '127.0.0.1'), 'listening');
     const { port } = balancer.address() as AddressInfo;
     const node = (id: string, at: number) => ({
-      ...{ id, address: `localhost:${at}`, host: { kind: 'local', directory: `/${id}` } },
+      id,
+      address: `localhost:${at}`,
+      host: { kind: 'local', directory: `/${id}` },
     });
     cluster = ClusterSpec.parse({
-      ...{ name: 'c', system: 'postgres', settings: { user: 'u' }, nodes: [node('n-1', 1), node('n-2', 2)] },
+      name: 'c',
+      system: 'postgres',
+      settings: { user: 'u' },
+      nodes: [node('n-1', 1), node('n-2', 2)],
       routing: { kind: 'balancer', api: `http://127.0.0.1:${port}` },
     });
     const plugins = await loadPlugins([file]);

@@ -46,7 +46,11 @@ it('a system, a host and a router of a plugin go through a whole run, with its p
         client.start({
           cluster,
           upgrade: RollingUpgradeSpec.parse({
-            ...{ name: 'u', cluster: cluster.name, to: '2.0.0', soak: '500ms', onFailure: 'rollback' },
+            name: 'u',
+            cluster: cluster.name,
+            to: '2.0.0',
+            soak: '500ms',
+            onFailure: 'rollback',
             probe: { writers: 2, interval: '50ms' },
           }),
         }),

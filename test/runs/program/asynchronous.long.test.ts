@@ -21,8 +21,13 @@ it('R-OWN-1: a Valkey whose replicas have to be told of their primary goes a ver
       },
       start: async (client, cluster) => {
         const fields = {
-          ...{ name: 'u', cluster: cluster.name, to: '9.1.0', soak: '200ms', onFailure: 'rollback' },
-          ...{ probe: { writers: 4, interval: '10ms' }, approvals: { before: ['finish'] } },
+          name: 'u',
+          cluster: cluster.name,
+          to: '9.1.0',
+          soak: '200ms',
+          onFailure: 'rollback',
+          probe: { writers: 4, interval: '10ms' },
+          approvals: { before: ['finish'] },
         };
         await expect.poll(() => client.workers(), { timeout: 120_000, interval: 500 }).not.toEqual([]);
         const { refusals } = await client.plan(cluster, RollingUpgradeSpec.parse(fields));

@@ -62,8 +62,11 @@ describe('R-PROOF-1: report.html in a browser', () => {
     ] as const) {
       await page.setViewport({ width, height: 900 });
       expect(await page.evaluate(look), `${width} pixels wide`).toEqual({
-        ...{ heading: ['system-ui', size], margins: ['0px', padding], badge },
-        ...{ centred: true, tooWide: [] },
+        heading: ['system-ui', size],
+        margins: ['0px', padding],
+        badge,
+        centred: true,
+        tooWide: [],
       });
     }
     expect(said).toEqual([]);

@@ -65,7 +65,8 @@ spec:
 
   await expect.poll(halted, patiently).toBe('0');
   await expect(rollgate('worker', '--metrics', `127.0.0.1:${metrics}`)).rejects.toMatchObject({
-    ...{ code: 2, stderr: expect.stringContaining(`metrics on 127.0.0.1:${metrics}`) as string },
+    code: 2,
+    stderr: expect.stringContaining(`metrics on 127.0.0.1:${metrics}`) as string,
   });
   await rollgate('start', '-f', 'train.yaml');
   await expect.poll(halted, patiently).toBe('1');

@@ -32,12 +32,12 @@ async function until<T>(ask: () => Promise<T>, holds: (seen: T) => boolean): Pro
 function specs(fields: Record<string, unknown> = {}): TrainSpecs {
   const timeouts = { gate: '1m', drain: '1m', rejoin: '1m', start: '1m', switchover: '1m' };
   const train = ReleaseTrainSpec.parse({
-    ...{ name: `t-${stage.cluster.name}`, to: '1.1', waves: [{ clusters: 'others', approval: true }] },
-    ...{
-      lookEvery: '200ms',
-      upgrade: { soak: '0ms', poll: '10ms', maxObservationAge: '1m', timeouts },
-      ...fields,
-    },
+    name: `t-${stage.cluster.name}`,
+    to: '1.1',
+    waves: [{ clusters: 'others', approval: true }],
+    lookEvery: '200ms',
+    upgrade: { soak: '0ms', poll: '10ms', maxObservationAge: '1m', timeouts },
+    ...fields,
   });
   return { train, clusters: [stage.cluster] };
 }

@@ -305,8 +305,10 @@ describe('R-TRAIN-2, R-TRAIN-3: a train steers its runs', () => {
     const hook = stage.receiver();
     const train = await stage.start([loser, ...three, later], {
       // Neither of these two counts for a lost write.
-      ...{ onHalt: 'finish', halt: { failed: 5 } },
-      ...{ waves: [{ clusters: 'others', atOnce: 4 }], notify: [{ webhook: hook.url }] },
+      onHalt: 'finish',
+      halt: { failed: 5 },
+      waves: [{ clusters: 'others', atOnce: 4 }],
+      notify: [{ webhook: hook.url }],
     });
     await Promise.all(steps.map((step) => step.reached));
     first.open();

@@ -41,8 +41,17 @@ describe.concurrent.each(['replica', 'primary'] as const)(
       const model = detached();
       expectEnd(await (await harness.start(model)).result());
       expect(did(model, /^(start|attach|restore|transfer)/)).toEqual([
-        ...['start b 1.1', 'attach b a', 'restore b', 'start c 1.1', 'attach c a', 'restore c'],
-        ...['transfer a b', 'attach c b', 'start a 1.1', 'attach a b', 'restore a'],
+        'start b 1.1',
+        'attach b a',
+        'restore b',
+        'start c 1.1',
+        'attach c a',
+        'restore c',
+        'transfer a b',
+        'attach c b',
+        'start a 1.1',
+        'attach a b',
+        'restore a',
       ]);
     });
 

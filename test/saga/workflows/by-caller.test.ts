@@ -35,8 +35,15 @@ describe.concurrent('R-ROLL: an upgrade whose nodes are installed by its caller'
     expect(failedWith(state)).toBeUndefined();
     expect(outcomeOf(state)).toBe('completed');
     expect(onNodes(model)).toEqual([
-      ...['drain b', 'restore b', 'drain c', 'restore c'],
-      ...['fence a', 'promote b', 'rejoin a b', 'drain a', 'restore a'],
+      'drain b',
+      'restore b',
+      'drain c',
+      'restore c',
+      'fence a',
+      'promote b',
+      'rejoin a b',
+      'drain a',
+      'restore a',
     ]);
     expect(state.writes?.lost).toBe(0);
     expect(state).toMatchObject({ borrowed: [], compensations: [], leftUndone: [] });

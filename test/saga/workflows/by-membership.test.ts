@@ -22,12 +22,21 @@ const quiet = { probe: { enabled: false } };
 
 const effects = (model: Model): string[] => model.effects.filter((e) => !/scratch|probe/.test(e));
 const joins = (id: string, version = high): string[] => [
-  ...[`install ${id} ${version}`, `learner ${id}`, `start ${id} ${version}`, `vote ${id}`],
+  `install ${id} ${version}`,
+  `learner ${id}`,
+  `start ${id} ${version}`,
+  `vote ${id}`,
 ];
 const everything = [
   'backup before-start',
-  ...[...joins('e'), 'remove b', ...joins('f'), 'remove c', ...joins('d')],
-  ...['transfer a e', 'backup before-level-3.6', 'remove a'],
+  ...joins('e'),
+  'remove b',
+  ...joins('f'),
+  'remove c',
+  ...joins('d'),
+  'transfer a e',
+  'backup before-level-3.6',
+  'remove a',
 ];
 const voters = (model: Model): string[] =>
   [...model.member.list].flatMap(([id, m]) => (m.role === 'voter' ? [id] : [])).sort();
@@ -73,8 +82,16 @@ describe.concurrent('R-ROLL-11: new members join, old ones are removed', () => {
     expect(model.nodes.filter((n) => n.routed).map((n) => n.id)).toEqual(['d', 'e', 'f']);
     const routed = effects(model).filter((e) => /^(drain|restore|remove|transfer)/.test(e));
     expect(routed).toEqual([
-      ...['restore e', 'drain b', 'remove b', 'restore f', 'drain c', 'remove c'],
-      ...['restore d', 'transfer a e', 'drain a', 'remove a'],
+      'restore e',
+      'drain b',
+      'remove b',
+      'restore f',
+      'drain c',
+      'remove c',
+      'restore d',
+      'transfer a e',
+      'drain a',
+      'remove a',
     ]);
     expect(state).toMatchObject({ borrowed: [], compensations: [], leftUndone: [] });
   });
@@ -120,7 +137,10 @@ describe.concurrent('R-ROLL-11: new members join, old ones are removed', () => {
     const state = await (await harness.start(model, { ...upgrade, ...unasked, ...quiet })).result();
     expect(outcomeOf(state)).toBe('completed');
     expect(effects(model).filter((e) => /^(remove|transfer)/.test(e))).toEqual([
-      ...['remove a', 'remove b', 'transfer c d', 'remove c'],
+      'remove a',
+      'remove b',
+      'transfer c d',
+      'remove c',
     ]);
     expect(voters(model)).toEqual(['d', 'e', 'f']);
   });
@@ -129,7 +149,9 @@ describe.concurrent('R-ROLL-11: new members join, old ones are removed', () => {
     const model = members();
     model.member.learnerLag = 500;
     const run = await harness.start(model, {
-      ...{ ...upgrade, ...unasked, ...quiet },
+      ...upgrade,
+      ...unasked,
+      ...quiet,
       timeouts: { gate: '10m', start: '10m', rejoin: '10m' },
     });
     await run.until('held', (s) =>
@@ -157,7 +179,12 @@ describe.concurrent('R-SAGA-5: rolling back by membership', () => {
     const forth = everything.slice(0, -2);
     expect(effects(model).slice(forth.length)).toEqual([
       // e leads: it goes last, and a is there still.
-      ...['remove d', ...back('c'), 'remove f', ...back('b'), 'transfer e a', 'remove e'],
+      'remove d',
+      ...back('c'),
+      'remove f',
+      ...back('b'),
+      'transfer e a',
+      'remove e',
     ]);
     expect(voters(model)).toEqual(['a', 'b', 'c']);
     expect(model.level.active).toBe('3.5');
@@ -168,7 +195,9 @@ describe.concurrent('R-SAGA-5: rolling back by membership', () => {
     const model = members();
     model.member.learnerLag = 500;
     const run = await harness.start(model, {
-      ...{ ...upgrade, ...unasked, ...quiet },
+      ...upgrade,
+      ...unasked,
+      ...quiet,
       timeouts: { gate: '10m', start: '10m', rejoin: '10m' },
     });
     await run.until('held', (s) =>
@@ -178,7 +207,11 @@ describe.concurrent('R-SAGA-5: rolling back by membership', () => {
     const state = await run.result();
     expect(outcomeOf(state)).toBe('rolled-back');
     expect(effects(model)).toEqual([
-      ...['backup before-start', `install e ${high}`, 'learner e', `start e ${high}`, 'remove e'],
+      'backup before-start',
+      `install e ${high}`,
+      'learner e',
+      `start e ${high}`,
+      'remove e',
     ]);
     expect(state).toMatchObject({ leftUndone: [], compensations: [] });
   });
@@ -186,7 +219,9 @@ describe.concurrent('R-SAGA-5: rolling back by membership', () => {
   it('R-SWITCH-3: after the switch it is refused as the plan says, and the members stay as they are', async () => {
     const model = members();
     const run = await harness.start(model, {
-      ...{ ...upgrade, ...unasked, ...quiet },
+      ...upgrade,
+      ...unasked,
+      ...quiet,
       approvals: { before: ['finish'] },
     });
     await asked(run, 'finish');

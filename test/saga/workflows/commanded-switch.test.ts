@@ -41,7 +41,10 @@ describe.concurrent('R-SWITCH: a version switch is one command', () => {
     expect(effects(model)).toEqual([]);
     expect(waits.switches).toMatchObject([
       {
-        ...{ group: 'default', from: '1', to: '2', how: 'by-command' },
+        group: 'default',
+        from: '1',
+        to: '2',
+        how: 'by-command',
         predicates: [
           { name: 'cluster-healthy' },
           { name: 'one-primary' },
@@ -109,7 +112,9 @@ describe.concurrent('R-SWITCH: a version switch is one command', () => {
     expect(outcomeOf(state)).toBe('completed');
     expect(Date.parse(state.switches[0]?.clearedAt ?? '') - since).toBeGreaterThanOrEqual(300);
     expect(state.gates.filter((g) => g.name === 'soak-held').map((g) => g.verdict)).toEqual([
-      ...['pass', 'pass', 'pass'],
+      'pass',
+      'pass',
+      'pass',
     ]);
   });
 
@@ -143,7 +148,8 @@ describe.concurrent('R-SWITCH: a version switch is one command', () => {
     model.commanded.stuck.add('c');
     const run = await harness.switch(model, { ...unasked, ...soon });
     expect(failedWith(await blocked(run))).toMatchObject({
-      ...{ code: 'GATE_HELD', step: 'switch' },
+      code: 'GATE_HELD',
+      step: 'switch',
       message: /: c .*level 1/,
     });
     expect(effects(model)).toEqual(['raise 2']);
@@ -289,7 +295,8 @@ describe.concurrent('R-TRUTH-1: others switch the feature level while the run go
     expect(describeUndo(await asked(run, 'finish'))).toContain('nothing to undo');
     await run.update('rollback', { by: 'ann' });
     expect([outcomeOf(await run.result()), effects(model), levels(model)]).toEqual([
-      ...['rolled-back', []],
+      'rolled-back',
+      [],
       ['2', '2', '2'],
     ]);
   });

@@ -74,7 +74,8 @@ it("R-SAGA-1: a node is its caller's in a later execution as well, however often
 it('R-MIG-2: a migration goes on in a later execution, and its cut-back undoes what an earlier one did', async () => {
   const model = new MigrationModel();
   const run = await harness.migrate(model, {
-    ...{ cutover: { approval: true }, observe: { for: '0ms', acceptance: true } },
+    cutover: { approval: true },
+    observe: { for: '0ms', acceptance: true },
     approvals: { before: ['dual-write'] },
   });
   const first = await run.until('waits in mid-migration', (s) => waitsFor(s)?.step === 'dual-write');
@@ -104,7 +105,8 @@ it('R-MIG-7: the rollback over several stages undoes what earlier executions did
   const model = new MigrationModel();
   model.definitions = ['table orders: column note is missing on the destination'];
   const run = await harness.pipe(model, ['17.11', 'B'], {
-    ...{ pipeline: { onFailure: 'rollback' }, migration: { onFailure: 'rollback' } },
+    pipeline: { onFailure: 'rollback' },
+    migration: { onFailure: 'rollback' },
   });
   const state = await run.result();
   expect(await run.continued()).toBe(true);

@@ -19,23 +19,29 @@ const quiet = { probe: { enabled: false } };
 const effects = (model: Model): string[] => model.effects.filter((e) => !/scratch|probe/.test(e));
 
 const seeding = [
-  ...['mode a preparing mode-preparing-written', 'stop a'],
-  ...['snapshot a', 'mode a preparing snapshot-saved'],
-  ...['restore a', 'mode a preparing seed-restored', 'mode a preparing seed-verified'],
-  ...['finalize a', 'mode a seeded seeded-finalized'],
+  'mode a preparing mode-preparing-written',
+  'stop a',
+  'snapshot a',
+  'mode a preparing snapshot-saved',
+  'restore a',
+  'mode a preparing seed-restored',
+  'mode a preparing seed-verified',
+  'finalize a',
+  'mode a seeded seeded-finalized',
 ];
 const serving = [`start a ${version}`, 'mode a cluster serving'];
 const joining = (id: string): string[] => [
-  ...[`install ${id} ${version}`, `learner ${id}`, `start ${id} ${version}`, `vote ${id}`],
-  ...[`mode ${id} cluster member-added/${id}`, `mode a cluster member-added/${id}`],
+  `install ${id} ${version}`,
+  `learner ${id}`,
+  `start ${id} ${version}`,
+  `vote ${id}`,
+  `mode ${id} cluster member-added/${id}`,
+  `mode a cluster member-added/${id}`,
 ];
 const leading = ['transfer a b', 'mode a cluster leader-moved/b'];
 const leaving = ['remove a', 'mode a cluster member-removed/a'];
 const backup = 'backup before-start';
-const everything = [
-  ...[...seeding, ...serving, backup],
-  ...[...joining('b'), ...joining('c'), ...leading, ...leaving],
-];
+const everything = [...seeding, ...serving, backup, ...joining('b'), ...joining('c'), ...leading, ...leaving];
 
 const voters = (model: Model): string[] =>
   [...model.member.list].filter(([, m]) => m.role === 'voter').map(([id]) => id);
@@ -56,18 +62,34 @@ describe.concurrent('R-FORM-1: from a standalone to a cluster', () => {
     expect(outcomeOf(state)).toBe('completed');
     expect(effects(model)).toEqual(everything);
     expect(formationIn(state)?.checkpoints.map((c) => c.name)).toEqual([
-      ...['mode-preparing-written', 'snapshot-saved', 'seed-restored', 'seed-verified', 'seeded-finalized'],
-      ...['serving', 'member-added/b', 'member-added/c', 'leader-moved/b', 'member-removed/a'],
+      'mode-preparing-written',
+      'snapshot-saved',
+      'seed-restored',
+      'seed-verified',
+      'seeded-finalized',
+      'serving',
+      'member-added/b',
+      'member-added/c',
+      'leader-moved/b',
+      'member-removed/a',
     ]);
     expect(formationIn(state)).toMatchObject({
-      ...{ mode: 'cluster', checkpoint: 'member-removed/a', kept: '/data/standalone' },
+      mode: 'cluster',
+      checkpoint: 'member-removed/a',
+      kept: '/data/standalone',
       snapshot: { content: 'revision 7' },
     });
     expect(voters(model)).toEqual(['b', 'c']);
     expect(model.primary?.id).toBe('b');
     expect(state.steps.map((s) => [s.id, s.result])).toEqual(
       [
-        ...['init/a', 'serve/a', 'prepare', 'expand/b', 'expand/c', 'transfer-leader/b', 'remove-member/a'],
+        'init/a',
+        'serve/a',
+        'prepare',
+        'expand/b',
+        'expand/c',
+        'transfer-leader/b',
+        'remove-member/a',
         'finish',
       ].map((id) => [id, 'done']),
     );
@@ -191,7 +213,10 @@ describe.concurrent('R-SAGA-3: a formation is steered like every run', () => {
     await run.update('retry');
     expect(outcomeOf(await run.result())).toBe('completed');
     expect(effects(model).filter((e) => /^(stop|snapshot|restore|finalize)/.test(e))).toEqual([
-      ...['stop a', 'snapshot a', 'restore a', 'finalize a'],
+      'stop a',
+      'snapshot a',
+      'restore a',
+      'finalize a',
     ]);
   });
 

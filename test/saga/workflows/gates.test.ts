@@ -52,7 +52,7 @@ const same = { from: '3.6.0', to: '3.6.0' };
 
 /** Every gate holds a run: the compiler asks for a new case with each new gate. Two are in storage-change.test.ts. */
 const cases: Record<
-  Exclude<GateName, 'approval' | 'storage-equal' | 'wire-unchanged'>,
+  Exclude<GateName, 'approval' | 'fence-intact' | 'storage-equal' | 'wire-unchanged'>,
   Case | MigratingCase
 > = {
   'cluster-healthy': { disturb: silence('c'), mustNot: 'drain b', heal: speak('c') },
@@ -198,7 +198,8 @@ const cases: Record<
     heal: (m) => void (m.level.held = false),
   },
   'feature-level-understood': {
-    ...{ leveled: { from: '1.1', to: '1.1' }, commanded: 'now' },
+    leveled: { from: '1.1', to: '1.1' },
+    commanded: 'now',
     disturb: (m) => void m.commanded.mute.add('c'),
     mustNot: 'raise 2',
     heal: (m) => {
@@ -206,7 +207,8 @@ const cases: Record<
     },
   },
   'feature-level-position': {
-    ...{ leveled: { from: '1.1', to: '1.1' }, commanded: 'now' },
+    leveled: { from: '1.1', to: '1.1' },
+    commanded: 'now',
     disturb: (m) => void m.commanded.astray.add('c'),
     mustNot: 'drop scratch',
     heal: (m) => {
@@ -214,19 +216,23 @@ const cases: Record<
     },
   },
   'version-understands-level': {
-    ...{ leveled: { from: '1.1', to: '1.2' }, commanded: 'before' },
+    leveled: { from: '1.1', to: '1.2' },
+    commanded: 'before',
     disturb: (m) => void (m.commanded.active = '1'),
     mustNot: 'drain b',
     heal: (m) => void (m.commanded.active = '2'),
   },
   'learner-caught-up': {
-    ...{ leveled: same, forming: true, after: 'start b 3.6.0' },
+    leveled: same,
+    forming: true,
+    after: 'start b 3.6.0',
     disturb: (m) => void (m.node('b').lag = 500),
     mustNot: 'vote b',
     heal: (m) => void (m.node('b').lag = 0),
   },
   'seed-verified': {
-    ...{ leveled: same, forming: true },
+    leveled: same,
+    forming: true,
     disturb: (m) => void (m.member.seedVerdict = { verdict: 'hold', observed: 'hash 8' }),
     mustNot: 'finalize a',
     heal: (m) => void (m.member.seedVerdict = { verdict: 'pass', observed: 'hash 7' }),

@@ -40,9 +40,18 @@ describe.concurrent('R-FORM-5: a running cluster grows', () => {
     const state = await grown(model);
     expect(outcomeOf(state)).toBe('completed');
     expect(model.effects.slice(2, 14)).toEqual([
-      ...['drain b', 'mode b preparing cleared', 'fill b', 'mode b seeded filled', 'start b 1.0'],
-      ...['mode b seeded caught-up', 'admit b', 'mode b cluster admitted', 'restore b'],
-      ...['drain c', 'mode c preparing cleared', 'install c 1.0'],
+      'drain b',
+      'mode b preparing cleared',
+      'fill b',
+      'mode b seeded filled',
+      'start b 1.0',
+      'mode b seeded caught-up',
+      'admit b',
+      'mode b cluster admitted',
+      'restore b',
+      'drain c',
+      'mode c preparing cleared',
+      'install c 1.0',
     ]);
     expect([...model.modes.values()].map((m) => m.checkpoint)).toEqual(['proven', 'proven']);
     expect(state.plan && describePlan(state.plan)).toMatch(/^Cluster growth .*add b and c: ready/);

@@ -189,7 +189,9 @@ export async function createTemporalHarness(
     return {
       start: (type, workflowId, input) =>
         client.workflow.start(type, {
-          ...{ taskQueue, workflowId, args: [input] },
+          taskQueue,
+          workflowId,
+          args: [input],
           workflowIdConflictPolicy: 'FAIL',
         }),
       async close() {
@@ -292,8 +294,13 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
       return start('clusterFormation', cluster, {
         cluster,
         formation: ClusterFormationSpec.parse({
-          ...{ name: 'f', cluster: cluster.name, seed, version: '3.6.0', expand: others },
-          ...{ soak: '0ms', poll: '10ms' },
+          name: 'f',
+          cluster: cluster.name,
+          seed,
+          version: '3.6.0',
+          expand: others,
+          soak: '0ms',
+          poll: '10ms',
           ...patient,
           ...formation,
         }),
@@ -304,7 +311,11 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
     grow: async (model, fields) => {
       const cluster = clusterOf(model);
       const growth = ClusterGrowthSpec.parse({
-        ...{ name: 'g', cluster: cluster.name, soak: '0ms', poll: '10ms', restart: true },
+        name: 'g',
+        cluster: cluster.name,
+        soak: '0ms',
+        poll: '10ms',
+        restart: true,
         ...patient,
         ...fields,
       });
@@ -313,8 +324,13 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
     changeStorage: async (model, fields = {}) => {
       const cluster = clusterOf(model);
       const storageChange = StorageChangeSpec.parse({
-        ...{ name: 's', cluster: cluster.name, soak: '0ms', poll: '10ms' },
-        ...{ to: { engine: 'new' }, feedFor: '0ms', acceptance: false },
+        name: 's',
+        cluster: cluster.name,
+        soak: '0ms',
+        poll: '10ms',
+        to: { engine: 'new' },
+        feedFor: '0ms',
+        acceptance: false,
         ...patient,
         ...fields,
       });
@@ -325,8 +341,13 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
       return start('nodeDrain', cluster, {
         cluster,
         drain: NodeDrainSpec.parse({
-          ...{ name: 'd', cluster: cluster.name, node, soak: '0ms', poll: '10ms' },
-          ...{ onFailure: 'rollback', probe: { enabled: false } },
+          name: 'd',
+          cluster: cluster.name,
+          node,
+          soak: '0ms',
+          poll: '10ms',
+          onFailure: 'rollback',
+          probe: { enabled: false },
           ...patient,
           ...drain,
         }),
@@ -344,7 +365,8 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
     switch: async (model, versionSwitch = {}, input = {}) => {
       const cluster = clusterOf(model);
       return start('versionSwitch', cluster, {
-        ...{ cluster, versionSwitch: switchOf(cluster, '2', versionSwitch) },
+        cluster,
+        versionSwitch: switchOf(cluster, '2', versionSwitch),
         ...input,
       });
     },
@@ -364,7 +386,11 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
         return {
           cluster,
           upgrade: RollingUpgradeSpec.parse({
-            ...{ name: `to-${to}`, cluster: cluster.name, to, soak: '0ms', poll: '10ms' },
+            name: `to-${to}`,
+            cluster: cluster.name,
+            to,
+            soak: '0ms',
+            poll: '10ms',
             ...patient,
             ...upgrade,
           }),
@@ -383,7 +409,11 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
       return start('rollingUpgrade', cluster, {
         cluster,
         upgrade: RollingUpgradeSpec.parse({
-          ...{ name: 'u', cluster: cluster.name, to: '1.1', soak: '0ms', poll: '10ms' },
+          name: 'u',
+          cluster: cluster.name,
+          to: '1.1',
+          soak: '0ms',
+          poll: '10ms',
           ...patient,
           ...upgrade,
         }),
@@ -396,7 +426,11 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
 
 const switchOf = (cluster: ClusterSpec, to: string, fields: Record<string, unknown>): VersionSwitchSpec =>
   VersionSwitchSpec.parse({
-    ...{ name: `level-${to}`, cluster: cluster.name, to, soak: '0ms', poll: '10ms' },
+    name: `level-${to}`,
+    cluster: cluster.name,
+    to,
+    soak: '0ms',
+    poll: '10ms',
     ...patient,
     ...fields,
   });
@@ -407,7 +441,10 @@ const migrationOf = (
   fields: Record<string, unknown>,
 ): StorageMigrationSpec =>
   StorageMigrationSpec.parse({
-    ...{ name: 'm', source: source.name, destination: destination.name, poll: '10ms' },
+    name: 'm',
+    source: source.name,
+    destination: destination.name,
+    poll: '10ms',
     cutover: { approval: false },
     observe: { for: '0ms', acceptance: false },
     timeouts: { gate: '1m', switchover: '1m' },

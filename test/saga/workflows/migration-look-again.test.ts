@@ -35,7 +35,8 @@ describe.concurrent('R-MIG-4: what forbids a migration is looked for again at th
     const run = await harness.migrate(model);
     const state = await blocked(run);
     expect(failedWith(state)).toMatchObject({
-      ...{ code: 'GATE_HELD', step: 'validate/cutover' },
+      code: 'GATE_HELD',
+      step: 'validate/cutover',
       message: expect.stringContaining('LARGE_OBJECTS: 3 large objects') as string,
       remedy: expect.stringMatching(/^Remove them\. Then retry/) as string,
     });
@@ -72,7 +73,10 @@ describe.concurrent('R-MIG-4: what forbids a migration is looked for again at th
       const end = await run.result();
       expectAccepted(model, end);
       expect(cutsOf(end).map(([cut]) => cut)).toEqual([
-        ...['at-export', 'before-cutover-1', 'before-cutover-1', 'cutover-1'],
+        'at-export',
+        'before-cutover-1',
+        'before-cutover-1',
+        'cutover-1',
       ]);
       expect(end.decisions.map((d) => d.action)).toEqual(['approve', 'retry']);
     },
@@ -143,7 +147,8 @@ describe.concurrent('R-MIG-2: what came back with the writes is compared', () =>
     await run.update('rollback', { by: 'ann' });
     const state = await blocked(run);
     expect(failedWith(state)).toMatchObject({
-      ...{ code: 'COPIES_DIFFER', step: 'validate/cut-back' },
+      code: 'COPIES_DIFFER',
+      step: 'validate/cut-back',
       message: expect.stringContaining('accepting writes again') as string,
       remedy: expect.stringContaining('still intact') as string,
     });
@@ -255,7 +260,10 @@ describe.concurrent('R-MIG-1: a comparison that has gone old does not allow a cu
     const state = await run.result();
     expectAccepted(model, state);
     expect(cutsOf(state).map(([cut]) => cut)).toEqual([
-      ...['at-export', 'before-cutover-1', 'before-cutover-1', 'cutover-1'],
+      'at-export',
+      'before-cutover-1',
+      'before-cutover-1',
+      'cutover-1',
     ]);
     expect(state.steps.map((s) => [s.id, s.result]).slice(-5)).toEqual([
       ['cutover', 'skipped'],
@@ -292,7 +300,12 @@ describe.concurrent('R-MIG-1: a comparison that has gone old does not allow a cu
     const state = await run.result();
     expectAccepted(model, state);
     expect(cutsOf(state).map(([cut]) => cut)).toEqual([
-      ...['at-export', 'before-cutover-1', 'cutover-1', 'cut-back-1', 'before-cutover-2', 'cutover-2'],
+      'at-export',
+      'before-cutover-1',
+      'cutover-1',
+      'cut-back-1',
+      'before-cutover-2',
+      'cutover-2',
     ]);
   });
 

@@ -46,8 +46,16 @@ describe.concurrent('R-MIG-5: a rollback leaves A as it was and B empty', () => 
   });
 
   const effects = [
-    ...['prepare', 'export', 'schema', 'copy orders 4096', 'finish schema', 'cut at-export'],
-    ...['stream forward', 'release export', 'cut before-cutover-1', 'stream back'],
+    'prepare',
+    'export',
+    'schema',
+    'copy orders 4096',
+    'finish schema',
+    'cut at-export',
+    'stream forward',
+    'release export',
+    'cut before-cutover-1',
+    'stream back',
     'destination set b1/synchronous=rollgate',
   ];
 
@@ -138,7 +146,11 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     expect(model.copies.lost('source')).toEqual([]);
     expect(model.copies.residue('source')).toEqual(['bookkeeping', 'guard', 'slot forward']);
     expect(back.borrowed.map((b) => b.id).sort()).toEqual([
-      ...['fence/back', 'migration', 'probe', 'scratch', 'stream/forward'],
+      'fence/back',
+      'migration',
+      'probe',
+      'scratch',
+      'stream/forward',
     ]);
     await approve(run, 'cutover/2');
     await approve(run, 'accept');
@@ -156,22 +168,32 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
       ['forward', 'done'],
     ]);
     expect(migrationIn(state)?.validations.map((v) => v.cut)).toEqual([
-      ...['at-export', 'before-cutover-1', 'cutover-1', 'cut-back-1', 'cutover-2'],
+      'at-export',
+      'before-cutover-1',
+      'cutover-1',
+      'cut-back-1',
+      'cutover-2',
     ]);
     expect(state.steps.map((s) => `${s.id} ${s.result ?? ''}`).slice(-9)).toEqual([
-      ...[
-        'observe done',
-        'accept interrupted',
-        'cut-back done',
-        'cut-back/end done',
-        'validate/cut-back done',
-      ],
-      ...['validate/cutover/2 done', 'cutover/2 done', 'observe/2 done', 'accept done'],
+      'observe done',
+      'accept interrupted',
+      'cut-back done',
+      'cut-back/end done',
+      'validate/cut-back done',
+      'validate/cutover/2 done',
+      'cutover/2 done',
+      'observe/2 done',
+      'accept done',
     ]);
     const between = model.effects.slice(model.effects.indexOf('release fence-forward') + 1);
     expect(between.slice(0, 7)).toEqual([
-      ...['stream forward', 'fence destination', 'open source', 'destination set b1/synchronous='],
-      ...['end back', 'release fence-back', 'stream back'],
+      'stream forward',
+      'fence destination',
+      'open source',
+      'destination set b1/synchronous=',
+      'end back',
+      'release fence-back',
+      'stream back',
     ]);
   });
 
@@ -184,7 +206,11 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     const state = await run.result();
     expect(outcomeOf(state)).toBe('rolled-back');
     expect(phasesOf(state).slice(-5)).toEqual([
-      ...['observing', 'cut-back', 'validating-cutover', 'awaiting-approval', 'discarded'],
+      'observing',
+      'cut-back',
+      'validating-cutover',
+      'awaiting-approval',
+      'discarded',
     ]);
     expectDiscarded(model, state);
   });
@@ -202,7 +228,8 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     const model = new MigrationModel();
     const state = await (
       await harness.migrate(model, {
-        ...{ observe: { for: '0ms', acceptance: true }, onFailure: 'rollback' },
+        observe: { for: '0ms', acceptance: true },
+        onFailure: 'rollback',
         approvals: { expireAfter: '300ms' },
       })
     ).result();
@@ -282,7 +309,8 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     await run.update('rollback', { by: 'ann' });
     const state = await blocked(run);
     expect(failedWith(state)).toMatchObject({
-      ...{ code: 'SYSTEM_UNREACHABLE', step: 'cut-back' },
+      code: 'SYSTEM_UNREACHABLE',
+      step: 'cut-back',
       remedy: expect.stringContaining('rollgate skip') as string,
     });
     expect(model.copies.source.open).toBe(false);
@@ -306,7 +334,8 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
       if (effect === 'open destination') model.copies.streams.back.stalled = true;
     };
     const run = await harness.migrate(model, {
-      ...{ observe: { for: '0ms', acceptance: true }, timeouts: { gate: '500ms', switchover: '1m' } },
+      observe: { for: '0ms', acceptance: true },
+      timeouts: { gate: '500ms', switchover: '1m' },
     });
     expect(failedWith(await blocked(run))).toMatchObject({ code: 'GATE_HELD', step: 'observe' });
     await run.update('skip', { by: 'ann' });
@@ -333,7 +362,8 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
   it('neither is one that is held at the fence; an observation that had not ended goes on first', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, {
-      ...{ observe: { for: '3s', acceptance: true }, timeouts: { gate: '500ms', switchover: '1m' } },
+      observe: { for: '3s', acceptance: true },
+      timeouts: { gate: '500ms', switchover: '1m' },
     });
     await run.until('observed', (s) => migrationIn(s)?.observedSince !== undefined);
     // A fails over while the cut-back waits for its replicas.

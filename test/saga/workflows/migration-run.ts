@@ -58,8 +58,15 @@ export function expectDiscarded(model: MigrationModel, state: RunState): void {
 }
 
 export const forward = [
-  ...['preflight', 'exporting', 'bootstrapping', 'validating-export', 'dual-writing'],
-  ...['validating-cutover', 'awaiting-approval', 'cutting-over', 'observing'],
+  'preflight',
+  'exporting',
+  'bootstrapping',
+  'validating-export',
+  'dual-writing',
+  'validating-cutover',
+  'awaiting-approval',
+  'cutting-over',
+  'observing',
 ];
 
 export const asked = {

@@ -34,7 +34,12 @@ describe.concurrent('R-MIG-1: one phase after the other', () => {
     const last = await approve(run, 'accept');
     expect(migrationIn(last)).toMatchObject({ phase: 'observing', authority: 'destination' });
     expect(last.borrowed.map((b) => b.id).sort()).toEqual([
-      ...['fence/forward', 'migration', 'probe', 'scratch', 'setting/b1/synchronous', 'stream/back'],
+      'fence/forward',
+      'migration',
+      'probe',
+      'scratch',
+      'setting/b1/synchronous',
+      'stream/back',
     ]);
     const state = await run.result();
     expectAccepted(model, state);
@@ -54,8 +59,15 @@ describe.concurrent('R-MIG-1: one phase after the other', () => {
     ]);
     expect(state.steps.map((s) => [s.id, s.result])).toEqual(
       [
-        ...['prepare', 'export', 'bootstrap', 'validate/export', 'dual-write'],
-        ...['validate/cutover', 'cutover', 'observe', 'accept'],
+        'prepare',
+        'export',
+        'bootstrap',
+        'validate/export',
+        'dual-write',
+        'validate/cutover',
+        'cutover',
+        'observe',
+        'accept',
       ].map((id) => [id, 'done']),
     );
   });
@@ -67,12 +79,28 @@ describe.concurrent('R-MIG-1: one phase after the other', () => {
     expect(new Set(copied).size).toBe(copied.length);
     expect(copied.length).toBeGreaterThan(20);
     expect(model.effects.filter((e) => !e.startsWith('copy '))).toEqual([
-      ...['source scratch', 'prepare', 'source probe', 'export', 'schema', 'finish schema'],
-      ...['cut at-export', 'release at-export', 'stream forward', 'release export'],
-      ...['cut before-cutover-1', 'release before-cutover-1'],
-      ...['stream back', 'destination set b1/synchronous=rollgate', 'fence source', 'open destination'],
-      ...['end forward', 'release fence-forward'],
-      ...['destination set b1/synchronous=', 'accept', 'source drop scratch', 'destination drop scratch'],
+      'source scratch',
+      'prepare',
+      'source probe',
+      'export',
+      'schema',
+      'finish schema',
+      'cut at-export',
+      'release at-export',
+      'stream forward',
+      'release export',
+      'cut before-cutover-1',
+      'release before-cutover-1',
+      'stream back',
+      'destination set b1/synchronous=rollgate',
+      'fence source',
+      'open destination',
+      'end forward',
+      'release fence-forward',
+      'destination set b1/synchronous=',
+      'accept',
+      'source drop scratch',
+      'destination drop scratch',
     ]);
   });
 
@@ -225,7 +253,11 @@ describe.concurrent('R-MIG-1: the copy and the streams', () => {
     const state = await (await harness.migrate(model, { copy: { streams: 1 } })).result();
     expectAccepted(model, state);
     expect(phasesOf(state).slice(0, 5)).toEqual([
-      ...['preflight', 'exporting', 'bootstrapping', 'exporting', 'bootstrapping'],
+      'preflight',
+      'exporting',
+      'bootstrapping',
+      'exporting',
+      'bootstrapping',
     ]);
     expect(model.effects.filter((e) => e === 'export')).toHaveLength(2);
   });
@@ -254,8 +286,14 @@ describe.concurrent('R-MIG-1: the copy and the streams', () => {
     const state = await (await harness.migrate(model)).result();
     expectAccepted(model, state);
     expect(phasesOf(state).slice(0, 8)).toEqual([
-      ...['preflight', 'exporting', 'bootstrapping', 'validating-export', 'dual-writing'],
-      ...['exporting', 'bootstrapping', 'validating-export'],
+      'preflight',
+      'exporting',
+      'bootstrapping',
+      'validating-export',
+      'dual-writing',
+      'exporting',
+      'bootstrapping',
+      'validating-export',
     ]);
   });
 

@@ -211,8 +211,10 @@ describe.concurrent('R-SAGA-5: rolling back is the same code with the former ver
     await run.update('retry');
     expect(outcomeOf(await run.result())).toBe('completed');
     expect(model.effects.filter((e) => /^(fence|resume) a|^promote/.test(e))).toEqual([
-      ...['fence a', 'resume a'],
-      ...['fence a', 'promote b'],
+      'fence a',
+      'resume a',
+      'fence a',
+      'promote b',
     ]);
   });
 

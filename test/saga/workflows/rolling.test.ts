@@ -21,10 +21,24 @@ describe.concurrent('a rolling upgrade', () => {
     expect(failedWith(state)).toBeUndefined();
     expect(outcomeOf(state)).toBe('completed');
     expect(onNodes(model)).toEqual([
-      ...['drain b', 'stop b', 'install b 1.1', 'start b 1.1', 'restore b'],
-      ...['drain c', 'stop c', 'install c 1.1', 'start c 1.1', 'restore c'],
-      ...['fence a', 'promote b', 'rejoin a b'],
-      ...['drain a', 'stop a', 'install a 1.1', 'start a 1.1', 'restore a'],
+      'drain b',
+      'stop b',
+      'install b 1.1',
+      'start b 1.1',
+      'restore b',
+      'drain c',
+      'stop c',
+      'install c 1.1',
+      'start c 1.1',
+      'restore c',
+      'fence a',
+      'promote b',
+      'rejoin a b',
+      'drain a',
+      'stop a',
+      'install a 1.1',
+      'start a 1.1',
+      'restore a',
     ]);
     expect(model.nodes.map((n) => [n.version, n.role])).toEqual([
       ['1.1', 'replica'],
@@ -36,11 +50,13 @@ describe.concurrent('a rolling upgrade', () => {
   it('R-ROLL-1: takes replicas that stand aside after the others, and promotes none of them', async () => {
     const model = new Model('1.0', ['a', 'b', 'c', 'd']);
     Object.assign(model.node('b'), {
-      ...{ upstream: 'c', inSync: false },
+      upstream: 'c',
+      inSync: false,
       aside: { reason: 'follows c', follows: 'c' },
     });
     Object.assign(model.node('d'), {
-      ...{ inSync: false, lag: 1e9 },
+      inSync: false,
+      lag: 1e9,
       aside: { reason: 'applies with a delay of 1h', follows: 'a', late: true },
     });
     const run = await harness.start(model);

@@ -39,8 +39,14 @@ describe.concurrent('R-OWN-3: an upgrade of several groups', () => {
     const model = sharded();
     expectEnd(await (await harness.start(model)).result());
     expect(did(model, /^(stop|transfer)/)).toEqual([
-      ...['stop b', 'stop c', 'transfer a b', 'stop a'],
-      ...['stop e', 'stop f', 'transfer d e', 'stop d'],
+      'stop b',
+      'stop c',
+      'transfer a b',
+      'stop a',
+      'stop e',
+      'stop f',
+      'transfer d e',
+      'stop d',
     ]);
   });
 

@@ -57,8 +57,18 @@ describe.concurrent('R-MIG-6: nodes change their storage one by one', () => {
     const model = new Model();
     const run = await untilAcceptance(model);
     expect(model.effects.slice(2, 14)).toEqual([
-      ...['drain b', 'export b', 'make b', 'compare b', 'feed b', 'compare b'],
-      ...['stop b', 'use b new', 'start b 1.0', 'feed b', 'restore b', 'drain c'],
+      'drain b',
+      'export b',
+      'make b',
+      'compare b',
+      'feed b',
+      'compare b',
+      'stop b',
+      'use b new',
+      'start b 1.0',
+      'feed b',
+      'restore b',
+      'drain c',
     ]);
     expect(did(model, /^(use|fence|stop) /).slice(4)).toEqual([
       'fence a',

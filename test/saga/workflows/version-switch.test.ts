@@ -20,8 +20,11 @@ const unasked = { switch: { approval: false } };
 const effects = (model: Model): string[] => model.effects.filter((e) => !/scratch|probe/.test(e));
 const versions = (model: Model): string[] => model.nodes.map((n) => n.version);
 const replaced = (id: string, version: string): string[] => [
-  ...[`drain ${id}`, `stop ${id}`, `install ${id} ${version}`],
-  ...[`start ${id} ${version}`, `restore ${id}`],
+  `drain ${id}`,
+  `stop ${id}`,
+  `install ${id} ${version}`,
+  `start ${id} ${version}`,
+  `restore ${id}`,
 ];
 
 const asked = (run: TestRun, step: string): Promise<RunState> =>
@@ -53,7 +56,10 @@ describe.concurrent('R-SWITCH: a system that raises its feature level with its l
     // R-SWITCH-1: each predicate with what was seen when it became true.
     expect(waits.switches).toHaveLength(1);
     expect(waits.switches[0]).toMatchObject({
-      ...{ group: 'default', from: '3.5', to: '3.6', how: 'by-last-node' },
+      group: 'default',
+      from: '3.5',
+      to: '3.6',
+      how: 'by-last-node',
       predicates: [
         { name: 'cluster-healthy', observed: /^a, b and c/ },
         { name: 'one-primary', observed: 'b is the only primary' },
@@ -76,8 +82,13 @@ describe.concurrent('R-SWITCH: a system that raises its feature level with its l
     );
     expect(state.backups.map((b) => b.name)).toEqual(['before-start', 'before-level-3.6']);
     expect(state.steps.map((s) => s.id)).toEqual([
-      ...['prepare', 'replace/b', 'replace/c', 'switchover/default'],
-      ...['switch/default', 'replace/a', 'finish'],
+      'prepare',
+      'replace/b',
+      'replace/c',
+      'switchover/default',
+      'switch/default',
+      'replace/a',
+      'finish',
     ]);
   });
 
@@ -191,7 +202,8 @@ describe.concurrent('R-SWITCH: a system that raises its feature level with its l
     const run = await harness.start(model, { ...up, ...unasked, timeouts: { gate: '500ms' } });
     const held = await blocked(run);
     expect(failedWith(held)).toMatchObject({
-      ...{ code: 'GATE_HELD', step: 'replace/a' },
+      code: 'GATE_HELD',
+      step: 'replace/a',
       message: /feature-level-active .*: group default .*level 3\.5/,
     });
     expect(versions(model)).toEqual([high, high, high]);
@@ -285,7 +297,8 @@ describe.concurrent('R-SWITCH-3: the rollback', () => {
     expect(failedWith(state)).toBeUndefined();
     expect(outcomeOf(state)).toBe('rolled-back');
     expect(effects(model).slice(before)).toEqual([
-      ...['backup before-level-3.5', 'lower 3.5'],
+      'backup before-level-3.5',
+      'lower 3.5',
       ...replaced('a', low),
       ...replaced('c', low),
       'transfer b a',
@@ -376,7 +389,9 @@ describe.concurrent('R-SWITCH-3: a run to the lower series', () => {
     const state = await run.result();
     expect(outcomeOf(state)).toBe('completed');
     expect(effects(model)).toEqual([
-      ...['backup before-start', 'backup before-level-3.5', 'lower 3.5'],
+      'backup before-start',
+      'backup before-level-3.5',
+      'lower 3.5',
       ...replaced('b', low),
       ...replaced('c', low),
       'transfer a b',
@@ -453,7 +468,9 @@ describe.concurrent('R-SWITCH-3: a run to the lower series', () => {
     await approve(run, 'cancel/default');
     await asked(run, 'switch/default');
     expect(effects(model)).toEqual([
-      ...['backup before-start', 'backup before-cancelling-3.6', 'cancel downgrade'],
+      'backup before-start',
+      'backup before-cancelling-3.6',
+      'cancel downgrade',
       ...replaced('b', high),
     ]);
     expect(model.level.active).toBe('3.5');

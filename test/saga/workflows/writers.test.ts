@@ -100,8 +100,14 @@ describe.concurrent('R-SAGA-7: writers who wait', () => {
     expect(model.primary?.id).toBe('a');
     const moves = model.effects.filter((e) => /^(hold|release|fence|promote|rejoin)/.test(e));
     expect(moves).toEqual([
-      ...['hold at a', 'fence a', 'promote b', 'rejoin a b'],
-      ...['fence b', 'promote a', 'release to a', 'rejoin b a'],
+      'hold at a',
+      'fence a',
+      'promote b',
+      'rejoin a b',
+      'fence b',
+      'promote a',
+      'release to a',
+      'rejoin b a',
     ]);
     await run.update('abort', { by: 'me' });
     expect(outcomeOf(await run.result())).toBe('aborted');

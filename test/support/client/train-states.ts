@@ -31,7 +31,8 @@ const digest = (text: string): string => createHash('sha256').update(text).diges
  */
 export function trainStates(count = 6): Train[] {
   const spec = ReleaseTrainSpec.parse({
-    ...{ name: 'postgres-17.10', to: '17.10' },
+    name: 'postgres-17.10',
+    to: '17.10',
     waves: [
       { name: 'canary', clusters: ['db-0'], soak: '2h' },
       { name: 'small', clusters: { tier: '3' }, atOnce: Math.ceil(count / 30) },
@@ -41,7 +42,10 @@ export function trainStates(count = 6): Train[] {
   });
   const clusters = Array.from({ length: count }, (_, i) =>
     ClusterSpec.parse({
-      ...{ name: `db-${i}`, system: 'postgres', settings: {}, labels: { tier: i < count / 2 ? '3' : '1' } },
+      name: `db-${i}`,
+      system: 'postgres',
+      settings: {},
+      labels: { tier: i < count / 2 ? '3' : '1' },
       nodes: [{ id: 'pg-1', address: `db-${i}:5432`, host: { kind: 'local' } }],
     }),
   );

@@ -15,8 +15,12 @@ export const formationOf = (
   change: Record<string, unknown> = {},
 ): ClusterFormationSpec =>
   ClusterFormationSpec.parse({
-    ...{ name: 'f', cluster: cluster.name, seed: 'etcd-1', version: '3.6.16' },
-    ...{ expand: ['etcd-2', 'etcd-3'], soak: '300ms' },
+    name: 'f',
+    cluster: cluster.name,
+    seed: 'etcd-1',
+    version: '3.6.16',
+    expand: ['etcd-2', 'etcd-3'],
+    soak: '300ms',
     probe: { writers: 4, interval: '50ms' },
     ...change,
   });

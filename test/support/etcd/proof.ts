@@ -27,7 +27,11 @@ export async function expectMembers(
       kind: 'answering',
       version,
       clusterVersion: `${level}.0`,
-      ...{ isLearner: false, learners: 0, unstarted: 0, alarms: [], scratchKeys: 0 },
+      isLearner: false,
+      learners: 0,
+      unstarted: 0,
+      alarms: [],
+      scratchKeys: 0,
       members: facts.length,
     });
     if (fact.kind === 'answering') expect(valueOf(fact.downgrade)).toBe(false);

@@ -31,7 +31,10 @@ function asInstalled(node) {
   const { directory, script, user } = Rack.parse(node.host);
   const run = (verb) => [script, directory, verb];
   const host = {
-    ...{ kind: 'installed', machine: { kind: 'local' }, dataDir: join(directory, 'data'), user },
+    kind: 'installed',
+    machine: { kind: 'local' },
+    dataDir: join(directory, 'data'),
+    user,
     service: { kind: 'command', start: run('start'), stop: run('stop'), status: run('status') },
     package: { kind: 'command', version: run('version'), check: run('check'), install: run('install') },
   };

@@ -117,7 +117,11 @@ export async function createTrainStage({ attributes, encoded }: StageOptions = {
   });
   const native = await connectWorker(temporalAddress());
   const worker = await Worker.create({
-    ...{ connection: native, namespace, taskQueue, dataConverter, ...workerOptions },
+    connection: native,
+    namespace,
+    taskQueue,
+    dataConverter,
+    ...workerOptions,
     ...(encoded && { workflowBundle: { codePath: inCheckout('dist/workflow-bundle-encoded.cjs') } }),
     activities: { ...createActivities(deps), ...createTrainActivities(deps, ports) },
     interceptors: { activity: [intercept] },
@@ -127,7 +131,10 @@ export async function createTrainStage({ attributes, encoded }: StageOptions = {
   const kept = (one: Barrier): Barrier => (barriers.push(one), one);
   const hooks = await webhooks();
   return {
-    ...{ client, env, runs: ports.runs, receiver: hooks.receiver },
+    client,
+    env,
+    runs: ports.runs,
+    receiver: hooks.receiver,
     cluster(version) {
       const [name, model] = [`c-${short()}`, smallModel(version)];
       const own = modelDependencies(model);
@@ -140,7 +147,9 @@ export async function createTrainStage({ attributes, encoded }: StageOptions = {
         },
       });
       return {
-        ...{ name, model, document: documentOf(model, name) },
+        name,
+        model,
+        document: documentOf(model, name),
         holdLooks: () => (looks = kept(barrier())),
         holdStep() {
           const step = kept(barrier());
@@ -157,7 +166,9 @@ export async function createTrainStage({ attributes, encoded }: StageOptions = {
     startRun({ name, document }, to) {
       const upgrade = RollingUpgradeSpec.parse({ name: 'by-hand', cluster: name, to, ...patientRuns });
       return client.workflow.start('rollingUpgrade', {
-        ...{ workflowId: workflowIdOf(name), taskQueue, args: [{ cluster: document, upgrade }] },
+        workflowId: workflowIdOf(name),
+        taskQueue,
+        args: [{ cluster: document, upgrade }],
         memo: missing.length > 1 ? { [withoutSearchAttributes]: {} } : {},
       });
     },

@@ -49,13 +49,18 @@ export async function statusOf<State>(handle: WorkflowHandle, triesLeft = 5): Pr
 
 /** Nothing waits for these in a run that goes well, so that a busy machine makes it slow and nothing else. */
 export const patientRuns = {
-  ...{ soak: '0ms', poll: '10ms', maxObservationAge: '1m' },
+  soak: '0ms',
+  poll: '10ms',
+  maxObservationAge: '1m',
   timeouts: { gate: '1m', drain: '1m', rejoin: '1m', start: '1m', switchover: '1m' },
 };
 
 export const trainSpec = (name: string, { upgrade, ...fields }: Fields = {}): ReleaseTrainSpec =>
   ReleaseTrainSpec.parse({
-    ...{ name, to: '1.1', waves: [{ clusters: 'others' }], lookEvery: '500ms' },
+    name,
+    to: '1.1',
+    waves: [{ clusters: 'others' }],
+    lookEvery: '500ms',
     upgrade: { ...patientRuns, ...(upgrade as Fields | undefined) },
     ...fields,
   });
@@ -82,14 +87,19 @@ export async function startTrain(
   fields: Fields = {},
 ): Promise<TestTrain> {
   const handle = await client.workflow.start(trainWorkflowType, {
-    ...{ workflowId: trainIdOf(name), taskQueue, workflowIdConflictPolicy: 'FAIL' },
+    workflowId: trainIdOf(name),
+    taskQueue,
+    workflowIdConflictPolicy: 'FAIL',
     args: [packTrain(trainSpec(name, fields), clusters)],
   });
   const status = (): Promise<Train> => statusOf<Train>(handle);
   const control: TestTrain['control'] = (action, input = {}) =>
     handle.executeUpdate(action, { args: [{ by: 'ada', ...input }] });
   return {
-    ...{ name, handle, status, control },
+    name,
+    handle,
+    status,
+    control,
     until: (holds) => eventually(status, holds),
     update: (others, now = clusters) =>
       control('update', { documents: packTrain(trainSpec(name, { ...fields, ...others }), now) }),

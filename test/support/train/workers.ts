@@ -39,7 +39,8 @@ export async function createYard(): Promise<Yard> {
   const workers: WorkerProcess[] = [];
   const fileOf = (name: string): string => join(directory, `${name}.json`);
   return {
-    ...{ client, directory },
+    client,
+    directory,
     cluster(version) {
       const [name, model] = [`c-${randomUUID().slice(0, 13)}`, smallModel(version)];
       writeFileSync(fileOf(name), textOf(model));
@@ -67,10 +68,14 @@ export async function createYard(): Promise<Yard> {
     async worker(build, env = {}) {
       const log = join(directory, `worker-${workers.length}.log`);
       const worker = superviseWorker({
-        ...{ build, log },
+        build,
+        log,
         env: {
-          ...{ ROLLGATE_TASK_QUEUE: taskQueue, ROLLGATE_ARTIFACTS: join(directory, 'artifacts') },
-          ...{ ROLLGATE_PLUGINS: join(build, 'dist', `${plugin}.js`), MODEL_FLEET: directory, ...env },
+          ROLLGATE_TASK_QUEUE: taskQueue,
+          ROLLGATE_ARTIFACTS: join(directory, 'artifacts'),
+          ROLLGATE_PLUGINS: join(build, 'dist', `${plugin}.js`),
+          MODEL_FLEET: directory,
+          ...env,
         },
       });
       workers.push(worker);

@@ -5,7 +5,9 @@ import { known, type StreamView } from '../../../core/index.js';
 const forMs = 40;
 const long = 3_600_000;
 const view = (commitWaitMs: number, lag: number): StreamView => ({
-  ...{ flowing: known(true), lag: known(lag), commitWaitMs },
+  flowing: known(true),
+  lag: known(lag),
+  commitWaitMs,
 });
 
 afterEach(() => void vi.restoreAllMocks());

@@ -11,7 +11,8 @@ import { ClusterSpec } from '../../../core/spec.js';
 import { sampleView } from '../core/sample.js';
 
 const cluster = ClusterSpec.parse({
-  ...{ name: 'c', system: 's' },
+  name: 'c',
+  system: 's',
   nodes: [{ id: 'pg-1', address: 'localhost:1', host: { kind: 'local' } }],
 });
 const seen = sampleView();
@@ -29,13 +30,17 @@ it('R-SWITCH-2: a refusal is the end of it only where nothing was asked before',
   const raise = () => Promise.reject(new RollgateError('SYSTEM_REFUSED', 'another change goes on', 'Wait.'));
   const ask = (spentMs: number) => {
     const ctx: EffectContext = {
-      ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r', spentMs },
+      signal: new AbortController().signal,
+      heartbeat: () => undefined,
+      runId: 'r',
+      spentMs,
     };
     return changeLevel(system, { kind: 'by-command', raise }, { cluster, runId: 'r', to: '2' }, ctx);
   };
   await expect(ask(0)).rejects.toMatchObject({ code: 'SYSTEM_REFUSED', retryable: false });
   await expect(ask(700)).rejects.toMatchObject({
-    ...{ code: 'SYSTEM_UNREACHABLE', retryable: true },
+    code: 'SYSTEM_UNREACHABLE',
+    retryable: true,
     message: expect.stringMatching(/^another change goes on.*earlier request/) as string,
   });
 });

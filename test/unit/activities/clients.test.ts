@@ -14,7 +14,9 @@ import { Model } from '../../fakes/model.js';
 import { modelSystem } from '../../fakes/model-system.js';
 
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r',
 };
 
 /** A router that notes what it is told among the effects of the model; where its clients write; and whether they wait. */
@@ -25,7 +27,8 @@ function routed(
 ) {
   const clients = { at: 'a', wait: false, prolonged: 0 };
   const router: Router = {
-    ...{ drain: () => Promise.resolve(), restore: () => Promise.resolve() },
+    drain: () => Promise.resolve(),
+    restore: () => Promise.resolve(),
     state: () => Promise.resolve('routed'),
     hold: async (_cluster, { id }) => {
       onHold();
@@ -44,8 +47,12 @@ function routed(
     settlePrimary(
       { system: () => systemOf(model, differs), router: () => router },
       {
-        ...{ cluster: model.cluster('c'), runId: 'r', group: 'default' },
-        ...{ stopMs: 100, startMs: 1000, pollMs: 1 },
+        cluster: model.cluster('c'),
+        runId: 'r',
+        group: 'default',
+        stopMs: 100,
+        startMs: 1000,
+        pollMs: 1,
         ...(move && { move: { from: 'a', candidates: ['b', 'c'], epoch: 1, ...move } }),
       },
       { ...ctx, spentMs },
@@ -271,7 +278,8 @@ describe("R-ROLL-7: where the cluster's own manager moves the primary", () => {
       Promise.reject(new RollgateError('CANDIDATE_BEHIND', 'b lacks writes', ''));
     const { settle } = routed(model, undefined, () => ({ handover: () => refuse }));
     expect(await settle({ timeoutMs: 5000 })).toMatchObject({
-      ...{ primary: 'a', refused: { code: 'CANDIDATE_BEHIND' } },
+      primary: 'a',
+      refused: { code: 'CANDIDATE_BEHIND' },
     });
     expect(model.effects).toEqual(['hold at a', 'release to a']);
   });

@@ -4,11 +4,14 @@ import type { DataSystem, EffectContext, Host } from '../../../core/index.js';
 import { ClusterSpec } from '../../../core/spec.js';
 
 const cluster = ClusterSpec.parse({
-  ...{ name: 'c', system: 's' },
+  name: 'c',
+  system: 's',
   nodes: [{ id: 'n-1', address: 'localhost:1', host: { kind: 'local' } }],
 });
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r',
 };
 const ask = (host: Pick<Host, 'obstacles'>) => {
   const [node] = cluster.nodes;

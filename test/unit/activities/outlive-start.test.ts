@@ -11,11 +11,14 @@ import {
 import { ClusterSpec } from '../../../core/spec.js';
 
 const cluster = ClusterSpec.parse({
-  ...{ name: 'c', system: 's' },
+  name: 'c',
+  system: 's',
   nodes: [{ id: 'n-1', address: 'localhost:1', host: { kind: 'local' } }],
 });
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r',
 };
 const running = (pid: number): HostStatus => ({ kind: 'running', pid, startedAt: '2026-01-01T00:00:00Z' });
 

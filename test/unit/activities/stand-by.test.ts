@@ -19,17 +19,24 @@ function stage(differs: (own: FencedSwitchover) => Partial<FencedSwitchover> = (
   const system: DataSystem = { ...plain, switchover: { ...own, ...differs(own) } };
   const released: string[] = [];
   const router: Router = {
-    ...{ drain: () => Promise.resolve(), restore: () => Promise.resolve() },
+    drain: () => Promise.resolve(),
+    restore: () => Promise.resolve(),
     state: () => Promise.resolve('routed'),
     release: (_cluster, { id }) => Promise.resolve(void released.push(id)),
   };
   const input: Settling = {
-    ...{ cluster, runId: 'r', group: 'default', stopMs: 100, startMs: 1000, pollMs: 1 },
+    cluster,
+    runId: 'r',
+    group: 'default',
+    stopMs: 100,
+    startMs: 1000,
+    pollMs: 1,
     move: { from: 'a', candidates: ['b', 'c'], epoch: 1, timeoutMs: 60_000 },
   };
   const deps = { system: () => system, router: () => router, secrets: createSecretResolver() };
   return {
-    ...{ model, released },
+    model,
+    released,
     fence: () => own.fence(cluster, 'a', { timeoutMs: 100, pollMs: 1, epoch: 1, heir: 'b' }, ctx),
     /** @param answer Temporal's, to the nth question */
     stand: (answer: (nth: number) => Ahead, move?: Partial<Settling['move']>) => {

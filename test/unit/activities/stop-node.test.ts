@@ -22,8 +22,12 @@ it('R-SAFE-4: a node that does not tell its role is stopped only where its own g
   });
   const stopped = (): Promise<void> =>
     new MockActivityEnvironment(undefined, { logger: new DefaultLogger('ERROR') }).run(stopNode, {
-      ...{ cluster: model.cluster('c'), runId: 'r', node: 'b', accept: [] },
-      ...{ timeoutMs: 100, pollMs: 5 },
+      cluster: model.cluster('c'),
+      runId: 'r',
+      node: 'b',
+      accept: [],
+      timeoutMs: 100,
+      pollMs: 5,
     });
   model.node('a').running = false;
   await expect(stopped()).rejects.toMatchObject({ type: 'NODE_UNHEALTHY' });

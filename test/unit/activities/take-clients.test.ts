@@ -11,11 +11,15 @@ import {
 import { ClusterSpec } from '../../../core/spec.js';
 
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r',
 };
 const clusterOf = (name: string, routing: object): ClusterSpec =>
   ClusterSpec.parse({
-    ...{ name, system: 's', routing },
+    name,
+    system: 's',
+    routing,
     nodes: [{ id: `${name}-1`, address: `${name}-1:1`, host: { kind: 'local' } }],
   });
 const pair: Pair = {
@@ -24,7 +28,8 @@ const pair: Pair = {
 };
 
 const own: Router = {
-  ...{ drain: () => Promise.resolve(), restore: () => Promise.resolve() },
+  drain: () => Promise.resolve(),
+  restore: () => Promise.resolve(),
   state: () => Promise.resolve('routed'),
 };
 const deps = (release: NonNullable<Router['release']>) => ({

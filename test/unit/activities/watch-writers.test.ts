@@ -11,7 +11,8 @@ const what = 'clients are held';
 /** Why clients wait at a router that logs in on no node, and has another obstacle. */
 async function causesIn(model: Model, heartbeat = ctx.heartbeat): Promise<readonly string[]> {
   const router: Router = {
-    ...{ drain: () => Promise.resolve(), restore: () => Promise.resolve() },
+    drain: () => Promise.resolve(),
+    restore: () => Promise.resolve(),
     state: () => Promise.resolve('routed'),
     waiting: () => Promise.resolve([{ key: 'router', what }]),
     obstacles: ({ nodes }) =>

@@ -30,7 +30,9 @@ function state(
   const record = rolling();
   return {
     ...record,
-    ...{ kind: 'NodeDrain', spec: { cluster, drain }, status },
+    kind: 'NodeDrain',
+    spec: { cluster, drain },
+    status,
     nodes: record.nodes.map((n) => ({
       ...n,
       status: n.id === node ? nodeStatus : 'complete',

@@ -20,8 +20,12 @@ async function run(...args: string[]) {
   const planned = () => Promise.resolve(plan);
   const said = await rollgate(args, {
     client: {
-      ...{ planGrowth: planned, planStorageChange: planned, plan: planned },
-      ...{ startGrowth: start, startStorageChange: start, start },
+      planGrowth: planned,
+      planStorageChange: planned,
+      plan: planned,
+      startGrowth: start,
+      startStorageChange: start,
+      start,
       get: () => Promise.reject(new RollgateError('RUN_NOT_FOUND', 'none', 'none')),
     },
   });

@@ -13,7 +13,9 @@ import { ended, plan, rolling } from '../../support/client/run-states.js';
 import { blocked } from '../../support/status.js';
 
 const host = {
-  ...{ kind: 'installed', dataDir: '/var/lib/postgresql/17/main', user: 'postgres' },
+  kind: 'installed',
+  dataDir: '/var/lib/postgresql/17/main',
+  user: 'postgres',
   machine: { kind: 'ssh', destination: 'ops@db-1' },
   service: { kind: 'systemd', unit: 'postgresql@17-main' },
   package: { kind: 'apt', name: 'postgresql-17' },
@@ -42,7 +44,10 @@ describe('the cluster file of a running cluster', () => {
   it('R-SPEC-1: is one, with a comment where somebody has to decide', () => {
     const text = clusterFile(found);
     expect(parse(text)).toEqual({
-      ...{ apiVersion: 'rollgate/v1', kind: 'Cluster', metadata: { name: 'orders' }, spec: found.spec },
+      apiVersion: 'rollgate/v1',
+      kind: 'Cluster',
+      metadata: { name: 'orders' },
+      spec: found.spec,
     });
     const [before = '', after = ''] = text.split('db-1:5432');
     expect(before).not.toContain('TODO');
@@ -117,7 +122,8 @@ describe('R-HOST-4: host-access', () => {
       { kind: 'pgbouncer', machine: { kind: 'ssh', destination: 'pooler-1' }, writes: ['app'] },
     ];
     const behind = join(directory, 'behind.yaml');
-    writeFileSync(behind, clusterFile({ ...found, spec: { ...found.spec, ...{ routing } } }));
+    const spec = { ...found.spec, routing };
+    writeFileSync(behind, clusterFile({ ...found, spec }));
     const { stdout } = await rollgate(['host-access', '-f', behind]);
     expect(stdout).toMatch(/^# .*ops@db-1: usermod -aG haproxy ops\n# .*sudoers.*: pg-1\n/);
     expect(stdout).toMatch(/# .*sudoers.*: PgBouncer\nrollgate ALL=\(postgres\) NOPASSWD: ALL\n$/);

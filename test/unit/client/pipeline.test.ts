@@ -132,13 +132,14 @@ describe('R-SWITCH-5: watch of a pipeline', () => {
 describe('R-SWITCH-5: list of a pipeline', () => {
   it('shows its name and stages in place of the target of the last one', async () => {
     const listed = {
-      ...{ workflowId: 'rollgate/orders', runId: pipelineId, cluster: 'orders', system: 'postgres' },
-      ...{
-        kind: 'Pipeline' as const,
-        target: 'migration to orders-18',
-        phase: 'migrating',
-        workflow: 'running',
-      },
+      workflowId: 'rollgate/orders',
+      runId: pipelineId,
+      cluster: 'orders',
+      system: 'postgres',
+      kind: 'Pipeline' as const,
+      target: 'migration to orders-18',
+      phase: 'migrating',
+      workflow: 'running',
       startedAt: at(0),
       ...pipelineIn({ pipeline: 'orders-18', stages: ['orders-17.10', 'orders-to-18'], to: '17.10, …' }),
     };

@@ -40,14 +40,18 @@ function fakeTrain(...looks: (Train | RollgateError)[]) {
     return Promise.resolve({ accepted: true, effect: 'so be it' } as const);
   };
   const handle: TrainHandle = {
-    ...{ name, workflowId: `rollgate-train/${name}`, runId: 'r', status, wait: status },
-    ...{
-      pause: control('pause'),
-      resume: control('resume'),
-      approve: control('approve'),
-      abort: control('abort'),
-    },
-    ...{ skip: control('skip'), retry: control('retry'), update: control('update') },
+    name,
+    workflowId: `rollgate-train/${name}`,
+    runId: 'r',
+    status,
+    wait: status,
+    pause: control('pause'),
+    resume: control('resume'),
+    approve: control('approve'),
+    abort: control('abort'),
+    skip: control('skip'),
+    retry: control('retry'),
+    update: control('update'),
   };
   const client = {
     getTrain: () => Promise.resolve(handle),
@@ -60,7 +64,10 @@ describe('R-PLAN-1: the plan of a train', () => {
   const monday = (): number => Date.parse('2027-01-11T08:00:00Z');
   const planOf = (kind: Plan['kind']): Plan =>
     ({
-      ...{ kind, nodes: [{ from: kind === 'done' ? '17.10' : '17.5', to: '17.10' }], windows: [], steps: [] },
+      kind,
+      nodes: [{ from: kind === 'done' ? '17.10' : '17.5', to: '17.10' }],
+      windows: [],
+      steps: [],
       refusals:
         kind === 'refused'
           ? [{ code: 'NO_QUORUM', message: 'one of two', remedy: orAccept('Start it.', 'alone') }]

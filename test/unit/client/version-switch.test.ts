@@ -99,8 +99,14 @@ function switched(): SwitchRunState {
     switchovers: [],
     switches: [
       {
-        ...{ group: 'default', from: '1', to: '2', how: 'by-command', clearedAt: at(20), at: at(21) },
-        ...{ nodesAtLevel: ['pg-1', 'pg-2', 'pg-3'], position: { offset: 17, text: '0/11' } },
+        group: 'default',
+        from: '1',
+        to: '2',
+        how: 'by-command',
+        clearedAt: at(20),
+        at: at(21),
+        nodesAtLevel: ['pg-1', 'pg-2', 'pg-3'],
+        position: { offset: 17, text: '0/11' },
         predicates: [{ name: 'feature-level-understood', observed: 'all understand 2', at: at(10) }],
       },
     ],

@@ -72,7 +72,10 @@ describe.concurrent('watch', () => {
 
   it('says once how a run goes on whose step has failed', async () => {
     const failure = {
-      ...{ step: 'replace/pg-2', code: 'GATE_HELD', message: 'pg-2 lags', remedy: 'Let it catch up.' },
+      step: 'replace/pg-2',
+      code: 'GATE_HELD',
+      message: 'pg-2 lags',
+      remedy: 'Let it catch up.',
       at: '2026-01-01T00:00:02.000Z',
     };
     const stuck = rolling({ status: blocked(failure) });

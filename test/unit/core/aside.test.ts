@@ -59,7 +59,10 @@ describe('R-ROLL-1: replicas that stand aside', () => {
   ];
   const judged = (change: Partial<NodeView>) =>
     evaluateGates(gates, sampleView({ 'pg-3': change }), {
-      ...{ now: at(50), maxAgeMs: 5000, drained: [], heldSince: { 'pg-3': at(-1000) } },
+      now: at(50),
+      maxAgeMs: 5000,
+      drained: [],
+      heldSince: { 'pg-3': at(-1000) },
     });
 
   it.each(Object.entries(kinds))('%s: is asked only for what it can fulfil', (_, change) => {
@@ -78,7 +81,9 @@ describe('R-ROLL-1: replicas that stand aside', () => {
     const nodes = cluster.nodes.map((n) => (n.id === 'pg-3' ? { ...n, promote: 'never' as const } : n));
     const view = stillAside(sampleView(), declaredAside({ nodes }));
     expect(view.groups[0]?.nodes.map((n) => n.aside?.reason)).toEqual([
-      ...[undefined, undefined, /promote: never/],
+      undefined,
+      undefined,
+      /promote: never/,
     ]);
     expect(stillAside(sampleView(), {})).toEqual(sampleView());
   });
@@ -94,7 +99,12 @@ describe('R-ROLL-7: a switchover leaves them with whom they follow', () => {
   });
   const primary: NodeState = { node: 'a', kind: 'primary', epoch: 2 };
   const down: NodeState = {
-    ...{ node: 'b', kind: 'down', was: 'replica', startsAs: 'replica', epoch: 2, ours: false },
+    node: 'b',
+    kind: 'down',
+    was: 'replica',
+    startsAs: 'replica',
+    epoch: 2,
+    ours: false,
   };
   const asides = { c: { reason: 'follows b', follows: 'b' } };
 

@@ -36,7 +36,9 @@ function seen({ members, leads = 'pg-1', learner, level, versions = {} }: Stand)
   const versionOf = (id: string): string => versions[id] ?? (comes(id) ? high : low);
   const active = all.every((id) => versionOf(id) === high) ? '3.6' : '3.5';
   const list: Member[] = all.map((id) => ({
-    ...{ id: `id-of-${id}`, node: id, started: true },
+    id: `id-of-${id}`,
+    node: id,
+    started: true,
     role: id === learner ? 'learner' : 'voter',
   }));
   const nodes = all.map((id) =>
@@ -183,7 +185,8 @@ interface Change extends Partial<MembershipPlanInput> {
 const artifactsOf = (ids: readonly string[]): ArtifactReport[] =>
   ids.flatMap((id) =>
     [low, high].map((version) => ({
-      ...{ node: id, version },
+      node: id,
+      version,
       state:
         (version === high) === comes(id)
           ? { kind: 'ok', sha256: 'a'.repeat(64) }
@@ -216,8 +219,16 @@ describe('R-PLAN-1, R-ROLL-11: the plan of a replacement by membership', () => {
     expect(made.refusals).toEqual([]);
     expect(made.kind).toBe('possible');
     expect(stepIds(made)).toEqual([
-      ...['prepare', 'add/pg-5', 'remove/pg-2', 'add/pg-6', 'remove/pg-3', 'add/pg-4'],
-      ...['switchover/default', 'switch/default', 'remove/pg-1', 'finish'],
+      'prepare',
+      'add/pg-5',
+      'remove/pg-2',
+      'add/pg-6',
+      'remove/pg-3',
+      'add/pg-4',
+      'switchover/default',
+      'switch/default',
+      'remove/pg-1',
+      'finish',
     ]);
     expect(made.levels).toEqual({ from: '3.5', to: '3.6' });
     expect(made.nodes).toMatchObject([
@@ -255,8 +266,14 @@ describe('R-PLAN-1, R-ROLL-11: the plan of a replacement by membership', () => {
 
   it('from where another run has stopped', () => {
     expect(stepIds(plan({ stand: { members: ['pg-1', 'pg-3', 'pg-5'] } }))).toEqual([
-      ...['prepare', 'add/pg-6', 'remove/pg-3', 'add/pg-4'],
-      ...['switchover/default', 'switch/default', 'remove/pg-1', 'finish'],
+      'prepare',
+      'add/pg-6',
+      'remove/pg-3',
+      'add/pg-4',
+      'switchover/default',
+      'switch/default',
+      'remove/pg-1',
+      'finish',
     ]);
     const last = plan({ stand: { members: ['pg-1', 'pg-4', 'pg-5', 'pg-6'], leads: 'pg-4' } });
     expect(last.refusals).toEqual([]);
@@ -320,7 +337,8 @@ describe('R-PLAN-2: a replacement by membership is refused by name, with a remed
       spec: { to: low },
       artifacts: declared.flatMap((id) =>
         [low, high].map((version) => ({
-          ...{ node: id, version },
+          node: id,
+          version,
           state: { kind: 'ok', sha256: 'a'.repeat(64) } as const,
         })),
       ),

@@ -37,7 +37,10 @@ const clusterSpec = (): ClusterSpec =>
   });
 
 const record = (mode: DataMode, checkpoint = 'some'): ModeRecord => ({
-  ...{ mode, checkpoint, runId: 'r-1', at: observedAt },
+  mode,
+  checkpoint,
+  runId: 'r-1',
+  at: observedAt,
   resumeHint: 'rollgate form init -f FILE',
 });
 
@@ -189,8 +192,14 @@ describe('R-PLAN-1: the plan of a formation', () => {
     expect(made.kind).toBe('possible');
     expect(made.refusals).toEqual([]);
     expect(stepIds(made)).toEqual([
-      ...['init/pg-1', 'serve/pg-1', 'prepare', 'expand/pg-2', 'expand/pg-3'],
-      ...['transfer-leader/pg-2', 'remove-member/pg-1', 'finish'],
+      'init/pg-1',
+      'serve/pg-1',
+      'prepare',
+      'expand/pg-2',
+      'expand/pg-3',
+      'transfer-leader/pg-2',
+      'remove-member/pg-1',
+      'finish',
     ]);
     // Nobody takes the standalone's place before: undone for nothing. From then on only its kept data is a rollback.
     expect(made.steps[0]?.reversibility).toBe('free');
@@ -213,7 +222,9 @@ describe('R-PLAN-1: the plan of a formation', () => {
     const begun = formed(['pg-1', 'pg-2']);
     expect(stepIds(plan({ stages: ['expand'], view: begun }))).toEqual(['prepare', 'expand/pg-3', 'finish']);
     expect(stepIds(plan({ stages: ['init', 'serve'], view: ofMode('preparing') }))).toEqual([
-      ...['init/pg-1', 'serve/pg-1', 'finish'],
+      'init/pg-1',
+      'serve/pg-1',
+      'finish',
     ]);
     const three = formed(['pg-1', 'pg-2', 'pg-3']);
     const removal = plan({ stages: ['remove-member'], formation: whole, view: three });

@@ -151,7 +151,9 @@ const makers: { readonly [K in GateKind]: (random: Random) => Extract<Gate, { ga
   'feature-level-understood': () => ({ gate: 'feature-level-understood', group: 'default', level: '3.6' }),
   'feature-level-position': () => ({ gate: 'feature-level-position', group: 'default' }),
   'version-understands-level': (r) => ({
-    ...{ gate: 'version-understands-level', group: 'default', version: '3.6.1' },
+    gate: 'version-understands-level',
+    group: 'default',
+    version: '3.6.1',
     levels: r.pick([['3.5', '3.6'], ['3.6'], ['3.5']]),
   }),
   'learner-caught-up': (r) => ({

@@ -39,14 +39,23 @@ const position = { offset: 7, text: '0/7' };
 const difference = { table: 't', rows: { source: 5, destination: 5 }, mismatches: [] };
 
 const validation = (cut: string, mismatches = 0, text = position.text): Validation => ({
-  ...{ id: `${cut}@${text}`, cut, position: { offset: 7, text }, rows: 5, mismatches, writePauseMs: 2 },
+  id: `${cut}@${text}`,
+  cut,
+  position: { offset: 7, text },
+  rows: 5,
+  mismatches,
+  writePauseMs: 2,
   tables: 1,
   differing: mismatches === 0 ? [] : [difference],
-  ...{ startedAt: at, endedAt: at },
+  startedAt: at,
+  endedAt: at,
 });
 
 const moved = (direction: SideSwitch['direction'], result: SideSwitch['result'] = 'done'): SideSwitch => ({
-  ...{ direction, result, validation: 'v', startedAt: at },
+  direction,
+  result,
+  validation: 'v',
+  startedAt: at,
 });
 
 const backAgain = [moved('forward'), moved('back')];
@@ -55,16 +64,24 @@ const backAgain = [moved('forward'), moved('back')];
 function shown(phase: MigrationPhase): MigrationState {
   const onDestination = phase === 'observing' || phase === 'accepted';
   return {
-    ...{ phase, phases: [], authority: onDestination ? 'destination' : 'source' },
+    phase,
+    phases: [],
+    authority: onDestination ? 'destination' : 'source',
     export: { position, snapshot: { id: 's' }, at },
     copy: {
-      ...{ ranges: 4, done: 4, rows: 5, bytes: 10, totalBytes: 10, work: 9, worked: 9 },
-      ...{ startedAt: at, endedAt: at },
+      ranges: 4,
+      done: 4,
+      rows: 5,
+      bytes: 10,
+      totalBytes: 10,
+      work: 9,
+      worked: 9,
+      startedAt: at,
+      endedAt: at,
     },
-    validations: [
-      ...['at-export', 'before-cutover-1', 'cutover-1'],
-      ...['cut-back-1', 'before-cutover-2'],
-    ].map((c) => validation(c)),
+    validations: ['at-export', 'before-cutover-1', 'cutover-1', 'cut-back-1', 'before-cutover-2'].map((c) =>
+      validation(c),
+    ),
     course: { kind: 'forward' },
     switches: onDestination ? [moved('forward')] : phase === 'cut-back' ? backAgain : [],
   };
@@ -149,7 +166,9 @@ describe('R-MIG-1: a phase is entered only when the one before was accepted', ()
   it('each cutover asks for a comparison of its own, also after one that was undone', () => {
     const switches = [moved('forward'), moved('back'), moved('forward', 'undone')];
     expect([cutovers({ switches }), cutoverCut({ switches }), fenceCut({ switches })]).toEqual([
-      ...[1, 'before-cutover-2', 'cutover-1'],
+      1,
+      'before-cutover-2',
+      'cutover-1',
     ]);
     const state = { ...shown('awaiting-approval'), switches };
     const after = (...validations: Validation[]): string | undefined =>
@@ -194,7 +213,11 @@ describe('R-MIG-3: what a comparison says', () => {
     sum: bigint,
     more?: Partial<RangeHash>,
   ): TableHash => ({
-    ...{ table, side, rows, sum: sum.toString(), void: false },
+    table,
+    side,
+    rows,
+    sum: sum.toString(),
+    void: false,
     ...more,
   });
 
@@ -388,11 +411,15 @@ describe('R-MIG-1: the moment of an approved cutover', () => {
 describe('R-PLAN: the plan of a migration', () => {
   const cluster = (name: string, ...ids: string[]): ClusterSpec =>
     ClusterSpec.parse({
-      ...{ name, system: 'model' },
+      name,
+      system: 'model',
       nodes: ids.map((id) => ({ id, address: `${id}:1`, host: { kind: 'model' } })),
     });
   const view: MigrationView = {
-    ...{ versions: { source: '17.10', destination: '18.4' }, obstacles: [], sequences: 2, observedAt: at },
+    versions: { source: '17.10', destination: '18.4' },
+    obstacles: [],
+    sequences: 2,
+    observedAt: at,
     tables: [{ table: 't', pages: 256, bytes: 2 ** 21 }],
     residue: { source: [], destination: [] },
   };
@@ -400,7 +427,10 @@ describe('R-PLAN: the plan of a migration', () => {
     StorageMigrationSpec.parse({ name: 'm', source: 'a', destination: 'b', ...more });
   const input = (more: Partial<MigrationPlanInput> = {}): MigrationPlanInput => ({
     pair: { source: cluster('a', 'a1', 'a2'), destination: cluster('b', 'b1') },
-    ...{ migration: spec(), view, obstacles: [], observedAt: at },
+    migration: spec(),
+    view,
+    obstacles: [],
+    observedAt: at,
     digest: (text) => createHash('sha256').update(text).digest('hex'),
     ...more,
   });
@@ -422,10 +452,8 @@ describe('R-PLAN: the plan of a migration', () => {
     ]);
     expect(plan.pointOfNoReturn).toBe('accept');
     expect(plan.nodes.map((n) => [n.id, n.role, n.from])).toEqual([
-      ...[
-        ['a1', 'source', '17.10'],
-        ['a2', 'source', '17.10'],
-      ],
+      ['a1', 'source', '17.10'],
+      ['a2', 'source', '17.10'],
       ['b1', 'destination', '18.4'],
     ]);
     expect(plan.target).toBe('b (18.4)');
@@ -439,8 +467,13 @@ describe('R-PLAN: the plan of a migration', () => {
       );
     const { steps } = from(['replicas']);
     expect(steps.map((s) => s.id).slice(1, 8)).toEqual([
-      ...['export', 'bootstrap', 'dual-write', 'indexes'],
-      ...['validate/first', 'replicas', 'validate/cutover'],
+      'export',
+      'bootstrap',
+      'dual-write',
+      'indexes',
+      'validate/first',
+      'replicas',
+      'validate/cutover',
     ]);
     expect(steps.filter((s) => s.approval).map((s) => s.id)).toEqual(['replicas', 'cutover', 'accept']);
     expect(steps[2]?.effects.join()).toContain('no spare standby');
@@ -459,7 +492,8 @@ describe('R-PLAN: the plan of a migration', () => {
 
   it('asks where the spec says so', () => {
     const migration = spec({
-      ...{ cutover: { approval: false }, observe: { acceptance: false } },
+      cutover: { approval: false },
+      observe: { acceptance: false },
       approvals: { before: ['start', 'dual-write'] },
     });
     const asked = planMigration(input({ migration })).steps.filter((s) => s.approval);

@@ -14,7 +14,12 @@ const all = (version: string): Record<string, string> => Object.fromEntries(ids.
 
 const next = (view: ClusterView, change: Partial<Parameters<typeof nextStep>[0]> = {}): NextStep =>
   nextStep({
-    ...{ view, targets: all(high), progress: [], skipped: [], preferredPrimaries: [], level: '3.6' },
+    view,
+    targets: all(high),
+    progress: [],
+    skipped: [],
+    preferredPrimaries: [],
+    level: '3.6',
     ...change,
   });
 

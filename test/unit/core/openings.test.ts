@@ -8,7 +8,9 @@ import type { WindowSpec } from '../../../core/spec.js';
 const minute = 60_000;
 const utc = (time: string): number => Date.parse(`${time}Z`);
 const berlin = (from: string, to: string, more: Partial<WindowSpec> = {}): WindowSpec => ({
-  ...{ from, to, timezone: 'Europe/Berlin' },
+  from,
+  to,
+  timezone: 'Europe/Berlin',
   ...more,
 });
 
@@ -167,8 +169,11 @@ describe('R-TRAIN-2: against a clock on the wall that is read minute by minute',
         Array.from({ length: reserve / 5 + 1 }, (_, i) => m + 5 * i).every(inWindow);
       const calendar: Calendar = {
         windows: windows.map(({ from, to, on }) => ({
-          ...{ from: iso(from).slice(11, 16), to: iso(to).slice(11, 16), timezone: zone.name },
-          ...{ days: days.filter((_, i) => on.includes(i)), reserve: reserve * minute },
+          from: iso(from).slice(11, 16),
+          to: iso(to).slice(11, 16),
+          timezone: zone.name,
+          days: days.filter((_, i) => on.includes(i)),
+          reserve: reserve * minute,
         })),
         freezes: [
           { from: iso(freeze.from).slice(0, 16).replace('T', ' '), to: iso(freeze.to - 1).slice(0, 10) },
@@ -186,7 +191,8 @@ describe('R-TRAIN-2: against a clock on the wall that is read minute by minute',
       if (changes < 0) continue;
       const seen = opennessAt(calendars, (first + i) * minute);
       expect([iso(first + i), seen.kind, seen.kind === 'open' ? seen.to : seen.next?.from]).toEqual([
-        ...[iso(first + i), oracle[i] === true ? 'open' : 'closed'],
+        iso(first + i),
+        oracle[i] === true ? 'open' : 'closed',
         (first + changes) * minute,
       ]);
     }

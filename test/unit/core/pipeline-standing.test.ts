@@ -5,7 +5,10 @@ import { finishedRun, runInProgress } from '../worker/report/fixture.js';
 import { waitingRun } from '../worker/report/migration-fixture.js';
 
 const stages: PipelineState['stages'] = ['one', 'two', 'three'].map((name, i) => ({
-  ...{ name, kind: 'RollingUpgrade', to: `17.${i}`, runId: `p.${i + 1}` },
+  name,
+  kind: 'RollingUpgrade',
+  to: `17.${i}`,
+  runId: `p.${i + 1}`,
 }));
 
 const named = <S extends RunState>(state: S, id: string): S => ({ ...state, run: { ...state.run, id } });
@@ -14,7 +17,12 @@ const done = (n: number): RunState => named(finishedRun(), `p.${n}`);
 /** In its third stage, of which two have completed. */
 function third(changes: Partial<PipelineState> = {}, state: RunState = runInProgress()): RunState {
   const pipeline: PipelineState = {
-    ...{ name: 'all', runId: 'p', onFailure: 'rollback', stage: 2, direction: 'forward', stages },
+    name: 'all',
+    runId: 'p',
+    onFailure: 'rollback',
+    stage: 2,
+    direction: 'forward',
+    stages,
     ...changes,
   };
   return { ...named(state, 'p.3'), pipeline, chapters: [done(1), done(2)] };

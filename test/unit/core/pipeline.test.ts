@@ -30,7 +30,8 @@ const upgrades = (seen: ReturnType<typeof input>, ...targets: string[]): SeenSta
 function migration(obstacles: readonly Obstacle[] = []): SeenStage {
   const source = input().cluster;
   const destination = ClusterSpec.parse({
-    ...{ name: 'orders-18', system: source.system },
+    name: 'orders-18',
+    system: source.system,
     nodes: [{ id: 'new-1', address: 'new-1.example:5432', host: { kind: 'model' } }],
   });
   const pair: Pair = { source, destination };

@@ -37,8 +37,12 @@ describe('R-SWITCH-4: the feature level goes up with the last node', () => {
     const { title, action } = step(made, 'switch/default');
     expect(title).toMatch(/3\.5 to 3\.6/);
     expect(action).toEqual({
-      ...{ kind: 'switch', group: 'default', from: '3.5', to: '3.6' },
-      ...{ how: 'by-last-node', last: 'pg-1' },
+      kind: 'switch',
+      group: 'default',
+      from: '3.5',
+      to: '3.6',
+      how: 'by-last-node',
+      last: 'pg-1',
     });
   });
 
@@ -85,8 +89,12 @@ describe('R-SWITCH-4: the feature level goes up with the last node', () => {
     const made = plan({ rules });
     expect(made).toMatchObject({ kind: 'possible', levels: undefined });
     expect(ids(made)).toEqual([
-      ...['prepare', 'replace/pg-2', 'replace/pg-3'],
-      ...['switchover/default', 'replace/pg-1', 'finish'],
+      'prepare',
+      'replace/pg-2',
+      'replace/pg-3',
+      'switchover/default',
+      'replace/pg-1',
+      'finish',
     ]);
   });
 });
@@ -169,8 +177,13 @@ describe('R-SWITCH-3: a target of the lower series', () => {
     const made = plan({ view: leveledView(raised), to: '3.5.9' });
     expect(made).toMatchObject({ kind: 'possible', levels: { from: '3.6', to: '3.5' } });
     expect(ids(made)).toEqual([
-      ...['prepare', 'switch/default', 'replace/pg-2', 'replace/pg-3'],
-      ...['switchover/default', 'replace/pg-1', 'finish'],
+      'prepare',
+      'switch/default',
+      'replace/pg-2',
+      'replace/pg-3',
+      'switchover/default',
+      'replace/pg-1',
+      'finish',
     ]);
     const downgrade = step(made, 'switch/default');
     expect(downgrade).toMatchObject({ approval: true, title: /Downgrade.*3\.6 to 3\.5/ });
@@ -200,7 +213,12 @@ describe('R-SWITCH-3: a target of the lower series', () => {
   it('upwards again it is cancelled by a step of its own, and the last node asks by itself', () => {
     const made = plan({ view: leveledView(halfDown) });
     expect(ids(made)).toEqual([
-      ...['prepare', 'cancel/default', 'replace/pg-2', 'switch/default', 'replace/pg-3', 'finish'],
+      'prepare',
+      'cancel/default',
+      'replace/pg-2',
+      'switch/default',
+      'replace/pg-3',
+      'finish',
     ]);
     expect(step(made, 'cancel/default')).toMatchObject({
       approval: true,

@@ -9,16 +9,29 @@ const primary = (node: string, rest: object = {}): NodeState => ({
   ...rest,
 });
 const replica = (node: string, rest: object = {}): NodeState => ({
-  ...{ node, kind: 'replica', position: at(100), upstream: 'a' },
+  node,
+  kind: 'replica',
+  position: at(100),
+  upstream: 'a',
   ...rest,
 });
 const guard = { runId: 'r', was: 'primary', heir: 'b', at: '2026-01-01T00:00:00.000Z' } as const;
 const closed = (node: string, rest: object = {}): NodeState => ({
-  ...{ node, kind: 'closed', epoch: 1, position: at(100), ours: true, guard },
+  node,
+  kind: 'closed',
+  epoch: 1,
+  position: at(100),
+  ours: true,
+  guard,
   ...rest,
 });
 const down = (node: string, rest: object = {}): NodeState => ({
-  ...{ node, kind: 'down', was: 'replica', startsAs: 'replica', epoch: 1, ours: false },
+  node,
+  kind: 'down',
+  was: 'replica',
+  startsAs: 'replica',
+  epoch: 1,
+  ours: false,
   ...rest,
 });
 const silent = (node: string): NodeState => ({ node, kind: 'replica' });

@@ -10,7 +10,9 @@ import { dark, ids, leveledPlanInput, levelRules, sampleUpgrade, sampleView, sha
 
 /** A release that knows the former behaviour, one that knows both, one that knows the new one alone. */
 const rules: VersionRules = {
-  ...{ ...levelRules, levels: undefined, rows: [] },
+  ...levelRules,
+  levels: undefined,
+  rows: [],
   understands: { '1.0': ['1'], '1.1': ['1', '2'], '1.2': ['2'] },
 };
 
@@ -33,8 +35,11 @@ function seen({ version = '1.1.0', level = '1', lowers = true, changes = {}, ...
       ids.map((id) => [
         id,
         {
-          ...{ version: known(version), featureLevel: known(level), understands: known(understands) },
-          ...{ levelSince: known({ offset: 7, text: '7' }), ...changes[id] },
+          version: known(version),
+          featureLevel: known(level),
+          understands: known(understands),
+          levelSince: known({ offset: 7, text: '7' }),
+          ...changes[id],
         },
       ]),
     ),
@@ -52,7 +57,9 @@ function seen({ version = '1.1.0', level = '1', lowers = true, changes = {}, ...
       versions.map((v) => ({ node, version: v, state: { kind: 'ok', sha256: 'a'.repeat(64) } as const })),
     ),
     capabilities: {
-      ...{ switchover: 'fence', probe: true, backup: false },
+      switchover: 'fence',
+      probe: true,
+      backup: false,
       versionSwitch: { kind: 'by-command', lowers },
     },
   };
@@ -74,8 +81,13 @@ describe('R-SWITCH-1: the plan of a version switch by command', () => {
       ['finish', 'free', false],
     ]);
     expect(made.steps[1]?.gates).toEqual([
-      ...['cluster-healthy', 'one-primary', 'no-obstacles', 'feature-level-understood'],
-      ...['feature-level-active', 'soak-held', 'feature-level-position'],
+      'cluster-healthy',
+      'one-primary',
+      'no-obstacles',
+      'feature-level-understood',
+      'feature-level-active',
+      'soak-held',
+      'feature-level-position',
     ]);
     expect(made.pointOfNoReturn).toBeUndefined();
     const text = describePlan(made, undefined, { verbose: true });

@@ -17,8 +17,14 @@ const below = (directory: string, name: RegExp): string[] =>
     .sort();
 
 const texts = [
-  ...['README.md', 'ARCHITECTURE.md', 'CONTRIBUTING.md', 'CHANGELOG.md', 'test/RULES.md'],
-  ...['systems/README.md', 'platforms/README.md', ...below('docs', /\.md$/)],
+  'README.md',
+  'ARCHITECTURE.md',
+  'CONTRIBUTING.md',
+  'CHANGELOG.md',
+  'test/RULES.md',
+  'systems/README.md',
+  'platforms/README.md',
+  ...below('docs', /\.md$/),
 ];
 const sources = ['core', 'client', 'activities', 'workflows', 'systems', 'platforms', 'worker', 'machines']
   .flatMap((directory) => below(directory, /\.ts$/))

@@ -23,7 +23,9 @@ const isGone = async (): Promise<boolean> => {
   return !(await readdir(own).catch(() => [])).some((file) => file.startsWith(name));
 };
 const errand = (afterMs: number, script = 'echo "$2" >>"$1"', word = 'once') => ({
-  ...{ name, afterMs, script },
+  name,
+  afterMs,
+  script,
   args: [join(directory, 'done'), word],
 });
 

@@ -16,8 +16,11 @@ test.each([
   { login: 'db', uid: 70, as: [], root: ['sudo -n true'], owner: [] },
   { login: 'root', uid: 0, as: ['runuser -u db -- /bin/sh'], root: [], owner: ['runuser -u db -- true'] },
   {
-    ...{ login: 'rollgate', uid: 1000, as: ['sudo -n -u db -- /bin/sh'] },
-    ...{ root: ['sudo -n true'], owner: ['sudo -n -u db -- true'] },
+    login: 'rollgate',
+    uid: 1000,
+    as: ['sudo -n -u db -- /bin/sh'],
+    root: ['sudo -n true'],
+    owner: ['sudo -n -u db -- true'],
   },
 ])('R-HOST-4: $login becomes another user as he may', async ({ login, uid, as, root, owner }) => {
   desk.login(login, uid);

@@ -195,7 +195,7 @@ describe('an update', () => {
       train.ask('skip', { cluster: 'd' }),
       train.ask('pause'),
       train.ask('resume'),
-    ]).toEqual([...['the train is being aborted', 'the train is being aborted', undefined, undefined]]);
+    ]).toEqual(['the train is being aborted', 'the train is being aborted', undefined, undefined]);
     train.finish('b');
     expect(train.ask('pause')).toMatch(/ended .* aborted/);
   });

@@ -36,7 +36,9 @@ const throughJson = <T>(value: T): T => JSON.parse(JSON.stringify(value)) as T;
 
 export const cluster = (name: string, more: object = {}): ClusterSpec =>
   ClusterSpec.parse({
-    ...{ name, system: 'postgres', ...more },
+    name,
+    system: 'postgres',
+    ...more,
     nodes: [1, 2, 3].map((n) => ({ id: `n${n}`, address: `${name}-${n}:5432`, host: { kind: 'local' } })),
   });
 

@@ -105,14 +105,19 @@ describe('a thousand clusters', () => {
     const node = (n: number) => {
       const address = `10.${Buffer.from(hex(`${name}${n}`, 6), 'hex').join('.')}`;
       const host = {
-        ...{ kind: 'installed', machine: { kind: 'ssh', destination: `deploy@${address}` } },
-        ...{ service: { kind: 'systemd', unit: 'postgresql@17-main' }, package: { kind: 'apt' } },
-        ...{ dataDir: '/var/lib/postgresql/17/main', user: 'postgres' },
+        kind: 'installed',
+        machine: { kind: 'ssh', destination: `deploy@${address}` },
+        service: { kind: 'systemd', unit: 'postgresql@17-main' },
+        package: { kind: 'apt' },
+        dataDir: '/var/lib/postgresql/17/main',
+        user: 'postgres',
       };
       return { id: `${name}-${n}`, address: `${address}:5432`, host };
     };
     return ClusterSpec.parse({
-      ...{ name, system: 'postgres', nodes: [1, 2, 3].map(node) },
+      name,
+      system: 'postgres',
+      nodes: [1, 2, 3].map(node),
       labels: { env: 'production', team: `team-${i % 40}`, product: `product-${i % 120}` },
       settings: { user: 'rollgate', password: `file:/run/secrets/${name}`, database: 'postgres' },
       artifacts: { '17.10': { packages: { 'postgresql-17': '17.10-1.pgdg120+1' } } },
@@ -133,7 +138,8 @@ describe('a thousand clusters', () => {
     const train = trainOf(
       {
         waves: [{ name: 'production', clusters: 'others', atOnce: 100, apart: ['product'], approval: true }],
-        ...{ windows: officeHours, upgrade: { accept: ['asynchronous-replication'] } },
+        windows: officeHours,
+        upgrade: { accept: ['asynchronous-replication'] },
         notify: numbered(10).map((name) => ({ webhook: `https://ops.example/${name}` })),
       },
       clusters,

@@ -7,8 +7,12 @@ import { createSecretResolver } from '../../../worker/secrets.js';
 import { createNotify } from '../../../worker/train/notify.js';
 
 const message: TrainMessage = {
-  ...{ id: 'a/halted/1', kind: 'halted', train: 'pg', at: '2027-01-05T10:00:00.000Z' },
-  ...{ text: 'The train pg is halted: <!channel> & *more*', commands: ['rollgate train resume pg'] },
+  id: 'a/halted/1',
+  kind: 'halted',
+  train: 'pg',
+  at: '2027-01-05T10:00:00.000Z',
+  text: 'The train pg is halted: <!channel> & *more*',
+  commands: ['rollgate train resume pg'],
 };
 const { signal } = new AbortController();
 const notify = createNotify(createSecretResolver());

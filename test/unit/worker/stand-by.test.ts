@@ -8,14 +8,14 @@ type Pending = Parameters<typeof aheadOf>[1][number];
 const is = proto.temporal.api.enums.v1.PendingActivityState;
 const at = (ms: number) => ({ seconds: Math.floor(ms / 1000), nanos: (ms % 1000) * 1e6 }) as never;
 const pending = (id: number, name: string, heardMs: number, more: Pending = {}): Pending => ({
-  ...{
-    activityId: String(id),
-    activityType: { name },
-    state: is.PENDING_ACTIVITY_STATE_STARTED,
-    attempt: 1,
-    lastWorkerIdentity: 'other',
-  },
-  ...{ lastStartedTime: at(10_050), lastHeartbeatTime: at(heardMs), ...more },
+  activityId: String(id),
+  activityType: { name },
+  state: is.PENDING_ACTIVITY_STATE_STARTED,
+  attempt: 1,
+  lastWorkerIdentity: 'other',
+  lastStartedTime: at(10_050),
+  lastHeartbeatTime: at(heardMs),
+  ...more,
 });
 const watch = pending(3, 'watchWriters', 99_000);
 

@@ -129,7 +129,8 @@ export async function openFenceSessions(
     // It goes on with what it does when we are gone, and when a newer effect has begun.
     keep(
       sender.open({
-        ...{ name: fenceSessionName, config },
+        name: fenceSessionName,
+        config,
         settings: { ...withoutTimeouts, client_connection_check_interval: '0' },
       }),
     ),
@@ -142,7 +143,16 @@ export async function openFenceSessions(
     const lifetimeMs = limits.timeoutMs + limits.maxWritePauseMs + 10 * graceMs;
     opensByItself(watch.client, { side: senderOf(direction), attempt }, lifetimeMs);
     return {
-      ...{ sender, receiver, party, tables, markers, stay, method, cutName, closed, attempt },
+      sender,
+      receiver,
+      party,
+      tables,
+      markers,
+      stay,
+      method,
+      cutName,
+      closed,
+      attempt,
       async leave() {
         // It does not notice that we are gone; where this fails it ends by itself.
         await end(control.client, [watch.pid], 0).catch(() => undefined);
@@ -152,7 +162,9 @@ export async function openFenceSessions(
         const leaving = leave();
         await sender.on((client) => end(client, pids, 1000)).finally(() => leaving);
       },
-      ...{ control: control.client, locker: locker.client, across: across.client },
+      control: control.client,
+      locker: locker.client,
+      across: across.client,
       holders: { sender: heldThere, receiver: heldAcross },
     };
   } catch (error) {

@@ -264,7 +264,11 @@ async function closeRoles(
     const until = (await scalar<number>(control, untilThen, [leftMs + graceMs])) ?? 0;
     const fact: FenceFact = {
       logins: [...new Set([...(closed?.logins ?? []), ...logins])].sort(),
-      ...{ stay, from: closed?.from ?? from, receiver: party, attempt, until },
+      stay,
+      from: closed?.from ?? from,
+      receiver: party,
+      attempt,
+      until,
     };
     const name = fenceFact(senderOf(direction));
     const { rowCount } = closed

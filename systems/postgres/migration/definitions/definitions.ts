@@ -40,9 +40,30 @@ import {
 import { keywords, respelled, unquoted } from './spelling.js';
 
 const families: readonly Family[] = [
-  ...[schemas, relations, sequences, columns, constraints, indexes, triggers, rules, policies, statistics],
-  ...[routines, types, others, foreignServers, eventTriggers, publications, extensions, defaultPrivileges],
-  ...[roles, memberships, settings, serverGrants, database, databaseOwner],
+  schemas,
+  relations,
+  sequences,
+  columns,
+  constraints,
+  indexes,
+  triggers,
+  rules,
+  policies,
+  statistics,
+  routines,
+  types,
+  others,
+  foreignServers,
+  eventTriggers,
+  publications,
+  extensions,
+  defaultPrivileges,
+  roles,
+  memberships,
+  settings,
+  serverGrants,
+  database,
+  databaseOwner,
 ];
 
 /**

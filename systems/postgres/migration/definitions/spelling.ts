@@ -109,8 +109,9 @@ const aboutTheText = /^(?:0A|22|23|3F|42)/;
 async function written(client: ClientBase, { make, read }: Way): Promise<string | undefined> {
   await client.query(`SAVEPOINT text; SET LOCAL session_replication_role = replica; ${passGuard}`);
   try {
-    // So it is one statement, whatever the text has.
-    for (const one of make) await client.query({ text: one, ...{ queryMode: 'extended' } });
+    // The extended protocol rejects text with more than one statement. `@types/pg` omits this option.
+    const extended = { queryMode: 'extended' };
+    for (const one of make) await client.query({ text: one, ...extended });
     return await scalar<string>(client, read);
   } catch (error) {
     if (error instanceof DatabaseError && aboutTheText.test(error.code ?? '')) return undefined;

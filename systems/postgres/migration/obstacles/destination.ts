@@ -76,8 +76,18 @@ async function settings(source: Look, destination: Look): Promise<Obstacle[]> {
 
 /** What a schema may hold beside the common, and what belongs to no schema. */
 const rare = [
-  ...['pg_collation', 'pg_operator', 'pg_opfamily', 'pg_conversion', 'pg_cast', 'pg_am', 'pg_language'],
-  ...['pg_ts_config', 'pg_ts_dict', 'pg_ts_parser', 'pg_ts_template', 'pg_foreign_data_wrapper'],
+  'pg_collation',
+  'pg_operator',
+  'pg_opfamily',
+  'pg_conversion',
+  'pg_cast',
+  'pg_am',
+  'pg_language',
+  'pg_ts_config',
+  'pg_ts_dict',
+  'pg_ts_parser',
+  'pg_ts_template',
+  'pg_foreign_data_wrapper',
 ];
 
 const objectsOf = (catalog: string): string =>

@@ -6,7 +6,9 @@ import { connect, type Sessions } from '../../server/sessions.js';
 import { type Look, placeOf, type Question } from './look.js';
 
 export const probeTurnedAway = (node: string, message: string, place: string): Obstacle => ({
-  ...{ code: 'PROBE_LOGIN', node, message },
+  code: 'PROBE_LOGIN',
+  node,
+  message,
   remedy: `Add an entry to ${place} that allows the role ${probeRole} to connect to the database from the worker hosts with a password. rollgate creates this role. Alternatively, set probe.enabled: false, which disables the check for lost writes.`,
 });
 

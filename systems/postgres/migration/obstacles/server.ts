@@ -177,36 +177,47 @@ async function room(look: Look): Promise<Obstacle[]> {
   const of = (name: string): number => Number(row[name]);
   const places: Room[] = [
     {
-      ...{ setting: 'max_connections', limit: of('connections'), used: of('usedConnections'), needed: 12 },
+      setting: 'max_connections',
+      limit: of('connections'),
+      used: of('usedConnections'),
+      needed: 12,
       purpose: 'the copy, validation and cutover sessions',
     },
     {
-      ...{ setting: 'max_replication_slots', limit: of('slots'), used: of('usedSlots') },
+      setting: 'max_replication_slots',
+      limit: of('slots'),
+      used: of('usedSlots'),
       needed: (await isOfFormerKind(look.client)) ? 1 : 2,
       purpose: 'replication and for detecting writes that bypass the fence',
     },
     {
-      ...{ setting: 'max_wal_senders', limit: of('senders'), used: of('usedSenders'), needed: 2 },
+      setting: 'max_wal_senders',
+      limit: of('senders'),
+      used: of('usedSenders'),
+      needed: 2,
       purpose: 'replication and for creating its slot',
     },
     {
       // Before 18 it was this setting that bounded origins as well.
       setting: majorOf(look) >= 18 ? 'max_active_replication_origins' : 'max_replication_slots',
-      ...{ limit: of(majorOf(look) >= 18 ? 'origins' : 'slots'), used: of('usedOrigins'), needed: 1 },
+      limit: of(majorOf(look) >= 18 ? 'origins' : 'slots'),
+      used: of('usedOrigins'),
+      needed: 1,
       purpose: "the subscription's replication origin",
     },
     {
-      ...{
-        setting: 'max_logical_replication_workers',
-        limit: of('workers'),
-        used: of('usedWorkers'),
-        needed: 1,
-      },
+      setting: 'max_logical_replication_workers',
+      limit: of('workers'),
+      used: of('usedWorkers'),
+      needed: 1,
       purpose: 'the apply worker',
     },
     {
       // The launcher, beside the workers it starts.
-      ...{ setting: 'max_worker_processes', limit: of('processes'), used: of('workers'), needed: 1 },
+      setting: 'max_worker_processes',
+      limit: of('processes'),
+      used: of('workers'),
+      needed: 1,
       purpose: 'the logical replication launcher',
     },
   ];

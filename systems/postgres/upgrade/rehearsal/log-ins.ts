@@ -101,7 +101,9 @@ async function obstacleOf(
   const [follower, heir] = [logIn.follower.id, logIn.heir.id];
   const { node, remedy } = await remedyOf(deps.sessions, cluster, logIn, failure);
   return {
-    ...{ code: 'REPLICATION_LOGIN', node, remedy },
+    code: 'REPLICATION_LOGIN',
+    node,
+    remedy,
     message: `${follower} could not open a replication connection to ${heir}, which is required when ${heir} is the primary: ${failure.words}`,
   };
 }

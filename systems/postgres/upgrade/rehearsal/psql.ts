@@ -59,7 +59,9 @@ export async function psqlOf(
   async function environmentOf(server: number): Promise<Readonly<Record<string, string>>> {
     const wanted = '^(HOME|PG[A-Z]*|KRB5[A-Z_]*|SSL_CERT_[A-Z]*|OPENSSL_CONF|LD_LIBRARY_PATH)=';
     const tool = {
-      ...{ artifact: '', executable: 'grep', args: ['-zaE', wanted, `/proc/${server}/environ`] },
+      artifact: '',
+      executable: 'grep',
+      args: ['-zaE', wanted, `/proc/${server}/environ`],
       timeoutMs,
     };
     const { stdout } = await host.runTool(spec, tool, ctx);
@@ -88,13 +90,21 @@ export async function psqlOf(
     const wanted = {
       ...atHome(shown, DataDirectory.parse(spec.host) ?? '/'),
       // A server asks for its log like this: https://www.postgresql.org/docs/17/protocol-replication.html
-      ...{ dbname: 'replication', replication: 'true', connect_timeout: String(connectTimeout) },
+      dbname: 'replication',
+      replication: 'true',
+      connect_timeout: String(connectTimeout),
       // The successor is no primary yet.
-      ...{ target_session_attrs: 'any', application_name: 'rollgate' },
+      target_session_attrs: 'any',
+      application_name: 'rollgate',
     };
     const args = [
-      ...['-X', '-w', '-A', '-t', ...statements.flatMap((s) => ['-c', s])],
-      ...['-d', formatConninfo(new Map(Object.entries(wanted)))],
+      '-X',
+      '-w',
+      '-A',
+      '-t',
+      ...statements.flatMap((s) => ['-c', s]),
+      '-d',
+      formatConninfo(new Map(Object.entries(wanted))),
     ];
     const secret: Readonly<Record<string, string>> = password === undefined ? {} : { PGPASSWORD: password };
     try {

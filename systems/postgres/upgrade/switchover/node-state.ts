@@ -89,7 +89,8 @@ function nodeStateOf(
       };
     }
     return {
-      ...{ ...who, kind: 'replica' },
+      ...who,
+      kind: 'replica',
       ...(replayed !== null && { position: parseLsn(replayed) }),
       ...(upstream !== undefined && { upstream }),
     };

@@ -56,15 +56,13 @@ async function member(
   const artifacts = await Promise.all([running, next].map((version) => prepareEtcd(version)));
   const own = join(directory, name);
   const settings = {
-    ...{ name, 'data-dir': `${own}-data`, 'initial-cluster': `${name}=http://127.0.0.1:${peer}` },
-    ...{
-      'listen-client-urls': `http://127.0.0.1:${client}`,
-      'advertise-client-urls': `http://127.0.0.1:${client}`,
-    },
-    ...{
-      'listen-peer-urls': `http://127.0.0.1:${peer}`,
-      'initial-advertise-peer-urls': `http://127.0.0.1:${peer}`,
-    },
+    name,
+    'data-dir': `${own}-data`,
+    'initial-cluster': `${name}=http://127.0.0.1:${peer}`,
+    'listen-client-urls': `http://127.0.0.1:${client}`,
+    'advertise-client-urls': `http://127.0.0.1:${client}`,
+    'listen-peer-urls': `http://127.0.0.1:${peer}`,
+    'initial-advertise-peer-urls': `http://127.0.0.1:${peer}`,
   };
   await writeFile(`${own}.json`, JSON.stringify({ ...settings, ...file }));
   const flags = file
@@ -87,21 +85,21 @@ async function member(
     status: sh(`p=$(cat ${own}.pid 2>/dev/null) && kill -0 $p 2>/dev/null && echo $p || true`),
   };
   const cluster = ClusterSpec.parse({
-    ...{ name, system: 'etcd', settings: { peers: { e1: `127.0.0.1:${peer}` } }, routing: { kind: 'none' } },
+    name,
+    system: 'etcd',
+    settings: { peers: { e1: `127.0.0.1:${peer}` } },
+    routing: { kind: 'none' },
     nodes: [
       {
-        ...{ id: 'e1', address: `127.0.0.1:${http ?? client}` },
+        id: 'e1',
+        address: `127.0.0.1:${http ?? client}`,
         host: {
-          ...{
-            kind: 'installed',
-            machine: { kind: 'local' },
-            dataDir: `${own}-data`,
-            user: userInfo().username,
-          },
-          ...{
-            service: { kind: 'command', ...service },
-            package: { kind: 'directory', link: `${own}-link` },
-          },
+          kind: 'installed',
+          machine: { kind: 'local' },
+          dataDir: `${own}-data`,
+          user: userInfo().username,
+          service: { kind: 'command', ...service },
+          package: { kind: 'directory', link: `${own}-link` },
         },
       },
     ],
@@ -143,7 +141,8 @@ test('R-PLAN-2: a log on another disk is found, and a variable with a value that
   await expect(
     discoverEtcd(new URL(grpc.members[0]?.clientURLs[0] ?? ''), {}, noSecrets),
   ).rejects.toMatchObject({
-    ...{ code: 'SYSTEM_REFUSED', message: expect.stringContaining('only gRPC') as string },
+    code: 'SYSTEM_REFUSED',
+    message: expect.stringContaining('only gRPC') as string,
     remedy: expect.stringContaining('--listen-client-http-urls') as string,
   });
 });
@@ -152,7 +151,8 @@ test('R-PLAN-2: a flag that the next version does not know is named, and so is a
   const cluster = await member('flags', { args: ['--enable-v2=false', '--enable-grpc-gateway=false'] });
   const { obstacles } = await system.observe(cluster, ctx);
   expect(obstacles[0]).toMatchObject({
-    ...{ code: 'NO_GATEWAY', node: 'e1' },
+    code: 'NO_GATEWAY',
+    node: 'e1',
     remedy: expect.stringContaining('--enable-grpc-gateway') as string,
   });
   expect(await refusals(cluster, next)).toEqual([expect.stringContaining('not defined: -enable-v2')]);

@@ -13,7 +13,11 @@ import { ctx } from './fixture.js';
 
 const host = createInstalledHost();
 const launch: LaunchSpec = {
-  ...{ executable: 'etcd', args: [], env: {}, versionArgs: ['--version'], stopSignal: 'SIGTERM' },
+  executable: 'etcd',
+  args: [],
+  env: {},
+  versionArgs: ['--version'],
+  stopSignal: 'SIGTERM',
 };
 const [running, next] = ['3.5.19', '3.5.35'] as const;
 let directory: string;
@@ -39,9 +43,13 @@ beforeAll(async () => {
   ];
   client = at;
   const flags = {
-    ...{ name: 'e1', 'data-dir': join(directory, 'data'), 'initial-cluster': `e1=${peer}` },
-    ...{ 'listen-client-urls': client, 'advertise-client-urls': client },
-    ...{ 'listen-peer-urls': peer, 'initial-advertise-peer-urls': peer },
+    name: 'e1',
+    'data-dir': join(directory, 'data'),
+    'initial-cluster': `e1=${peer}`,
+    'listen-client-urls': client,
+    'advertise-client-urls': client,
+    'listen-peer-urls': peer,
+    'initial-advertise-peer-urls': peer,
   };
   const words = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
   const pid = join(directory, 'pid');
@@ -51,12 +59,19 @@ beforeAll(async () => {
     `setsid ${bin}/etcd ${words.join(' ')} >${directory}/log 2>&1 </dev/null & echo $! >${pid}\n`,
   );
   node = {
-    ...{ id: 'e1', group: 'default', address: client.replace('http://', '') },
+    id: 'e1',
+    group: 'default',
+    address: client.replace('http://', ''),
     host: {
-      ...{ kind: 'installed', machine: { kind: 'local' }, dataDir: join(directory, 'data') },
-      ...{ user: userInfo().username, package: { kind: 'file', path: join(bin, 'etcd') } },
+      kind: 'installed',
+      machine: { kind: 'local' },
+      dataDir: join(directory, 'data'),
+      user: userInfo().username,
+      package: { kind: 'file', path: join(bin, 'etcd') },
       service: {
-        ...{ kind: 'command', start: ['sh', start], stop: ['sh', '-c', `kill $(cat ${pid})`] },
+        kind: 'command',
+        start: ['sh', start],
+        stop: ['sh', '-c', `kill $(cat ${pid})`],
         status: ['sh', '-c', `p=$(cat ${pid} 2>/dev/null) && kill -0 $p 2>/dev/null && echo $p || true`],
       },
     },

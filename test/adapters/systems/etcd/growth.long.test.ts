@@ -47,23 +47,18 @@ const configure = (id: string, more: Record<string, unknown> = {}): string =>
   desk.write(
     `${id}.yaml`,
     JSON.stringify({
-      ...{
-        name: id,
-        'data-dir': at(id),
-        'initial-cluster': `${id}=${peerOf(id)}`,
-        'initial-cluster-state': 'new',
-      },
-      ...{
-        'listen-peer-urls': peerOf(id),
-        'initial-advertise-peer-urls': peerOf(id),
-        'enable-grpc-gateway': true,
-      },
-      ...{
-        'listen-client-urls': `http://${addressOf(id)}`,
-        'advertise-client-urls': `http://${addressOf(id)}`,
-      },
+      name: id,
+      'data-dir': at(id),
+      'initial-cluster': `${id}=${peerOf(id)}`,
+      'initial-cluster-state': 'new',
+      'listen-peer-urls': peerOf(id),
+      'initial-advertise-peer-urls': peerOf(id),
+      'enable-grpc-gateway': true,
+      'listen-client-urls': `http://${addressOf(id)}`,
+      'advertise-client-urls': `http://${addressOf(id)}`,
       // So that a new member is sent a snapshot.
-      ...{ 'snapshot-count': 5, 'snapshot-catchup-entries': 2 },
+      'snapshot-count': 5,
+      'snapshot-catchup-entries': 2,
       'peer-transport-security': { 'auto-tls': true },
       ...more,
     }),
@@ -125,9 +120,14 @@ test('R-FORM-5: what would keep a node from joining is named beforehand', async 
   configure('e2', { 'peer-transport-security': { 'cert-file': tls.cert, 'key-file': tls.key } });
   expect(await refusals()).toBe('');
   configure('e2', {
-    ...{ name: 'e1', 'data-dir': at('other'), 'wal-dir': at('wal'), 'force-new-cluster': true },
-    ...{ 'initial-advertise-peer-urls': peerOf('e1'), 'listen-peer-urls': peerOf('e1') },
-    ...{ 'advertise-client-urls': `http://${addressOf('e1')}`, 'election-timeout': 1 },
+    name: 'e1',
+    'data-dir': at('other'),
+    'wal-dir': at('wal'),
+    'force-new-cluster': true,
+    'initial-advertise-peer-urls': peerOf('e1'),
+    'listen-peer-urls': peerOf('e1'),
+    'advertise-client-urls': `http://${addressOf('e1')}`,
+    'election-timeout': 1,
     'peer-transport-security': { 'cert-file': tls.cert, 'key-file': at('gone') },
   });
   const said = await refusals();

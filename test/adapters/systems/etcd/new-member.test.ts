@@ -26,7 +26,11 @@ function plan(withUnit: readonly string[]) {
   const system = createEtcdSystem({ host, secrets });
   const deps = { ...createAdapters({ secrets }), secrets, temporal: 't', host, system: () => system };
   const upgrade = RollingUpgradeSpec.parse({
-    ...{ name: 'u', cluster: cluster.name, to: '3.6.16', strategy: 'by-membership', replacements },
+    name: 'u',
+    cluster: cluster.name,
+    to: '3.6.16',
+    strategy: 'by-membership',
+    replacements,
   });
   return makePlan(deps as unknown as ActivityDependencies, { cluster, upgrade, runId: 'r' }, ctx);
 }

@@ -45,8 +45,19 @@ it('R-HOST-2: a server that wants encryption gets it, and a subscriber is no nod
   const files = ['server.key', 'server.crt'].map((name) => join(data, name));
   const [key = '', certificate = ''] = files;
   await promisify(execFile)('openssl', [
-    ...['req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-subj', '/CN=db', '-days', '9'],
-    ...['-keyout', key, '-out', certificate],
+    'req',
+    '-x509',
+    '-newkey',
+    'rsa:2048',
+    '-nodes',
+    '-subj',
+    '/CN=db',
+    '-days',
+    '9',
+    '-keyout',
+    key,
+    '-out',
+    certificate,
   ]);
   for (const file of files) await chown(file, uid, gid);
   const rules = join(data, 'pg_hba.conf');

@@ -76,7 +76,14 @@ export async function realCluster(
     host.status(nodeSpec(cluster, node), system.launch(cluster, node), ctx);
 
   const real: Real = {
-    ...{ sample, cluster, system, switchover, host, ctx, sql, status },
+    sample,
+    cluster,
+    system,
+    switchover,
+    host,
+    ctx,
+    sql,
+    status,
     observe: () => system.observe(cluster, ctx),
     start: (node) => host.start(nodeSpec(cluster, node), system.launch(cluster, node), ctx),
     stop: (node) =>

@@ -24,8 +24,17 @@ const unknowns = (n: NodeView): string[] =>
     .filter(([, fact]: [string, unknown]) => (fact as { kind?: string } | undefined)?.kind === 'unknown')
     .map(([name]) => name);
 const learned = [
-  ...['role', 'version', 'serving', 'position', 'lag', 'inSync', 'upstream', 'epoch', 'identity'],
-  ...['inFlight', 'startedAt'],
+  'role',
+  'version',
+  'serving',
+  'position',
+  'lag',
+  'inSync',
+  'upstream',
+  'epoch',
+  'identity',
+  'inFlight',
+  'startedAt',
 ];
 const level = (): Promise<void> =>
   until('every replica has lag 0', async () => {

@@ -387,10 +387,13 @@ describe('R-PLAN-2: what forbids a run is found on real servers, by code, and no
 async function startBaseBackup(node: string): Promise<{ abandon(): Promise<void> }> {
   const passfile = await readFile(`${real.sample.directory}/replication.pgpass`, 'utf8');
   const [user, password] = passfile.trim().split(':').slice(3);
-  const backup = new Client({
+  const options = {
     ...real.sample.connection(node),
-    ...{ user, password, replication: 'true' },
-  });
+    user,
+    password,
+    replication: 'true',
+  };
+  const backup = new Client(options);
   backup.on('error', () => undefined);
   await backup.connect();
   const [row] = await real.sql<{ n: number }>(

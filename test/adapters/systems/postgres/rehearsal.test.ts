@@ -92,13 +92,18 @@ describe('R-PLAN-2: each node logs in for replication on each that may become th
   it('R-ROLL-7: it is tried again before the fence, and the old primary serves', async () => {
     const { file, was } = await withoutRule('pg-2');
     const deps = {
-      ...{ system: () => real.system, host: () => real.host, router: createNoRouter },
+      system: () => real.system,
+      host: () => real.host,
+      router: createNoRouter,
       secrets: createSecretResolver(),
     };
     const { prepareSwitchover } = createActivities(deps as unknown as ActivityDependencies);
     const prepared = () =>
       new MockActivityEnvironment(undefined, { logger: new DefaultLogger('ERROR') }).run(prepareSwitchover, {
-        ...{ cluster: real.cluster, runId: 'r', from: 'pg-1', candidates: ['pg-2', 'pg-3'] },
+        cluster: real.cluster,
+        runId: 'r',
+        from: 'pg-1',
+        candidates: ['pg-2', 'pg-3'],
       });
     const [before] = await real.sql<{ at: Date }>('pg-1', 'SELECT pg_postmaster_start_time() AS at');
     await expect(prepared()).rejects.toMatchObject({ type: 'REPLICATION_LOGIN', nonRetryable: true });
@@ -285,7 +290,9 @@ describe('R-PLAN-2: each node logs in for replication on each that may become th
 function asInstalled(cluster: ClusterSpec, id: string): ClusterSpec {
   const none = ['true'];
   const host = {
-    ...{ kind: 'installed', dataDir: dataOf(id), user: sampleUser ?? userInfo().username },
+    kind: 'installed',
+    dataDir: dataOf(id),
+    user: sampleUser ?? userInfo().username,
     machine: { kind: 'local' },
     service: { kind: 'command', start: none, stop: none, status: none },
     package: { kind: 'command', version: none, check: none, install: none },

@@ -27,9 +27,9 @@ it('the scratch tables work outside a FOR ALL TABLES publication, and their data
   const probe = system.probe.connect(cluster, { name: 'probe' });
   const key = { runId: 'r', writer: 1, seq: 1 };
   expect(await probe.write(key, 60_000)).toEqual({ kind: 'acknowledged' });
-  await probe.read(60_000);
+  await probe.read(key, 60_000);
   const stored = [];
-  for await (const found of system.probe.readBack(cluster, 'r', ctx)) stored.push(found);
+  for await (const found of system.probe.readBack(cluster, 'r')) stored.push(found);
   expect(stored).toEqual([key]);
   expect(await real.sql('pg-1', 'SELECT FROM pg_publication_tables')).toEqual([]);
 

@@ -73,7 +73,9 @@ describe('R-OWN-1: a backup by an adapter program', () => {
     const file = await readFile(at('a.db'));
     expect(file.toString()).toContain('["color","green"]\n');
     expect(saved).toEqual({
-      ...{ path: at('a.db'), bytes: file.length, sha256: createHash('sha256').update(file).digest('hex') },
+      path: at('a.db'),
+      bytes: file.length,
+      sha256: createHash('sha256').update(file).digest('hex'),
       content: expect.stringMatching(/^entry \d+, \d+ keys$/) as string,
     });
     await shelf.admin('n1', 'put', 'color', 'red');

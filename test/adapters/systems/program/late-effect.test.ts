@@ -7,10 +7,14 @@ import { createSecretResolver } from '../../../../worker/secrets.js';
 
 const host = createHosts();
 const { membership, switchover, versionSwitch, observe } = createProgramSystem({
-  ...{ host, secrets: createSecretResolver() },
+  host,
+  secrets: createSecretResolver(),
 });
 const at = (token: number): EffectContext => ({
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r', token },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r',
+  token,
 });
 let shelf: ShelfCluster;
 

@@ -10,7 +10,9 @@ import { createSecretResolver } from '../../../../worker/secrets.js';
 const secrets = createSecretResolver();
 const adapters = createAdapters({ secrets });
 const deps = {
-  ...{ ...adapters, secrets, temporal: 't' },
+  ...adapters,
+  secrets,
+  temporal: 't',
   system: (cluster: ClusterSpec) => adapters.system(cluster.system),
 } as unknown as ActivityDependencies;
 const ctx: EffectContext = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };
@@ -23,7 +25,10 @@ afterAll(() => shelf.destroy());
 
 it('R-PLAN-2, R-TRUTH-4: a new node whose host runs another one is refused', async () => {
   const upgrade = RollingUpgradeSpec.parse({
-    ...{ name: 'u', cluster: 'shelf', to: '2.0.0', strategy: 'by-membership' },
+    name: 'u',
+    cluster: 'shelf',
+    to: '2.0.0',
+    strategy: 'by-membership',
     replacements: { n1: 'n4', n2: 'n5', n3: 'n6' },
   });
   const plan = (cluster: ClusterSpec) => makePlan(deps, { cluster, upgrade, runId: 'r' }, ctx);
@@ -35,6 +40,7 @@ it('R-PLAN-2, R-TRUTH-4: a new node whose host runs another one is refused', asy
     n.id === 'n4' ? { ...n, host: { ...n.host, ...first?.host, dataDir: `${shelf.directory}/n4/data` } } : n,
   );
   expect(await plan({ ...shelf.cluster, nodes })).toMatchObject({
-    ...{ kind: 'refused', refusals: [{ code: 'OTHER_SERVER', node: 'n4' }] },
+    kind: 'refused',
+    refusals: [{ code: 'OTHER_SERVER', node: 'n4' }],
   });
 });

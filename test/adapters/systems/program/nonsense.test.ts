@@ -21,21 +21,25 @@ async function ask(script: string, { verb = 'erase' as const, runs = 'worker' } 
   chmodSync(path, 0o755);
   const commands = { version: ['true'], check: ['true'], install: ['true'] };
   const cluster = ClusterSpec.parse({
-    ...{ name: 'own', system: 'program' },
+    name: 'own',
+    system: 'program',
     settings: {
-      ...{ adapter: [path], process: 'own', runs, answerWithin: '700ms' },
-      ...{ parameters: { zone: 'a' }, secrets: { API_TOKEN: 'env:TOKEN' } },
+      adapter: [path],
+      process: 'own',
+      runs,
+      answerWithin: '700ms',
+      parameters: { zone: 'a' },
+      secrets: { API_TOKEN: 'env:TOKEN' },
     },
     nodes: [
       {
-        ...{ id: 'n1', address: '127.0.0.1:7001' },
+        id: 'n1',
+        address: '127.0.0.1:7001',
         host: {
-          ...{
-            kind: 'installed',
-            machine: { kind: 'local' },
-            dataDir: directory,
-            user: execFileSync('id', ['-un']).toString().trim(),
-          },
+          kind: 'installed',
+          machine: { kind: 'local' },
+          dataDir: directory,
+          user: execFileSync('id', ['-un']).toString().trim(),
           service: { kind: 'command', start: ['true'], stop: ['true'], status: ['true'] },
           package: { kind: 'command', ...commands },
         },
@@ -107,7 +111,9 @@ it('what an adapter has started ends with it when its time is over', async () =>
 
 it('a program that is not there is named', async () => {
   const cluster = ClusterSpec.parse({
-    ...{ name: 'own', system: 'program', settings: { adapter: ['/nowhere/adapter'], process: 'own' } },
+    name: 'own',
+    system: 'program',
+    settings: { adapter: ['/nowhere/adapter'], process: 'own' },
     nodes: [{ id: 'n1', address: '127.0.0.1:7001', host: { kind: 'installed' } }],
   });
   const { signal } = new AbortController();

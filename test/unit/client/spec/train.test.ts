@@ -116,8 +116,13 @@ describe('R-SPEC-1: a folder in place of files', () => {
 
   test('its documents and those below it, sorted, each once; nothing hidden, and no other files', async () => {
     const files = {
-      ...{ 'c.yaml': clusterText('c'), 'b/x.yml': clusterText('b'), 'a.json': clusterText('a') },
-      ...{ 'README.md': '# x', '.hidden.yaml': 'x', '.git/x.yaml': 'x', 'c.yaml~': 'x' },
+      'c.yaml': clusterText('c'),
+      'b/x.yml': clusterText('b'),
+      'a.json': clusterText('a'),
+      'README.md': '# x',
+      '.hidden.yaml': 'x',
+      '.git/x.yaml': 'x',
+      'c.yaml~': 'x',
     };
     for (const [name, text] of Object.entries(files)) {
       mkdirSync(dirname(join(root, name)), { recursive: true });

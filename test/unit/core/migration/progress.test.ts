@@ -9,7 +9,12 @@ import { copyingRun, differingRun, migratedRun } from '../../worker/report/migra
 /** One range takes as long as the other, where nothing else is said. */
 const progress = (changes: Partial<Progress> = {}): Progress => {
   const made = {
-    ...{ ranges: 10, done: 4, rows: 8000, bytes: 4096, totalBytes: 81_920, startedAt: at(0) },
+    ranges: 10,
+    done: 4,
+    rows: 8000,
+    bytes: 4096,
+    totalBytes: 81_920,
+    startedAt: at(0),
     ...changes,
   };
   return { work: made.ranges, worked: made.done, ...made };

@@ -11,7 +11,9 @@ import { createRandom } from '../../core/random.js';
 import { createDesk, type Desk } from '../../../support/machines/desk.js';
 
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r-1' },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r-1',
 };
 let desk: Desk;
 let server: ChildProcess;
@@ -51,7 +53,9 @@ test('R-HOST-2: a node is found as its unit, a link and the directories of its v
   const { host, artifacts, decide } = await found();
   expect(decide).toEqual([]);
   expect(host).toMatchObject({
-    ...{ dataDir: data(), user: userInfo().username, service: { kind: 'systemd', unit: 'db' } },
+    dataDir: data(),
+    user: userInfo().username,
+    service: { kind: 'systemd', unit: 'db' },
     package: { kind: 'directory', link: join(desk.directory, 'thing') },
   });
   expect(Object.keys(artifacts)).toEqual(['1.2.3', '1.2.4']);

@@ -12,7 +12,10 @@ import { permitOnly } from '../../../support/machines/permit-only.js';
 /* What real dnf and rpm do: `test/machines/dnf.test.ts`. */
 
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r-1', token: 1 },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r-1',
+  token: 1,
 };
 const launch: LaunchSpec = { executable: 'postgres', args: [], env: {}, stopSignal: 'SIGINT' };
 const artifact: ArtifactSpec = {
@@ -177,7 +180,8 @@ test('R-HOST-3: packages are fetched before anything is changed, or it is said w
   expect((await host.verifyArtifact(node, '17.10', artifact, ctx)).state).not.toHaveProperty('fetch');
   desk.write('lacking', '');
   expect((await host.verifyArtifact(node, '17.10', artifact, ctx)).state).toMatchObject({
-    ...{ kind: 'missing', seen: expect.stringContaining('Failed dependencies') as unknown },
+    kind: 'missing',
+    seen: expect.stringContaining('Failed dependencies') as unknown,
   });
 });
 

@@ -12,7 +12,10 @@ import { installedNode } from '../../../support/machines/installed-node.js';
 import { permitOnly } from '../../../support/machines/permit-only.js';
 
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r-1', token: 1 },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r-1',
+  token: 1,
 };
 const launch: LaunchSpec = { executable: 'thing', args: [], env: {}, stopSignal: 'SIGTERM' };
 
@@ -112,7 +115,11 @@ test('R-HOST-3: a release that its machine can get is tried at the plan, fetched
     seen: /thing\.tar\.gz .*thing 1\.2\.4/,
   });
   execFileSync('tar', [
-    ...['-czf', join(desk.directory, 'release'), '-C', join(desk.directory, 'made'), 'thing-1.2.7'],
+    '-czf',
+    join(desk.directory, 'release'),
+    '-C',
+    join(desk.directory, 'made'),
+    'thing-1.2.7',
   ]);
   await host.install(node, '1.2.7', declared, launch, ctx);
   expect(await host.installed(node, ctx)).toBe('1.2.7');

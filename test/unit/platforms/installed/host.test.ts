@@ -18,7 +18,9 @@ import { createInstalledHost } from '../../../../platforms/installed/host.js';
 import { expectAtomicTakeover } from '../../../support/platforms/lock-contract.js';
 
 const ctx = (token?: number): EffectContext => ({
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r-1' },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r-1',
   ...(token !== undefined && { token }),
 });
 const launch: LaunchSpec = { executable: 'sleep', args: [], env: {}, stopSignal: 'SIGTERM' };
@@ -36,9 +38,13 @@ describe("an installed node on the worker's own machine, run by commands", () =>
     await mkdir(join(directory, 'data'));
     const sh = (script: string): string[] => ['sh', '-c', script];
     node = {
-      ...{ id: 'n-1', group: 'default', address: '127.0.0.1:1' },
+      id: 'n-1',
+      group: 'default',
+      address: '127.0.0.1:1',
       host: {
-        ...{ kind: 'installed', machine: { kind: 'local' }, dataDir: join(directory, 'data') },
+        kind: 'installed',
+        machine: { kind: 'local' },
+        dataDir: join(directory, 'data'),
         user: userInfo().username,
         service: {
           kind: 'command',

@@ -7,7 +7,8 @@ const host = (destination: string, kind: 'apt' | 'dnf', [unit = '', name = '', d
     machine: { kind: 'ssh', destination },
     service: { kind: 'systemd', unit },
     package: { kind, name },
-    ...{ dataDir, user: 'postgres' },
+    dataDir,
+    user: 'postgres',
   }) as const;
 
 test.each([

@@ -6,7 +6,9 @@ import { createDesk, type Desk } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r-1' },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r-1',
 };
 
 let desk: Desk;
@@ -40,8 +42,13 @@ test('what a unit gives its program is read of the unit and of its files as syst
   expect(found).toEqual({
     command: ['/usr/bin/etcd', '--debug', '--name=x y', '--x=8GB', '$1'],
     env: {
-      ...{ ETCD_NAME: 'a "b" c$', ETCD_TOKEN: 'with "space"', ETCD_QUOTA_BACKEND_BYTES: '8GB' },
-      ...{ ARGS: "--debug --name='x y'", JSON: '{"a": \\ "b"}', EMPTY: '', LONG: 'ab' },
+      ETCD_NAME: 'a "b" c$',
+      ETCD_TOKEN: 'with "space"',
+      ETCD_QUOTA_BACKEND_BYTES: '8GB',
+      ARGS: "--debug --name='x y'",
+      JSON: '{"a": \\ "b"}',
+      EMPTY: '',
+      LONG: 'ab',
     },
     unread: [],
   });
@@ -57,7 +64,8 @@ test('a file that may not be read is named, with when it was changed', async () 
   desk.stand('cat', `case $1 in *.env) exit 1 ;; *) exec /bin/cat "$@" ;; esac`);
   const found = await startOf([command('/usr/bin/etcd'), `EnvironmentFiles=${path} (ignore_errors=no)`]);
   expect(found).toEqual({
-    ...{ command: ['/usr/bin/etcd'], env: {} },
+    command: ['/usr/bin/etcd'],
+    env: {},
     unread: [{ path, changedAt: expect.stringMatching(/^\d{4}-.*Z$/) as string }],
   });
 });

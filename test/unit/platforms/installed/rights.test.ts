@@ -9,7 +9,9 @@ import { createDesk, type Desk } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r-1' },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r-1',
 };
 const launch: LaunchSpec = { executable: 'postgres', args: [], env: {}, stopSignal: 'SIGINT' };
 const artifacts = { '17.10': { packages: { 'postgresql-17': '1:17.10-1.pgdg12+1' } } };

@@ -7,7 +7,9 @@ import { createDesk, type Desk } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r-1' },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r-1',
 };
 const usual = '10.0.0.0/24 dev eth0 proto kernel scope link src 10.0.0.1';
 const running = readFileSync('/proc/self/comm', 'utf8').trim();

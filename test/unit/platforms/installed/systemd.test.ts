@@ -6,11 +6,17 @@ import { createDesk, type Desk } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 
 const ctx = (token?: number): EffectContext => ({
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r-1' },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r-1',
   ...(token !== undefined && { token }),
 });
 const launch: LaunchSpec = {
-  ...{ executable: 'bin/sleep', args: [], env: {}, stopSignal: 'SIGTERM', pidFile: 'server.pid' },
+  executable: 'bin/sleep',
+  args: [],
+  env: {},
+  stopSignal: 'SIGTERM',
+  pidFile: 'server.pid',
 };
 const unit = 'postgresql@17-main';
 
@@ -165,11 +171,9 @@ test('R-PLAN-2: a node that belongs to another user than the cluster file says c
   const other = { ...node, host: { ...node.host, user: 'postgres' } };
   const found = await createInstalledHost().obstacles?.(other, launch, {}, ctx());
   expect(found).toContainEqual({
-    ...{
-      code: 'HOST_RIGHTS',
-      node: 'n-1',
-      remedy: expect.stringContaining('host.user to ubuntu') as unknown,
-    },
+    code: 'HOST_RIGHTS',
+    node: 'n-1',
+    remedy: expect.stringContaining('host.user to ubuntu') as unknown,
     message: /process \d+ \(sleep\) .* ubuntu/,
   });
 });

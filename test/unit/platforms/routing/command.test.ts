@@ -10,10 +10,13 @@ import { CommandRoutingSettings } from '../../../../platforms/routing/command/se
 import { createDesk } from '../../../support/machines/desk.js';
 
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'late' },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'late',
 };
 const cluster = ClusterSpec.parse({
-  ...{ name: `late-${process.pid}`, system: 'postgres' },
+  name: `late-${process.pid}`,
+  system: 'postgres',
   nodes: [{ id: 'n1', address: 'db-1:5432', host: { kind: 'installed' } }],
 });
 
@@ -24,7 +27,8 @@ test('R-ROUTE-2: a worker that was frozen before it holds clients comes too late
   await writeFile(program, `#!/bin/sh\necho "$1" >>${directory}/said\n`);
   await chmod(program, 0o755);
   const settings = CommandRoutingSettings.parse({
-    ...{ kind: 'command', limit: '50ms' },
+    kind: 'command',
+    limit: '50ms',
     ...Object.fromEntries(
       ['drain', 'restore', 'state', 'hold', 'release'].map((word) => [word, [program, word]]),
     ),

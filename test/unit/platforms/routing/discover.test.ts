@@ -60,7 +60,11 @@ test('R-HOST-2: of a PgBouncer whose file may not be read it is said that its en
 
 test('R-PLAN-5: a PgBouncer that would leave its clients at the former primary is refused unless routing names it', async () => {
   const cluster: ClusterSpec = {
-    ...{ name: 'orders', system: 'postgres', settings: {}, artifacts: {}, routing: { kind: 'none' } },
+    name: 'orders',
+    system: 'postgres',
+    settings: {},
+    artifacts: {},
+    routing: { kind: 'none' },
     nodes: [{ ...installedNode(desk, 'data', 'db'), address: '10.0.0.1:5432' }],
   };
   const codes = async () =>

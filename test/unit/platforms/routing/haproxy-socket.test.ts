@@ -11,10 +11,13 @@ import { HaproxySettings } from '../../../../platforms/routing/haproxy/settings.
 import { createDesk, type Desk } from '../../../support/machines/desk.js';
 
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r-1' },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r-1',
 };
 const cluster = ClusterSpec.parse({
-  ...{ name: 'c', system: 's' },
+  name: 'c',
+  system: 's',
   nodes: ['n1', 'n2'].map((id, i) => ({ id, address: `localhost:${i + 1}`, host: { kind: 'local' } })),
 });
 const usual = `1

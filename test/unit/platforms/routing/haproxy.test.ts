@@ -16,7 +16,8 @@ const answer = `1
 
 const clusterOf = (...addresses: readonly string[]): ClusterSpec =>
   ClusterSpec.parse({
-    ...{ name: 'c', system: 's' },
+    name: 'c',
+    system: 's',
     nodes: addresses.map((address, i) => ({ id: `n${i + 1}`, address, host: { kind: 'local' } })),
   });
 
@@ -67,7 +68,9 @@ test('R-ROUTE-1: where no server has the name of a node, its address tells which
   const servers = serversIn(
     [
       ...answer.split('\n').slice(0, 2),
-      ...[line('all', 'pg1', '10.0.0.2'), line('all', 'pg2', '10.0.0.1'), line('all', 'pg3', '-')],
+      line('all', 'pg1', '10.0.0.2'),
+      line('all', 'pg2', '10.0.0.1'),
+      line('all', 'pg3', '-'),
       // DNS lets it follow the primary: whoever drains it keeps the next one out.
       line('primary', 'pg1', '10.0.0.1'),
     ].join('\n'),

@@ -4,11 +4,14 @@ import { ClusterSpec } from '../../../../core/spec.js';
 import { inARow } from '../../../../platforms/routing/in-a-row.js';
 
 const cluster = ClusterSpec.parse({
-  ...{ name: 'c', system: 's' },
+  name: 'c',
+  system: 's',
   nodes: [{ id: 'n-1', address: 'localhost:1', host: { kind: 'local' } }],
 });
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r',
 };
 
 function row(states: readonly RoutingState[], holds: readonly boolean[], refuses?: number) {
@@ -18,7 +21,9 @@ function row(states: readonly RoutingState[], holds: readonly boolean[], refuses
     return Promise.resolve();
   };
   const routers = states.map((state, i): Router => ({
-    ...{ drain: note(`drain ${i}`), restore: note(`restore ${i}`), state: () => Promise.resolve(state) },
+    drain: note(`drain ${i}`),
+    restore: note(`restore ${i}`),
+    state: () => Promise.resolve(state),
     release: note(`release ${i}`),
     ...(holds[i] === true && {
       hold: i === refuses ? () => Promise.reject(new Error('no')) : note(`hold ${i}`),

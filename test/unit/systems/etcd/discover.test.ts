@@ -29,7 +29,9 @@ test('R-SPEC-2: of the addresses that members tell, those are written at which e
     const header = { cluster_id: '9', member_id: String(index + 1) };
     const members = () =>
       ports.map((port, i) => ({
-        ...{ ID: String(i + 1), name: `e${i + 1}`, peerURLs: [`http://10.0.0.${i + 1}:2380`] },
+        ID: String(i + 1),
+        name: `e${i + 1}`,
+        peerURLs: [`http://10.0.0.${i + 1}:2380`],
         // Each tells the loopback address, too, at which the first one is found from here.
         clientURLs: [url(ports[0]), url(port, 'localhost')],
       }));

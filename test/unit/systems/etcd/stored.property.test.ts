@@ -112,7 +112,9 @@ it('R-FORM-2: the members in the data of a stopped etcd are read from its pages;
       const told = `seed ${seed}, round ${round}`;
       writeFileSync(file, bytes);
       expect(await readStored(directory), told).toEqual({
-        ...{ members, alone: members.length === 1, series: version.length === 0 ? undefined : '3.6' },
+        members,
+        alone: members.length === 1,
+        series: version.length === 0 ? undefined : '3.6',
       });
       if (chance(0.5)) writeFileSync(file, bytes.subarray(0, Math.floor(next() * bytes.length * 0.9)));
       else {

@@ -29,7 +29,8 @@ test('R-PLAN-2: below 3.5.32 the way to 3.6 is through a later 3.5', () => {
   });
   expect(path('3.5.25', '3.6.16')).toMatchObject({ kind: 'via', waypoints: ['3.5.35'] });
   expect(path('3.5.31', '3.6.16')).toMatchObject({
-    ...{ kind: 'via', waypoints: ['3.5.35'] },
+    kind: 'via',
+    waypoints: ['3.5.35'],
     source: 'https://etcd.io/docs/v3.6/upgrades/upgrade_3_6/',
   });
 });

@@ -48,15 +48,20 @@ it('R-ROLL-7: a control file says what was written, and where its log ends; a da
     // Often near the end of a page, or of a segment; no record begins in the head of one.
     const page = BigInt(below(2 ** 24)) * 8192n + (next() < 0.3 ? BigInt(segment) * 3n - 8192n : 0n);
     const written: Written = {
-      ...{ version: pick([1300, 1700, 1800]), state: below(7), segment, timeline: 1 + below(99) },
+      version: pick([1300, 1700, 1800]),
+      state: below(7),
+      segment,
+      timeline: 1 + below(99),
       identifier: BigInt(below(2 ** 31)) * 2n ** 32n + BigInt(below(2 ** 31)),
       checkpoint: page + BigInt(40 + 8 * below((8192 - 40) / 8)),
     };
     const bytes = controlFile(written);
     const told = `seed ${seed}, round ${round}`;
     expect(parseControlFile(bytes), told).toEqual({
-      ...{ systemIdentifier: String(written.identifier), timeline: written.timeline },
-      ...{ cleanPrimary: written.state === 1, cleanStandby: written.state === 2 },
+      systemIdentifier: String(written.identifier),
+      timeline: written.timeline,
+      cleanPrimary: written.state === 1,
+      cleanStandby: written.state === 2,
       inRecovery: written.state === 2 || written.state === 5,
       checkpoint: formatLsn(written.checkpoint),
       end: formatLsn(endOf(written.checkpoint, BigInt(segment))),

@@ -10,7 +10,9 @@ import { createDesk, type Desk } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 
 const attempt = (token: number, signal = new AbortController().signal): EffectContext => ({
-  ...{ signal, token, runId: 'r' },
+  signal,
+  token,
+  runId: 'r',
   heartbeat: () => undefined,
 });
 
@@ -27,7 +29,9 @@ describe.each(['local', 'installed'])('R-SAGA-1: a job on a host of kind %s', (k
     if (kind === 'local') node = { ...node, host: { kind, directory } };
     desk.write('begun', '');
     job = {
-      ...{ directory: join(directory, 'job'), args: [directory], env: { WORD: 'said' } },
+      directory: join(directory, 'job'),
+      args: [directory],
+      env: { WORD: 'said' },
       script:
         'echo $$ >>"$1/begun"; until [ -e "$1/go" ]; do sleep 0.05; done; echo $WORD; printf bad >&2; exit 3',
     };

@@ -10,7 +10,8 @@ const compare = (text: string) =>
 it('names the rules for clients in which a new node would differ from the source', () => {
   expect(compare('local all postgres peer\nhost shop app 10.0.0.0/24 md5\n')).toMatchObject([
     {
-      ...{ code: 'PG_HOST_RULES', acceptAs: 'host-rules' },
+      code: 'PG_HOST_RULES',
+      acceptAs: 'host-rules',
       message: expect.stringMatching(
         /new-1 .*pg-1.*missing "hostssl shop app 10.0.0.0\/24 md5";.* "host shop app 10.0.0.0\/24 md5"$/,
       ) as string,

@@ -10,21 +10,17 @@ const at = (path: string): string => join(desk.directory, path);
 const work = (path: string): string => `data.rollgate-major/${path}`;
 
 const given = {
-  ...{
-    SETTINGS: 'a = 1',
-    PASSWORD: '*:*:*:*:secret',
-    FORGET: 'forget',
-    LOGINS: 'logins',
-    CLOSE: 'close',
-    JOBS: '2',
-  },
-  ...{
-    UPGRADING: 'b = 2',
-    FILES: 'base',
-    LEFT_OUT: 'archive_(mode|command)',
-    ADDED: 'port = 1\n',
-    HOST_RULES: 'rules',
-  },
+  SETTINGS: 'a = 1',
+  PASSWORD: '*:*:*:*:secret',
+  FORGET: 'forget',
+  LOGINS: 'logins',
+  CLOSE: 'close',
+  JOBS: '2',
+  UPGRADING: 'b = 2',
+  FILES: 'base',
+  LEFT_OUT: 'archive_(mode|command)',
+  ADDED: 'port = 1\n',
+  HOST_RULES: 'rules',
 };
 
 /** @returns its output; where it fails, its exit code and its errors */

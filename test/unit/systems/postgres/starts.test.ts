@@ -48,7 +48,8 @@ async function rehearse(major: string, versions: readonly string[], pid = proces
     runTool: (_: unknown, tool: ToolRun) => run(tool),
   };
   const cluster = ClusterSpec.parse({
-    ...{ name: 'c', system: 'postgres' },
+    name: 'c',
+    system: 'postgres',
     nodes: [{ id: 'pg-1', address: 'localhost:1', host: { kind: 'local', dataDir: at('data') } }],
     artifacts: { '17.10': { path: at('17.10') }, '17.9': { path: at('nowhere') } },
   });

@@ -17,7 +17,12 @@ afterEach(() => rmSync(directory, { recursive: true }));
 
 const primary = (epoch: number, more = {}) => ({ role: 'primary', epoch, inSync: true, ...more });
 const replica = (follows: string, epoch: number, more = {}) => ({
-  ...{ role: 'replica', follows, epoch, inSync: true, lag: 0, ...more },
+  role: 'replica',
+  follows,
+  epoch,
+  inSync: true,
+  lag: 0,
+  ...more,
 });
 
 /** Nodes that say what is given here, or nothing; what changes something is noted, and `changes` is run for it. */
@@ -34,10 +39,14 @@ function given(
   const script = `cd ${directory}; case $1 in describe) cat described ;; observe) ${looks} cat $ROLLGATE_NODE ;;
     *) echo $1 $ROLLGATE_GROUP $ROLLGATE_NODE $ROLLGATE_TO >>asked; ${changes} ;; esac`;
   const cluster = ClusterSpec.parse({
-    ...{ name: 'own', system: 'program' },
+    name: 'own',
+    system: 'program',
     settings: { adapter: ['sh', '-c', script, 'sh'], process: 'own', answerWithin },
     nodes: Object.keys(said).map((id, i) => ({
-      ...{ id, group: id.charAt(0), address: `127.0.0.1:${i + 1}`, host: { kind: 'installed' } },
+      id,
+      group: id.charAt(0),
+      address: `127.0.0.1:${i + 1}`,
+      host: { kind: 'installed' },
     })),
   });
   const host = {
@@ -59,8 +68,10 @@ const asked = (): string[] =>
 describe('R-OWN-3: what is seen of shards without a shared log', () => {
   it('each group has its own identity, primary and lag, and the loss of last writes has to be accepted', async () => {
     const { system, cluster } = given({
-      ...{ a1: primary(7), a2: replica('a1', 7, { lag: 12 }) },
-      ...{ b1: replica('b2', 2, { inSync: false, lag: undefined }), b2: primary(2) },
+      a1: primary(7),
+      a2: replica('a1', 7, { lag: 12 }),
+      b1: replica('b2', 2, { inSync: false, lag: undefined }),
+      b2: primary(2),
     });
     const view = await system.observe(cluster, ctx);
     expect(view.groups.map((g) => [g.id, g.primaries, g.epoch])).toEqual([

@@ -3,12 +3,15 @@ import { ClusterSpec } from '../../../../core/spec.js';
 import { createDescriptions } from '../../../../systems/program/describe.js';
 
 const described = JSON.stringify({
-  ...{ protocol: 1, system: 'own', verbs: ['observe', 'write', 'read'] },
+  protocol: 1,
+  system: 'own',
+  verbs: ['observe', 'write', 'read'],
 });
 
 it('an adapter is asked again where the first who asked it has given up', async () => {
   const cluster = ClusterSpec.parse({
-    ...{ name: 'own', system: 'program' },
+    name: 'own',
+    system: 'program',
     settings: { adapter: ['sh', '-c', `sleep 0.2; echo '${described}'`], process: 'own' },
     nodes: [{ id: 'n1', address: '127.0.0.1:7001', host: { kind: 'installed' } }],
   });

@@ -15,7 +15,8 @@ function clientOf(each: string): ProbeClient {
       case $line in *'"read"'*) echo '{"entries":[["rollgate/register/0","r:'$$:$n'"]]}' ;; *) ${each} ;; esac
     done`;
   const cluster = ClusterSpec.parse({
-    ...{ name: 'own', system: 'program' },
+    name: 'own',
+    system: 'program',
     settings: { adapter: ['sh', '-c', script, 'sh'], process: 'own', answerWithin: '1m' },
     nodes: [{ id: 'n1', address: '127.0.0.1:7001', host: { kind: 'installed' } }],
   });

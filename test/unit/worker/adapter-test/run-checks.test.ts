@@ -14,10 +14,15 @@ const run = async (
   } = {},
 ): Promise<readonly Tried[]> =>
   runChecks({
-    ...{ cluster: service.cluster, system: service.system, host: () => service.host },
+    cluster: service.cluster,
+    system: service.system,
+    host: () => service.host,
     patience: { look: 60, recovery: 400, poll: 1 },
-    ...{ breakNodes: true, signal: new AbortController().signal },
-    ...{ onTried: () => undefined, announce: () => undefined, ...options },
+    breakNodes: true,
+    signal: new AbortController().signal,
+    onTried: () => undefined,
+    announce: () => undefined,
+    ...options,
   });
 
 const ended = (tried: readonly Tried[], kind: Tried['kind']): string[] =>
@@ -29,7 +34,10 @@ const breaking = ['frozen-node', 'dead-node', 'switchover', 'dead-primary', 'lev
 const isAs = (service: SmallService, state: string): boolean => service.nodes.some((n) => n.state === state);
 /** Everything that a node says when it runs. */
 const wellKnown = (service: SmallService): Partial<NodeView> => ({
-  ...{ reachable: known(true), role: known('replica'), serving: known(true), lag: known(0) },
+  reachable: known(true),
+  role: known('replica'),
+  serving: known(true),
+  lag: known(0),
   position: known({ offset: service.node(service.primary).log.length, text: '' }),
 });
 let looks = 0;

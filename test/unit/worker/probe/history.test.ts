@@ -32,10 +32,13 @@ describe('R-PROOF-2: the history of the writes and reads of the probe', () => {
 
   test('without an answer or an outcome it is open-ended, refused it is not in it', async () => {
     const writes = [
-      ...[step('intent', 1, 1), step('unknown', 1, 2)],
-      ...[step('intent', 2, 3), step('refused', 2, 4)],
+      step('intent', 1, 1),
+      step('unknown', 1, 2),
+      step('intent', 2, 3),
+      step('refused', 2, 4),
       step('intent', 3, 5),
-      ...[step('intent', 4, 6, { session: 2 }), step('acknowledged', 4, 7, { session: 2 })],
+      step('intent', 4, 6, { session: 2 }),
+      step('acknowledged', 4, 7, { session: 2 }),
       step('intent', 5, 8, { session: 2 }),
     ];
     const base = { client: 0, register: 0, kind: 'write' };
@@ -49,10 +52,14 @@ describe('R-PROOF-2: the history of the writes and reads of the probe', () => {
 
   test('reads go round the registers; one that failed, or was not written down, is not in it', async () => {
     const reading = [
-      ...[step('intent', 1, 1), step('acknowledged', 1, 2, { saw: '4:9' })],
-      ...[step('intent', 2, 3), step('unknown', 2, 4)],
-      ...[step('intent', 3, 5), step('acknowledged', 3, 6, { saw: '-' })],
-      ...[step('intent', 4, 7), step('acknowledged', 4, 8)],
+      step('intent', 1, 1),
+      step('acknowledged', 1, 2, { saw: '4:9' }),
+      step('intent', 2, 3),
+      step('unknown', 2, 4),
+      step('intent', 3, 5),
+      step('acknowledged', 3, 6, { saw: '-' }),
+      step('intent', 4, 7),
+      step('acknowledged', 4, 8),
       step('intent', 5, 9),
     ];
     const base = { client: 1, kind: 'read' };

@@ -345,7 +345,9 @@ export function failedRun(): UpgradeRunState {
     samples: whole.samples.filter((s) => Date.parse(s.at) <= Date.parse(at(22))),
     faults: [],
     status: {
-      ...{ kind: 'ended', outcome: 'failed', at: at(22) },
+      kind: 'ended',
+      outcome: 'failed',
+      at: at(22),
       failure: {
         code: 'WRITES_LOST',
         message: '1 of 21007 acknowledged writes is not in the cluster',

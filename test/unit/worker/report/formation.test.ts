@@ -131,8 +131,14 @@ describe('R-FORM-3: report.html of a formation', () => {
       },
       switches: [
         {
-          ...{ group: evil, from: evil, to: evil, how: 'lower', clearedAt: at(2), at: at(3) },
-          ...{ nodesAtLevel: [evil], predicates: [{ name: evil, observed: evil, at: at(1) }] },
+          group: evil,
+          from: evil,
+          to: evil,
+          how: 'lower',
+          clearedAt: at(2),
+          at: at(3),
+          nodesAtLevel: [evil],
+          predicates: [{ name: evil, observed: evil, at: at(1) }],
         },
       ],
       backups: [{ name: evil, content: evil, path: evil, sha256: evil, bytes: 1, at: at(1) }],

@@ -19,7 +19,8 @@ function lostRun(lost: Partial<WriteLedger> = {}, synchronousReverse = false): M
   return {
     ...run,
     spec: {
-      ...{ cluster: run.spec.cluster, destination: run.spec.cluster },
+      cluster: run.spec.cluster,
+      destination: run.spec.cluster,
       migration: { ...spec, observe: { ...spec.observe, synchronousReverse } },
     },
     plan: {
@@ -31,7 +32,8 @@ function lostRun(lost: Partial<WriteLedger> = {}, synchronousReverse = false): M
     writes: { ...writes, ...lost },
     migration: {
       ...migration,
-      ...{ phase: 'discarded', authority: 'source' },
+      phase: 'discarded',
+      authority: 'source',
       course: { kind: 'alone', lost: 'destination', discard: false },
       phases: [
         ...migration.phases.filter((p) => Date.parse(p.at) <= Date.parse(at(52.1))),

@@ -28,8 +28,13 @@ const snapshot: HeldSnapshot = { id: '00000003-0000002A-1' };
 
 /** A copy that took from second 3 to 14, in five ranges. */
 const copy: NonNullable<MigrationState['copy']> = {
-  ...{ ranges: 5, done: 5, rows: 1_450_000, bytes: 98_566_144, totalBytes: 131_096_576 },
-  ...{ work: 16_064, worked: 16_064 },
+  ranges: 5,
+  done: 5,
+  rows: 1_450_000,
+  bytes: 98_566_144,
+  totalBytes: 131_096_576,
+  work: 16_064,
+  worked: 16_064,
   startedAt: at(3.1),
   endedAt: at(14),
 };
@@ -40,8 +45,14 @@ const equal = (cut: string, begun: number, writePauseMs = 0, rows = 1_450_000): 
     text: `0/30000${Math.round(begun).toString(16).toUpperCase().padStart(2, '0')}`,
   };
   return {
-    ...{ id: `${cut}@${position.text}`, cut, position, rows, mismatches: 0, writePauseMs },
-    ...{ tables: 3, differing: [] },
+    id: `${cut}@${position.text}`,
+    cut,
+    position,
+    rows,
+    mismatches: 0,
+    writePauseMs,
+    tables: 3,
+    differing: [],
     startedAt: at(begun),
     endedAt: at(begun + 2.2),
   };
@@ -106,19 +117,31 @@ const validations: readonly Validation[] = [
 
 const switches: MigrationState['switches'] = [
   {
-    ...{ direction: 'forward', validation: 'before-cutover-1@0/3000012', result: 'done' },
+    direction: 'forward',
+    validation: 'before-cutover-1@0/3000012',
+    result: 'done',
     position: { offset: 67_109_560, text: '0/40002B8' },
-    ...{ startedAt: at(28.3), openedAt: at(28.61), writeGapMs: 46 },
+    startedAt: at(28.3),
+    openedAt: at(28.61),
+    writeGapMs: 46,
   },
   {
-    ...{ direction: 'back', validation: 'before-cutover-1@0/3000012', result: 'done' },
+    direction: 'back',
+    validation: 'before-cutover-1@0/3000012',
+    result: 'done',
     position: { offset: 33_558_832, text: '0/2001130' },
-    ...{ startedAt: at(51.4), openedAt: at(51.72), writeGapMs: 39 },
+    startedAt: at(51.4),
+    openedAt: at(51.72),
+    writeGapMs: 39,
   },
   {
-    ...{ direction: 'forward', validation: 'before-cutover-2@0/300003A', result: 'done' },
+    direction: 'forward',
+    validation: 'before-cutover-2@0/300003A',
+    result: 'done',
     position: { offset: 83_886_080, text: '0/5000000' },
-    ...{ startedAt: at(61), openedAt: at(61.33), writeGapMs: 52 },
+    startedAt: at(61),
+    openedAt: at(61.33),
+    writeGapMs: 52,
   },
 ];
 
@@ -168,8 +191,16 @@ export function migratedRun(): MigrationRunState {
       })),
       notes: ['3 tables, 125 MiB, 4 sequences: 17.10 → 18.4'],
       steps: [
-        ...['prepare', 'export', 'bootstrap', 'validate/export', 'dual-write', 'validate/cutover'],
-        ...['cutover', 'observe', 'accept', 'finish'],
+        'prepare',
+        'export',
+        'bootstrap',
+        'validate/export',
+        'dual-write',
+        'validate/cutover',
+        'cutover',
+        'observe',
+        'accept',
+        'finish',
       ].map((id) => ({
         id,
         title: done.find(([step]) => step === id)?.[1] ?? 'Accept orders-18, retire orders',
@@ -181,7 +212,11 @@ export function migratedRun(): MigrationRunState {
       })),
     },
     steps: done.map(([id, title, from, to, result = 'done']) => ({
-      ...{ id, title, result, startedAt: at(from), endedAt: at(to) },
+      id,
+      title,
+      result,
+      startedAt: at(from),
+      endedAt: at(to),
     })),
     nodes: nodes(),
     gates: [
@@ -253,13 +288,16 @@ export const copyingRun = (): MigrationRunState =>
     phase: 'bootstrapping',
     authority: 'source',
     copy: { ...copy, done: 2, worked: 8192, rows: 480_000, bytes: 32_505_856, endedAt: undefined },
-    ...{ validations: [], switches: [] },
+    validations: [],
+    switches: [],
   });
 
 /** Blocked, because the copies were not equal before the cutover. */
 export const differingRun = (): MigrationRunState => ({
   ...until(migratedRun(), 20.7, {
-    ...{ phase: 'validating-cutover', authority: 'source', switches: [] },
+    phase: 'validating-cutover',
+    authority: 'source',
+    switches: [],
     validations: [equal('export', 14.2), differing()],
   }),
   status: blocked(
@@ -276,15 +314,18 @@ export const differingRun = (): MigrationRunState => ({
 
 const asked = {
   cutover: {
-    ...{ seconds: 22, title: 'Let the destination take the writes' },
+    seconds: 22,
+    title: 'Let the destination take the writes',
     changes: { phase: 'awaiting-approval', authority: 'source', switches: [] },
   },
   'cutover/2': {
-    ...{ seconds: 55, title: 'Move the writes to the destination again' },
+    seconds: 55,
+    title: 'Move the writes to the destination again',
     changes: { phase: 'cut-back', authority: 'source', switches: switches.slice(0, 2) },
   },
   accept: {
-    ...{ seconds: 94, title: 'Accept the destination, retire the source' },
+    seconds: 94,
+    title: 'Accept the destination, retire the source',
     changes: { phase: 'observing', authority: 'destination' },
   },
 } as const satisfies Record<string, { seconds: number; title: string; changes: Partial<MigrationState> }>;
@@ -340,17 +381,28 @@ function until(
 function nodes(): RunState['nodes'] {
   const of = (cluster: ClusterSpec, side: string, version: string): RunState['nodes'] =>
     cluster.nodes.map(({ id, group }) => ({
-      ...{ id, group, from: version, to: version, version, roleBefore: side, status: 'pending' as const },
+      id,
+      group,
+      from: version,
+      to: version,
+      version,
+      roleBefore: side,
+      status: 'pending' as const,
     }));
   return [...of(source, 'source', '17.10'), ...of(destination, 'destination', '18.4')];
 }
 
 function clusterOf(name: string, ids: readonly string[], port: number): ClusterSpec {
   return {
-    ...{ name, system: 'postgres', artifacts: {}, routing: { kind: 'none' } },
+    name,
+    system: 'postgres',
+    artifacts: {},
+    routing: { kind: 'none' },
     settings: { user: 'rollgate', password: 'env:ORDERS_PASSWORD' },
     nodes: ids.map((id, i) => ({
-      ...{ id, group: 'default', address: `127.0.0.1:${port + i}` },
+      id,
+      group: 'default',
+      address: `127.0.0.1:${port + i}`,
       host: { kind: 'local', directory: `/srv/${name}/${id}` },
     })),
   };

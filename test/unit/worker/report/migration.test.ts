@@ -68,8 +68,16 @@ describe('R-MIG-1, R-PROOF-1: summary.json of a storage migration', () => {
       'cutover-2',
     ]);
     expect(cuts[1]).toEqual({
-      ...{ name: 'before-cutover-1', position: '0/3000012', tables: 3, rows: 1_451_200, mismatches: 0 },
-      ...{ writePauseMs: 3.4, at: at(18.4), endedAt: at(20.6), differing: [], differences: [] },
+      name: 'before-cutover-1',
+      position: '0/3000012',
+      tables: 3,
+      rows: 1_451_200,
+      mismatches: 0,
+      writePauseMs: 3.4,
+      at: at(18.4),
+      endedAt: at(20.6),
+      differing: [],
+      differences: [],
     });
   });
 
@@ -114,7 +122,10 @@ describe('R-MIG-1, R-PROOF-1: summary.json of a storage migration', () => {
   test('of a copy in progress no time is told, and no node is anything but what it is', () => {
     const summary = summarize(copyingRun());
     expect(summary.migration?.copy).toEqual({
-      ...{ rows: 480_000, bytes: 32_505_856, ranges: 5, done: 2 },
+      rows: 480_000,
+      bytes: 32_505_856,
+      ranges: 5,
+      done: 2,
       ms: undefined,
     });
     expect(summary.nodes.map((n) => [n.id, n.roleBefore, n.roleAfter, n.version])).toEqual([
@@ -240,7 +251,9 @@ describe('R-MIG-1: report.html of a storage migration', () => {
 
   test('a switch that was given up moves nothing', () => {
     const given: SideSwitch = {
-      ...{ direction: 'forward' as const, validation: 'before-cutover-1@0/3000012', startedAt: at(28.3) },
+      direction: 'forward' as const,
+      validation: 'before-cutover-1@0/3000012',
+      startedAt: at(28.3),
       result: 'undone',
     };
     const run = withMigration(waitingRun('cutover'), { switches: [given] });
@@ -268,13 +281,17 @@ describe('R-MIG-1: report.html of a storage migration', () => {
         validations: [
           { ...first, id: evil, cut: evil, position: { offset: 1, text: evil } },
           {
-            ...{ ...second, cut: evil },
+            ...second,
+            cut: evil,
             differing: [
               {
-                ...{ table: evil, rows: { source: 1, destination: 1 } },
+                table: evil,
+                rows: { source: 1, destination: 1 },
                 mismatches: [
                   {
-                    ...{ table: evil, kind: 'differs', key: { [evil]: evil } },
+                    table: evil,
+                    kind: 'differs',
+                    key: { [evil]: evil },
                     columns: [{ name: evil, source: evil, destination: evil }],
                   },
                 ],

@@ -39,7 +39,13 @@ const lossy = (): StageState => {
 
 const barely = (): StageState => ({
   ...betweenStages(),
-  ...{ plan: undefined, steps: [], nodes: [], timeline: [], samples: [], gates: [], switchovers: [] },
+  plan: undefined,
+  steps: [],
+  nodes: [],
+  timeline: [],
+  samples: [],
+  gates: [],
+  switchovers: [],
   writes: undefined,
 });
 
@@ -65,8 +71,14 @@ describe('R-PROOF-1, R-SWITCH-5: summary.json of a pipeline', () => {
     const summary = summarizePipeline(state);
     expect(summary).toMatchObject({
       run: {
-        ...{ id: pipelineId, kind: 'Pipeline', name: 'orders-18', cluster: 'orders', target: 'orders-18' },
-        ...{ startedAt: at(0), endedAt: endedAtOf(state), outcome: 'completed' },
+        id: pipelineId,
+        kind: 'Pipeline',
+        name: 'orders-18',
+        cluster: 'orders',
+        target: 'orders-18',
+        startedAt: at(0),
+        endedAt: endedAtOf(state),
+        outcome: 'completed',
       },
       direction: 'forward',
       pointOfNoReturn: 'orders-to-18',
@@ -111,7 +123,11 @@ describe('R-PROOF-2: the figures over all stages of a pipeline', () => {
     expect(summarizePipeline(completedPipeline())).toMatchObject({
       unmeasured: [],
       writes: {
-        ...{ acknowledged: 48_213 + 94_330, lost: 0, unknown: 6, resurrected: 0, longestGapMs: 431 },
+        acknowledged: 48_213 + 94_330,
+        lost: 0,
+        unknown: 6,
+        resurrected: 0,
+        longestGapMs: 431,
         longestGapDuring: { chapter: `${pipelineId}.1`, step: 'switchover/default' },
       },
     });
@@ -269,7 +285,11 @@ describe('R-PROOF-1: report.html of a pipeline', () => {
     expect(open(pipelineBack())).toEqual([true, true, true]);
     const { chapters = [], ...many } = pipelineBack();
     expect(open({ ...many, chapters: [...chapters, firstStage(), firstStage()] })).toEqual([
-      ...[false, true, false, false, true],
+      false,
+      true,
+      false,
+      false,
+      true,
     ]);
   });
 

@@ -11,8 +11,13 @@ const textOf = (state: RunState): string => renderText(summarize(state));
 const htmlOf = (state: RunState): string => renderHtml(summarize(state), state);
 
 const downgrade: RunState['switches'][number] = {
-  ...{ group: 'default', from: '3.6', to: '3.5', how: 'lower' },
-  ...{ predicates: [], clearedAt: at(44), nodesAtLevel: [] },
+  group: 'default',
+  from: '3.6',
+  to: '3.5',
+  how: 'lower',
+  predicates: [],
+  clearedAt: at(44),
+  nodesAtLevel: [],
 };
 
 describe('R-SWITCH-2: what is reported of a version switch', () => {

@@ -100,7 +100,9 @@ export function migrationLanes(migration: Migration, run: Summary['run'], at: La
     kind: `m-${span.phase}`,
   }));
   const sides = authoritySpans(migration, run.startedAt, end).map(({ side, from, to }) => ({
-    ...{ from, to, name: migration[side] },
+    from,
+    to,
+    name: migration[side],
     kind: `a-${side}`,
     told: `${migration[side]} is the active cluster`,
   }));

@@ -24,8 +24,13 @@ import { page } from '../page.js';
 import { trainTimeline } from './timeline.js';
 
 const moods: Readonly<Record<TrainStatus, string>> = {
-  ...{ running: 'running', waiting: 'rolled-back', paused: 'rolled-back', halted: 'failed' },
-  ...{ completed: 'completed', incomplete: 'rolled-back', aborted: 'aborted' },
+  running: 'running',
+  waiting: 'rolled-back',
+  paused: 'rolled-back',
+  halted: 'failed',
+  completed: 'completed',
+  incomplete: 'rolled-back',
+  aborted: 'aborted',
 };
 
 /**
@@ -147,8 +152,13 @@ function wavesSection(train: Train, clusters: readonly ShownCluster[]): Markup {
 }
 
 const chips: Readonly<Record<Tone, string>> = {
-  ...{ good: 'completed', busy: 'running', bad: 'failed', attention: 'rolled-back' },
-  ...{ quiet: 'not-started', plain: 'not-started', title: 'not-started' },
+  good: 'completed',
+  busy: 'running',
+  bad: 'failed',
+  attention: 'rolled-back',
+  quiet: 'not-started',
+  plain: 'not-started',
+  title: 'not-started',
 };
 
 /** The explanation that follows a cluster's status label, if the label needs one. */
@@ -168,18 +178,14 @@ function clusterRow(train: Train, cluster: ShownCluster): Markup[] {
     .join('; ');
   const figure = (n: number | undefined, as: (n: number) => string) => (n === undefined ? '' : as(n));
   return cells(
-    ...[
-      name,
-      wave,
-      html`<span class="chip e-${chips[tone]}">${clusterStatusLabels[status]}</span> ${why}`,
-      timeOf(startedAt),
-    ],
-    ...[
-      figure(tookMs, formatMs),
-      figure(acknowledged, formatCount),
-      figure(lost, formatCount),
-      figure(gapMs, formatMs),
-    ],
+    name,
+    wave,
+    html`<span class="chip e-${chips[tone]}">${clusterStatusLabels[status]}</span> ${why}`,
+    timeOf(startedAt),
+    figure(tookMs, formatMs),
+    figure(acknowledged, formatCount),
+    figure(lost, formatCount),
+    figure(gapMs, formatMs),
     runId && html`<code title="rollgate report ${name} --run-id ${runId}">${runId.slice(-8)}</code>`,
   );
 }

@@ -106,7 +106,8 @@ function lanesOf({ spec, progress }: Train, clusters: readonly ShownCluster[]): 
   const whole = spans.filter((span) => span.cluster === undefined);
   const isMany = clusters.length > mostNamed;
   const waits = [...new Set(whole.map((span) => span.kind))].map((kind) => ({
-    ...{ name: words[kind], height: laneHeight },
+    name: words[kind],
+    height: laneHeight,
     bars: whole.filter((span) => span.kind === kind),
   }));
   const waves = spec.waves.flatMap(({ name, soak }, i): Lane[] => {

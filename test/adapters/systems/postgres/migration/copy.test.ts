@@ -119,8 +119,15 @@ describe('R-MIG-1: a copy of a live source at its export', () => {
     );
     expect(published.map((p) => p.name)).toEqual(
       [
-        ...['"odd, schema".us_high', '"odd, schema".us_low', 'public.account', 'public.child'],
-        ...['public.entry', 'public.nothing', 'public.parent', 'public.part_eu', 'public.rich'],
+        '"odd, schema".us_high',
+        '"odd, schema".us_low',
+        'public.account',
+        'public.child',
+        'public.entry',
+        'public.nothing',
+        'public.parent',
+        'public.part_eu',
+        'public.rich',
       ].sort(),
     );
     expect(await it.tables()).toHaveLength(published.length);

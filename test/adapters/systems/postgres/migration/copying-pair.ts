@@ -77,7 +77,12 @@ export async function createCopyingPair(options: SamplePairOptions = {}): Promis
   };
   const tables = () => createTables(sessions)(pair, 'source', undefined, ctx);
   return {
-    ...{ sample, pair, sessions, ctx, steps, withClient },
+    sample,
+    pair,
+    sessions,
+    ctx,
+    steps,
+    withClient,
     sql: async <T extends object>(side: Side, statement: string, values: readonly unknown[] = []) =>
       withClient(side, async (client) => (await client.query<T>(statement, [...values])).rows),
     tables,
@@ -113,7 +118,8 @@ export function rangesOf(tables: readonly TableSize[], pages: number): TableRang
   return tables.flatMap(({ table, pages: all }) => {
     const starts = Array.from({ length: Math.max(1, Math.ceil(all / pages)) }, (_, i) => i * pages);
     return starts.map((from, index) => ({
-      ...{ table, from },
+      table,
+      from,
       ...(index < starts.length - 1 && { below: from + pages }),
     }));
   });

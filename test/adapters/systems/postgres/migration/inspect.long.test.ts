@@ -473,7 +473,8 @@ const offences: readonly Offence[] = [
   ).map(([make, undo, name]): Offence => ({
     code: 'PG_DESTINATION_NOT_EMPTY',
     on: 'destination',
-    ...{ make, undo },
+    make,
+    undo,
     told: ['database postgres', name],
     remedy: `DROP ${name};`,
   })),
@@ -578,7 +579,10 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
     const view = await look();
     expect(view).toMatchObject({
       versions: { source: '17.10', destination: '18.4' },
-      ...{ obstacles: [], tables: [], sequences: 0, residue: { source: [], destination: [] } },
+      obstacles: [],
+      tables: [],
+      sequences: 0,
+      residue: { source: [], destination: [] },
     });
     expect(Date.parse(view.observedAt)).not.toBeNaN();
     expect(view.routineNotes).toEqual([
@@ -599,8 +603,13 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
     expect(view.obstacles).toEqual([]);
     expect(view.tables.map((t) => t.table).sort()).toEqual(
       [
-        ...['"public"."by_index"', '"public"."child"', '"public"."events_1"', '"public"."parent"'],
-        ...['"public"."spans"', '"public"."wide"', '"rollgate"."canary"'],
+        '"public"."by_index"',
+        '"public"."child"',
+        '"public"."events_1"',
+        '"public"."parent"',
+        '"public"."spans"',
+        '"public"."wide"',
+        '"rollgate"."canary"',
       ].sort(),
     );
     const events = view.tables.find((t) => t.table === '"public"."events_1"');

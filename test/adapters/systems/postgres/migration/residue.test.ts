@@ -21,7 +21,11 @@ const run = async (...statements: string[]): Promise<void> => {
 
 beforeAll(async () => {
   sample = await createSampleCluster({
-    ...{ nodes: 1, version: '18.4', synchronous: null, artifacts: ['18.4'], logical: true },
+    nodes: 1,
+    version: '18.4',
+    synchronous: null,
+    artifacts: ['18.4'],
+    logical: true,
   });
   client = new Client(sample.connection('pg-1'));
   await client.connect();
@@ -66,11 +70,17 @@ describe('R-MIG-5: everything of ours on a side is told, and nothing of the user
     await guard.set(sample.cluster, sampleContext);
     await holdSnapshot(serverOf(sessions, sample.cluster, 'pg-1'), 'export', sampleContext);
     const objects = [
-      ...['event trigger rollgate_ddl_guard', 'event trigger rollgate_ddl_guard_drop'],
-      ...['event trigger rollgate_ddl_guard_end', origin, 'origin rollgate_lost'],
-      ...['publication rollgate_back', 'publication rollgate_forward', 'schema rollgate_migration'],
+      'event trigger rollgate_ddl_guard',
+      'event trigger rollgate_ddl_guard_drop',
+      'event trigger rollgate_ddl_guard_end',
+      origin,
+      'origin rollgate_lost',
+      'publication rollgate_back',
+      'publication rollgate_forward',
+      'schema rollgate_migration',
       expect.stringMatching(/^session rollgate hold export /) as unknown as string,
-      ...['slot rollgate_forward', 'subscription rollgate_back'],
+      'slot rollgate_forward',
+      'subscription rollgate_back',
     ];
     expect(await residue()).toEqual(objects);
 

@@ -48,7 +48,12 @@ describe('R-MIG-4: who may log in is as it was where the writes were last, not a
     await two.sql('source', 'ALTER ROLE locked LOGIN');
     await move('forward', 'back');
     expect(await logIns(two, 'destination')).toEqual({
-      ...{ app: false, locked: true, late: true, owner: true, root: true, 'Odd Name': true },
+      app: false,
+      locked: true,
+      late: true,
+      owner: true,
+      root: true,
+      'Odd Name': true,
     });
   });
 
@@ -57,7 +62,12 @@ describe('R-MIG-4: who may log in is as it was where the writes were last, not a
     await two.sql('destination', 'ALTER ROLE app LOGIN');
     await move('back', 'forward');
     expect(await logIns(two, 'source')).toEqual({
-      ...{ app: true, locked: true, late: true, owner: false, root: true, 'Odd Name': true },
+      app: true,
+      locked: true,
+      late: true,
+      owner: false,
+      root: true,
+      'Odd Name': true,
     });
   });
 });
@@ -86,8 +96,10 @@ describe('R-MIG-4: an export that is made anew has the roles of now', () => {
     const told = (await compare(pair, ctx)).map((line) => line.replace(/ \(.*/, ''));
     expect(told).toEqual(
       expect.arrayContaining([
-        ...['role app, password: differs between source and target', 'role app, settings: only on source'],
-        ...['role late: only on source', 'table public.t, column note: only on source'],
+        'role app, password: differs between source and target',
+        'role app, settings: only on source',
+        'role late: only on source',
+        'table public.t, column note: only on source',
       ]),
     );
     await sql(

@@ -65,7 +65,12 @@ export async function createStage(options: SampleClusterOptions, nodes: number):
     return client;
   };
   return {
-    ...{ pair, source, destination, standby, migration, connect },
+    pair,
+    source,
+    destination,
+    standby,
+    migration,
+    connect,
     altered(words) {
       const change = (text: string): string =>
         Object.entries(words).reduce((changed, [from, to]) => changed.replaceAll(from, to), text);

@@ -5,9 +5,15 @@ import { oldSourceQuestions } from '../../../../../systems/postgres/migration/ob
 
 /** A server that finds nothing, whatever it is asked. */
 const look = (versionNumber: number, tls?: object): Look => ({
-  ...{ side: 'source', node: 'n', version: '', versionNumber, superuser: true },
+  side: 'source',
+  node: 'n',
+  version: '',
+  versionNumber,
+  superuser: true,
   cluster: ClusterSpec.parse({
-    ...{ name: 'c', system: 'postgres', settings: { user: 'u', tls } },
+    name: 'c',
+    system: 'postgres',
+    settings: { user: 'u', tls },
     nodes: [{ id: 'n', address: 'n:1', host: { kind: 'model' } }],
   }),
   client: { query: () => Promise.resolve({ rows: [] }) } as unknown as Look['client'],

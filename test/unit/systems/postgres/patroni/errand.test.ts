@@ -136,15 +136,13 @@ onLinux('R-TRUTH-2: the leader of another group of Citus is none of ours', async
   desk.write('show-config', 'rollgate:\n');
   desk.write('data/standby.signal', stoppedByUs);
   const member = (group: number, name: string, role: string): object => ({
-    ...{
-      Cluster: 'orders',
-      Group: group,
-      Member: name,
-      Host: '10.0.0.1',
-      Role: role,
-      State: 'running',
-      TL: 1,
-    },
+    Cluster: 'orders',
+    Group: group,
+    Member: name,
+    Host: '10.0.0.1',
+    Role: role,
+    State: 'running',
+    TL: 1,
   });
   const list = (role: string): string =>
     JSON.stringify([member(1, 'p1', role), member(1, 'p2', 'Replica'), member(10, 'w1', 'Leader')])

@@ -11,12 +11,18 @@ const client = createPatroniClient({ resolve: (ref) => Promise.resolve(ref), red
 
 /** As Patroni 3.0.2 gives it, of three nodes of which p2 confirms the commits of p1. */
 const status = (node: string) => ({
-  ...{ state: 'running', postmaster_start_time: '2026-12-24 04:20:29.272973+00:00', server_version: 170005 },
+  state: 'running',
+  postmaster_start_time: '2026-12-24 04:20:29.272973+00:00',
+  server_version: 170005,
   ...(node === 'p1'
     ? {
-        ...{ role: 'master', xlog: { location: 83887016 } },
+        role: 'master',
+        xlog: { location: 83887016 },
         replication: ['p2', 'p3'].map((name) => ({
-          ...{ usename: 'replicator', application_name: name, client_addr: '127.0.0.1', state: 'streaming' },
+          usename: 'replicator',
+          application_name: name,
+          client_addr: '127.0.0.1',
+          state: 'streaming',
           ...(name === 'p2'
             ? { sync_state: 'sync', sync_priority: 1 }
             : { sync_state: 'async', sync_priority: 0 }),
@@ -25,17 +31,26 @@ const status = (node: string) => ({
     : {
         role: 'replica',
         xlog: {
-          ...{ received_location: 83887016, replayed_location: 83887016, paused: false },
+          received_location: 83887016,
+          replayed_location: 83887016,
+          paused: false,
           replayed_timestamp: '2026-12-24 04:20:40.263938+00:00',
         },
       }),
-  ...{ timeline: 1, dcs_last_seen: 1798086052, database_system_identifier: '7722720672281620875' },
+  timeline: 1,
+  dcs_last_seen: 1798086052,
+  database_system_identifier: '7722720672281620875',
   patroni: { version: '3.0.2', scope: 'orders' },
 });
 const cluster = (addresses: Readonly<Record<string, string>>) => ({
   members: Object.entries(addresses).map(([name, at], i) => ({
-    ...{ name, role: ['leader', 'sync_standby', 'replica'][i], state: 'running' },
-    ...{ api_url: `http://${at}/patroni`, host: '127.0.0.1', port: 5601 + i, timeline: 1 },
+    name,
+    role: ['leader', 'sync_standby', 'replica'][i],
+    state: 'running',
+    api_url: `http://${at}/patroni`,
+    host: '127.0.0.1',
+    port: 5601 + i,
+    timeline: 1,
     ...(i > 0 && { lag: 0 }),
   })),
 });
@@ -57,7 +72,9 @@ it('R-PLAN-2: Patroni before 3.2 does not say its name, and is known by where it
   const { shared } = facts;
   // Nor does it say before 3.0.4 that a replica streams, but to its leader it shows.
   expect(typeof shared === 'string' ? shared : shared.cluster.members.map((m) => m.state)).toEqual([
-    ...['running', 'streaming', 'streaming'],
+    'running',
+    'streaming',
+    'streaming',
   ]);
 });
 

@@ -3,11 +3,15 @@ import { ClusterSpec, type EffectContext, RollgateError } from '../../../../../c
 import { handOver } from '../../../../../systems/postgres/patroni/handover.js';
 
 const cluster = ClusterSpec.parse({
-  ...{ name: 'demo', system: 'postgres', settings: { user: 'postgres', manager: 'patroni' } },
+  name: 'demo',
+  system: 'postgres',
+  settings: { user: 'postgres', manager: 'patroni' },
   nodes: [1, 2, 3].map((n) => ({ id: `p${n}`, address: `127.0.0.1:560${n}`, host: { kind: 'installed' } })),
 });
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'test' },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'test',
 };
 
 /** p1 is the primary on a timeline, p2 has received so much; Patroni does what it is asked, and answers something. */
@@ -74,6 +78,7 @@ test.each([
 
 test('R-ROLL-7: a refusal is told', async () => {
   await expect(patroni({ answer: 'refused' }).move()).rejects.toMatchObject({
-    ...{ code: 'PROMOTION_UNVERIFIED', message: expect.stringContaining('503 refused') as string },
+    code: 'PROMOTION_UNVERIFIED',
+    message: expect.stringContaining('503 refused') as string,
   });
 });

@@ -5,14 +5,19 @@ import { createMaintenance } from '../../../../../systems/postgres/patroni/maint
 import { lead, wakeWhenEnded } from '../../../../../systems/postgres/patroni/lead.js';
 
 const cluster = ClusterSpec.parse({
-  ...{ name: 'demo', system: 'postgres', settings: { user: 'postgres', manager: 'patroni' } },
+  name: 'demo',
+  system: 'postgres',
+  settings: { user: 'postgres', manager: 'patroni' },
   nodes: [1, 2, 3].map((n) => ({
-    ...{ id: `p${n}`, address: `127.0.0.1:560${n}` },
+    id: `p${n}`,
+    address: `127.0.0.1:560${n}`,
     host: { kind: 'installed', dataDir: '/data' },
   })),
 });
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'test' },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'test',
 };
 const client: PatroniClient = {
   get: (_cluster, _node, _path, schema) =>
@@ -106,7 +111,8 @@ function hanging(): {
   const [changes, errands]: [string[], string[]] = [[], []];
   const silent = new RollgateError('SYSTEM_UNREACHABLE', 'no answer', '');
   return {
-    ...{ changes, errands },
+    changes,
+    errands,
     client: {
       get: (_cluster, node, _path, schema) =>
         node === 'p1'

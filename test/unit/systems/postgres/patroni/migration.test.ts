@@ -8,11 +8,15 @@ import type { Sessions } from '../../../../../systems/postgres/server/sessions.j
 import { answersOf } from './answers.js';
 
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r',
 };
 const clusterOf = (name: string, manager?: 'patroni'): ClusterSpec =>
   ClusterSpec.parse({
-    ...{ name, system: 'postgres', settings: { user: 'postgres', ...(manager && { manager }) } },
+    name,
+    system: 'postgres',
+    settings: { user: 'postgres', ...(manager && { manager }) },
     nodes: ['p1', 'p2', 'p3'].map((id) => ({ id, address: `${id}:5432`, host: { kind: 'installed' } })),
   });
 const pair: Pair = { source: clusterOf('old'), destination: clusterOf('new', 'patroni') };
@@ -56,8 +60,12 @@ function underPatroni({ settings = {}, patroniIs = 'postgres', left = [] as stri
       node === 'p1' ? body({ query } as unknown as ClientBase) : Promise.resolve(false),
   } as unknown as Sessions;
   const view: MigrationView = {
-    ...{ versions: { source: '17.5', destination: '17.5' }, tables: [], sequences: 0, observedAt: '' },
-    ...{ obstacles: [], residue: { source: [], destination: [] } },
+    versions: { source: '17.5', destination: '17.5' },
+    tables: [],
+    sequences: 0,
+    observedAt: '',
+    obstacles: [],
+    residue: { source: [], destination: [] },
   };
   const own = {
     inspect: () => Promise.resolve(view),

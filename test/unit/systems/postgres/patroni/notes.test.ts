@@ -8,7 +8,9 @@ test.each([
   { patroni: { switchover: 'patroni' }, told: ['does not fence'] },
 ])('with $patroni a plan tells of $told', ({ patroni, told }) => {
   const cluster = ClusterSpec.parse({
-    ...{ name: 'demo', system: 'postgres', settings: { user: 'postgres', manager: 'patroni', patroni } },
+    name: 'demo',
+    system: 'postgres',
+    settings: { user: 'postgres', manager: 'patroni', patroni },
     nodes: [{ id: 'p1', address: '127.0.0.1:5601', host: { kind: 'installed' } }],
   });
   expect(patroniNotes(cluster)).toEqual(told.map((text) => expect.stringContaining(text) as string));

@@ -4,38 +4,53 @@ import { viewUnderPatroni } from '../../../../../systems/postgres/patroni/observ
 import { answersOf } from './answers.js';
 
 const cluster = ClusterSpec.parse({
-  ...{ name: 'demo', system: 'postgres', settings: { user: 'postgres', manager: 'patroni' } },
+  name: 'demo',
+  system: 'postgres',
+  settings: { user: 'postgres', manager: 'patroni' },
   nodes: [1, 2, 3].map((n) => ({ id: `p${n}`, address: `127.0.0.1:560${n}`, host: { kind: 'installed' } })),
 });
 
 const node = (id: string) => {
   const dark = unknown('not asked');
   return {
-    ...{
-      id,
-      group: 'default',
-      address: '',
-      reachable: known(true),
-      role: dark,
-      version: dark,
-      serving: dark,
-    },
-    ...{ position: dark, lag: dark, inSync: dark, upstream: dark, epoch: dark, identity: dark },
-    ...{ inFlight: dark, startedAt: dark, stop: { verdict: 'unknown', evidence: '' } as const },
+    id,
+    group: 'default',
+    address: '',
+    reachable: known(true),
+    role: dark,
+    version: dark,
+    serving: dark,
+    position: dark,
+    lag: dark,
+    inSync: dark,
+    upstream: dark,
+    epoch: dark,
+    identity: dark,
+    inFlight: dark,
+    startedAt: dark,
+    stop: { verdict: 'unknown', evidence: '' } as const,
   };
 };
 
 const view: ClusterView = {
-  ...{ cluster: 'demo', system: 'postgres', observedAt: '', positionUnit: 'bytes' },
+  cluster: 'demo',
+  system: 'postgres',
+  observedAt: '',
+  positionUnit: 'bytes',
   groups: [
     {
-      ...{ id: 'default', primaries: ['p1'], epoch: known(1), durability: known('asynchronous') },
+      id: 'default',
+      primaries: ['p1'],
+      epoch: known(1),
+      durability: known('asynchronous'),
       nodes: ['p1', 'p2', 'p3'].map(node),
     },
   ],
   // Of settings that Patroni writes.
   obstacles: ['PG_ASYNCHRONOUS', 'PG_ALTER_SYSTEM', 'PG_STANDBY_SETTINGS'].map((code) => ({
-    ...{ code, message: '', remedy: '' },
+    code,
+    message: '',
+    remedy: '',
   })),
 };
 

@@ -52,12 +52,15 @@ export async function restApi({ get, change, tls, settings, delayMs }: Answers):
     servers.map((server, i) => [nodes[i] ?? '', `127.0.0.1:${(server.address() as AddressInfo).port}`]),
   );
   return {
-    ...{ changes, addresses },
+    changes,
+    addresses,
     cluster: ClusterSpec.parse({
-      ...{ name: 'demo', system: 'postgres' },
+      name: 'demo',
+      system: 'postgres',
       settings: { user: 'postgres', manager: 'patroni', patroni: { addresses, ...settings } },
       nodes: nodes.map((id, i) => ({
-        ...{ id, address: `127.0.0.1:${5601 + i}` },
+        id,
+        address: `127.0.0.1:${5601 + i}`,
         host: { kind: 'installed', dataDir: '/data' },
       })),
     }),

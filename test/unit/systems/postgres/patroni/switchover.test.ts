@@ -6,14 +6,20 @@ import { createPatroniSwitchover } from '../../../../../systems/postgres/patroni
 import type { Sessions } from '../../../../../systems/postgres/server/sessions.js';
 
 const cluster = ClusterSpec.parse({
-  ...{ name: 'demo', system: 'postgres', settings: { user: 'postgres', manager: 'patroni' } },
+  name: 'demo',
+  system: 'postgres',
+  settings: { user: 'postgres', manager: 'patroni' },
   nodes: [1, 2, 3].map((n) => ({
-    ...{ id: `p${n}`, address: `127.0.0.1:560${n}`, group: 'all' },
+    id: `p${n}`,
+    address: `127.0.0.1:560${n}`,
+    group: 'all',
     host: { kind: 'installed', dataDir: '/data' },
   })),
 });
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'test' },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'test',
 };
 const limits = { timeoutMs: 300, pollMs: 10 };
 
@@ -21,7 +27,9 @@ const limits = { timeoutMs: 300, pollMs: 10 };
 function switchoverWhere({ leader, primary }: { readonly leader?: string; readonly primary?: string }) {
   const changes: unknown[] = [];
   const members = cluster.nodes.map(({ id }) => ({
-    ...{ name: id, role: id === leader ? 'leader' : 'replica', state: 'running' },
+    name: id,
+    role: id === leader ? 'leader' : 'replica',
+    state: 'running',
   }));
   const client: PatroniClient = {
     get: (_cluster, _node, _path, schema) =>
@@ -55,7 +63,8 @@ function switchoverWhere({ leader, primary }: { readonly leader?: string; readon
 test('R-ROLL-7: the old primary does not go on while another one has the lock of Patroni', async () => {
   const { resume, changes } = switchoverWhere({ leader: 'p2' });
   await expect(resume(cluster, 'p1', limits, ctx)).rejects.toMatchObject({
-    ...{ code: 'NO_PRIMARY', message: expect.stringMatching(/p1 .* p2 .*leader lock/) as string },
+    code: 'NO_PRIMARY',
+    message: expect.stringMatching(/p1 .* p2 .*leader lock/) as string,
   });
   expect(changes).toEqual([]);
 });

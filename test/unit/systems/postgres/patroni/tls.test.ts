@@ -30,7 +30,8 @@ it('R-SAFE-1: a REST API whose certificate is signed by itself is named, and ans
     await client.send(api.cluster, 'p1', 'PATCH', '/config', {});
   };
   await expect(change({})).rejects.toMatchObject({
-    ...{ code: 'SYSTEM_UNREACHABLE', message: expect.stringContaining('self-signed') as string },
+    code: 'SYSTEM_UNREACHABLE',
+    message: expect.stringContaining('self-signed') as string,
     remedy: expect.stringContaining('settings.patroni.tls.rejectUnauthorized to false') as string,
   });
   await expect(change()).rejects.toMatchObject({

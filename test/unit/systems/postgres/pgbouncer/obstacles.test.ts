@@ -3,8 +3,10 @@ import { obstaclesIn } from '../../../../../systems/postgres/pgbouncer/obstacles
 import { PgbouncerSettings } from '../../../../../systems/postgres/pgbouncer/settings.js';
 
 const settings = PgbouncerSettings.parse({
-  ...{ kind: 'pgbouncer', sockets: ['/run/a', '/run/b'] },
-  ...{ writes: ['app'], reads: ['app_ro'] },
+  kind: 'pgbouncer',
+  sockets: ['/run/a', '/run/b'],
+  writes: ['app'],
+  reads: ['app_ro'],
 });
 const nodes = ['db-1:5432', 'db-2:5432'];
 
@@ -13,9 +15,12 @@ const codes = (...lines: readonly string[]) => seen(lines).map((o) => o.code);
 const seen = (lines: readonly string[], migrates = false) => {
   const instead = new Set(lines.map((line) => line.split(' ').slice(0, 2).join(' ')));
   const usual = [
-    ...['entry app db-1:5432 0 -', 'entry app db-1:5432 0 -'],
-    ...['entry app_ro balancer:5001 0 -', 'entry app_ro balancer:5001 0 -'],
-    ...['config pool_mode transaction', 'config query_wait_timeout 120'],
+    'entry app db-1:5432 0 -',
+    'entry app db-1:5432 0 -',
+    'entry app_ro balancer:5001 0 -',
+    'entry app_ro balancer:5001 0 -',
+    'config pool_mode transaction',
+    'config query_wait_timeout 120',
   ].filter((line) => !instead.has(line.split(' ').slice(0, 2).join(' ')));
   return obstaclesIn('PgBouncer', settings, nodes, [...usual, ...lines].join('\n'), { migrates });
 };

@@ -11,10 +11,13 @@ import { PgbouncerSettings } from '../../../../../systems/postgres/pgbouncer/set
 import { createDesk, type Desk } from '../../../../support/machines/desk.js';
 
 const ctx: EffectContext = {
-  ...{ signal: new AbortController().signal, heartbeat: () => undefined, runId: 'desk' },
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'desk',
 };
 const cluster = ClusterSpec.parse({
-  ...{ name: 'orders', system: 'postgres' },
+  name: 'orders',
+  system: 'postgres',
   nodes: ['db-1', 'db-2'].map((id) => ({ id, address: `${id}:5432`, host: { kind: 'installed' } })),
 });
 const psql = readFileSync(inCheckout('test/support/machines/pgbouncer.sh'), 'utf8');
@@ -50,7 +53,10 @@ function primaryIs(node: string | undefined): void {
 const router = (more: object = {}) =>
   createPgbouncer(
     PgbouncerSettings.parse({
-      ...{ kind: 'pgbouncer', machine: desk.machine, user: userInfo().username, writes: ['app', 'other'] },
+      kind: 'pgbouncer',
+      machine: desk.machine,
+      user: userInfo().username,
+      writes: ['app', 'other'],
       sockets: ['p1', 'p2'].map((name) => join(desk.directory, name)),
       hold: { within: '10s', limit: '1m' },
       ...more,

@@ -107,7 +107,11 @@ export async function twoSides(options: Parameters<typeof createSamplePair>[0] =
   await sql('source', owned);
 
   return {
-    ...{ sample, pair, sessions, ctx, sql },
+    sample,
+    pair,
+    sessions,
+    ctx,
+    sql,
     stream: createStream(sessions),
     change: createSwitch(sessions),
     async login(side, role) {

@@ -113,7 +113,15 @@ export async function flowingPair(options: SamplePairOptions = {}): Promise<Flow
   };
 
   return {
-    ...{ pair, sessions, ctx, facet, connect, sql, both, tables, hash },
+    pair,
+    sessions,
+    ctx,
+    facet,
+    connect,
+    sql,
+    both,
+    tables,
+    hash,
     async flow(direction) {
       const name = streamName(direction);
       const [sender, receiver] = [senderOf(direction), receiverOf(direction)];
