@@ -1,60 +1,68 @@
 import tseslint from 'typescript-eslint';
 import importX from 'eslint-plugin-import-x';
 
-/** What each room may import of ours; the map in ARCHITECTURE.md says why. */
-const rooms = {
+/** The project paths that each top-level directory may import. ARCHITECTURE.md explains the layers. */
+const layers = {
   core: [],
   workflows: ['core'],
   activities: ['core'],
-  machines: ['core'],
-  systems: ['core', 'machines'],
-  // PgBouncer serves PostgreSQL alone, and asks for what is ours there.
-  platforms: ['core', 'machines', 'systems/postgres/pgbouncer'],
-  worker: ['core', 'activities', 'systems', 'platforms'],
-  // Of systems and platforms only what a file or an adapter program may say, the digest that it declares and the rights that it needs. The worker as a whole is for
-  // the command that runs one.
+  shell: ['core'],
+  systems: ['core', 'shell'],
+  hosts: ['core', 'shell'],
+  // The PgBouncer scripts need the names of the objects that rollgate creates in PostgreSQL.
+  routers: ['core', 'shell', 'systems/postgres/server/objects.ts'],
+  compat: ['core'],
+  registry: ['core', 'shell', 'systems', 'hosts', 'routers', 'compat'],
+  temporal: ['core'],
+  report: ['core'],
+  trains: ['core', 'temporal'],
+  probe: ['core', 'hosts/local', 'registry'],
+  discovery: ['core', 'shell', 'systems', 'hosts', 'routers', 'registry'],
+  conformance: ['core', 'activities', 'systems', 'routers', 'registry'],
+  worker: [
+    'core',
+    'activities',
+    'registry',
+    'temporal',
+    'probe',
+    'report',
+    'trains',
+    'discovery',
+    'conformance',
+  ],
+  // The client validates and prints settings, but loads no adapter. It loads the worker only on demand.
   client: [
     'core',
-    'systems/settings.ts',
+    'compat',
+    'temporal',
+    'report',
+    'registry/settings.ts',
+    'registry/plugins.ts',
+    'registry/codec.ts',
+    'systems/postgres/settings.ts',
     'systems/program/protocol.ts',
-    'platforms/settings.ts',
-    'platforms/artifact-digest.ts',
-    'platforms/installed/access.ts',
-    'worker/connection.ts',
-    'worker/version.ts',
-    'worker/plugins.ts',
-    'worker/codec.ts',
-    'worker/report',
-    'worker/run-end.ts',
-    'worker/train/packs.ts',
+    'hosts/artifact-digest.ts',
+    'hosts/installed/access.ts',
     'worker/index.ts',
   ],
 };
 
-/** The same inside PostgreSQL: what an upgrade and a storage migration both need lies below both. */
-const postgres = {
+/** The sibling directories that each part of `systems/postgres` may import, in addition to `settings.ts`. */
+const postgresLayers = {
   server: [],
   upgrade: ['server'],
-  migration: ['server'],
-  pgbouncer: ['server'],
-  standby: ['server', 'upgrade', 'growth', 'migration'],
+  major: ['server'],
+  standby: ['server', 'upgrade', 'growth', 'major'],
 };
 
-const arrow = ([room, allowed]) => ({
-  target: `./${room}`,
-  from: '.',
-  except: ['./node_modules', `./${room}`, ...allowed.map((a) => `./${a}`)],
-  message: `${room}/ may import only: ${allowed.join(', ') || 'nothing of ours'} (see ARCHITECTURE.md)`,
-});
-
-const within =
-  (house) =>
-  ([room, allowed]) => ({
-    target: `./${house}/${room}`,
-    from: `./${house}`,
-    except: [room, 'settings.ts', ...allowed].map((a) => `./${a}`),
-    message: `${house}/${room}/ may import only: ${['settings.ts', ...allowed].join(', ')} of ${house}`,
-  });
+/** Converts a table of allowed imports below `root` into zones for `import-x/no-restricted-paths`. */
+const importZones = (root, table, alwaysAllowed) =>
+  Object.entries(table).map(([directory, allowed]) => ({
+    target: `${root}/${directory}`,
+    from: root,
+    except: [alwaysAllowed, directory, ...allowed].map((path) => `./${path}`),
+    message: `${directory}/ may import only: ${[alwaysAllowed, ...allowed].join(', ')} (see ARCHITECTURE.md)`,
+  }));
 
 export default tseslint.config(
   { ignores: ['dist', 'node_modules', 'artifacts', '.cache', 'test/histories', 'test/releases/*/**'] },
@@ -80,7 +88,7 @@ export default tseslint.config(
       ],
       '@typescript-eslint/consistent-type-imports': 'error',
       '@typescript-eslint/switch-exhaustiveness-check': 'error',
-      // Adapters are plain objects made by factories; nothing here has a `this` to lose.
+      // Adapters are plain objects whose methods do not use `this`.
       '@typescript-eslint/unbound-method': 'off',
       '@typescript-eslint/no-confusing-void-expression': ['error', { ignoreArrowShorthand: true }],
       'import-x/no-cycle': ['error', { ignoreExternal: true }],
@@ -89,8 +97,8 @@ export default tseslint.config(
         {
           basePath: import.meta.dirname,
           zones: [
-            ...Object.entries(rooms).map(arrow),
-            ...Object.entries(postgres).map(within('systems/postgres')),
+            ...importZones('.', layers, 'node_modules'),
+            ...importZones('./systems/postgres', postgresLayers, 'settings.ts'),
           ],
         },
       ],
@@ -111,20 +119,20 @@ export default tseslint.config(
     ),
   },
   {
-    // The rules of time zones are those of each worker, and two workers may differ.
+    // Workers can have different time zone databases, so calendar calculations are not deterministic.
     files: ['workflows/**/*.ts'],
     rules: {
       'no-restricted-syntax': [
         'error',
         {
           selector: "ImportDeclaration[importKind='value'][source.value=/openings|luxon|train\\u002Fdecide/]",
-          message: 'asked in an activity, so that the answer stands in the history',
+          message: 'Call this from an activity, so that the history records the result.',
         },
       ],
     },
   },
   {
-    // Workflow code is replayed: nothing in it may read a clock, do I/O or load zod, which the index does.
+    // Workflow code is replayed: it must not read a clock, perform I/O or load Zod (as `core/index.ts` does).
     files: ['workflows/**/*.ts', 'core/**/*.ts'],
     ignores: ['core/spec.ts', 'core/spec-kinds.ts', 'core/train/spec.ts', 'core/index.ts'],
     rules: {
@@ -132,10 +140,10 @@ export default tseslint.config(
         'error',
         {
           patterns: [
-            { regex: '^(node:|zod|pg|pino)', message: 'not in replayed code' },
+            { regex: '^(node:|zod|pg|pino)', message: 'Workflow code must not import this module.' },
             {
               regex: '/(spec|spec-kinds|index)\\.js$',
-              message: 'types alone in replayed code',
+              message: 'Workflow code may import only types from this module.',
               allowTypeImports: true,
             },
           ],

@@ -6,11 +6,12 @@ import type { KnipConfig } from 'knip';
  */
 const config: KnipConfig = ({ production = false }) => ({
   entry: [
-    'client/{index,contracts}.ts!',
+    'client/index.ts!',
+    'compat/{core,contracts}.ts!',
     'client/cli/main.ts!',
     'core/index.ts!',
     'worker/index.ts!',
-    'worker/probe/main.ts!',
+    'probe/main.ts!',
     'workflows/index.ts!',
     'client/adapter-templates/*.mts',
     'lab/{crash-matrix,temporal-download,worker-main}.ts',
@@ -25,7 +26,7 @@ const config: KnipConfig = ({ production = false }) => ({
     'test/fakes/temporal/workflow.ts',
   ],
   project: [
-    '{core,workflows,activities,machines,systems,platforms,worker,client}/**/*.ts!',
+    '{core,workflows,activities,shell,systems,hosts,routers,compat,registry,temporal,probe,report,trains,discovery,conformance,worker,client}/**/*.ts!',
     'client/adapter-templates/*.mts',
     '{lab,test}/**/*.{ts,mjs}',
     '*.{ts,js}',

@@ -1,5 +1,5 @@
 import { type EffectContext, messageOf, type MigrationFacet, type Pair, type Side } from '../core/index.js';
-import { auditKey, type FenceAudit } from '../core/kinds/storage-migration/fence-audit.js';
+import { auditKey, type FenceAudit } from '../core/kinds/major-upgrade/fence-audit.js';
 import { type ActivityDependencies, sleep } from './effect.js';
 
 type Dependencies = Pick<ActivityDependencies, 'secrets'>;

@@ -9,8 +9,8 @@ import {
   type TableHash,
   type Verdict,
 } from '../core/index.js';
-import { withoutAccepted } from '../core/kinds/storage-migration/loss.js';
-import { planMigration } from '../core/kinds/storage-migration/plan.js';
+import { withoutAccepted } from '../core/kinds/major-upgrade/loss.js';
+import { planMigration } from '../core/kinds/major-upgrade/plan.js';
 import type { StandbyStart } from '../core/ports/standby-start.js';
 import { withCalendars } from '../core/schedule/in-plans.js';
 import { auditFence, watchFence } from './audit-fence.js';

@@ -2,7 +2,7 @@ import { Context } from '@temporalio/activity';
 import { answers } from '../core/gates/facts.js';
 import type { Activities, ClusterSpec, DataSystem, EffectContext, NotAfter, Router } from '../core/index.js';
 import { findNode, nodeSpec, RollgateError, valueOf } from '../core/index.js';
-import { senderOf } from '../core/kinds/storage-migration/migration.js';
+import { senderOf } from '../core/kinds/major-upgrade/migration.js';
 
 interface Seeing {
   readonly system: (cluster: ClusterSpec) => DataSystem;

@@ -25,7 +25,7 @@ import {
   unknown,
   valueOf,
 } from '../core/index.js';
-import type { MigrationPlanInput } from '../core/kinds/storage-migration/plan.js';
+import type { MigrationPlanInput } from '../core/kinds/major-upgrade/plan.js';
 import type { PlanFacts } from '../core/plan/input.js';
 import type { StorageMigrationSpec } from '../core/spec.js';
 import { lockConflict } from './data-lock.js';

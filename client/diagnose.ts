@@ -2,8 +2,8 @@ import { answers, healthy } from '../core/gates/facts.js';
 import { orAccept } from '../core/plan/input.js';
 import type { ClusterView, NodeView, Observed } from '../core/index.js';
 import { nodesOf, RollgateError, searchAttributes, valueOf } from '../core/index.js';
-import { addingSearchAttributes, missingSearchAttributes, temporalAddress } from '../worker/connection.js';
-import { otherRelease } from '../worker/version.js';
+import { addingSearchAttributes, missingSearchAttributes, temporalAddress } from '../temporal/connection.js';
+import { otherRelease } from '../temporal/worker-identity.js';
 import { type Session, type SessionSource, workersOf } from './session.js';
 import { asRollgateError } from './temporal-errors.js';
 

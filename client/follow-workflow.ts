@@ -4,7 +4,7 @@ import type { WorkflowExecutionDescription, WorkflowHandle } from '@temporalio/c
 import { QueryNotRegisteredError, WorkflowFailedError } from '@temporalio/client';
 import type { LoadedDataConverter } from '@temporalio/common';
 import { RollgateError, type RunState, statusQuery } from '../core/index.js';
-import { stateAtEnd } from '../worker/run-end.js';
+import { stateAtEnd } from '../temporal/run-end.js';
 import { answerMs, describeLatest, isOpen, type WaitOptions, type WorkflowKey } from './run-handle.js';
 import { noWorker, requireWorker, type Session, type SessionSource } from './session.js';
 import { asRollgateError, grpcCode, grpcStatusOf } from './temporal-errors.js';

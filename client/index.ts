@@ -51,8 +51,8 @@ export type {
   Router,
   RouterDependencies,
 } from '../core/index.js';
-export { loadPlugins, type Plugins } from '../worker/plugins.js';
-export { connectTemporal, type TemporalConnection } from '../worker/connection.js';
+export { loadPlugins, type Plugins } from '../registry/plugins.js';
+export { connectTemporal, type TemporalConnection } from '../temporal/connection.js';
 export {
   ClusterFormationSpec,
   ClusterGrowthSpec,

@@ -7,8 +7,8 @@ import {
 } from '@temporalio/client';
 import proto from '@temporalio/proto';
 import { RollgateError } from '../core/index.js';
-import { loadCodec } from '../worker/codec.js';
-import { connectTemporal } from '../worker/connection.js';
+import { loadCodec } from '../registry/codec.js';
+import { connectTemporal } from '../temporal/connection.js';
 
 /** An open connection to Temporal, and where runs live in it. */
 export interface Session {

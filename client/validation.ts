@@ -1,5 +1,5 @@
 import { isOver, RollgateError, type RunState, type ValidationInput } from '../core/index.js';
-import { flowing } from '../core/kinds/storage-migration/phases.js';
+import { flowing } from '../core/kinds/major-upgrade/phases.js';
 import type { RunHandle } from './run-handle.js';
 
 /** How many names of cuts there may be beside each other: two comparisons at once do not share one. */

@@ -2,7 +2,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { cp, mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { digestDirectory } from '../platforms/artifact-digest.js';
+import { digestDirectory } from '../hosts/artifact-digest.js';
 import { withCondaPackage } from './conda-forge.js';
 import { keepArtifact, type KeptArtifact } from './kept-artifact.js';
 

@@ -13,8 +13,8 @@ import {
 } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { digestDirectory } from '../platforms/artifact-digest.js';
-import { unlessAbsent } from '../platforms/local/durable-file.js';
+import { digestDirectory } from '../hosts/artifact-digest.js';
+import { unlessAbsent } from '../hosts/local/durable-file.js';
 
 export interface KeptArtifact {
   readonly directory: string;

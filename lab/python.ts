@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { fileErrorCode } from '../platforms/local/durable-file.js';
+import { fileErrorCode } from '../hosts/local/durable-file.js';
 
 /**
  * @returns the interpreter itself: `python3` may be a script of a version manager, which takes longer than an adapter

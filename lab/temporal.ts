@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Connection } from '@temporalio/client';
 import { messageOf } from '../core/index.js';
-import { fileErrorCode } from '../platforms/local/durable-file.js';
+import { fileErrorCode } from '../hosts/local/durable-file.js';
 import { cacheDirectory } from './found-program.js';
 import { freePort } from './free-port.js';
 import { findTemporal } from './temporal-binary.js';

@@ -15,18 +15,23 @@ import {
   namespaceId,
   nativeConnectOptions,
   registerSearchAttributes,
-} from './connection.js';
-import { loadCodec } from './codec.js';
+} from '../temporal/connection.js';
+import { loadCodec } from '../registry/codec.js';
 import { countOpen } from './metrics.js';
-import { loadPlugins } from './plugins.js';
-import { lookAhead, standByQueue, standBysOf } from './stand-by.js';
-import { createTrainPorts } from './train/ports.js';
-import { workerIdentity } from './version.js';
+import { loadPlugins } from '../registry/plugins.js';
+import { lookAhead, standByQueue, standBysOf } from './backup-workers.js';
+import { createTrainPorts } from '../trains/ports.js';
+import { workerIdentity } from '../temporal/worker-identity.js';
 import { wire } from './wiring.js';
-import { createWorkflowLookup } from './workflow-lookup.js';
+import { createWorkflowLookup } from '../temporal/workflow-lookup.js';
 
-export { testAdapter, type Tried } from './adapter-test/index.js';
-export { type Discovered, type DiscoveredUpgrade, discoverCluster, discoverUpgrade } from './discover.js';
+export { testAdapter, type Tried } from '../conformance/index.js';
+export {
+  type Discovered,
+  type DiscoveredUpgrade,
+  discoverCluster,
+  discoverUpgrade,
+} from '../discovery/index.js';
 
 /** Options for {@link runWorker}. */
 export interface WorkerOptions {
@@ -113,7 +118,7 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
     };
     const dataConverter = payloadCodecs && {
       payloadCodecs,
-      failureConverterPath: built('./encoded-failures.cjs'),
+      failureConverterPath: built('../temporal/encoded-failures.cjs'),
     };
     const client = new Client({ connection, namespace, dataConverter });
     const train = createTrainPorts({ client, connection, taskQueue, missing, secrets: deps.secrets });

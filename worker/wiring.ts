@@ -2,12 +2,12 @@ import { mkdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type ActivityDependencies, effectInProgress } from '../activities/index.js';
-import { createAdapters } from './adapters.js';
-import type { Plugins } from './plugins.js';
-import { createHistoryChecker } from './probe/history-checker.js';
-import { createProbeRunner } from './probe/runner.js';
-import { writeArtifacts } from './report/write-artifacts.js';
-import { createSecretResolver } from './secrets.js';
+import { createAdapters } from '../registry/adapters.js';
+import type { Plugins } from '../registry/plugins.js';
+import { createHistoryChecker } from '../probe/history-checker.js';
+import { createProbeRunner } from '../probe/runner.js';
+import { writeArtifacts } from '../report/write-artifacts.js';
+import { createSecretResolver } from '../registry/secrets.js';
 
 interface WiringOptions {
   readonly artifacts: string;
@@ -33,7 +33,7 @@ export function wire(options: WiringOptions): ActivityDependencies {
     probe: createProbeRunner({
       system,
       directory,
-      entry: fileURLToPath(new URL('probe/main.js', import.meta.url)),
+      entry: fileURLToPath(new URL('../probe/main.js', import.meta.url)),
       plugins: plugins?.modules,
       history: createHistoryChecker({ program: checker === '' ? undefined : resolve(checker) }),
     }),

@@ -6,7 +6,7 @@ import { pipeline as runStages } from './pipeline.js';
 import { releaseTrain as train } from './release-train/release-train.js';
 import { rollingUpgrade as upgrade } from './rolling-upgrade/rolling-upgrade.js';
 import { storageChange as changeStorage } from './storage-change/storage-change.js';
-import { storageMigration as migrate } from './storage-migration/storage-migration.js';
+import { storageMigration as migrate } from './major-upgrade/major-upgrade.js';
 import { versionSwitch as switchLevel } from './version-switch/version-switch.js';
 
 /* Every workflow type that a worker serves, by its name. */
@@ -22,7 +22,7 @@ export {
   planStorageChange,
   planVersionSwitch,
 } from './plan.js';
-export { discardMigration, validateMigration } from './storage-migration/procedure.js';
+export { discardMigration, validateMigration } from './major-upgrade/procedure.js';
 
 export const clusterFormation = toTheEnd(form);
 export const clusterGrowth = toTheEnd(grow);

@@ -19,7 +19,7 @@ import { type Run, runOf } from './engine/run.js';
 import type { Stage } from './engine/stage.js';
 import { setFailure } from './engine/status.js';
 import { upgradeStage } from './rolling-upgrade/rolling-upgrade.js';
-import { migrationStage } from './storage-migration/storage-migration.js';
+import { migrationStage } from './major-upgrade/major-upgrade.js';
 import { switchStage } from './version-switch/version-switch.js';
 
 /**

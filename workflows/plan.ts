@@ -3,7 +3,7 @@ import type { FormationInput } from '../core/kinds/cluster-formation/run.js';
 import type { GrowthInput } from '../core/kinds/cluster-growth/run.js';
 import type { RunInput } from '../core/kinds/rolling-upgrade/run.js';
 import type { StorageInput } from '../core/kinds/storage-change/run.js';
-import type { MigrationInput } from '../core/kinds/storage-migration/run.js';
+import type { MigrationInput } from '../core/kinds/major-upgrade/run.js';
 import type { SwitchInput } from '../core/kinds/version-switch/run.js';
 import type { PipelineInput } from '../core/pipeline/state.js';
 import type { ClusterFormationSpec, ClusterSpec } from '../core/spec.js';

@@ -1,6 +1,6 @@
 import { Command, Help, Option } from 'commander';
 import { defaultTaskQueue } from '../../core/index.js';
-import { version } from '../../worker/version.js';
+import { version } from '../../temporal/worker-identity.js';
 import { type Cli, type CliContext, createCli, type OutputFormat, outputFormats } from './cli.js';
 import { adapterCommand } from './commands/adapter.js';
 import { controlCommand, plainControls } from './commands/control.js';

@@ -5,7 +5,7 @@ import { kindOf } from '../../core/kinds/registry.js';
 import { stageText, undoAcrossStages } from '../../core/pipeline/next-stage.js';
 import { endedAtOf, failedWith, outcomeOf, phaseOf, waitsFor, windowAwaited } from '../../core/run/status.js';
 import { approveCommand, decisionText, pauseTexts, windowTexts } from '../../core/run/view.js';
-import { otherRelease } from '../../worker/version.js';
+import { otherRelease } from '../../temporal/worker-identity.js';
 import type { RollgateClient } from '../rollgate-client.js';
 import type { RunHandle } from '../run-handle.js';
 import type { Invocation } from './cli.js';

@@ -8,7 +8,7 @@ import type {
   StorageMigrationSpec,
   VersionSwitchSpec,
 } from '../../core/spec.js';
-import { hostSettings } from '../../platforms/settings.js';
+import { hostSettings } from '../../registry/settings.js';
 import { type Path, problemAt, type SourceDocument } from './document-schemas.js';
 import { nearestWord } from './problems.js';
 import type { SpecProblem } from './spec-error.js';

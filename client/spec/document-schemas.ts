@@ -17,9 +17,8 @@ import {
   StorageMigrationSpec,
   VersionSwitchSpec,
 } from '../../core/index.js';
-import { hostSettings, routingSettings } from '../../platforms/settings.js';
-import { systemSettings } from '../../systems/settings.js';
-import type { Plugins } from '../../worker/plugins.js';
+import { hostSettings, routingSettings, systemSettings } from '../../registry/settings.js';
+import type { Plugins } from '../../registry/plugins.js';
 import { kindName, spellingsOf } from './former-spellings.js';
 import type { SpecProblem, SpecProblemCode } from './spec-error.js';
 

@@ -9,7 +9,7 @@ import {
   requests,
   requiredVerbs,
 } from '../../systems/program/protocol.js';
-import { noPlugins, type Plugins } from '../../worker/plugins.js';
+import { noPlugins, type Plugins } from '../../registry/plugins.js';
 import { documentSchemas } from './document-schemas.js';
 import { addSpellings, kindName } from './former-spellings.js';
 

@@ -1,6 +1,6 @@
 import type { ZodType } from 'zod';
 import { apiVersion, type ClusterSpec, type Kind, kinds, RollgateError } from '../../core/index.js';
-import { loadPlugins, noPlugins, type Plugins } from '../../worker/plugins.js';
+import { loadPlugins, noPlugins, type Plugins } from '../../registry/plugins.js';
 import { documentKinds, type Specs } from './document-kinds.js';
 import type { SourceDocument } from './document-schemas.js';
 import { documentSchemas, keysThatAreNoText, problemAt, valueAt } from './document-schemas.js';

@@ -3,7 +3,7 @@ import { opennessAt } from '../../core/schedule/openings.js';
 import { type FleetProblem, fleetProblems } from '../../core/train/fleet.js';
 import type { TrainDocuments } from '../../core/train/state.js';
 import { some } from '../../core/train/words.js';
-import { packTrain } from '../../worker/train/packs.js';
+import { packTrain } from '../../temporal/train-payload.js';
 
 /** The input for a release train. Use {@link checkTrain} to build it from configuration files. */
 export interface TrainSpecs {

@@ -2,7 +2,7 @@ import { WorkflowExecutionAlreadyStartedError } from '@temporalio/client';
 import { RollgateError } from '../../core/index.js';
 import { type TrainDocuments, trainIdOf, trainWorkflowType } from '../../core/train/state.js';
 import { counted } from '../../core/train/words.js';
-import { packTrain } from '../../worker/train/packs.js';
+import { packTrain } from '../../temporal/train-payload.js';
 import type { Session } from '../session.js';
 import { writePath } from '../spec/document-schemas.js';
 import { trainProblems, type TrainSpecs } from '../spec/train-problems.js';

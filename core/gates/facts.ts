@@ -1,4 +1,4 @@
-import type { Direction } from '../kinds/storage-migration/migration.js';
+import type { Direction } from '../kinds/major-upgrade/migration.js';
 import type { StreamView } from '../ports/migration.js';
 import type { RoutingState } from '../ports/router.js';
 import type { ClusterView, NodeId, NodeView, Observed } from '../view.js';

@@ -1,4 +1,4 @@
-import type { Direction } from '../kinds/storage-migration/migration.js';
+import type { Direction } from '../kinds/major-upgrade/migration.js';
 import { replicationName } from '../text.js';
 import type { GroupId, NodeId, Position } from '../view.js';
 

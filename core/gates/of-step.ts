@@ -1,4 +1,4 @@
-import type { Direction } from '../kinds/storage-migration/migration.js';
+import type { Direction } from '../kinds/major-upgrade/migration.js';
 import { type Capabilities, comparesAtEnd, comparesCopies } from '../plan/capabilities.js';
 import type { SwitchKind } from '../plan/plan.js';
 import type { RunSettings } from '../spec.js';

@@ -4,7 +4,7 @@ import type { RunKind } from './kind.js';
 import { nodeDrain } from './node-drain/kind.js';
 import { rollingUpgrade } from './rolling-upgrade/kind.js';
 import { storageChange } from './storage-change/kind.js';
-import { storageMigration } from './storage-migration/kind.js';
+import { storageMigration } from './major-upgrade/kind.js';
 import { versionSwitch } from './version-switch/kind.js';
 
 /** Every kind of run. A new one is a folder here, one in `workflows/`, and a line in both registries. */

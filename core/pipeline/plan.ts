@@ -1,5 +1,5 @@
 import { planRollingUpgrade } from '../kinds/rolling-upgrade/plan.js';
-import { type MigrationPlanInput, planMigration } from '../kinds/storage-migration/plan.js';
+import { type MigrationPlanInput, planMigration } from '../kinds/major-upgrade/plan.js';
 import { planVersionSwitch } from '../kinds/version-switch/plan.js';
 import { hashOf } from '../plan/hash.js';
 import type { PlanFacts } from '../plan/input.js';

@@ -1,5 +1,5 @@
 import type { UpgradeRunState } from '../kinds/rolling-upgrade/run.js';
-import type { MigrationRunState } from '../kinds/storage-migration/run.js';
+import type { MigrationRunState } from '../kinds/major-upgrade/run.js';
 import type { SwitchRunState } from '../kinds/version-switch/run.js';
 import type { InputOfEvery } from '../run/input.js';
 import type { Outcome } from '../run/status.js';

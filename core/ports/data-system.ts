@@ -1,7 +1,7 @@
 import type { ErrorCode } from '../errors.js';
 import type { Verdict } from '../gates/gate.js';
 import type { ServerIdentity } from '../identity.js';
-import type { Fence } from '../kinds/storage-migration/migration.js';
+import type { Fence } from '../kinds/major-upgrade/migration.js';
 import type { Capabilities } from '../plan/capabilities.js';
 import type { VersionRules } from '../plan/plan.js';
 import type { ClusterSpec, NodeSpec } from '../spec.js';

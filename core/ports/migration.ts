@@ -1,4 +1,4 @@
-import type { FenceAudit } from '../kinds/storage-migration/fence-audit.js';
+import type { FenceAudit } from '../kinds/major-upgrade/fence-audit.js';
 import type {
   Cut,
   Direction,
@@ -14,7 +14,7 @@ import type {
   Survival,
   TableRange,
   TableSize,
-} from '../kinds/storage-migration/migration.js';
+} from '../kinds/major-upgrade/migration.js';
 import type { BorrowRequest, NodeId, Observed, Obstacle } from '../view.js';
 import type { FollowUp } from './consumers.js';
 import type { EffectContext } from './context.js';

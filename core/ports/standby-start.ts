@@ -1,4 +1,4 @@
-import type { IndexCheck, Pair } from '../kinds/storage-migration/migration.js';
+import type { IndexCheck, Pair } from '../kinds/major-upgrade/migration.js';
 import type { NodeId, Position } from '../view.js';
 import type { EffectContext } from './context.js';
 import type { MigrationFacet } from './migration.js';

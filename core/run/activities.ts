@@ -3,7 +3,7 @@ import type { Gate, GateVerdict } from '../gates/gate.js';
 import type { Soak } from '../gates/soak.js';
 import type { Identities } from '../identity.js';
 import type { RunState } from '../kinds/registry.js';
-import type { FenceAudit } from '../kinds/storage-migration/fence-audit.js';
+import type { FenceAudit } from '../kinds/major-upgrade/fence-audit.js';
 import type {
   Cut,
   Direction,
@@ -18,7 +18,7 @@ import type {
   Survival,
   TableRange,
   TableSize,
-} from '../kinds/storage-migration/migration.js';
+} from '../kinds/major-upgrade/migration.js';
 import type { StageSpec } from '../pipeline/state.js';
 import type { PipelinePlan, Plan } from '../plan/plan.js';
 import type { Backup, Done, Member, SeedSnapshot, StandaloneView } from '../ports/data-system.js';

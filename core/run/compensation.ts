@@ -1,4 +1,4 @@
-import type { Direction } from '../kinds/storage-migration/migration.js';
+import type { Direction } from '../kinds/major-upgrade/migration.js';
 import type { GroupId, NodeId } from '../view.js';
 import type { BorrowedSetting } from './ledger.js';
 

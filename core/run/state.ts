@@ -2,7 +2,7 @@ import type { GateVerdict } from '../gates/gate.js';
 import type { Identities } from '../identity.js';
 import type { FormationState } from '../kinds/cluster-formation/state.js';
 import type { RunState } from '../kinds/registry.js';
-import type { MigrationState } from '../kinds/storage-migration/state.js';
+import type { MigrationState } from '../kinds/major-upgrade/state.js';
 import type { PipelineState } from '../pipeline/state.js';
 import type { Plan, StepId, SwitchKind } from '../plan/plan.js';
 import type { Backup } from '../ports/data-system.js';

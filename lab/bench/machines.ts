@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { EffectContext, RunState } from '../../core/index.js';
 import { RollingUpgradeSpec } from '../../core/spec.js';
-import { reach } from '../../machines/reach.js';
-import { openShell } from '../../machines/shell.js';
-import { createHosts } from '../../platforms/registry.js';
-import { createSystems } from '../../systems/registry.js';
-import { createProbeRunner } from '../../worker/probe/runner.js';
-import { createSecretResolver } from '../../worker/secrets.js';
+import { reach } from '../../shell/reach.js';
+import { openShell } from '../../shell/shell.js';
+import { createHosts } from '../../registry/hosts.js';
+import { createSystems } from '../../registry/systems.js';
+import { createProbeRunner } from '../../probe/runner.js';
+import { createSecretResolver } from '../../registry/secrets.js';
 import { inCheckout } from '../checkout.js';
 import { machineName, sshConfig } from '../machines/machine.js';
 import {
@@ -72,7 +72,7 @@ async function scripted(): Promise<number> {
   const sample = await createMachineCluster({ name: 'bench', directory });
   try {
     const systems = createSystems({ host: createHosts(), secrets: createSecretResolver() });
-    const entry = inCheckout('dist/worker/probe/main.js');
+    const entry = inCheckout('dist/probe/main.js');
     const probe = createProbeRunner({ system: systems, directory, entry });
     await systems('postgres').scratch.create(sample.cluster, ctx);
     await probe.start(sample.cluster, 'bench', { writers: 8, interval: intervalMs, timeout: 5000 }, ctx);

@@ -1,5 +1,5 @@
 import { failedWith, outcomeOf, type RunState } from '../../core/index.js';
-import { connectTemporal, registerSearchAttributes } from '../../worker/connection.js';
+import { connectTemporal, registerSearchAttributes } from '../../temporal/connection.js';
 import { startTemporal } from '../temporal.js';
 
 /** With a Temporal of its own, which every worker and client that is started meanwhile finds. */

@@ -9,7 +9,7 @@ const quiet = { trace() {}, debug() {}, info() {}, log() {}, warn: console.warn,
 const options = { workflowsPath: at('workflows/index.js'), logger: quiet };
 const { code } = await bundleWorkflowCode(options);
 await writeFile(at('workflow-bundle.js'), withoutRoot(code));
-const failureConverterPath = at('worker/encoded-failures.cjs');
+const failureConverterPath = at('temporal/encoded-failures.cjs');
 const encoded = await bundleWorkflowCode({ ...options, failureConverterPath });
 await writeFile(at('workflow-bundle-encoded.cjs'), withoutRoot(encoded.code));
 

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { inCheckout } from '../checkout.js';
 import { keepCondaProgram } from '../conda-forge.js';
 import { cacheDirectory, works } from '../found-program.js';
+import { scriptDirectories } from '../source-directories.js';
 
 /* The linters of `npm run lint` that are not npm packages: ShellCheck for scripts and actionlint for GitHub workflows. */
 
@@ -27,7 +28,11 @@ function lint(binary: string, options: readonly string[], pathspecs: readonly st
 }
 
 const shellcheck = await install('shellcheck', '0.11.0');
-lint(shellcheck, [], ['machines/*.sh', 'platforms/*.sh', 'systems/*.sh']);
+lint(
+  shellcheck,
+  [],
+  scriptDirectories.map((directory) => `${directory}/*.sh`),
+);
 // These scripts do not run on database hosts, so they may use Bash.
 lint(
   shellcheck,

@@ -5,7 +5,8 @@ import { fileURLToPath } from 'node:url';
 
 const at = (folder) => fileURLToPath(new URL(`../../${folder}`, import.meta.url));
 for (const path of readdirSync(at('dist'), { recursive: true })) {
-  const [, source] = /^(.+?)(?:\.d\.ts|\.js|\.js\.map)$/.exec(path) ?? [];
-  if (source === undefined || path === 'workflow-bundle.js') continue;
-  if (!existsSync(at(`${source}.ts`))) rmSync(join(at('dist'), path), { force: true });
+  const [, source] = /^(.+?)(?:\.d\.c?ts|\.c?js(?:\.map)?)$/.exec(path) ?? [];
+  if (source === undefined || path.startsWith('workflow-bundle')) continue;
+  if (!existsSync(at(`${source}.ts`)) && !existsSync(at(`${source}.cts`)))
+    rmSync(join(at('dist'), path), { force: true });
 }

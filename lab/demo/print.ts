@@ -1,8 +1,8 @@
 import { outcomeOf } from '../../core/run/status.js';
 import { styleText } from 'node:util';
 import type { Outcome, RunState } from '../../core/index.js';
-import { summarize } from '../../worker/report/summarize.js';
-import { renderText } from '../../worker/report/text.js';
+import { summarize } from '../../report/summarize.js';
+import { renderText } from '../../report/text.js';
 import type { PlannedFault } from '../faults.js';
 
 export const say = (title: string): void => console.log(`\n${styleText('bold', title)}`);

@@ -16,7 +16,7 @@ import {
   waitsOf,
   writesOf,
 } from '../../core/train/view.js';
-import { writeTrainReport } from '../../worker/report/write-artifacts.js';
+import { writeTrainReport } from '../../report/write-artifacts.js';
 import { withBrokenTarget } from '../postgres/binaries.js';
 import { createSampleCluster } from '../postgres/cluster.js';
 import type { SampleCluster } from '../postgres/sample-cluster.js';

@@ -10,9 +10,9 @@ import {
   nodeSpec,
   NodeSpec,
 } from '../../core/index.js';
-import { unlessAbsent } from '../../platforms/local/durable-file.js';
-import { createLocalHost } from '../../platforms/local/host.js';
-import { layoutOf } from '../../platforms/local/layout.js';
+import { unlessAbsent } from '../../hosts/local/durable-file.js';
+import { createLocalHost } from '../../hosts/local/host.js';
+import { layoutOf } from '../../hosts/local/layout.js';
 import { launch } from '../../systems/etcd/launch.js';
 import { until } from '../postgres/sample-cluster.js';
 import { type EtcdMember, type EtcdStatus, getAt, membersAt, putAt, statusOf } from './inspect.js';

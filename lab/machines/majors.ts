@@ -1,6 +1,6 @@
 import type { ClusterSpec, NodeId } from '../../core/index.js';
-import { sudoers } from '../../platforms/installed/access.js';
-import { InstalledHostSettings } from '../../platforms/installed/settings.js';
+import { sudoers } from '../../hosts/installed/access.js';
+import { InstalledHostSettings } from '../../hosts/installed/settings.js';
 import { boot, isUp, letIn, machineAddress, machineName, onMachine, scrap, sshConfig } from './machine.js';
 import { machineOf } from './postgres-cluster.js';
 

@@ -1,7 +1,7 @@
 import { Client } from 'pg';
 import { ClusterSpec, type NodeId } from '../../core/index.js';
-import { sudoers } from '../../platforms/installed/access.js';
-import { InstalledHostSettings } from '../../platforms/installed/settings.js';
+import { sudoers } from '../../hosts/installed/access.js';
+import { InstalledHostSettings } from '../../hosts/installed/settings.js';
 import { columnOf } from '../../systems/postgres/server/query.js';
 import { until } from '../postgres/sample-cluster.js';
 import type { Sample } from '../scenario/run.js';

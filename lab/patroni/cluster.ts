@@ -1,7 +1,7 @@
 import { Client } from 'pg';
 import { ClusterSpec, type NodeId } from '../../core/index.js';
-import { routeRule, sudoers } from '../../platforms/installed/access.js';
-import { InstalledHostSettings } from '../../platforms/installed/settings.js';
+import { routeRule, sudoers } from '../../hosts/installed/access.js';
+import { InstalledHostSettings } from '../../hosts/installed/settings.js';
 import { createEtcdMachines } from '../machines/etcd-cluster.js';
 import { letIn, machineAddress, machineName, onMachine } from '../machines/machine.js';
 import { installMajor, packagedNode, removeMajor, runSql } from '../machines/majors.js';

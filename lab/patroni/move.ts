@@ -1,10 +1,10 @@
 import { subscribe } from 'node:diagnostics_channel';
 import { settlePrimary } from '../../activities/settle-primary.js';
 import type { EffectContext, FencedSwitchover, Host, NodeSpec } from '../../core/index.js';
-import { createHosts } from '../../platforms/registry.js';
-import { createRouters } from '../../platforms/routing/registry.js';
-import { createSystems } from '../../systems/registry.js';
-import { createSecretResolver } from '../../worker/secrets.js';
+import { createHosts } from '../../registry/hosts.js';
+import { createRouters } from '../../registry/routers.js';
+import { createSystems } from '../../registry/systems.js';
+import { createSecretResolver } from '../../registry/secrets.js';
 import { killSelf } from '../faults.js';
 import type { MoveOrder } from './mover.js';
 

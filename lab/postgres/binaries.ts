@@ -1,7 +1,7 @@
 import { chmod, copyFile, mkdir, readdir, readlink, stat, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { ClusterSpec } from '../../core/index.js';
-import { digestDirectory } from '../../platforms/artifact-digest.js';
+import { digestDirectory } from '../../hosts/artifact-digest.js';
 import { withCondaPackage } from '../conda-forge.js';
 import { keepArtifact, type KeptArtifact } from '../kept-artifact.js';
 

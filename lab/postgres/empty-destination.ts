@@ -1,9 +1,9 @@
 import { chown, copyFile, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { NodeSpec } from '../../core/index.js';
-import { unlessAbsent } from '../../platforms/local/durable-file.js';
-import { layoutOf } from '../../platforms/local/layout.js';
-import { ownerOf } from '../../platforms/local/run-as.js';
+import { unlessAbsent } from '../../hosts/local/durable-file.js';
+import { layoutOf } from '../../hosts/local/layout.js';
+import { ownerOf } from '../../hosts/local/run-as.js';
 import { freePort } from '../free-port.js';
 import { newReachableDirectory } from '../kept-artifact.js';
 import { preparePostgres } from './binaries.js';

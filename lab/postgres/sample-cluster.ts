@@ -11,10 +11,10 @@ import {
   nodeSpec,
   type NodeSpec,
 } from '../../core/index.js';
-import { unlessAbsent } from '../../platforms/local/durable-file.js';
-import { createLocalHost } from '../../platforms/local/host.js';
-import { layoutOf } from '../../platforms/local/layout.js';
-import { processFacts } from '../../platforms/local/running-process.js';
+import { unlessAbsent } from '../../hosts/local/durable-file.js';
+import { createLocalHost } from '../../hosts/local/host.js';
+import { layoutOf } from '../../hosts/local/layout.js';
+import { processFacts } from '../../hosts/local/running-process.js';
 import { superuser } from './configuration.js';
 
 /** How to connect to one node with `pg`. */

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import type { Pair } from '../../core/kinds/storage-migration/migration.js';
+import type { Pair } from '../../core/kinds/major-upgrade/migration.js';
 import type { SampleVersion } from './binaries.js';
 import { createSampleCluster } from './cluster.js';
 import { createEmptyDestination } from './empty-destination.js';

@@ -2,20 +2,11 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { inCheckout } from '../checkout.js';
 import { lintProse } from './linter.js';
+import { sourceDirectories } from '../source-directories.js';
 
 /* Runs textlint on the docs and on every message in the source, which includes the help and the error catalog. */
 
-const sources = [
-  'core',
-  'workflows',
-  'activities',
-  'machines',
-  'systems',
-  'platforms',
-  'worker',
-  'client',
-  'lab/demo',
-];
+const sources = [...sourceDirectories, 'lab/demo'];
 const given = process.argv.slice(2);
 const pathspecs = given.length > 0 ? given : ['*.md', ':!test', ...sources];
 const files = execFileSync('git', ['ls-files', '-co', '--exclude-standard', ...pathspecs], {

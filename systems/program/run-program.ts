@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { messageOf } from '../../core/index.js';
-import { closeAfterExit } from '../../machines/last-output.js';
+import { closeAfterExit } from '../../shell/last-output.js';
 
 export interface ProgramCall {
   readonly program: string;

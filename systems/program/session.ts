@@ -1,6 +1,6 @@
 import type { ClusterSpec, EffectContext, NodeId, Obstacle } from '../../core/index.js';
 import { messageOf, nodeSpec } from '../../core/index.js';
-import { closeAfterExit } from '../../machines/last-output.js';
+import { closeAfterExit } from '../../shell/last-output.js';
 import { type AdapterDependencies, askAdapter, resolved, settingsOf } from './adapter.js';
 import type { Describe } from './describe.js';
 import { ownKeys } from './groups.js';

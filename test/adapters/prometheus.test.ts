@@ -10,8 +10,8 @@ import type { MetricCheck } from '../../core/train/spec.js';
 import { keepCondaProgram } from '../../lab/conda-forge.js';
 import { cacheDirectory } from '../../lab/found-program.js';
 import { freePort } from '../../lab/free-port.js';
-import { createSecretResolver } from '../../worker/secrets.js';
-import { createMetric } from '../../worker/train/prometheus.js';
+import { createSecretResolver } from '../../registry/secrets.js';
+import { createMetric } from '../../trains/prometheus.js';
 
 const { signal } = new AbortController();
 let [directory, prometheus] = ['', ''];

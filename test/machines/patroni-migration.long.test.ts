@@ -9,7 +9,7 @@ import {
   waitsFor,
 } from '../../core/index.js';
 import { until } from '../../lab/postgres/sample-cluster.js';
-import { createRouters } from '../../platforms/routing/registry.js';
+import { createRouters } from '../../registry/routers.js';
 import { migrateUnderPatroni, type PairContext } from './patroni-pair.js';
 import { expectUntroubled } from './routers.js';
 import { toldOf } from './upgrade.js';

@@ -15,7 +15,7 @@ import {
 import { few, sendClients } from '../../lab/patroni/clients.js';
 import { heldClients, pooler, routerMachine } from '../../lab/patroni/routers.js';
 import { until } from '../../lab/postgres/sample-cluster.js';
-import { createRouters } from '../../platforms/routing/registry.js';
+import { createRouters } from '../../registry/routers.js';
 import { behindRouters, expectUntroubled, leadStraight, pgbouncer } from './routers.js';
 
 const ctx: EffectContext = {

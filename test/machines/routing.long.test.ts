@@ -16,8 +16,8 @@ import { createMachineCluster, type MachineCluster, unit } from '../../lab/machi
 import { until } from '../../lab/postgres/sample-cluster.js';
 import { few, sendClients } from '../../lab/patroni/clients.js';
 import { heldClients, pooler, routerMachine } from '../../lab/patroni/routers.js';
-import { createRouters } from '../../platforms/routing/registry.js';
-import { routerContract } from '../support/platforms/router-contract.js';
+import { createRouters } from '../../registry/routers.js';
+import { routerContract } from '../support/hosts/router-contract.js';
 import { behindRouters, expectUntroubled, haproxy, leadStraight, pgbouncer } from './routers.js';
 
 const ctx: EffectContext = {

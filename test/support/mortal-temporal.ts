@@ -7,7 +7,7 @@ import { vi } from 'vitest';
 import { workflowIdOf } from '../../core/run/control.js';
 import { freePort } from '../../lab/free-port.js';
 import { startTemporal } from '../../lab/temporal.js';
-import { connectTemporal, registerSearchAttributes } from '../../worker/connection.js';
+import { connectTemporal, registerSearchAttributes } from '../../temporal/connection.js';
 import { settings } from '../setup/temporal.js';
 
 /** A Temporal server of a test's own, which this process and its children use: that of all tests must not die. */

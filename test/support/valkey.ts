@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { outcomeOf, type RunState } from '../../core/index.js';
 import type { ValkeyCluster } from '../../lab/valkey/cluster.js';
-import { ms } from '../../worker/report/html/markup.js';
-import type { Summary } from '../../worker/report/summary-schema.js';
+import { ms } from '../../report/html/markup.js';
+import type { Summary } from '../../report/summary-schema.js';
 import { toldOf } from '../machines/upgrade.js';
 
 interface Shard {

@@ -7,7 +7,8 @@ import { inCheckout } from '../../lab/checkout.js';
 const pages = execFileSync('git', ['ls-files', '*.md'], { cwd: inCheckout(), encoding: 'utf8' })
   .trim()
   .split('\n');
-const file = /`((?:core|workflows|activities|systems|platforms|worker|client|lab|test|docs)\/[\w./-]+)`/g;
+const file =
+  /`((?:core|workflows|activities|shell|systems|hosts|routers|compat|registry|temporal|probe|report|trains|discovery|conformance|worker|client|lab|test|docs)\/[\w./-]+)`/g;
 const link = /\]\(([^)#:]+)(?:#[^)]*)?\)/g;
 
 it.each(pages)('every file that %s names is there', (page) => {

@@ -1,5 +1,5 @@
 import type { Gate, GateVerdict } from '../../core/gates/gate.js';
-import type { Pair } from '../../core/kinds/storage-migration/migration.js';
+import type { Pair } from '../../core/kinds/major-upgrade/migration.js';
 import type { Activities } from '../../core/run/activities.js';
 import { verdictTexts } from '../../core/run/wording.js';
 import type { ClusterSpec } from '../../core/spec.js';

@@ -1,5 +1,5 @@
 import { CancellationScope } from '@temporalio/workflow';
-import { type Direction, opposite } from '../../core/kinds/storage-migration/migration.js';
+import { type Direction, opposite } from '../../core/kinds/major-upgrade/migration.js';
 import type { Compensation } from '../../core/run/compensation.js';
 import type { BorrowedSetting } from '../../core/run/ledger.js';
 import { describeChange } from '../../core/run/wording.js';

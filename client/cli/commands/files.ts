@@ -1,7 +1,7 @@
 import { Argument, Command, InvalidArgumentError } from 'commander';
 import { type Kind, kinds, messageOf, RollgateError } from '../../../core/index.js';
-import { digestDirectory } from '../../../platforms/artifact-digest.js';
-import { loadPlugins } from '../../../worker/plugins.js';
+import { digestDirectory } from '../../../hosts/artifact-digest.js';
+import { loadPlugins } from '../../../registry/plugins.js';
 import { adapterSchema, jsonSchema } from '../../spec/index.js';
 import type { Cli } from '../cli.js';
 import { exitCodes } from '../print-error.js';

@@ -1,9 +1,9 @@
 import { Command } from 'commander';
 import type { z } from 'zod';
 import { type ClusterSpec, RollgateError } from '../../../core/index.js';
-import { routeRule, sudoers } from '../../../platforms/installed/access.js';
-import { hostSettings, routingSettings } from '../../../platforms/settings.js';
-import { PostgresSettings } from '../../../systems/settings.js';
+import { routeRule, sudoers } from '../../../hosts/installed/access.js';
+import { hostSettings, routingSettings } from '../../../registry/settings.js';
+import { PostgresSettings } from '../../../systems/postgres/settings.js';
 import { loadSpecs } from '../../spec/index.js';
 import type { Cli } from '../cli.js';
 import { fileOption } from '../options.js';

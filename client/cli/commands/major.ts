@@ -1,5 +1,5 @@
 import { Command, InvalidArgumentError } from 'commander';
-import { describeValidation } from '../../../worker/report/migration-text.js';
+import { describeValidation } from '../../../report/migration-text.js';
 import {
   formerCommands,
   type MajorUpgradeSelection,

@@ -1,7 +1,7 @@
 import { Command, Option } from 'commander';
 import type { Phase } from '../../../core/index.js';
 import { aligned } from '../../../core/text.js';
-import { writeArtifacts } from '../../../worker/report/write-artifacts.js';
+import { writeArtifacts } from '../../../report/write-artifacts.js';
 import { endings, finished, type FormerPhase } from '../../former-names.js';
 import type { RunListing } from '../../run-list.js';
 import type { Cli, Invocation } from '../cli.js';

@@ -3,7 +3,7 @@ import { type ControlReply, RollgateError } from '../../../core/index.js';
 import { aligned } from '../../../core/text.js';
 import { objectionToTrain } from '../../../core/train/controls.js';
 import { viewOfApproval, viewOfTrain } from '../../../core/train/view.js';
-import { writeTrainReport } from '../../../worker/report/write-artifacts.js';
+import { writeTrainReport } from '../../../report/write-artifacts.js';
 import { checkTrain, loadSpecs } from '../../spec/index.js';
 import type { TrainAsker, TrainHandle } from '../../train/handle.js';
 import type { TrainListing } from '../../train/list.js';

@@ -2,7 +2,7 @@ import { Command } from 'commander';
 import type { Plan } from '../../../core/plan/plan.js';
 import { type ClusterSpec, RollgateError } from '../../../core/index.js';
 import { RollingUpgradeSpec, VersionText } from '../../../core/spec.js';
-import { hostSettings } from '../../../platforms/settings.js';
+import { hostSettings } from '../../../registry/settings.js';
 import { addAskedOptions, type AskedOptions, clusterIn, runAsked } from '../asked-run.js';
 import type { Cli, Invocation } from '../cli.js';
 import { exitCodes } from '../print-error.js';

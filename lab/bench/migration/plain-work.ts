@@ -6,7 +6,7 @@ import { pipeline } from 'node:stream/promises';
 import type { ClientConfig } from 'pg';
 import { from as copyFrom, to as copyTo } from 'pg-copy-streams';
 import { messageOf } from '../../../core/index.js';
-import { columnsOf, rowHash } from '../../../systems/postgres/migration/validation/row-hash.js';
+import { columnsOf, rowHash } from '../../../systems/postgres/major/validation/row-hash.js';
 import { benchTables, createTables, keysOf, rowsOf, session, type Sides } from './stage.js';
 
 const schema = 'bench';

@@ -5,7 +5,7 @@ import { WorkflowClient } from '@temporalio/client';
 import { Client, type ClientConfig } from 'pg';
 import { createRollgateClient, type RollgateClient } from '../../../client/index.js';
 import type { ClusterSpec } from '../../../core/index.js';
-import { connectTemporal } from '../../../worker/connection.js';
+import { connectTemporal } from '../../../temporal/connection.js';
 import { wire } from '../../../worker/wiring.js';
 import { samplePgDump } from '../../postgres/binaries.js';
 import { sampleContext } from '../../postgres/sample-cluster.js';

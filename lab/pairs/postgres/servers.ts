@@ -3,9 +3,9 @@ import { appendFile, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Client, type ClientConfig } from 'pg';
 import { type ClusterSpec, messageOf, type NodeId, nodeSpec } from '../../../core/index.js';
-import { createLocalHost } from '../../../platforms/local/host.js';
-import { layoutOf } from '../../../platforms/local/layout.js';
-import { ownerOf, type ProcessOwner } from '../../../platforms/local/run-as.js';
+import { createLocalHost } from '../../../hosts/local/host.js';
+import { layoutOf } from '../../../hosts/local/layout.js';
+import { ownerOf, type ProcessOwner } from '../../../hosts/local/run-as.js';
 import { createSampleCluster, type SampleClusterOptions } from '../../postgres/cluster.js';
 import { replicationUser, slotOf } from '../../postgres/configuration.js';
 import {

@@ -1,6 +1,6 @@
 # The first start of a member, by us and not by its unit. `$1` what is to be done, `$2` the data directory, `$3` the id of the member. It
 # has a directory of that id inside, so that a worker that comes late finds nothing of a later one. Its process holds the lock there.
-. ../../../machines/flush.sh
+. ../../../shell/flush.sh
 what=$1 data=$2 own=$2/rollgate-joining-$3; shift 3
 runs() { [ -e "$own/lock" ] && ! flock -s -n "$own/lock" true; }
 signal() { ! runs || { kill -s "$1" "$(cat "$own/pid")"; flock -s -w 20 "$own/lock" true; }; }

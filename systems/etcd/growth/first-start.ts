@@ -5,7 +5,7 @@ import {
   RollgateError,
   type ToolRun,
 } from '../../../core/index.js';
-import { program } from '../../../machines/program.js';
+import { program } from '../../../shell/load-script.js';
 import { DataDirectory } from '../../data-directory.js';
 import { type UnitStart, withSettings } from './unit-settings.js';
 

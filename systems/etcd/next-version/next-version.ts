@@ -7,7 +7,7 @@ import type {
   Obstacle,
 } from '../../../core/index.js';
 import { messageOf } from '../../../core/index.js';
-import { program } from '../../../machines/program.js';
+import { program } from '../../../shell/load-script.js';
 import type { EtcdClient } from '../client.js';
 import { askStatuses, compareSeries, seriesOf } from '../status.js';
 import { type Given, isOn, nextStartOf, type Start, variableOf } from './given.js';

@@ -1,6 +1,6 @@
 import { relative, resolve } from 'node:path';
 import { type ClusterSpec, listed, type NextStart, type Obstacle } from '../../../core/index.js';
-import { program } from '../../../machines/program.js';
+import { program } from '../../../shell/load-script.js';
 import { endpointOf } from '../server/conninfo.js';
 import { scalar } from '../server/query.js';
 import { settingsOf } from '../server/sessions.js';

@@ -1,5 +1,5 @@
 import type { LaunchSpec } from '../../../core/index.js';
-import { program } from '../../../machines/program.js';
+import { program } from '../../../shell/load-script.js';
 import { runJob, type Script } from '../server/job.js';
 import { failedOn, linesOf, type Machine, outputOf, realPath } from './machine.js';
 

@@ -4,7 +4,7 @@ import { type ClusterSpec, listed, type NodeSpec, type Obstacle } from '../../..
 import { endpointOf } from '../server/conninfo.js';
 import { settingsOf } from '../server/sessions.js';
 import type { Member } from './members.js';
-import { clientRules } from '../upgrade/rehearsal/client-rules.js';
+import { clientRules } from '../upgrade/preflight/client-rules.js';
 
 /** Somebody who logs in by TCP. */
 export interface Visitor {

@@ -2,7 +2,7 @@ import { dirname, relative, resolve } from 'node:path';
 import type { ClusterSpec, NextStart, Obstacle, SecretResolver } from '../../../core/index.js';
 import { type Conninfo, parseConninfo, redirect } from '../server/conninfo.js';
 import { settingsOf } from '../server/sessions.js';
-import { fileOptions } from '../upgrade/rehearsal/psql.js';
+import { fileOptions } from '../upgrade/preflight/psql.js';
 import type { ReplicaDependencies } from '../upgrade/replica.js';
 import { type Configuration, configurationOf } from './configuration.js';
 import { type Disks, lookAtDisks } from './directory.js';

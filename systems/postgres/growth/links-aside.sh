@@ -1,6 +1,6 @@
 # `$1` data that was set aside, `$2` its suffix. What it has on other disks gets the same one, and leaves an empty directory.
 # Prints `$1` where there is anything.
-. ../../../machines/flush.sh
+. ../../../shell/flush.sh
 [ -d "$1" ] || exit 0
 for link in "$1/pg_wal" "$1"/pg_tblspc/*; do
   [ -L "$link" ] && place=$(readlink -m "$link") && [ "$place" = "${place%".$2"}" ] || continue

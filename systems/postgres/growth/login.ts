@@ -2,7 +2,7 @@ import type { Obstacle } from '../../../core/index.js';
 import { type Conninfo, endpointOf, formatConninfo, withTargets } from '../server/conninfo.js';
 import { runScript } from '../server/job.js';
 import type { Sessions } from '../server/sessions.js';
-import { remedyOf } from '../upgrade/rehearsal/remedy.js';
+import { remedyOf } from '../upgrade/preflight/remedy.js';
 import { type Machine, wordsOf } from './machine.js';
 import type { Member } from './members.js';
 import { backupName } from './slots.js';

@@ -2,7 +2,7 @@ import { dirname, relative, resolve } from 'node:path';
 import { asObstacle } from '../../../core/as-obstacle.js';
 import { listed, type Obstacle } from '../../../core/index.js';
 import type { GrowthProspect, WantedGrowth } from '../../../core/ports/growth.js';
-import { lasts } from '../../../machines/errand.js';
+import { lasts } from '../../../shell/watchdog.js';
 import { sqlState } from '../server/query.js';
 import { isManaged } from '../server/sessions.js';
 import type { Place } from './directory.js';

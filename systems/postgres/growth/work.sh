@@ -1,7 +1,7 @@
 # `$1` the data directory, which may be a link. Beside it, in `$work`, lie the `copy`, a file that says when that is `whole`, the list
 # of what is `staged` on other disks, and the `own` configuration of a node that is made anew.
 # shellcheck disable=SC2034
-. ../../../machines/flush.sh
+. ../../../shell/flush.sh
 data=$(readlink -m "$1") && shift && cd / || exit
 work=$data.rollgate-growth
 # Somebody may have given the node data by hand since its configuration was kept.

@@ -3,7 +3,7 @@ import type { ClusterSpec, EffectContext, Host, NodeId, NodeSpec } from '../../.
 import { nodeSpec, RollgateError } from '../../../core/index.js';
 import { waitUntil } from '../../wait.js';
 import type { PatroniClient } from './client.js';
-import { endMaintenanceErrand, errandName, patienceMs } from './errand.js';
+import { endMaintenanceErrand, errandName, patienceMs } from './watchdog.js';
 import { changeNothing, changeShared, readShared } from './shared-settings.js';
 import { ClusterStatus, NodeStatus } from './status.js';
 import { dataDirOf, requireTool } from './tool.js';

@@ -1,7 +1,7 @@
 import type { ClusterSpec, MigrationFacet, Obstacle, Pair, Side } from '../../../core/index.js';
 import { RollgateError, senderOf } from '../../../core/index.js';
-import { residueOf } from '../migration/closing-down.js';
-import { ofPatroni } from '../migration/cutover/clients.js';
+import { residueOf } from '../major/closing-down.js';
+import { ofPatroni } from '../major/cutover/clients.js';
 import { ourSlots } from '../server/objects.js';
 import { isUnreachable, primaryIfThere, primaryOf, type Server, serverOf } from '../server/primary.js';
 import { columnOf } from '../server/query.js';

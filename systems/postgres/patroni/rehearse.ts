@@ -1,10 +1,10 @@
 import type { ClusterSpec, EffectContext, Obstacle } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
 import { parseConninfo } from '../server/conninfo.js';
-import { clientsTurnedAway } from '../upgrade/rehearsal/client-rules.js';
-import { type LogIn, tryLogIns } from '../upgrade/rehearsal/log-ins.js';
-import { type Answering, askAll } from '../upgrade/rehearsal/node.js';
-import { pairsOf } from '../upgrade/rehearsal/rehearse.js';
+import { clientsTurnedAway } from '../upgrade/preflight/client-rules.js';
+import { type LogIn, tryLogIns } from '../upgrade/preflight/log-ins.js';
+import { type Answering, askAll } from '../upgrade/preflight/node.js';
+import { pairsOf } from '../upgrade/preflight/rehearse.js';
 import { connectionTo } from '../upgrade/replica.js';
 import type { SwitchoverDependencies } from '../upgrade/switchover/control-file.js';
 import { tryAccess } from './access.js';

@@ -5,7 +5,7 @@ import {
   nodeSpec,
   RollgateError,
 } from '../../../core/index.js';
-import { program } from '../../../machines/program.js';
+import { program } from '../../../shell/load-script.js';
 import { standbySignal } from '../upgrade/replica.js';
 import type { Dependencies } from './lead.js';
 import { NodeStatus } from './status.js';

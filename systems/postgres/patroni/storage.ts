@@ -8,7 +8,7 @@ import {
   RollgateError,
 } from '../../../core/index.js';
 import type { StorageFacet } from '../../../core/ports/storage.js';
-import { program } from '../../../machines/program.js';
+import { program } from '../../../shell/load-script.js';
 import { runScript } from '../server/job.js';
 import { shadowName } from '../server/objects.js';
 import { isManaged } from '../server/sessions.js';

@@ -1,7 +1,7 @@
 import type { EffectContext, Host, NodeSpec } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
 import { DataDirectory } from '../../data-directory.js';
-import { program } from '../../../machines/program.js';
+import { program } from '../../../shell/load-script.js';
 
 /** Ends well where the errand could do its work. */
 export const tryTool = program(import.meta.url, './try-tool.sh');

@@ -1,7 +1,7 @@
 # A script that outlasts whoever has begun it. `$1` begin, look or end, `$2` the directory of the job, `$3` what tells it from
 # other jobs there; for begin then the script and its arguments. Its processes hold `alive`.
 # Prints `runs`, `other`, `none`, or the exit code and then the output.
-. ../../../machines/lasts.sh
+. ../../../shell/lasts.sh
 verb=$1 job=$2 which=$3; shift 3
 [ "$verb" = begin ] || [ -d "$job" ] || { echo none; exit; }
 exec 9<"${job%/*}/"

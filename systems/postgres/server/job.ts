@@ -7,7 +7,7 @@ import {
   type NodeSpec,
   RollgateError,
 } from '../../../core/index.js';
-import { program } from '../../../machines/program.js';
+import { program } from '../../../shell/load-script.js';
 
 const control = program(import.meta.url, './job.sh');
 

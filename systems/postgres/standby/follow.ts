@@ -1,6 +1,6 @@
 import { type Pair, RollgateError } from '../../../core/index.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
-import { program } from '../../../machines/program.js';
+import { program } from '../../../shell/load-script.js';
 import { connectionFor } from '../growth/login.js';
 import type { Machine } from '../growth/machine.js';
 import { askPrimary, type Member } from '../growth/members.js';

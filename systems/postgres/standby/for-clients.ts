@@ -2,9 +2,9 @@ import { type ClusterSpec, listed, type NodeSpec, type Obstacle } from '../../..
 import { settingsAtRest } from '../growth/configuration.js';
 import { type HostRules, letsIn, linesFor, rulesIn, workerAt } from '../growth/host-rules.js';
 import type { Member } from '../growth/members.js';
-import { differingRules, differingSettings, noticedSettings } from '../migration/obstacles/configuration.js';
-import { rowsOf } from '../migration/obstacles/look.js';
-import { probeTurnedAway } from '../migration/obstacles/probe.js';
+import { differingRules, differingSettings, noticedSettings } from '../major/obstacles/configuration.js';
+import { rowsOf } from '../major/obstacles/look.js';
+import { probeTurnedAway } from '../major/obstacles/probe.js';
 import { probeRole } from '../server/objects.js';
 import type { Site } from './site.js';
 

@@ -1,8 +1,8 @@
 import { type Client, type ClientBase, escapeIdentifier } from 'pg';
 import { messageOf, RollgateError } from '../../../core/index.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
-import { isUserSchema, readFact, writeFact } from '../migration/bookkeeping.js';
-import { longSession } from '../migration/long-session.js';
+import { isUserSchema, readFact, writeFact } from '../major/bookkeeping.js';
+import { longSession } from '../major/long-session.js';
 import { bookkeeping, guardPass } from '../server/objects.js';
 import { primaryOf } from '../server/primary.js';
 import { finds, majorVersion, scalar, sqlState, transaction } from '../server/query.js';

@@ -5,16 +5,10 @@ import { machineOf } from '../growth/machine.js';
 import { askPrimary, type Member } from '../growth/members.js';
 import { obstacleOf, sourceObstacles } from '../growth/needs.js';
 import { ruleOf } from '../growth/rule.js';
-import { residueOf } from '../migration/closing-down.js';
-import { shortestWritePauseMs } from '../migration/cutover/fence-time.js';
-import {
-  contentOf,
-  databaseObstacle,
-  fenceNotes,
-  nothingMore,
-  sourceQuestions,
-} from '../migration/inspect.js';
-import { receiverNotes } from '../migration/obstacles/durability.js';
+import { residueOf } from '../major/closing-down.js';
+import { shortestWritePauseMs } from '../major/cutover/fence-time.js';
+import { contentOf, databaseObstacle, fenceNotes, nothingMore, sourceQuestions } from '../major/inspect.js';
+import { receiverNotes } from '../major/obstacles/durability.js';
 import {
   askAll,
   counted,
@@ -23,9 +17,9 @@ import {
   placeOf,
   type Question,
   withLook,
-} from '../migration/obstacles/look.js';
-import { goneFrom } from '../migration/obstacles/old-source.js';
-import { privileges, versions, walOfSource } from '../migration/obstacles/server.js';
+} from '../major/obstacles/look.js';
+import { goneFrom } from '../major/obstacles/old-source.js';
+import { privileges, versions, walOfSource } from '../major/obstacles/server.js';
 import { answeringNodes, isUnreachable } from '../server/primary.js';
 import { scalar } from '../server/query.js';
 import { isManaged, settingsOf } from '../server/sessions.js';

@@ -17,7 +17,7 @@ import {
   sizesOf,
   softwareObstacles,
 } from '../growth/needs.js';
-import { subscriptionConninfo } from '../migration/stream/subscription.js';
+import { subscriptionConninfo } from '../major/stream/subscription.js';
 import { formatConninfo, parseConninfo } from '../server/conninfo.js';
 import { runScript } from '../server/job.js';
 import { columnOf, finds } from '../server/query.js';

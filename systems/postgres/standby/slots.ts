@@ -1,9 +1,9 @@
 import type { ClusterSpec, EffectContext, NodeId, Pair } from '../../../core/index.js';
 import type { Machine } from '../growth/machine.js';
 import { keepsLog } from '../growth/slots.js';
-import { roomForWal } from '../migration/obstacles/server.js';
-import { boundKeptWal } from '../migration/stream/kept-wal.js';
-import { dropSlot } from '../migration/stream/publication.js';
+import { roomForWal } from '../major/obstacles/server.js';
+import { boundKeptWal } from '../major/stream/kept-wal.js';
+import { dropSlot } from '../major/stream/publication.js';
 import { isUnreachable, type Server, serverOf } from '../server/primary.js';
 import { isManaged } from '../server/sessions.js';
 import { ensureSlot } from '../upgrade/carry-slots.js';

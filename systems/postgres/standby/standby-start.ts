@@ -1,7 +1,7 @@
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
 import { backupName } from '../growth/slots.js';
-import { createDdlGuard } from '../migration/ddl-guard.js';
-import { longSession } from '../migration/long-session.js';
+import { createDdlGuard } from '../major/ddl-guard.js';
+import { longSession } from '../major/long-session.js';
 import { ourSlots } from '../server/objects.js';
 import { primaryIfThere, primaryOf } from '../server/primary.js';
 import { createProbeRole } from '../server/scratch.js';

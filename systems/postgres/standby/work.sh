@@ -1,7 +1,7 @@
 # `$1` the data directory, which may be a link. Beside it, in `$work`, lie the `old` copy of the source, the `new` data that is made
 # of it, and a note for each thing that is known or done.
 # shellcheck disable=SC2034
-. ../../../machines/flush.sh
+. ../../../shell/flush.sh
 data=$(readlink -m "$1") && shift && cd / || exit
 work=$data.rollgate-major; old=$work/old new=$work/new
 export LC_ALL=C

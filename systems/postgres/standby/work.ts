@@ -1,5 +1,5 @@
 import { type Pair, RollgateError } from '../../../core/index.js';
-import { program } from '../../../machines/program.js';
+import { program } from '../../../shell/load-script.js';
 import { failedOn, linesOf, type Machine, outputOf, wordsOf } from '../growth/machine.js';
 import { runJob } from '../server/job.js';
 

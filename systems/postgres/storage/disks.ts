@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { type ClusterSpec, type EffectContext, nodeSpec, RollgateError } from '../../../core/index.js';
 import type { StorageView } from '../../../core/ports/storage.js';
 import type { WantedStorage } from '../../../core/spec.js';
-import { program } from '../../../machines/program.js';
+import { program } from '../../../shell/load-script.js';
 import { DataDirectory } from '../../data-directory.js';
 import { runJob, runScript } from '../server/job.js';
 import { serverOf } from '../server/primary.js';

@@ -1,7 +1,7 @@
 # Prints what is in the way of a change, a line each: a word and what was seen. `$2` the directory that is wanted, or nothing.
 . ./places.sh
 . ./exchange.sh
-. ../../../machines/lasts.sh
+. ../../../shell/lasts.sh
 place=$(place_for "$1") entry=$(pivot_for "$1")
 for name in postgres psql pg_basebackup pg_verifybackup pg_checksums pg_controldata pg_waldump; do
   [ -x "$bin/$name" ] || echo "program $bin/$name"

@@ -1,6 +1,6 @@
 # `$1` the data directory, which is taken from the arguments. `$state` beside it has the checkpoints of a change. The storage that
 # serves is at `$pivot`, the other one at `$other`; each is a directory or a link to one, and a cutover exchanges the two.
-. ../../../machines/flush.sh
+. ../../../shell/flush.sh
 data=$1 state=$1.rollgate-storage; shift
 fail() { echo "$*" >&2; exit 1; }
 noted() { [ ! -e "$state/$1" ] || cat "$state/$1"; }

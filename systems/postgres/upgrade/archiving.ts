@@ -1,7 +1,7 @@
 import type { ClusterSpec, Dependents } from '../../../core/index.js';
 import { finds } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
-import { toldBy } from './rehearsal/told.js';
+import { toldBy } from './preflight/told.js';
 
 /** https://www.postgresql.org/docs/17/monitoring-stats.html#MONITORING-PG-STAT-ARCHIVER-VIEW */
 const neverArchived = `

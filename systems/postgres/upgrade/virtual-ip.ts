@@ -19,7 +19,7 @@ import {
 import { isUnreachable } from '../server/primary.js';
 import { finds, scalar } from '../server/query.js';
 import { type Sessions, settingsOf } from '../server/sessions.js';
-import { toldBy } from './rehearsal/told.js';
+import { toldBy } from './preflight/told.js';
 import { streamsFrom } from './replica.js';
 
 /*

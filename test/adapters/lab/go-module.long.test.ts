@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { pathWithout } from '../../support/machines/desk.js';
 import type { KeptArtifact } from '../../../lab/kept-artifact.js';
-import { digestDirectory } from '../../../platforms/artifact-digest.js';
+import { digestDirectory } from '../../../hosts/artifact-digest.js';
 
 let directory: string;
 beforeEach(async () => {

@@ -6,11 +6,11 @@ import { fileURLToPath } from 'node:url';
 import { afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
 import type { EffectContext, ProbeFacet } from '../../../core/index.js';
 import { prepareGoTool } from '../../../lab/etcd/binaries.js';
-import { processFacts } from '../../../platforms/local/running-process.js';
-import { probeLayout, type ProbeLayout } from '../../../worker/probe/files.js';
-import { createHistoryChecker } from '../../../worker/probe/history-checker.js';
-import { createProbeRunner } from '../../../worker/probe/runner.js';
-import { latestSession } from '../../../worker/probe/sessions.js';
+import { processFacts } from '../../../hosts/local/running-process.js';
+import { probeLayout, type ProbeLayout } from '../../../probe/files.js';
+import { createHistoryChecker } from '../../../probe/history-checker.js';
+import { createProbeRunner } from '../../../probe/runner.js';
+import { latestSession } from '../../../probe/sessions.js';
 import { cluster, runId } from '../../support/probe/simulated-probe.js';
 
 const options = { writers: 8, interval: 2, timeout: 500 };

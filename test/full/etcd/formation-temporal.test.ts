@@ -6,7 +6,7 @@ import { expect, it, vi } from 'vitest';
 import { freePort } from '../../../lab/free-port.js';
 import { runEtcdScenario } from '../../../lab/scenario/etcd.js';
 import { startTemporal, type TemporalServer } from '../../../lab/temporal.js';
-import { connectTemporal, registerSearchAttributes } from '../../../worker/connection.js';
+import { connectTemporal, registerSearchAttributes } from '../../../temporal/connection.js';
 import { expectBefore, withData } from '../../support/etcd/data.js';
 import { expectMembers, expectProof, starts } from '../../support/etcd/proof.js';
 import { formationIn } from '../../../core/index.js';

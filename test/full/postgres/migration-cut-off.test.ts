@@ -7,17 +7,9 @@ import { type SampleCluster, until } from '../../../lab/postgres/sample-cluster.
 import { judgedMigration, type MigrationEnd } from '../../../lab/scenario/crash/migration.js';
 import type { MigrationSample, MigrationScenario } from '../../../lab/scenario/migration.js';
 import type { ScenarioContext, ScenarioResult } from '../../../lab/scenario/run.js';
-import {
-  fence,
-  type FenceOptions,
-  type FenceStep,
-} from '../../../systems/postgres/migration/cutover/fence.js';
-import { createCut } from '../../../systems/postgres/migration/validation/cut.js';
-import {
-  logIns,
-  twoSides,
-  type TwoSides,
-} from '../../adapters/systems/postgres/migration/cutover/two-sides.js';
+import { fence, type FenceOptions, type FenceStep } from '../../../systems/postgres/major/cutover/fence.js';
+import { createCut } from '../../../systems/postgres/major/validation/cut.js';
+import { logIns, twoSides, type TwoSides } from '../../adapters/systems/postgres/major/cutover/two-sides.js';
 import {
   behindLink,
   cutOff,

@@ -14,10 +14,10 @@ import {
 } from '../../../lab/postgres/sample-cluster.js';
 import { type MigrationSample, runMigrationScenario } from '../../../lab/scenario/migration.js';
 import type { ScenarioContext } from '../../../lab/scenario/run.js';
-import { makePublication } from '../../../systems/postgres/migration/stream/publication.js';
+import { makePublication } from '../../../systems/postgres/major/stream/publication.js';
 import { createSessions } from '../../../systems/postgres/server/sessions.js';
-import { Summary } from '../../../worker/report/summary-schema.js';
-import { createSecretResolver } from '../../../worker/secrets.js';
+import { Summary } from '../../../report/summary-schema.js';
+import { createSecretResolver } from '../../../registry/secrets.js';
 import { sql } from '../../support/postgres/lag.js';
 
 /** Several migrations at once on few cores: a fence takes longer than it does alone. */

@@ -4,26 +4,26 @@ import { describe, expect, it } from 'vitest';
 import { type Direction, nodeSpec } from '../../../core/index.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import type { SourceVersion } from '../../../lab/postgres/sample-pair.js';
-import { layoutOf } from '../../../platforms/local/layout.js';
+import { layoutOf } from '../../../hosts/local/layout.js';
 import { writeOwned } from '../../../lab/postgres/first-node.js';
-import { ownerOf } from '../../../platforms/local/run-as.js';
-import { readResidue } from '../../../systems/postgres/migration/closing-down.js';
-import { cutOver } from '../../../systems/postgres/migration/cutover/cut-over.js';
-import { createMigration } from '../../../systems/postgres/migration/migration.js';
-import { boundKeptWal } from '../../../systems/postgres/migration/stream/kept-wal.js';
+import { ownerOf } from '../../../hosts/local/run-as.js';
+import { readResidue } from '../../../systems/postgres/major/closing-down.js';
+import { cutOver } from '../../../systems/postgres/major/cutover/cut-over.js';
+import { createMigration } from '../../../systems/postgres/major/migration.js';
+import { boundKeptWal } from '../../../systems/postgres/major/stream/kept-wal.js';
 import {
   createSubscription,
   subscriptionConninfo,
-} from '../../../systems/postgres/migration/stream/subscription.js';
+} from '../../../systems/postgres/major/stream/subscription.js';
 import { primaryOf } from '../../../systems/postgres/server/primary.js';
-import { brokenOff } from '../../adapters/systems/postgres/migration/cutover/broken-off.js';
+import { brokenOff } from '../../adapters/systems/postgres/major/cutover/broken-off.js';
 import {
   logIns,
   twoSides,
   type TwoSides,
   validated,
-} from '../../adapters/systems/postgres/migration/cutover/two-sides.js';
-import { drained, switchUnderLoad } from '../../adapters/systems/postgres/migration/cutover/under-load.js';
+} from '../../adapters/systems/postgres/major/cutover/two-sides.js';
+import { drained, switchUnderLoad } from '../../adapters/systems/postgres/major/cutover/under-load.js';
 import { makeCertificates } from '../../support/etcd/tls.js';
 
 const limits = { maxWritePauseMs: 15_000, timeoutMs: 60_000 };

@@ -3,7 +3,7 @@ import { outcomeOf } from '../../../core/index.js';
 import { RollingUpgradeSpec } from '../../../core/spec.js';
 import { createNatsCluster, type NatsCluster } from '../../../lab/nats/cluster.js';
 import { runOn } from '../../../lab/scenario/run.js';
-import { testAdapter } from '../../../worker/adapter-test/index.js';
+import { testAdapter } from '../../../conformance/index.js';
 import { toldOf } from '../../machines/upgrade.js';
 
 /** Six streams with a consumer each: twelve more raft groups on the same three nodes. */

@@ -7,10 +7,10 @@ import { freePort } from '../../../lab/free-port.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { createValkeyCluster, type ValkeyCluster } from '../../../lab/valkey/cluster.js';
 import { askAdapter } from '../../../systems/program/adapter.js';
-import { testAdapter } from '../../../worker/adapter-test/index.js';
-import { createAdapters } from '../../../worker/adapters.js';
-import { loadPlugins } from '../../../worker/plugins.js';
-import { createSecretResolver } from '../../../worker/secrets.js';
+import { testAdapter } from '../../../conformance/index.js';
+import { createAdapters } from '../../../registry/adapters.js';
+import { loadPlugins } from '../../../registry/plugins.js';
+import { createSecretResolver } from '../../../registry/secrets.js';
 import { makeCertificates } from '../../support/etcd/tls.js';
 
 const { signal } = new AbortController();

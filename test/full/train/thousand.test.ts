@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { expect, it, onTestFinished } from 'vitest';
 import type { ClusterSpec } from '../../../core/index.js';
 import { progressIn } from '../../../core/train/state.js';
-import { packTrain } from '../../../worker/train/packs.js';
+import { packTrain } from '../../../temporal/train-payload.js';
 import { payloadsIn, statusesOf } from '../../support/train/trains.js';
 import { createYard } from '../../support/train/workers.js';
 

@@ -15,10 +15,10 @@ import {
   untilWhole,
 } from '../../../lab/patroni/cluster.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
-import { createHosts } from '../../../platforms/registry.js';
-import { createRouters } from '../../../platforms/routing/registry.js';
-import { createSystems } from '../../../systems/registry.js';
-import { createSecretResolver } from '../../../worker/secrets.js';
+import { createHosts } from '../../../registry/hosts.js';
+import { createRouters } from '../../../registry/routers.js';
+import { createSystems } from '../../../registry/systems.js';
+import { createSecretResolver } from '../../../registry/secrets.js';
 
 interface Who {
   readonly from: NodeId;

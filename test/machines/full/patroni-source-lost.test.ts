@@ -8,7 +8,7 @@ import { machineOf } from '../../../lab/machines/postgres-cluster.js';
 import { askPatroni, untilWhole } from '../../../lab/patroni/cluster.js';
 import { cutReplication } from '../../../lab/patroni/faults.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
-import { createRouters } from '../../../platforms/routing/registry.js';
+import { createRouters } from '../../../registry/routers.js';
 import { migrateUnderPatroni } from '../patroni-pair.js';
 import { expectUntroubled } from '../routers.js';
 import { toldOf } from '../upgrade.js';

@@ -6,8 +6,8 @@ import { letIn, onMachine } from '../../../lab/machines/machine.js';
 import { sendClients } from '../../../lab/patroni/clients.js';
 import { askPatroni, createPatroniCluster } from '../../../lab/patroni/cluster.js';
 import { runOn } from '../../../lab/scenario/run.js';
-import { sudoers } from '../../../platforms/installed/access.js';
-import { InstalledHostSettings } from '../../../platforms/installed/settings.js';
+import { sudoers } from '../../../hosts/installed/access.js';
+import { InstalledHostSettings } from '../../../hosts/installed/settings.js';
 import { toldOf } from '../upgrade.js';
 
 it('R-ROLL-1: the etcd below Patroni is upgraded, and the clients of PostgreSQL notice nothing', async () => {

@@ -20,9 +20,9 @@ import {
 } from '../../../lab/patroni/cluster.js';
 import { cutReplication } from '../../../lab/patroni/faults.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
-import { createHosts } from '../../../platforms/registry.js';
-import { createSystems } from '../../../systems/registry.js';
-import { createSecretResolver } from '../../../worker/secrets.js';
+import { createHosts } from '../../../registry/hosts.js';
+import { createSystems } from '../../../registry/systems.js';
+import { createSecretResolver } from '../../../registry/secrets.js';
 
 describe.each([true, false])('a switchover under Patroni that goes wrong; synchronous: %s', (synchronous) => {
   let sample: PatroniCluster;

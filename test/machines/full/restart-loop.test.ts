@@ -2,12 +2,13 @@ import { assert, expect, it } from 'vitest';
 import { createEtcdMachines } from '../../../lab/machines/etcd-cluster.js';
 import { onMachine } from '../../../lab/machines/machine.js';
 import { sampleContext } from '../../../lab/postgres/sample-cluster.js';
-import { createHosts } from '../../../platforms/registry.js';
+import { createHosts } from '../../../registry/hosts.js';
 import { launch } from '../../../systems/etcd/launch.js';
 
 it('R-HOST-3: a unit that restarts in a loop is started although it has reached its start limit', async () => {
   const { cluster } = await createEtcdMachines({ name: 'loop', directory: '', single: true });
   const [node] = cluster.nodes;
+  assert(node);
   // etcd exits at startup while its data directory contains a regular file named `proxy`.
   await onMachine(
     1,
@@ -19,7 +20,6 @@ it('R-HOST-3: a unit that restarts in a loop is started although it has reached 
   );
   expect(await onMachine(1, 'systemctl show -p SubState --value etcd')).toBe('auto-restart');
 
-  assert(node);
   await createHosts()(node).start(node, launch(cluster, node.id), sampleContext);
 
   await expect.poll(() => onMachine(1, 'systemctl show -p SubState --value etcd')).toBe('running');
@@ -28,6 +28,7 @@ it('R-HOST-3: a unit that restarts in a loop is started although it has reached 
 it('R-HOST-3: a unit is started again if the start that was in progress fails, and a second failure is reported', async () => {
   const { cluster } = await createEtcdMachines({ name: 'merged', directory: '', single: true });
   const [node] = cluster.nodes;
+  assert(node);
   const start = () => createHosts()(node).start(node, launch(cluster, node.id), sampleContext);
   const beginFailingStart = `systemctl stop etcd; touch /run/fail; systemctl start --no-block etcd
     until pgrep -x sleep -u etcd >/dev/null; do sleep 0.1; done`;

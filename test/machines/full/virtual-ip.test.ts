@@ -3,10 +3,10 @@ import { type ClusterSpec, nodeSpec, outcomeOf } from '../../../core/index.js';
 import { machineAddress, onMachine, sshConfig } from '../../../lab/machines/machine.js';
 import { askNode, etc, machineOf, unit } from '../../../lab/machines/postgres-cluster.js';
 import { sampleUpgrade } from '../../../lab/scenario/run.js';
-import { createInstalledHost } from '../../../platforms/installed/host.js';
+import { createInstalledHost } from '../../../hosts/installed/host.js';
 import { createPostgresSystem } from '../../../systems/postgres/system.js';
 import { discoverCluster } from '../../../worker/index.js';
-import { createSecretResolver } from '../../../worker/secrets.js';
+import { createSecretResolver } from '../../../registry/secrets.js';
 import { toldOf, upgradePostgres } from '../upgrade.js';
 
 const virtualIp = machineAddress(100);

@@ -129,7 +129,7 @@ export function testInstalledPackage(folder: string): void {
       return result.map(({ url }) => url).filter((url) => url.startsWith('file:'));
     });
     const ours = pathToFileURL(installed).href;
-    for (const entry of ['client/cli/main.js', 'worker/index.js', 'worker/probe/main.js']) {
+    for (const entry of ['client/cli/main.js', 'worker/index.js', 'probe/main.js']) {
       expect(executed).toContain(`${ours}/dist/${entry}`);
     }
     expect(executed.filter((url) => !url.startsWith(pathToFileURL(folder).href))).toEqual([]);

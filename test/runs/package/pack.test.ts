@@ -18,12 +18,13 @@ import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ClusterSpec, RollgateError, type Router } from '../../../core/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
-import type { program as Program } from '../../../machines/program.js';
-import { createAdapters } from '../../../worker/adapters.js';
-import { loadPlugins } from '../../../worker/plugins.js';
-import { createSecretResolver } from '../../../worker/secrets.js';
-import { routerContract } from '../../support/platforms/router-contract.js';
+import type { program as Program } from '../../../shell/load-script.js';
+import { createAdapters } from '../../../registry/adapters.js';
+import { loadPlugins } from '../../../registry/plugins.js';
+import { createSecretResolver } from '../../../registry/secrets.js';
+import { routerContract } from '../../support/hosts/router-contract.js';
 import { install, run as runIn, start, succeed, testInstalledPackage, userEnv } from './installed.js';
+import { scriptDirectories } from '../../../lab/source-directories.js';
 
 const root = inCheckout();
 
@@ -64,9 +65,9 @@ describe('what is published', () => {
       'CHANGELOG.md',
       'dist/client/cli/main.js',
       'dist/workflow-bundle.js',
-      'dist/worker/probe/main.js',
+      'dist/probe/main.js',
       'dist/workflow-bundle-encoded.cjs',
-      'dist/worker/encoded-failures.cjs',
+      'dist/temporal/encoded-failures.cjs',
       ...['client', 'core', 'worker'].map((entry) => `dist/${entry}/index.d.ts`),
       ...['cluster', 'upgrade', 'destination', 'migration', 'pipeline'].map(
         (name) => `docs/examples/postgres/${name}.yaml`,
@@ -232,9 +233,9 @@ describe('the programs for other machines', () => {
     import(pathToFileURL(join(installed, 'dist', path)).href) as Promise<unknown>;
 
   it('lie beside the modules that send them, whole and readable for a shell', async () => {
-    const { program } = (await module('machines/program.js')) as { program: typeof Program };
+    const { program } = (await module('shell/load-script.js')) as { program: typeof Program };
     const programs = files().filter((path) => path.endsWith('.sh') && path.startsWith('dist/'));
-    const sources = ['machines', 'platforms', 'systems'].flatMap((room) =>
+    const sources = scriptDirectories.flatMap((room) =>
       readdirSync(join(root, room), { recursive: true, encoding: 'utf8' }).map(
         (path) => `dist/${room}/${path}`,
       ),

@@ -4,7 +4,7 @@ import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import { sampleContext, sampleLaunch, type SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 import { inspectNodes } from '../../../lab/scenario/leftovers.js';
 import { runOn, type ScenarioContext } from '../../../lab/scenario/run.js';
-import { createLocalHost } from '../../../platforms/local/host.js';
+import { createLocalHost } from '../../../hosts/local/host.js';
 
 const node = 'pg-1';
 

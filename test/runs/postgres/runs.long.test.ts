@@ -9,7 +9,7 @@ import { describe, expect, it } from 'vitest';
 import { withBrokenTarget } from '../../../lab/postgres/binaries.js';
 import { inspectNodes } from '../../../lab/scenario/leftovers.js';
 import { runScenario, type ScenarioContext } from '../../../lab/scenario/run.js';
-import { connectTemporal } from '../../../worker/connection.js';
+import { connectTemporal } from '../../../temporal/connection.js';
 import { sql } from '../../support/postgres/lag.js';
 
 /** The whole history with its payloads as plain text. */

@@ -5,7 +5,7 @@ import { pathToFileURL } from 'node:url';
 import type { Browser } from 'puppeteer-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startBrowser } from '../../../lab/browser.js';
-import { pages } from '../../unit/worker/report/pages.js';
+import { pages } from '../../unit/report/pages.js';
 
 const [green, red, blue] = ['rgb(19, 121, 91)', 'rgb(179, 38, 30)', 'rgb(36, 86, 199)'];
 /** By the colour of its outcome. */

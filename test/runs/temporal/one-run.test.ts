@@ -3,8 +3,8 @@ import { Client } from '@temporalio/client';
 import { expect, it } from 'vitest';
 import { type RunState, waitsFor, workflowTypes } from '../../../core/index.js';
 import { runScenario, sampleUpgrade } from '../../../lab/scenario/run.js';
-import { layoutOf } from '../../../platforms/local/layout.js';
-import { connectTemporal } from '../../../worker/connection.js';
+import { layoutOf } from '../../../hosts/local/layout.js';
+import { connectTemporal } from '../../../temporal/connection.js';
 
 const upgrade = { approvals: { before: ['replace/pg-2', 'replace/pg-3'] } };
 const refusalsOf = (state: RunState) => [...new Set(state.plan?.refusals.map((r) => r.code))];

@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { Client, Connection, type WorkflowHandle } from '@temporalio/client';
 import { Worker } from '@temporalio/worker';
 import { type ActivityDependencies, createActivities } from '../../../activities/index.js';
-import { stateAtEnd } from '../../../worker/run-end.js';
+import { stateAtEnd } from '../../../temporal/run-end.js';
 import type {
   Activities,
   ClusterSpec,
@@ -27,7 +27,7 @@ import {
   VersionSwitchSpec,
 } from '../../../core/spec.js';
 import { startTemporal } from '../../../lab/temporal.js';
-import { registerSearchAttributes } from '../../../worker/connection.js';
+import { registerSearchAttributes } from '../../../temporal/connection.js';
 import { migrationDependencies, MigrationModel } from '../../fakes/model-migration.js';
 import { type Model, modelDependencies } from '../../fakes/model.js';
 import type { Handle, LocalHandle } from '../../fakes/temporal/client.js';

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { failedWith, outcomeOf, RollgateError, type RunState, waitsFor } from '../../../core/index.js';
 import { viewOf } from '../../../core/run/view.js';
-import { summarize } from '../../../worker/report/summarize.js';
+import { summarize } from '../../../report/summarize.js';
 import { withoutData } from '../../fakes/model-disks.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { Model } from '../../fakes/model.js';

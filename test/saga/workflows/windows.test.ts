@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { wayBack } from '../../../client/way-back.js';
 import { outcomeOf, phaseOf, waitsFor, windowAwaited } from '../../../core/index.js';
-import { renderHtml } from '../../../worker/report/html/run.js';
-import { summarize } from '../../../worker/report/summarize.js';
-import { Summary } from '../../../worker/report/summary-schema.js';
-import { renderText } from '../../../worker/report/text.js';
+import { renderHtml } from '../../../report/html/run.js';
+import { summarize } from '../../../report/summarize.js';
+import { Summary } from '../../../report/summary-schema.js';
+import { renderText } from '../../../report/text.js';
 import { describe as markdown } from '../../../workflows/engine/publish.js';
 import { Model } from '../../fakes/model.js';
 import { createForgetfulHarness, createHarness, type Harness, type TestRun } from './harness.js';

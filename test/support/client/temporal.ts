@@ -5,8 +5,8 @@ import { createActivities } from '../../../activities/index.js';
 import { createTrainActivities } from '../../../activities/train.js';
 import { type ClusterSpec, RollingUpgradeSpec } from '../../../core/index.js';
 import { trainAttribute } from '../../../core/train/state.js';
-import { registerSearchAttributes } from '../../../worker/connection.js';
-import { createTrainPorts } from '../../../worker/train/ports.js';
+import { registerSearchAttributes } from '../../../temporal/connection.js';
+import { createTrainPorts } from '../../../trains/ports.js';
 import { Model, modelDependencies } from '../../fakes/model.js';
 import { connectWorker, workerOptions } from '../temporal-worker.js';
 

@@ -17,7 +17,7 @@ import {
   type Train,
   type TrainAction,
 } from '../../../core/train/state.js';
-import { packTrain } from '../../../worker/train/packs.js';
+import { packTrain } from '../../../temporal/train-payload.js';
 
 /** What people and servers say may be anything. */
 const hostile = '<script>alert(1)</script> [a](http://b.example) *c* `d` | _e_ \u001b[2J';

@@ -4,8 +4,8 @@ import { type ClusterSpec, type NodeId, nodeSpec } from '../../../core/index.js'
 import { post } from '../../../lab/etcd/inspect.js';
 import { etcdSampleContext as ctx, type EtcdSampleCluster } from '../../../lab/etcd/sample-cluster.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
-import { createLocalHost } from '../../../platforms/local/host.js';
-import { layoutOf } from '../../../platforms/local/layout.js';
+import { createLocalHost } from '../../../hosts/local/host.js';
+import { layoutOf } from '../../../hosts/local/layout.js';
 import { launch, launchAmong } from '../../../systems/etcd/launch.js';
 import { EtcdSettings } from '../../../systems/etcd/settings.js';
 

@@ -4,8 +4,8 @@ import { valueOf, type NodeId, type Outcome, type RunState } from '../../../core
 import { inspectMembers } from '../../../lab/etcd/inspect.js';
 import type { EtcdSampleCluster } from '../../../lab/etcd/sample-cluster.js';
 import type { ScenarioContext, ScenarioResult } from '../../../lab/scenario/run.js';
-import { readJournal } from '../../../platforms/local/journal.js';
-import { layoutOf } from '../../../platforms/local/layout.js';
+import { readJournal } from '../../../hosts/local/journal.js';
+import { layoutOf } from '../../../hosts/local/layout.js';
 
 /** Clients were served, nothing that they were told was untrue, and nothing of theirs is still held. */
 export function expectProof(state: RunState, outcome: Outcome): void {

@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
-import type { Reach } from '../../../machines/settings.js';
+import type { Reach } from '../../../shell/settings.js';
 
 /**
  * A machine for programs of ours that needs no root and no server: other programs stand in for what they call, first on its PATH.

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { onMachine } from '../../../dist/lab/machines/machine.js';
 import { routerMachine } from '../../../dist/lab/patroni/routers.js';
-import { createRouters } from '../../../dist/platforms/routing/registry.js';
+import { createRouters } from '../../../dist/registry/routers.js';
 
 const settings = z.object({ kind: z.literal('locked'), as: z.record(z.string(), z.unknown()) });
 

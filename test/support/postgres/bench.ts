@@ -9,9 +9,9 @@ import { RollingUpgradeSpec } from '../../../core/spec.js';
 import { createSampleCluster, type SampleClusterOptions } from '../../../lab/postgres/cluster.js';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 import { statusOrNothing, superviseWorker } from '../../../lab/worker-process.js';
-import { readJournal, type JournalLine } from '../../../platforms/local/journal.js';
-import { layoutOf } from '../../../platforms/local/layout.js';
-import { connectTemporal } from '../../../worker/connection.js';
+import { readJournal, type JournalLine } from '../../../hosts/local/journal.js';
+import { layoutOf } from '../../../hosts/local/layout.js';
+import { connectTemporal } from '../../../temporal/connection.js';
 
 /** A run in progress. */
 export interface Going {

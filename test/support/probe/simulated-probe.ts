@@ -1,8 +1,8 @@
 import type { ClusterSpec, ProbeFacet, WriteLedger } from '../../../core/index.js';
 import { ClusterSpec as ClusterSchema } from '../../../core/spec.js';
-import type { Step } from '../../../worker/probe/journal.js';
-import type { StepBatches } from '../../../worker/probe/keys.js';
-import { computeLedger, type ProbeRecord } from '../../../worker/probe/ledger.js';
+import type { Step } from '../../../probe/journal.js';
+import type { StepBatches } from '../../../probe/keys.js';
+import { computeLedger, type ProbeRecord } from '../../../probe/ledger.js';
 
 export const cluster: ClusterSpec = ClusterSchema.parse({
   name: 'fake',

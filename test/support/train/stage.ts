@@ -13,10 +13,10 @@ import { withoutSearchAttributes, workflowIdOf } from '../../../core/index.js';
 import type { TrainRuns } from '../../../core/ports/train.js';
 import { type TrainAction, trainAttribute, trainIdOf, type TrainMessage } from '../../../core/train/state.js';
 import { inCheckout } from '../../../lab/checkout.js';
-import { loadCodec } from '../../../worker/codec.js';
-import { missingSearchAttributes, registerSearchAttributes } from '../../../worker/connection.js';
-import { createSecretResolver } from '../../../worker/secrets.js';
-import { createTrainPorts } from '../../../worker/train/ports.js';
+import { loadCodec } from '../../../registry/codec.js';
+import { missingSearchAttributes, registerSearchAttributes } from '../../../temporal/connection.js';
+import { createSecretResolver } from '../../../registry/secrets.js';
+import { createTrainPorts } from '../../../trains/ports.js';
 import { type Model, modelDependencies } from '../../fakes/model.js';
 import { temporalAddress } from '../client/temporal.js';
 import { connectWorker, workerOptions } from '../temporal-worker.js';
@@ -96,7 +96,7 @@ export async function createTrainStage({ attributes, encoded }: StageOptions = {
   const dataConverter = encoded
     ? {
         payloadCodecs: await loadCodec(inCheckout('test/support/codec.mjs')),
-        failureConverterPath: inCheckout('dist/worker/encoded-failures.cjs'),
+        failureConverterPath: inCheckout('dist/temporal/encoded-failures.cjs'),
       }
     : undefined;
   const client = new Client({ connection, namespace, dataConverter });

@@ -17,7 +17,7 @@ import {
   trainIdOf,
   trainWorkflowType,
 } from '../../../core/train/state.js';
-import { packTrain } from '../../../worker/train/packs.js';
+import { packTrain } from '../../../temporal/train-payload.js';
 
 export type History = proto.temporal.api.history.v1.IHistory;
 type Fields = Readonly<Record<string, unknown>>;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type Ahead, standBy } from '../../../activities/switchover/stand-by.js';
 import type { DataSystem, EffectContext, FencedSwitchover, Router, Settling } from '../../../core/index.js';
-import { createSecretResolver } from '../../../worker/secrets.js';
+import { createSecretResolver } from '../../../registry/secrets.js';
 import { Model } from '../../fakes/model.js';
 import { modelSystem } from '../../fakes/model-system.js';
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { watchWriters } from '../../../activities/watch-writers.js';
 import type { EffectContext, Router } from '../../../core/index.js';
-import { createSecretResolver } from '../../../worker/secrets.js';
+import { createSecretResolver } from '../../../registry/secrets.js';
 import { Model } from '../../fakes/model.js';
 import { modelSystem } from '../../fakes/model-system.js';
 

@@ -12,7 +12,7 @@ import { requireNoRun, validationOf } from '../../../client/validation.js';
 import { fakeRun } from '../../support/client/fake-client.js';
 import { rollgate } from '../../support/client/rollgate.js';
 import { plan, rolling } from '../../support/client/run-states.js';
-import { migratedRun } from '../worker/report/migration-fixture.js';
+import { migratedRun } from '../report/migration-fixture.js';
 import { over, running } from '../../support/status.js';
 
 const example = (name: string): string =>

@@ -7,7 +7,7 @@ import { pipelineIn } from '../../../client/run-list.js';
 import type { RunState } from '../../../core/index.js';
 import { fakeRun } from '../../support/client/fake-client.js';
 import { rollgate } from '../../support/client/rollgate.js';
-import { at } from '../worker/report/fixture.js';
+import { at } from '../report/fixture.js';
 import {
   betweenStages,
   completedPipeline,
@@ -16,7 +16,7 @@ import {
   pipelineId,
   pipelineTurning,
   waitingPipeline,
-} from '../worker/report/pipeline-fixture.js';
+} from '../report/pipeline-fixture.js';
 
 const watched = (...looks: RunState[]) => ({ get: () => Promise.resolve(fakeRun(looks)) });
 const where =

@@ -6,8 +6,8 @@ import { outcomeLine } from '../../../client/cli/run-lines.js';
 import type { SwitchRecord } from '../../../core/index.js';
 import { forming } from '../../support/client/formation-states.js';
 import { ended, rolling } from '../../support/client/run-states.js';
-import { at as secondsIn } from '../worker/report/fixture.js';
-import { copyingRun, differingRun, migratedRun, waitingRun } from '../worker/report/migration-fixture.js';
+import { at as secondsIn } from '../report/fixture.js';
+import { copyingRun, differingRun, migratedRun, waitingRun } from '../report/migration-fixture.js';
 import { over, running } from '../../support/status.js';
 
 describe('R-SAGA-6: the display of a formation', () => {

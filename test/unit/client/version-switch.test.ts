@@ -7,14 +7,14 @@ import { runFrame } from '../../../client/cli/run-frame.js';
 import type { StartPipelineInput, StartSwitchInput } from '../../../client/index.js';
 import { type SwitchRunState, VersionSwitchSpec } from '../../../core/index.js';
 import { documentOf } from '../../../core/run/documents.js';
-import { renderHtml } from '../../../worker/report/html/run.js';
-import { summarize } from '../../../worker/report/summarize.js';
-import { Summary } from '../../../worker/report/summary-schema.js';
-import { renderText } from '../../../worker/report/text.js';
+import { renderHtml } from '../../../report/html/run.js';
+import { summarize } from '../../../report/summarize.js';
+import { Summary } from '../../../report/summary-schema.js';
+import { renderText } from '../../../report/text.js';
 import { fakeRun } from '../../support/client/fake-client.js';
 import { rollgate } from '../../support/client/rollgate.js';
 import { plan, rolling } from '../../support/client/run-states.js';
-import { at, finishedRun } from '../worker/report/fixture.js';
+import { at, finishedRun } from '../report/fixture.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'rollgate-switch-'));
 afterAll(() => {

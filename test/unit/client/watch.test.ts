@@ -1,7 +1,7 @@
 import { afterAll, describe, expect, it } from 'vitest';
 import { RollgateError, type RunState } from '../../../core/index.js';
 import { createEventTeller } from '../../../client/cli/run-lines.js';
-import { copyingRun, migratedRun, waitingRun } from '../worker/report/migration-fixture.js';
+import { copyingRun, migratedRun, waitingRun } from '../report/migration-fixture.js';
 import { fakeRun } from '../../support/client/fake-client.js';
 import { rollgate } from '../../support/client/rollgate.js';
 import { ended, plan, rolling, waiting } from '../../support/client/run-states.js';

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { planRollingUpgrade, type UpgradePlanInput } from '../../../core/kinds/rolling-upgrade/plan.js';
 import { describePlan } from '../../../core/plan/describe.js';
 import { known } from '../../../core/view.js';
-import { migratedRun } from '../worker/report/migration-fixture.js';
+import { migratedRun } from '../report/migration-fixture.js';
 import { sampleCluster, samplePlanInput, sampleUpgrade, sampleView } from './sample.js';
 
 const planOf = (change: Partial<UpgradePlanInput> = {}) => planRollingUpgrade(samplePlanInput(change));

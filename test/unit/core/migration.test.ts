@@ -7,29 +7,29 @@ import {
   type Side,
   type TableSize,
   type Validation,
-} from '../../../core/kinds/storage-migration/migration.js';
+} from '../../../core/kinds/major-upgrade/migration.js';
 import {
   cutoverCut,
   cutovers,
   fenceCut,
   objectionToPhase,
-} from '../../../core/kinds/storage-migration/phases.js';
-import { type MigrationPlanInput, planMigration } from '../../../core/kinds/storage-migration/plan.js';
+} from '../../../core/kinds/major-upgrade/phases.js';
+import { type MigrationPlanInput, planMigration } from '../../../core/kinds/major-upgrade/plan.js';
 import {
   batchesOf,
   bytesOf,
   compareSums,
   rangesOf,
   workOf,
-} from '../../../core/kinds/storage-migration/ranges.js';
+} from '../../../core/kinds/major-upgrade/ranges.js';
 import {
   type FromStandby,
   type MigrationPhase,
   migrationPhases,
   type MigrationState,
   type SideSwitch,
-} from '../../../core/kinds/storage-migration/state.js';
-import { momentOfCutover, untilOpen } from '../../../core/kinds/storage-migration/undo.js';
+} from '../../../core/kinds/major-upgrade/state.js';
+import { momentOfCutover, untilOpen } from '../../../core/kinds/major-upgrade/undo.js';
 import type { TableHash } from '../../../core/run/activities.js';
 import { ClusterSpec, StorageMigrationSpec } from '../../../core/spec.js';
 

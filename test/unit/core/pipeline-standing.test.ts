@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import type { PipelineState, RunState } from '../../../core/index.js';
 import { stageText, undoAcrossStages } from '../../../core/pipeline/next-stage.js';
-import { finishedRun, runInProgress } from '../worker/report/fixture.js';
-import { waitingRun } from '../worker/report/migration-fixture.js';
+import { finishedRun, runInProgress } from '../report/fixture.js';
+import { waitingRun } from '../report/migration-fixture.js';
 
 const stages: PipelineState['stages'] = ['one', 'two', 'three'].map((name, i) => ({
   name,

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
-import type { Pair } from '../../../core/kinds/storage-migration/migration.js';
+import type { Pair } from '../../../core/kinds/major-upgrade/migration.js';
 import { planPipeline, type SeenStage } from '../../../core/pipeline/plan.js';
 import { describePipelinePlan } from '../../../core/plan/describe.js';
 import { ClusterSpec, StorageMigrationSpec } from '../../../core/spec.js';

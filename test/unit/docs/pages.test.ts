@@ -7,6 +7,7 @@ import { describe, expect, it } from 'vitest';
 import { codes } from '../../../client/codes/index.js';
 import { pages } from '../../../lab/reference/pages.js';
 import { releases } from '../../releases/release.js';
+import { sourceDirectories } from '../../../lab/source-directories.js';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
@@ -23,10 +24,10 @@ const texts = [
   'CHANGELOG.md',
   'test/RULES.md',
   'systems/README.md',
-  'platforms/README.md',
+  'hosts/README.md',
   ...below('docs', /\.md$/),
 ];
-const sources = ['core', 'client', 'activities', 'workflows', 'systems', 'platforms', 'worker', 'machines']
+const sources = sourceDirectories
   .flatMap((directory) => below(directory, /\.ts$/))
   .filter((path) => !path.startsWith('client/codes/'))
   .map(read)

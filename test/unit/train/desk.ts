@@ -22,7 +22,7 @@ import {
   type TrainAction,
   type TrainMessage,
 } from '../../../core/train/state.js';
-import { packTrain } from '../../../worker/train/packs.js';
+import { packTrain } from '../../../temporal/train-payload.js';
 
 export const [minute, hour, day] = [60_000, 3_600_000, 86_400_000];
 /** A Tuesday, 11:00 in Berlin. */

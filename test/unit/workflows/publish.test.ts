@@ -2,14 +2,14 @@ import { expect, it } from 'vitest';
 import { markdownOf, describe as page } from '../../../workflows/engine/publish.js';
 import { forming } from '../../support/client/formation-states.js';
 import { rolling, waiting } from '../../support/client/run-states.js';
-import { at } from '../worker/report/fixture.js';
+import { at } from '../report/fixture.js';
 import {
   betweenStages,
   completedPipeline,
   pipelineGoingBack,
   waitingPipeline,
-} from '../worker/report/pipeline-fixture.js';
-import { copyingRun, differingRun, migratedRun, waitingRun } from '../worker/report/migration-fixture.js';
+} from '../report/pipeline-fixture.js';
+import { copyingRun, differingRun, migratedRun, waitingRun } from '../report/migration-fixture.js';
 import { over, running } from '../../support/status.js';
 
 const row = (...cells: string[]): string => `| ${cells.join('\u2003 | ')}\u2003 |\n`;

@@ -2,7 +2,7 @@ import type { ClusterSpec, NodeId } from '../../../../core/index.js';
 import type { FollowUp } from '../../../../core/ports/consumers.js';
 import { columnOf } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
-import { toldBy } from '../rehearsal/told.js';
+import { toldBy } from '../preflight/told.js';
 
 const unsynchronized = `
   SELECT slot_name::text FROM pg_replication_slots s

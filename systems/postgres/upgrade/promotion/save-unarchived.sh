@@ -1,6 +1,6 @@
 # Copies the WAL segments that the stopped server in `$1` has not archived into the directory `$2`. A segment that cannot be copied, or
 # that exceeds the count `$3`, is recorded as an empty file.
-. ../../../../machines/flush.sh
+. ../../../../shell/flush.sh
 cd "$1" && umask 077 || exit
 left=$3
 for status in pg_wal/archive_status/????????????????????????.ready; do

@@ -2,7 +2,7 @@ import { type ClusterSpec, listed, type NodeId, type Obstacle } from '../../../.
 import { describeValue, readSettings, type Setting } from '../../server/effective-settings.js';
 import { treatmentOf } from '../../server/reviewed-settings.js';
 import type { Sessions } from '../../server/sessions.js';
-import { toldBy } from '../rehearsal/told.js';
+import { toldBy } from '../preflight/told.js';
 
 interface Difference {
   readonly name: string;

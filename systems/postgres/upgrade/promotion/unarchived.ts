@@ -9,12 +9,12 @@ import {
   RollgateError,
 } from '../../../../core/index.js';
 import type { FollowUp } from '../../../../core/ports/consumers.js';
-import { program } from '../../../../machines/program.js';
+import { program } from '../../../../shell/load-script.js';
 import { DataDirectory } from '../../../data-directory.js';
 import { runScript } from '../../server/job.js';
 import { columnOf, scalar } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
-import { toldBy } from '../rehearsal/told.js';
+import { toldBy } from '../preflight/told.js';
 import type { ReplicaDependencies } from '../replica.js';
 
 /*

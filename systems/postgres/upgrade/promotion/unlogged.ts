@@ -2,7 +2,7 @@ import { type ClusterSpec, listed, messageOf, type NodeId, type Obstacle } from 
 import { isUnreachable } from '../../server/primary.js';
 import { columnOf } from '../../server/query.js';
 import { inDatabase, type Sessions } from '../../server/sessions.js';
-import { toldBy } from '../rehearsal/told.js';
+import { toldBy } from '../preflight/told.js';
 
 /** The databases of a primary; a replica returns none. A connection limit of -2 marks a database whose `DROP DATABASE` was interrupted. */
 const databases = `SELECT datname::text FROM pg_database WHERE NOT pg_is_in_recovery() AND datallowconn AND datconnlimit <> -2 ORDER BY 1`;

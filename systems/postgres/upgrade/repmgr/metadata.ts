@@ -3,7 +3,7 @@ import { type ClusterSpec, type Done, type NodeId } from '../../../../core/index
 import { takesWrites } from '../../server/primary.js';
 import { columnOf, finds, transaction } from '../../server/query.js';
 import { inDatabase, isManaged, type Sessions } from '../../server/sessions.js';
-import { toldBy } from '../rehearsal/told.js';
+import { toldBy } from '../preflight/told.js';
 
 /** A row of `repmgr.nodes`. repmgr uses `name` as the `application_name` of a standby, as rollgate does the node ID. */
 interface NodeRecord {

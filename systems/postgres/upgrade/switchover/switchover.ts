@@ -4,7 +4,7 @@ import { limitSlots } from '../../server/slot-limit.js';
 import { registerTopology } from '../repmgr/metadata.js';
 import { pauseRequests } from '../repmgr/pause.js';
 import { awaitCopies, ensureSlot, primarySlotName, slotOf, slotsOfOthers, tidy } from '../carry-slots.js';
-import { rehearse } from '../rehearsal/rehearse.js';
+import { rehearse } from '../preflight/rehearse.js';
 
 import { bypassVirtualIp, restoreVirtualIp } from '../virtual-ip.js';
 import type { SwitchoverDependencies } from './control-file.js';

@@ -12,8 +12,8 @@ import {
   openEtcdSampleCluster,
 } from '../../../../lab/etcd/sample-cluster.js';
 import { freePort } from '../../../../lab/free-port.js';
-import { createLocalHost } from '../../../../platforms/local/host.js';
-import { processFacts } from '../../../../platforms/local/running-process.js';
+import { createLocalHost } from '../../../../hosts/local/host.js';
+import { processFacts } from '../../../../hosts/local/running-process.js';
 
 const made: EtcdSampleCluster[] = [];
 beforeAll(async () => {

@@ -7,8 +7,8 @@ import { prepareEtcd } from '../../../../lab/etcd/binaries.js';
 import { freePort } from '../../../../lab/free-port.js';
 import { newReachableDirectory } from '../../../../lab/kept-artifact.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
-import { lookAtMachine } from '../../../../platforms/installed/discover.js';
-import { createInstalledHost } from '../../../../platforms/installed/host.js';
+import { lookAtMachine } from '../../../../hosts/installed/discover.js';
+import { createInstalledHost } from '../../../../hosts/installed/host.js';
 import { ctx } from './fixture.js';
 
 const host = createInstalledHost();

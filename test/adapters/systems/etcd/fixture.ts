@@ -8,7 +8,7 @@ import {
   type SecretResolver,
 } from '../../../../core/index.js';
 import { type EtcdSampleCluster, etcdSampleContext } from '../../../../lab/etcd/sample-cluster.js';
-import { createLocalHost } from '../../../../platforms/local/host.js';
+import { createLocalHost } from '../../../../hosts/local/host.js';
 import { createEtcdSystem } from '../../../../systems/etcd/system.js';
 
 /** These clusters are without authentication: nothing may ask for a secret. */

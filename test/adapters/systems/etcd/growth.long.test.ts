@@ -9,7 +9,7 @@ import { prepareEtcd } from '../../../../lab/etcd/binaries.js';
 import { getAt, isHealthy, membersAt, putAt } from '../../../../lab/etcd/inspect.js';
 import { freePort } from '../../../../lab/free-port.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
-import { createInstalledHost } from '../../../../platforms/installed/host.js';
+import { createInstalledHost } from '../../../../hosts/installed/host.js';
 import { createEtcdClient } from '../../../../systems/etcd/client.js';
 import { createGrowth } from '../../../../systems/etcd/growth/growth.js';
 import { launch } from '../../../../systems/etcd/launch.js';

@@ -5,8 +5,8 @@ import { type EffectContext, type Host, nodeSpec } from '../../../../core/index.
 import type { EtcdVersion } from '../../../../lab/etcd/binaries.js';
 import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
 import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
-import { createLocalHost } from '../../../../platforms/local/host.js';
-import { layoutOf } from '../../../../platforms/local/layout.js';
+import { createLocalHost } from '../../../../hosts/local/host.js';
+import { layoutOf } from '../../../../hosts/local/layout.js';
 import { createEtcdClient, type EtcdClient } from '../../../../systems/etcd/client.js';
 import { createFormation } from '../../../../systems/etcd/formation/formation.js';
 import { launch } from '../../../../systems/etcd/launch.js';

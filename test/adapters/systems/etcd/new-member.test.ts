@@ -5,9 +5,9 @@ import type { Host, NodeSpec } from '../../../../core/index.js';
 import { RollingUpgradeSpec } from '../../../../core/spec.js';
 import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
 import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
-import { createLocalHost } from '../../../../platforms/local/host.js';
+import { createLocalHost } from '../../../../hosts/local/host.js';
 import { createEtcdSystem } from '../../../../systems/etcd/system.js';
-import { createAdapters } from '../../../../worker/adapters.js';
+import { createAdapters } from '../../../../registry/adapters.js';
 import { ctx, noSecrets as secrets } from './fixture.js';
 
 const replacements = { 'etcd-1': 'etcd-4', 'etcd-2': 'etcd-5', 'etcd-3': 'etcd-6' };

@@ -4,7 +4,7 @@ import { prepareEtcd } from '../../../../lab/etcd/binaries.js';
 import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
 import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
-import { createLocalHost } from '../../../../platforms/local/host.js';
+import { createLocalHost } from '../../../../hosts/local/host.js';
 import { encode } from '../../../../systems/etcd/client.js';
 import { createEtcdSystem } from '../../../../systems/etcd/system.js';
 import { startOn } from '../../../support/etcd/by-hand.js';

@@ -4,7 +4,7 @@ import { prepareEtcd } from '../../../../lab/etcd/binaries.js';
 import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
 import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
-import { createLocalHost } from '../../../../platforms/local/host.js';
+import { createLocalHost } from '../../../../hosts/local/host.js';
 import { launch } from '../../../../systems/etcd/launch.js';
 import { ctx, etcdSystem, groupIn, nodeIn } from './fixture.js';
 import { switchoverBy, versionSwitchBy } from '../../../../activities/effect.js';

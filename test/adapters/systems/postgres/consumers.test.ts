@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { createLocalHost } from '../../../../platforms/local/host.js';
+import { createLocalHost } from '../../../../hosts/local/host.js';
 import { createSessions } from '../../../../systems/postgres/server/sessions.js';
 import { createConsumers } from '../../../../systems/postgres/upgrade/promotion/consumers.js';
 import { backlogObstacles } from '../../../../systems/postgres/upgrade/promotion/unarchived.js';
-import { createSecretResolver } from '../../../../worker/secrets.js';
+import { createSecretResolver } from '../../../../registry/secrets.js';
 import { type Real, realCluster } from './fixture.js';
 
 let real: Real;

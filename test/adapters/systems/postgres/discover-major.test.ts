@@ -8,9 +8,9 @@ import { sampleContext } from '../../../../lab/postgres/sample-cluster.js';
 import { createSamplePair, type SamplePair } from '../../../../lab/postgres/sample-pair.js';
 import { discoverMajor } from '../../../../systems/postgres/discover-major.js';
 import { discoverPostgres } from '../../../../systems/postgres/discover.js';
-import { createInspect } from '../../../../systems/postgres/migration/inspect.js';
+import { createInspect } from '../../../../systems/postgres/major/inspect.js';
 import { createSessions } from '../../../../systems/postgres/server/sessions.js';
-import { createSecretResolver } from '../../../../worker/secrets.js';
+import { createSecretResolver } from '../../../../registry/secrets.js';
 import { rollgate } from '../../../support/client/rollgate.js';
 
 let sample: SamplePair;

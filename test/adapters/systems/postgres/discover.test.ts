@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { nodeSpec } from '../../../../core/index.js';
-import { layoutOf } from '../../../../platforms/local/layout.js';
+import { layoutOf } from '../../../../hosts/local/layout.js';
 import { discoverPostgres } from '../../../../systems/postgres/discover.js';
-import { createSecretResolver } from '../../../../worker/secrets.js';
+import { createSecretResolver } from '../../../../registry/secrets.js';
 import { type Real, realCluster, until } from './fixture.js';
 
 let real: Real;

@@ -16,10 +16,10 @@ import {
 import { createSampleCluster, type SampleClusterOptions } from '../../../../lab/postgres/cluster.js';
 import { type SampleCluster, until } from '../../../../lab/postgres/sample-cluster.js';
 import { withSpareNodes } from '../../../../lab/postgres/spare-nodes.js';
-import { createLocalHost } from '../../../../platforms/local/host.js';
-import { layoutOf } from '../../../../platforms/local/layout.js';
+import { createLocalHost } from '../../../../hosts/local/host.js';
+import { layoutOf } from '../../../../hosts/local/layout.js';
 import { createPostgresSystem } from '../../../../systems/postgres/system.js';
-import { createSecretResolver } from '../../../../worker/secrets.js';
+import { createSecretResolver } from '../../../../registry/secrets.js';
 
 /** A real cluster with the system under test and what a test needs to disturb it by hand. */
 export interface Real {

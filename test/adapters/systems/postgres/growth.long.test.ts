@@ -17,7 +17,7 @@ import { afterEach, expect, it } from 'vitest';
 import { type ClusterSpec, nodeSpec } from '../../../../core/index.js';
 import type { GrowthFacet, WantedGrowth } from '../../../../core/ports/growth.js';
 import { loseLog } from '../../../../lab/postgres/lose-log.js';
-import { layoutOf } from '../../../../platforms/local/layout.js';
+import { layoutOf } from '../../../../hosts/local/layout.js';
 import { without } from '../../../../systems/postgres/growth/members.js';
 import { codesOf, type Real, realCluster, until } from './fixture.js';
 

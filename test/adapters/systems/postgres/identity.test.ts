@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { identityKey } from '../../../../core/identity.js';
 import { nodeSpec } from '../../../../core/index.js';
 import { createSessions } from '../../../../systems/postgres/server/sessions.js';
-import { createSecretResolver } from '../../../../worker/secrets.js';
+import { createSecretResolver } from '../../../../registry/secrets.js';
 import { type Real, realCluster } from './fixture.js';
 
 let real: Real;

@@ -3,12 +3,12 @@ import { join } from 'node:path';
 import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type ClusterSpec, type NodeSpec, nodeSpec, type Obstacle } from '../../../../core/index.js';
-import { layoutOf } from '../../../../platforms/local/layout.js';
+import { layoutOf } from '../../../../hosts/local/layout.js';
 import { createSessions } from '../../../../systems/postgres/server/sessions.js';
 import { createIcuUse, unlikeCollations } from '../../../../systems/postgres/upgrade/collations.js';
 import { type Answer, readFacts } from '../../../../systems/postgres/upgrade/facts.js';
 import { obstaclesOf } from '../../../../systems/postgres/upgrade/obstacles.js';
-import { createSecretResolver } from '../../../../worker/secrets.js';
+import { createSecretResolver } from '../../../../registry/secrets.js';
 import { codesOf, type Real, realCluster, startByOthers, until } from './fixture.js';
 
 let real: Real;

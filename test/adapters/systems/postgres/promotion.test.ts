@@ -3,9 +3,9 @@ import { inDatabase } from '../../../../systems/postgres/server/sessions.js';
 import { treatmentOf } from '../../../../systems/postgres/server/reviewed-settings.js';
 import { settingObstacles, tuningNotes } from '../../../../systems/postgres/upgrade/promotion/settings.js';
 import { unloggedObstacles } from '../../../../systems/postgres/upgrade/promotion/unlogged.js';
-import { pendingRestarts } from '../../../../systems/postgres/upgrade/rehearsal/pending-restart.js';
+import { pendingRestarts } from '../../../../systems/postgres/upgrade/preflight/pending-restart.js';
 import { createSessions } from '../../../../systems/postgres/server/sessions.js';
-import { createSecretResolver } from '../../../../worker/secrets.js';
+import { createSecretResolver } from '../../../../registry/secrets.js';
 import { type Real, realCluster } from './fixture.js';
 
 let real: Real;

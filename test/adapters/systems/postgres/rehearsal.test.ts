@@ -12,13 +12,13 @@ import { type ClusterSpec, nodeSpec, type Obstacle } from '../../../../core/inde
 import { prepareGoTool } from '../../../../lab/etcd/binaries.js';
 import { sampleUser } from '../../../../lab/kept-artifact.js';
 import { writeOwned } from '../../../../lab/postgres/first-node.js';
-import { createInstalledHost } from '../../../../platforms/installed/host.js';
-import { layoutOf } from '../../../../platforms/local/layout.js';
-import { ownerOf } from '../../../../platforms/local/run-as.js';
-import { createNoRouter } from '../../../../platforms/routing/none.js';
+import { createInstalledHost } from '../../../../hosts/installed/host.js';
+import { layoutOf } from '../../../../hosts/local/layout.js';
+import { ownerOf } from '../../../../hosts/local/run-as.js';
+import { createNoRouter } from '../../../../routers/none.js';
 import { passwordOf } from '../../../../systems/postgres/patroni/rehearse.js';
 import { createPostgresSystem } from '../../../../systems/postgres/system.js';
-import { createSecretResolver } from '../../../../worker/secrets.js';
+import { createSecretResolver } from '../../../../registry/secrets.js';
 import { type Real, realCluster, startByOthers } from './fixture.js';
 
 let real: Real;

@@ -4,13 +4,13 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { nodeSpec } from '../../../../core/index.js';
 import { createSampleCluster } from '../../../../lab/postgres/cluster.js';
 import type { SampleCluster } from '../../../../lab/postgres/sample-cluster.js';
-import { createLocalHost } from '../../../../platforms/local/host.js';
+import { createLocalHost } from '../../../../hosts/local/host.js';
 import { machineOf } from '../../../../systems/postgres/growth/machine.js';
-import { readSideState } from '../../../../systems/postgres/migration/cutover/side-state.js';
+import { readSideState } from '../../../../systems/postgres/major/cutover/side-state.js';
 import { createSessions } from '../../../../systems/postgres/server/sessions.js';
 import { notesOf } from '../../../../systems/postgres/standby/work.js';
 import { readDisks, siteOf } from '../../../../systems/postgres/storage/disks.js';
-import { createSecretResolver } from '../../../../worker/secrets.js';
+import { createSecretResolver } from '../../../../registry/secrets.js';
 import { ofRelease } from '../../../releases/release.js';
 
 const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'reader' };

@@ -2,7 +2,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, assert, beforeAll, expect, it } from 'vitest';
 import { nodeSpec } from '../../../../core/index.js';
-import { layoutOf } from '../../../../platforms/local/layout.js';
+import { layoutOf } from '../../../../hosts/local/layout.js';
 import { type Real, realCluster } from './fixture.js';
 
 let real: Real;
@@ -27,7 +27,7 @@ it('the scratch tables work outside a FOR ALL TABLES publication, and their data
   const probe = system.probe.connect(cluster, { name: 'probe' });
   const key = { runId: 'r', writer: 1, seq: 1 };
   expect(await probe.write(key, 60_000)).toEqual({ kind: 'acknowledged' });
-  await probe.read(key, 60_000);
+  await probe.read(60_000, 0);
   const stored = [];
   for await (const found of system.probe.readBack(cluster, 'r')) stored.push(found);
   expect(stored).toEqual([key]);

@@ -8,8 +8,8 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { settlePrimary } from '../../../../activities/settle-primary.js';
 import { nodeSpec, type NodeSpec, type NodeState, type SettledPrimary } from '../../../../core/index.js';
 import { loseNode } from '../../../../lab/postgres/sample-cluster.js';
-import { layoutOf } from '../../../../platforms/local/layout.js';
-import { createNoRouter } from '../../../../platforms/routing/none.js';
+import { layoutOf } from '../../../../hosts/local/layout.js';
+import { createNoRouter } from '../../../../routers/none.js';
 import { type Conninfo, parseConninfo } from '../../../../systems/postgres/server/conninfo.js';
 import { type Real, realCluster, startByOthers, until } from './fixture.js';
 

@@ -3,7 +3,7 @@ import { needed } from '../../../../activities/effect.js';
 import { type Host, nodeSpec } from '../../../../core/index.js';
 import { noteBefore } from '../../../../systems/postgres/growth/before.js';
 import { createPostgresSystem } from '../../../../systems/postgres/system.js';
-import { createSecretResolver } from '../../../../worker/secrets.js';
+import { createSecretResolver } from '../../../../registry/secrets.js';
 import { type Real, realCluster } from './fixture.js';
 import { changing, pair } from './storage/changing.js';
 

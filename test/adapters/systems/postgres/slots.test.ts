@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { settlePrimary } from '../../../../activities/settle-primary.js';
 import { nodeSpec } from '../../../../core/index.js';
-import { layoutOf } from '../../../../platforms/local/layout.js';
-import { createNoRouter } from '../../../../platforms/routing/none.js';
+import { layoutOf } from '../../../../hosts/local/layout.js';
+import { createNoRouter } from '../../../../routers/none.js';
 import { codesOf, type Real, realCluster, until } from './fixture.js';
 
 let real: Real;

@@ -2,7 +2,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { nodeSpec } from '../../../../core/index.js';
-import { layoutOf } from '../../../../platforms/local/layout.js';
+import { layoutOf } from '../../../../hosts/local/layout.js';
 import { realCluster } from './fixture.js';
 
 test('a replica whose connection stands in postgresql.conf is started again, though its primary never was one', async () => {

@@ -2,7 +2,7 @@ import { appendFile, chmod, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { nodeSpec, type Obstacle } from '../../../../core/index.js';
-import { layoutOf } from '../../../../platforms/local/layout.js';
+import { layoutOf } from '../../../../hosts/local/layout.js';
 import { type Real, realCluster } from './fixture.js';
 
 let real: Real;

@@ -2,7 +2,7 @@ import { readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Fence, fenceFrom, nodeSpec, type NodeState, type Promotion } from '../../../../core/index.js';
-import { layoutOf } from '../../../../platforms/local/layout.js';
+import { layoutOf } from '../../../../hosts/local/layout.js';
 import { parseLsn } from '../../../../systems/postgres/server/primary.js';
 import { type Real, realCluster, startByOthers, until } from './fixture.js';
 

@@ -4,8 +4,8 @@ import { makePlan } from '../../../../activities/make-plan.js';
 import type { ClusterSpec, EffectContext } from '../../../../core/index.js';
 import { RollingUpgradeSpec } from '../../../../core/spec.js';
 import { createShelfCluster, type ShelfCluster } from '../../../../lab/shelf/cluster.js';
-import { createAdapters } from '../../../../worker/adapters.js';
-import { createSecretResolver } from '../../../../worker/secrets.js';
+import { createAdapters } from '../../../../registry/adapters.js';
+import { createSecretResolver } from '../../../../registry/secrets.js';
 
 const secrets = createSecretResolver();
 const adapters = createAdapters({ secrets });

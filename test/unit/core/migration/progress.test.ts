@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import type { Progress } from '../../../../core/index.js';
-import { outlookOf, progressText } from '../../../../core/kinds/storage-migration/progress.js';
-import { rangesOf, workOf } from '../../../../core/kinds/storage-migration/ranges.js';
+import { outlookOf, progressText } from '../../../../core/kinds/major-upgrade/progress.js';
+import { rangesOf, workOf } from '../../../../core/kinds/major-upgrade/ranges.js';
 import { running } from '../../../support/status.js';
-import { at } from '../../worker/report/fixture.js';
-import { copyingRun, differingRun, migratedRun } from '../../worker/report/migration-fixture.js';
+import { at } from '../../report/fixture.js';
+import { copyingRun, differingRun, migratedRun } from '../../report/migration-fixture.js';
 
 /** One range takes as long as the other, where nothing else is said. */
 const progress = (changes: Partial<Progress> = {}): Progress => {

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { meaningOfApproval } from '../../../../core/kinds/storage-migration/undo.js';
+import { meaningOfApproval } from '../../../../core/kinds/major-upgrade/undo.js';
 import { describeUndo } from '../../../../core/run/undo.js';
 import { asking } from '../../../support/status.js';
-import { at } from '../../worker/report/fixture.js';
-import { copyingRun, waitingRun } from '../../worker/report/migration-fixture.js';
+import { at } from '../../report/fixture.js';
+import { copyingRun, waitingRun } from '../../report/migration-fixture.js';
 
 describe('R-SAGA-6: what an approval means, and what it costs to go back', () => {
   it('of the first cutover: who takes the writes, and a pause of at most so long either way', () => {

@@ -2,7 +2,7 @@ import { existsSync, readdirSync, symlinkSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { EffectContext, Host, NextStart } from '../../../../core/index.js';
-import { createInstalledHost } from '../../../../platforms/installed/host.js';
+import { createInstalledHost } from '../../../../hosts/installed/host.js';
 import { firstStartOn } from '../../../../systems/etcd/growth/first-start.js';
 import { settingOf, unitStartOf } from '../../../../systems/etcd/growth/unit-settings.js';
 import { createDesk, type Desk } from '../../../support/machines/desk.js';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { inCheckout } from '../../../../lab/checkout.js';
-import { program } from '../../../../machines/program.js';
+import { program } from '../../../../shell/load-script.js';
 
 const script = program(`file://${inCheckout('systems/etcd/next-version/x')}`, './from-package.sh');
 let directory: string;

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { ClusterSpec } from '../../../../core/spec.js';
 import { createEtcdClient } from '../../../../systems/etcd/client.js';
 import { readAsPrimary } from '../../../../systems/etcd/membership/change.js';
-import { createSecretResolver } from '../../../../worker/secrets.js';
+import { createSecretResolver } from '../../../../registry/secrets.js';
 import { serveTcp } from '../../../support/tcp-server.js';
 
 test('the error for a member that does not answer in time names the timeout and its setting', async () => {

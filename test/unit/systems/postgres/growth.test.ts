@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readdirSync, readlinkSync, symlinkSync } from 'n
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { LaunchSpec } from '../../../../core/index.js';
-import { createInstalledHost } from '../../../../platforms/installed/host.js';
+import { createInstalledHost } from '../../../../hosts/installed/host.js';
 import { configurationOf } from '../../../../systems/postgres/growth/configuration.js';
 import {
   discardCopy,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { sampleOf } from '../../../../systems/postgres/upgrade/rehearsal/sample.js';
+import { sampleOf } from '../../../../systems/postgres/upgrade/preflight/sample.js';
 import { createRandom } from '../../core/random.js';
 
 const pairsOf = (ids: readonly string[]) =>

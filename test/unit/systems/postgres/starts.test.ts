@@ -7,7 +7,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { Host, ToolRun } from '../../../../core/index.js';
 import { ClusterSpec } from '../../../../core/spec.js';
 import type { ReplicaDependencies } from '../../../../systems/postgres/upgrade/replica.js';
-import { tryStarts } from '../../../../systems/postgres/upgrade/rehearsal/starts.js';
+import { tryStarts } from '../../../../systems/postgres/upgrade/preflight/starts.js';
 
 let directory: string;
 beforeEach(() => {

@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { program } from '../../../../machines/program.js';
+import { program } from '../../../../shell/load-script.js';
 import { createDesk, type Desk } from '../../../support/machines/desk.js';
 
 let desk: Desk;

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { program } from '../../../../machines/program.js';
+import { program } from '../../../../shell/load-script.js';
 
 it('unarchived segments are saved up to a limit, and removed only after they were archived', () => {
   const data = mkdtempSync(join(tmpdir(), 'rollgate-unarchived-'));

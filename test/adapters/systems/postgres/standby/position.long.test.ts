@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { nodeSpec } from '../../../../../core/index.js';
 import type { StandbyStart } from '../../../../../core/ports/standby-start.js';
 import { until } from '../../../../../lab/postgres/sample-cluster.js';
-import { layoutOf } from '../../../../../platforms/local/layout.js';
+import { layoutOf } from '../../../../../hosts/local/layout.js';
 import { createStage, ctx, type Stage } from './stage.js';
 
 let stage: Stage;

@@ -6,10 +6,10 @@ import type { StandbyStart } from '../../../../../core/ports/standby-start.js';
 import { createSampleCluster, type SampleClusterOptions } from '../../../../../lab/postgres/cluster.js';
 import { createEmptyDestination, workOf } from '../../../../../lab/postgres/empty-destination.js';
 import { type SampleCluster, until } from '../../../../../lab/postgres/sample-cluster.js';
-import { createLocalHost } from '../../../../../platforms/local/host.js';
-import { layoutOf } from '../../../../../platforms/local/layout.js';
+import { createLocalHost } from '../../../../../hosts/local/host.js';
+import { layoutOf } from '../../../../../hosts/local/layout.js';
 import { createPostgresSystem } from '../../../../../systems/postgres/system.js';
-import { createSecretResolver } from '../../../../../worker/secrets.js';
+import { createSecretResolver } from '../../../../../registry/secrets.js';
 
 export const ctx: EffectContext = {
   signal: new AbortController().signal,

@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { program } from '../../../../../machines/program.js';
-import { createScripts } from '../../../../../machines/scripts.js';
-import { endMaintenanceErrand } from '../../../../../systems/postgres/patroni/errand.js';
+import { program } from '../../../../../shell/load-script.js';
+import { createScripts } from '../../../../../shell/scripts.js';
+import { endMaintenanceErrand } from '../../../../../systems/postgres/patroni/watchdog.js';
 import { tryTool } from '../../../../../systems/postgres/patroni/tool.js';
 import { createDesk, type Desk } from '../../../../support/machines/desk.js';
 

@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { ClusterSpec } from '../../../../../core/index.js';
-import { createInstalledHost } from '../../../../../platforms/installed/host.js';
+import { createInstalledHost } from '../../../../../hosts/installed/host.js';
 import { createPatroniClient } from '../../../../../systems/postgres/patroni/client.js';
 import { runStopCallback } from '../../../../../systems/postgres/patroni/stop-callback.js';
-import { createSecretResolver } from '../../../../../worker/secrets.js';
+import { createSecretResolver } from '../../../../../registry/secrets.js';
 import { createDesk } from '../../../../support/machines/desk.js';
 import { installedNode } from '../../../../support/machines/installed-node.js';
 

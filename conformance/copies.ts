@@ -1,0 +1,67 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { comparesCopies } from '../core/plan/capabilities.js';
+import { type Check, fails, holds, notOffered } from './check.js';
+
+export const copies: Check = {
+  name: 'copies',
+  claim: 'all nodes have identical data at the same log entry while writes continue',
+  async run(trial) {
+    const { system, cluster, ctx } = trial;
+    if (!system.backup || !comparesCopies(await trial.offers()))
+      return notOffered('the adapter does not implement "compare"');
+    const writer = { isOver: false };
+    const writing = (async () => {
+      while (!writer.isOver) await trial.write();
+    })();
+    // Waited for below; a failure before that must not end this process.
+    writing.catch(() => undefined);
+    try {
+      const first = await system.backup.compare(cluster, ctx);
+      await trial.write();
+      const second = first.verdict === 'pass' ? await system.backup.compare(cluster, ctx) : first;
+      if (second.verdict !== 'pass') {
+        return fails(
+          second.observed,
+          `Make "compare" return a digest of each node's data as of the log entry that the primary chose.`,
+        );
+      }
+      if (first.digest !== undefined && first.digest === second.digest) {
+        return fails(
+          `the digest ${first.digest} did not change after a write`,
+          "Compute the digest from all of the node's keys and values.",
+        );
+      }
+      return holds(second.observed);
+    } finally {
+      writer.isOver = true;
+      await writing;
+    }
+  },
+};
+
+export const backup: Check = {
+  name: 'backup',
+  claim: 'a backup includes earlier writes (restoring is not tested)',
+  async run(trial) {
+    const { system, cluster, ctx } = trial;
+    const offered = (await trial.offers()).backup;
+    if (!system.backup || offered === false) return notOffered('backups are not available for this cluster');
+    // Those that are restored are tried by every run that makes one.
+    if (offered === true)
+      return { kind: 'not-tried', seen: 'each run already verifies its backups with a test restore' };
+    const directory = await mkdtemp(join(tmpdir(), 'rollgate-backup-'));
+    trial.undoLater(`remove ${directory}`, () => rm(directory, { recursive: true, force: true }));
+    const first = await system.backup.save(cluster, join(directory, 'first'), ctx);
+    await trial.write();
+    const second = await system.backup.save(cluster, join(directory, 'second'), ctx);
+    if (first.sha256 === second.sha256) {
+      return fails(
+        'the backups taken before and after a write are identical',
+        `Make "backup" save all of the node's current data.`,
+      );
+    }
+    return holds(`${second.content}, ${second.bytes} bytes`);
+  },
+};

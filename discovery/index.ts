@@ -1,0 +1,243 @@
+import type { ArtifactSpec, EffectContext, SecretResolver } from '../core/index.js';
+import type { FindOwnAddress, FoundCluster } from '../core/ports/discovery.js';
+import { type FoundHost, lookAtMachine } from '../hosts/installed/discover.js';
+import { ownAddressOn } from '../hosts/installed/floating.js';
+import { hostForMajor } from '../hosts/installed/next-major.js';
+import { type FoundRouter, routersBeside } from '../routers/discover.js';
+import { discoverMajor, discoverSystem, type NewMachine, passwordIn } from './systems.js';
+import { createSecretResolver } from '../registry/secrets.js';
+
+/** Options for {@link discoverCluster} and {@link discoverUpgrade}. */
+export interface DiscoverOptions {
+  /** The address of any node: a PostgreSQL URI or libpq connection string, a Patroni REST URL, or an etcd client URL. */
+  readonly url: URL | string;
+  /** The cluster name to use. By default, the name is detected from the cluster. */
+  readonly name?: string;
+  /** The SSH user. The default comes from your SSH configuration. */
+  readonly login?: string;
+  /** The absolute path of an SSH configuration file. */
+  readonly sshConfig?: string;
+  /** A target version to include in the `artifacts` key of the result. */
+  readonly to?: string;
+  /** The paths of the CA bundle, client certificate and client key for HTTPS connections. */
+  readonly tls: { readonly ca?: string; readonly cert?: string; readonly key?: string };
+  /** Aborting this signal cancels the inspection of the hosts. */
+  readonly signal: AbortSignal;
+}
+
+/** The configuration of a running cluster, as returned by {@link discoverCluster}. */
+export interface Discovered {
+  /** The cluster name. */
+  readonly name: string;
+  /** The `spec` of the `Cluster` document. */
+  readonly spec: {
+    readonly system: string;
+    readonly settings: Readonly<Record<string, unknown>>;
+    readonly nodes: readonly { readonly id: string; readonly address: string; readonly host: unknown }[];
+    readonly artifacts: Readonly<Record<string, ArtifactSpec>>;
+  };
+  /** The items that an operator must review for each node, in the same order as `spec.nodes`. */
+  readonly decide: readonly (readonly string[])[];
+  /** Client addresses and detected proxies. Review them to determine whether the cluster needs a `routing` key. */
+  readonly between: {
+    readonly clients: readonly string[];
+    readonly routers: readonly FoundRouter[];
+    /** This is set if a proxy's configuration file could not be read, so its settings are assumed. */
+    readonly isGuess?: true;
+  };
+}
+
+const loopback = ['localhost', '127.0.0.1', '[::1]'];
+
+/**
+ * Inspects a running cluster and its hosts, and returns the cluster's configuration. This function is read-only and does not
+ * require Temporal.
+ *
+ * @example
+ * ```ts
+ * const { name, spec } = await discoverCluster({
+ *   url: 'postgres://postgres@db-1',
+ *   tls: {},
+ *   signal: AbortSignal.timeout(60_000),
+ * });
+ * ```
+ */
+export async function discoverCluster(options: DiscoverOptions): Promise<Discovered> {
+  const { url, tls } = options;
+  const findOwnAddress = ownAddressFinder(options);
+  return onItsMachines(await discoverSystem({ url, tls, secrets: secretsOf(url), findOwnAddress }), options);
+}
+
+/** The configuration of a PostgreSQL major upgrade, as returned by {@link discoverUpgrade}. */
+export interface DiscoveredUpgrade {
+  /** The name of the `MajorUpgrade` document. */
+  readonly name: string;
+  /** The source cluster. */
+  readonly source: Discovered;
+  /** The target cluster. */
+  readonly destination: Discovered;
+  /** The `spec` of the `MajorUpgrade` document. */
+  readonly spec: Readonly<Record<string, unknown>>;
+  /** The items that an operator must review before starting the upgrade. */
+  readonly decide: readonly string[];
+}
+
+/**
+ * Inspects a running PostgreSQL cluster and returns the configuration for a major upgrade to version `options.major` on the
+ * target hosts in `options.machines`. This function is read-only and does not require Temporal.
+ */
+export async function discoverUpgrade(
+  options: Omit<DiscoverOptions, 'to'> & { readonly major: number; readonly machines: readonly NewMachine[] },
+): Promise<DiscoveredUpgrade> {
+  const { url, tls, major } = options;
+  const secrets = secretsOf(url);
+  const findOwnAddress = ownAddressFinder(options);
+  const found = await discoverMajor(
+    await discoverSystem({ url, tls, secrets, findOwnAddress }),
+    options,
+    secrets,
+  );
+  const source = await onItsMachines(found.source, options);
+  // A name has at most 63 characters.
+  const named = (end: string): string => `${source.name.slice(0, 63 - end.length)}${end}`;
+  const [name, second] = [named(`-to-${major}`), named(`-${major}`)];
+  const sides = { source: source.name, destination: second };
+  if (found.from === 'rows') {
+    const destination = await onItsMachines(
+      { ...found.destination, name: second },
+      { ...options, name: second },
+    );
+    return {
+      name,
+      source,
+      destination: withTwinsNamed(destination, source),
+      spec: sides,
+      decide: found.decide,
+    };
+  }
+  const like = Math.max(
+    0,
+    found.source.nodes.findIndex((node) => node.version !== undefined),
+  );
+  const model = source.spec.nodes[like];
+  const from = parseInt(found.source.nodes[like]?.version ?? '', 10);
+  const { system, settings, nodes } = found.destination;
+  const hostAt = (address: string) => hostForMajor(model?.host ?? {}, reachOf(address, options), from, major);
+  return {
+    name,
+    source,
+    destination: {
+      name: second,
+      spec: {
+        system,
+        settings,
+        nodes: nodes.map(({ id, address }) => ({ id, address, host: hostAt(address) })),
+        artifacts: {},
+      },
+      decide: nodes.map((node) => node.decide),
+      between: { clients: [], routers: [] },
+    },
+    // A replica of terabytes does not catch up within the usual minutes.
+    spec: { ...sides, copy: { from: 'standby' }, timeouts: { gate: '2h' } },
+    decide: [
+      `No PostgreSQL ${major} server responded on the target hosts, so rollgate will create cluster ${second} there. The service, package and dataDir settings were copied from ${model?.id ?? source.name}, with ${from} replaced by ${major}. Correct them if necessary. On each target host, both PostgreSQL versions must be installed, the service must be stopped, and there must be no existing data.`,
+      ...found.decide,
+    ],
+  };
+}
+
+/** Two clusters that were set up in the same way may well call their nodes the same. */
+function withTwinsNamed(destination: Discovered, source: Discovered): Discovered {
+  const decide = destination.spec.nodes.map(({ id }, i) => [
+    ...(destination.decide[i] ?? []),
+    ...(source.spec.nodes.some((node) => node.id === id)
+      ? [
+          `Cluster ${source.name} also has a node named ${id}. Rename the target node, both in its server configuration and in this file.`,
+        ]
+      : []),
+  ]);
+  return { ...destination, decide };
+}
+
+function reachOf(
+  address: string,
+  { login, sshConfig: config }: DiscoverOptions,
+): Parameters<typeof lookAtMachine>[0] {
+  const host = address.slice(0, address.lastIndexOf(':'));
+  if (loopback.includes(host)) return { kind: 'local' };
+  const destination = login === undefined ? host : `${login}@${host}`;
+  return { kind: 'ssh', destination, ...(config !== undefined && { config }) };
+}
+
+const contextOf = ({ signal }: DiscoverOptions): EffectContext => ({
+  signal,
+  heartbeat: () => undefined,
+  runId: 'discover',
+});
+
+const ownAddressFinder =
+  (options: DiscoverOptions): FindOwnAddress =>
+  (address, via) =>
+    ownAddressOn(reachOf(via, options), address, contextOf(options));
+
+function secretsOf(url: URL | string): SecretResolver {
+  const password = passwordIn(url);
+  return createSecretResolver({
+    ...process.env,
+    ...(password !== '' && { PGPASSWORD: password, ETCD_PASSWORD: password }),
+  });
+}
+
+async function onItsMachines(found: FoundCluster, options: DiscoverOptions): Promise<Discovered> {
+  const { signal } = options;
+  const ctx = contextOf(options);
+  const artifacts: Record<string, ArtifactSpec> = {};
+  const nodes = [];
+  const decide: string[][] = [];
+  const beside: Awaited<ReturnType<typeof routersBeside>>[number][] = [];
+  for (const node of found.nodes) {
+    const at = reachOf(node.address, options);
+    const look = async (): Promise<FoundHost> => {
+      const seen = await lookAtMachine(at, { ...node, to: options.to }, ctx);
+      beside.push(...(await routersBeside(at, node.id, ctx)));
+      return seen;
+    };
+    const seen = await look().catch((error: unknown): FoundHost => {
+      signal.throwIfAborted();
+      const said = error instanceof Error ? error.message : String(error);
+      return {
+        host: { kind: 'installed', machine: at, dataDir: node.process.dataDir },
+        artifacts: {},
+        decide: [`Could not inspect the host of this node: ${said}`],
+      };
+    });
+    nodes.push({ id: node.id, address: node.address, host: seen.host });
+    decide.push([...node.decide, ...seen.decide]);
+    for (const [version, artifact] of Object.entries(seen.artifacts)) {
+      const former = artifacts[version];
+      if (former !== undefined && JSON.stringify(former) !== JSON.stringify(artifact)) {
+        decide
+          .at(-1)
+          ?.push(
+            `Version ${version} uses different packages or a different installation directory on this node than on the nodes listed above. Check the artifacts key.`,
+          );
+      }
+      artifacts[version] ??= artifact;
+    }
+  }
+  const hosts = [
+    ...loopback,
+    ...found.nodes.map(({ address }) => address.slice(0, address.lastIndexOf(':'))),
+  ];
+  const clients = new Set(found.nodes.flatMap((node) => node.clients ?? []));
+  return {
+    name: options.name ?? found.name,
+    spec: { system: found.system, settings: found.settings, nodes, artifacts },
+    decide,
+    between: {
+      clients: [...clients].filter((client) => !hosts.includes(client)),
+      routers: beside.map(({ router }) => router),
+      ...(beside.some(({ isRead }) => !isRead) && { isGuess: true as const }),
+    },
+  };
+}

@@ -1,0 +1,10 @@
+# `$1` the errand that undoes it, without which it is not done; then addresses.
+. ./routes.sh
+. ../../shell/watchdog-files.sh
+waits "$1" || { echo 'the routes were not changed, because the watchdog timer that would restore them is no longer active' >&2; exit 1; }
+shift
+for address; do
+  route=$(route_to "$address" '') || continue
+  # shellcheck disable=SC2086 # Each is a word.
+  as_root ip route change $route quickack 1 || exit 1
+done

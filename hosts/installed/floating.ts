@@ -1,0 +1,97 @@
+import type { EffectContext, Obstacle } from '../../core/index.js';
+import { program } from '../../shell/load-script.js';
+import { createScripts } from '../../shell/scripts.js';
+import type { Reach } from '../../shell/settings.js';
+import { ConnectionLost } from '../../shell/shell.js';
+import type { Machine } from './machine.js';
+
+const listAddresses = program(import.meta.url, './list-addresses.sh');
+
+interface FloatingAddress {
+  readonly floating: string;
+  /** A permanent address of the same host, preferably on the same interface. */
+  readonly own: string | undefined;
+}
+
+/**
+ * The virtual IP behind `address` or behind the SSH destination, if there is one on the host.
+ *
+ * The kernel does not mark an address as floating. An address counts as floating if the configuration of keepalived or vip-manager
+ * names it, or if it was added to an interface that already had one and the network configuration does not name it.
+ */
+async function findFloatingAddress(
+  run: Machine['asLogin'],
+  address: string,
+  ctx: EffectContext,
+): Promise<FloatingAddress | undefined> {
+  const host = address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
+  const lines = (await run(listAddresses, [host], ctx)).stdout.toString().split('\n');
+  const lists = (kind: string, ip: string): boolean =>
+    lines.some((line) => line.startsWith(`${kind} `) && line.split(/[^\w.:]+/).includes(ip));
+  const assigned = lines.flatMap((line) => {
+    const [, device = '', family, ip] = /^assigned \d+: (\S+)\s+(inet6?) ([^\s/]+)/.exec(line) ?? [];
+    return ip === undefined ? [] : [{ device, family, ip, line }];
+  });
+  const floating = assigned.filter(({ device, family, ip, line }) => {
+    if (lists('virtual', ip) || device.startsWith('vrrp')) return true;
+    if (lists('static', ip) || line.includes(' dynamic ')) return false;
+    // Several IPv6 addresses on an interface are usual. keepalived adds its own without duplicate address detection.
+    if (family === 'inet6') return line.includes(' nodad ');
+    return assigned.find((a) => a.device === device && a.family === family)?.ip !== ip;
+  });
+  const found = floating.find(({ ip }) => lists('used', ip));
+  if (!found) {
+    const names = lines
+      .filter((line) => line.startsWith('named '))
+      .flatMap((line) => line.split(/\s+/).slice(1));
+    return isRoleAlias(host, names)
+      ? { floating: host, own: assigned.find(({ ip }) => lists('used', ip))?.ip }
+      : undefined;
+  }
+  const permanent = assigned.filter((a) => a.family === found.family && !floating.includes(a));
+  return { floating: found.ip, own: (permanent.find((a) => a.device === found.device) ?? permanent[0])?.ip };
+}
+
+/** DNS does not show whether a name moves. A name such as `primary.db.service.consul` probably does, unless it is the host's own. */
+function isRoleAlias(name: string, ownNames: readonly string[]): boolean {
+  const firstLabel = (of: string): string | undefined => of.toLowerCase().split('.')[0];
+  return (
+    /\b(?:primary|master|leader|writer?|rw|vip)\b/i.test(name) &&
+    !ownNames.some((own) => firstLabel(own) === firstLabel(name))
+  );
+}
+
+/** A virtual IP leaves its host when the primary stops, and the fence could not be verified without that host. */
+export async function floatingObstacles(
+  { node, asLogin }: Machine,
+  address: string,
+  ctx: EffectContext,
+): Promise<Obstacle[]> {
+  const found = await findFloatingAddress(asLogin, address, ctx);
+  if (!found) return [];
+  return [
+    {
+      code: 'FLOATING_ADDRESS',
+      node,
+      message: `${node} is reached through ${found.floating}, which appears to be a floating address. If the address moves to another host when ${node} stops, the run loses access to ${node} and cannot finish the switchover`,
+      remedy: `Run rollgate discover again, or use the host's permanent address${found.own === undefined ? '' : ` (${found.own})`} in the address and host.machine settings of ${node}. Acknowledge this risk only if the address never moves.`,
+      acceptAs: 'floating-address',
+    },
+  ];
+}
+
+/** The own address of the host, with the port of `address`, if `address` is a virtual IP there. */
+export async function ownAddressOn(
+  at: Reach,
+  address: string,
+  ctx: EffectContext,
+): Promise<string | undefined> {
+  try {
+    const { own } = (await findFloatingAddress(createScripts()(at).asLogin(), address, ctx)) ?? {};
+    return own && `${own.includes(':') ? `[${own}]` : own}${address.slice(address.lastIndexOf(':'))}`;
+  } catch (error) {
+    // Discovery reports an unreachable host when it inspects the node, and the plan repeats this check.
+    if (error instanceof ConnectionLost) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,13 @@
+# Compare-and-swap of the run lock `$1`, serialized by a lock on the token file `$2`. `$3` is the expected content and `$4` the new
+# content, both for `printf %b`; empty means no file. 44: the content is not the expected one.
+. ../../shell/flush.sh
+. ./make-record.sh
+exec 3<>"$2" && flock -w 10 3 || { echo "could not lock rollgate's state file $2" >&2; exit 1; }
+found=$([ ! -e "$1" ] || cat "$1") || exit 1
+[ "$found" = "$(printf '%b' "$3")" ] || exit 44
+[ -n "$4" ] || { rm -f "$1" && flush "${1%/*}"; exit; }
+rm -f "$1.new" && printf '%b' "$4" >"$1.new" && flush "$1.new" || exit 1
+[ -z "$3" ] || { mv -fT "$1.new" "$1" && flush "${1%/*}"; exit; }
+# Workers of earlier releases create the file without locking the token, so an existing one must not be overwritten.
+if ln "$1.new" "$1"; then code=0; elif [ -e "$1" ]; then code=44; else code=1; fi
+rm -f "$1.new" && flush "${1%/*}" && exit $code

@@ -1,0 +1,215 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { setMaxListeners } from 'node:events';
+import { readdir, readFile, rm, stat } from 'node:fs/promises';
+import { isAbsolute, join, resolve } from 'node:path';
+import type { Readable } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type EffectContext, messageOf, RollgateError, type ToolRun } from '../../core/index.js';
+import { pauseAfter } from '../../core/soon.js';
+import { closeAfterExit } from '../../shell/last-output.js';
+import { environment } from '../../shell/environment.js';
+import { ensureDirectory, fileErrorCode, unlessAbsent, writeDurably } from './durable-file.js';
+import { type Layout, pathRefused, unknownState } from './layout.js';
+import { heartbeating, ownerOf, type ProcessOwner } from './run-as.js';
+import { processFacts } from './running-process.js';
+
+/** Of each of the two outputs; more is read and dropped. */
+const keptBytes = 1024 * 1024;
+
+type End =
+  | { readonly kind: 'ended'; readonly code: number | null; readonly signal: NodeJS.Signals | null }
+  | { readonly kind: 'failed'; readonly error: Error };
+
+/**
+ * Run a program to its end, as the node's user, in the node's directory. It is not in the journal: many only read,
+ * and what comes of the others is seen by the call that uses it.
+ *
+ * @throws HOST_UNKNOWN when it cannot be executed, takes too long (then it has been killed) or is ended by a signal;
+ *   HOST_PATH_REFUSED when it is not in its artifact
+ */
+export async function runTool(
+  layout: Layout,
+  tool: ToolRun,
+  ctx: EffectContext,
+): Promise<{ code: number; stdout: string; stderr: string }> {
+  const program = programOf(layout, tool);
+  const owner = await ownerOf(layout);
+  // Without this check a missing directory would read as a missing program.
+  await stat(layout.directory);
+  await untilToolsEnd(layout, tool.timeoutMs, ctx);
+  ctx.signal.throwIfAborted();
+
+  const child = begin(layout, program, tool, owner);
+  // One that does not read it may have ended before.
+  child.stdin.on('error', () => undefined).end(tool.input);
+  const [stdout, stderr] = [keep(child.stdout), keep(child.stderr)];
+  const end = await endOf(layout, child, tool, ctx);
+
+  if (end.kind === 'failed') throw notExecuted(layout, program, end.error);
+  if (end.code !== null) return { code: end.code, stdout: stdout(), stderr: stderr() };
+  throw unknownState(
+    layout,
+    `${program} was terminated by ${String(end.signal)}. Last output: ${stderr().trimEnd().slice(-1000)}`,
+  );
+}
+
+/** Some errors come at once, others as an event. */
+function begin(layout: Layout, program: string, tool: ToolRun, owner: ProcessOwner | undefined) {
+  try {
+    return spawn(program, [...tool.args], {
+      cwd: layout.directory,
+      env: { ...environment({}), ...tool.env },
+      // A group of its own, so that what it starts can be ended with it.
+      detached: true,
+      stdio: 'pipe',
+      ...owner,
+    });
+  } catch (error) {
+    throw notExecuted(layout, program, error);
+  }
+}
+
+async function endOf(layout: Layout, child: ChildProcess, tool: ToolRun, ctx: EffectContext): Promise<End> {
+  const limit = new AbortController();
+  const ended = ending(child);
+  const kill = () => killGroup(child);
+  const timer = setTimeout(() => {
+    limit.abort();
+    kill();
+  }, tool.timeoutMs);
+  // One effect may run a tool for each node at once.
+  setMaxListeners(0, ctx.signal);
+  ctx.signal.addEventListener('abort', kill, { once: true });
+  let record: string | undefined;
+  try {
+    if (child.pid !== undefined) record = await recordTool(layout, child.pid, tool.executable);
+    const details = () => ({ node: layout.node, tool: tool.executable, pid: child.pid });
+    const end = await heartbeating(ctx, details, () => ended);
+    ctx.signal.throwIfAborted();
+    if (limit.signal.aborted && end.kind === 'ended' && end.code === null) throw tookTooLong(layout, tool);
+    return end;
+  } finally {
+    clearTimeout(timer);
+    ctx.signal.removeEventListener('abort', kill);
+    kill();
+    await ended;
+    if (record !== undefined) await rm(record, { force: true });
+  }
+}
+
+function ending(child: ChildProcess): Promise<End> {
+  return new Promise((done) => {
+    child.once('error', (error) => done({ kind: 'failed', error }));
+    child.once('close', (code, signal) => done({ kind: 'ended', code, signal }));
+    closeAfterExit(child);
+  });
+}
+
+/** Only while our child has not been waited for: until then its number cannot be another process's. */
+function killGroup(child: ChildProcess): void {
+  if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
+  try {
+    process.kill(-child.pid, 'SIGKILL');
+  } catch (error) {
+    if (fileErrorCode(error) !== 'ESRCH') throw error;
+  }
+}
+
+function programOf(layout: Layout, tool: ToolRun): string {
+  const parts = tool.executable.split('/');
+  if (isAbsolute(tool.executable) || parts.some((p) => p === '' || p === '.' || p === '..')) {
+    throw pathRefused(
+      layout.node,
+      `${JSON.stringify(tool.executable)} is not a normalized relative path inside ${tool.artifact}`,
+      'Specify an executable inside the installation directory.',
+    );
+  }
+  return join(resolve(tool.artifact), tool.executable);
+}
+
+function keep(stream: Readable): () => string {
+  const chunks: Buffer[] = [];
+  let kept = 0;
+  let read = 0;
+  stream.on('data', (chunk: Buffer) => {
+    const part = chunk.subarray(0, keptBytes - kept);
+    read += chunk.length;
+    kept += part.length;
+    if (part.length > 0) chunks.push(part);
+  });
+  return () => {
+    const text = Buffer.concat(chunks).toString('utf8');
+    return read > kept ? `${text}\n[${read - kept} more bytes omitted]` : text;
+  };
+}
+
+const notExecuted = (layout: Layout, program: string, error: unknown) =>
+  unknownState(layout, `could not execute ${program}: ${messageOf(error)}`, error);
+
+const tookTooLong = (layout: Layout, tool: ToolRun) =>
+  new RollgateError(
+    'HOST_UNKNOWN',
+    `node ${layout.node}: ${tool.executable} from ${tool.artifact} did not finish within ${tool.timeoutMs} ms and was killed, so its work may be incomplete`,
+    `Run ${tool.executable} manually in ${layout.directory} on the node's host to find out why it does not finish, then retry.`,
+  );
+
+/**
+ * Which tools run on a node: one file a process. A tool outlives a worker that is killed, and the next worker must
+ * not begin the same work beside it.
+ */
+interface ToolRecord {
+  readonly pid: number;
+  readonly token: string;
+  readonly program: string;
+}
+
+const pollMs = 50;
+
+/** @returns the record, to be forgotten when the process has ended; `undefined`: it has ended already */
+async function recordTool(layout: Layout, pid: number, program: string): Promise<string | undefined> {
+  const facts = await processFacts(pid);
+  if (!facts) return undefined;
+  await ensureDirectory(layout.record);
+  await ensureDirectory(layout.tools);
+  const path = join(layout.tools, `${pid}.json`);
+  const record: ToolRecord = { pid, token: facts.token, program };
+  await writeDurably(path, `${JSON.stringify(record)}\n`, { mode: 0o644 });
+  return path;
+}
+
+/** Wait for tools that an earlier worker began. @throws HOST_UNKNOWN when they take longer than `timeoutMs` */
+async function untilToolsEnd(layout: Layout, timeoutMs: number, ctx: EffectContext): Promise<void> {
+  const began = performance.now();
+  const deadline = began + timeoutMs;
+  for (;;) {
+    const [running] = await runningTools(layout.tools);
+    if (!running) return;
+    if (performance.now() >= deadline) throw stillRuns(layout, running);
+    ctx.heartbeat({ node: layout.node, waitingFor: running.program, pid: running.pid });
+    await sleep(pauseAfter(performance.now() - began, pollMs), undefined, { signal: ctx.signal });
+  }
+}
+
+/** @throws HOST_UNKNOWN */
+export async function requireNoTools(places: readonly string[], layout: Layout): Promise<void> {
+  for (const place of places) {
+    const [running] = await runningTools(place);
+    if (running) throw stillRuns(layout, running);
+  }
+}
+
+async function runningTools(place: string): Promise<ToolRecord[]> {
+  const running: ToolRecord[] = [];
+  for (const name of (await unlessAbsent(() => readdir(place))) ?? []) {
+    if (!/^\d+\.json$/.test(name)) continue;
+    const text = await unlessAbsent(() => readFile(join(place, name), 'utf8'));
+    if (text === undefined) continue;
+    const record = JSON.parse(text) as ToolRecord;
+    if ((await processFacts(record.pid))?.token === record.token) running.push(record);
+    else await rm(join(place, name), { force: true });
+  }
+  return running;
+}
+
+const stillRuns = (layout: Layout, tool: ToolRecord) =>
+  unknownState(layout, `an earlier invocation of ${tool.program} is still running as process ${tool.pid}`);

@@ -1,5 +1,0 @@
-# `$1` the name.
-. ./lock-errand.sh
-rm -f "$file"
-! flock -n "$file.alive" true || { rm -f "$file.alive" "$file.lock"; rmdir "$dir" 2>/dev/null; }
-true

@@ -1,0 +1,20 @@
+import { createAdapters } from '../registry/adapters.js';
+import { loadPlugins } from '../registry/plugins.js';
+import { createSecretResolver } from '../registry/secrets.js';
+import { runProbe, stopSignal } from './process.js';
+
+const [config, ...modules] = process.argv.slice(2);
+if (config === undefined) {
+  process.stderr.write(
+    'Usage: node main.js <config.json> [plugin]...\nThe worker starts this process automatically.\n',
+  );
+  process.exit(2);
+}
+const secrets = createSecretResolver();
+// What nobody caught would be printed as it is.
+process.on('uncaughtException', (error) => {
+  process.stderr.write(`${secrets.redact(error.stack ?? error.message)}\n`);
+  process.exit(1);
+});
+const { system } = createAdapters({ secrets, plugins: await loadPlugins(modules) });
+process.exit(await runProbe({ config, system, secrets, stop: stopSignal() }));

@@ -1,0 +1,71 @@
+import { stat } from 'node:fs/promises';
+import { type GroupId, messageOf, RollgateError } from '../core/index.js';
+import { readBeat } from './client.js';
+import { isAbsent, type ProbeLayout, readConfig, textOf } from './files.js';
+import { readJournal } from './journal.js';
+import type { StepBatches } from './keys.js';
+import type { ProbeRecord } from './ledger.js';
+import { latestSession, sessionNumbers } from './sessions.js';
+
+/**
+ * What the probe of a run has written so far. Of a living probe it is the record up to this moment.
+ * @throws PROBE_FAILED when a part of it is absent or unreadable
+ */
+export async function readRecord(
+  layout: ProbeLayout,
+  now: number,
+): Promise<Omit<ProbeRecord, 'runId' | 'readBack'>> {
+  const { writers, groups } = await readConfig(layout);
+  const latest = await latestSession(layout);
+  const running = latest !== undefined && latest.state !== 'gone';
+  const seenAlive = new Map<number, number>();
+  for (const session of await sessionNumbers(layout)) {
+    const beat = await readBeat(layout, session);
+    if (beat) seenAlive.set(session, beat.at);
+  }
+  if (seenAlive.size === 0) {
+    throw new RollgateError(
+      'PROBE_FAILED',
+      `the probe never started writing (no session found in ${layout.sessions})`,
+      `Check ${layout.log} for the cause.`,
+    );
+  }
+  // All lengths before anything is read: what is appended later is not part of this record. Those of the readers first:
+  // what a read saw was sent before, and so its intent is in the record as well.
+  const readers = await Promise.all(layout.readers({ groups }).map(journalOf));
+  const paths = Array.from({ length: writers }, (_, writer) => layout.writer(writer));
+  const journals = await Promise.all(paths.map(journalOf));
+  const stopped = Number(await textOf(layout.stopped)) || now;
+  return { writers: journals, readers, groups, seenAlive, running, until: stopped };
+}
+
+/** The groups that have acknowledged no write in a session which has opened its journals. */
+export async function silentGroups(layout: ProbeLayout, session: number): Promise<GroupId[]> {
+  const { writers, groups } = await readConfig(layout);
+  if (!groups) return [];
+  const heard = new Set<number>();
+  for (let writer = 0; writer < writers; writer++) {
+    for await (const steps of await journalOf(layout.writer(writer))) {
+      if (steps.some((s) => s.session === session && s.kind === 'acknowledged'))
+        heard.add(writer % groups.length);
+    }
+  }
+  return groups.filter((_, i) => !heard.has(i));
+}
+
+/** The journal as long as it is now, however often it is read. */
+async function journalOf(path: string): Promise<StepBatches> {
+  try {
+    const { size } = await stat(path);
+    return { [Symbol.asyncIterator]: () => readJournal(path, size) };
+  } catch (error) {
+    throw new RollgateError(
+      'PROBE_FAILED',
+      isAbsent(error)
+        ? `probe journal ${path} does not exist`
+        : `could not read probe journal ${path}: ${messageOf(error)}`,
+      'Make the journal file available to the worker. Without the journal, rollgate cannot check this run for lost writes.',
+      { cause: error },
+    );
+  }
+}

@@ -1,0 +1,82 @@
+import { randomUUID } from 'node:crypto';
+import { open } from 'node:fs/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { ClusterSpec, GroupId, ProbeFacet } from '../core/index.js';
+import type { UnwritableGroup } from '../core/ports/probe.js';
+import { withinTime } from './client.js';
+import { type ProbeLayout, readConfig } from './files.js';
+import { assign } from './groups.js';
+import { parseLine } from './journal.js';
+import { latestSession } from './sessions.js';
+
+/** Holds about 30 seconds of rejected writes at the probe's retry rate. */
+const tailBytes = 32 * 1024;
+const retryMs = 200;
+/** A write to a hung node must leave time to try the other nodes. */
+const fewestAttempts = 3;
+
+/** Reads stalls from the journals. They are measured by the probe's own clock, so a frozen probe shows none. */
+export async function stalledGroups(
+  layout: ProbeLayout,
+  forMs: number,
+): Promise<UnwritableGroup[] | undefined> {
+  const { state, beat } = (await latestSession(layout)) ?? {};
+  if (state === 'gone' || !beat || beat.stage === 'ended') return undefined;
+  const { writers, groups = [undefined] } = await readConfig(layout);
+  const waits = await Promise.all(
+    Array.from({ length: writers }, (_, writer) => waitingSince(layout.writer(writer))),
+  );
+  return groups.flatMap((group, index) => {
+    const since = Math.max(...waits.filter((_, writer) => writer % groups.length === index));
+    return beat.at - since >= forMs ? [{ group, since: new Date(since).toISOString() }] : [];
+  });
+}
+
+/** The time of the first attempt after the last acknowledgement of the current session; Infinity if there is none. */
+async function waitingSince(journal: string): Promise<number> {
+  const file = await open(journal, 'r');
+  try {
+    const position = Math.max(0, (await file.stat()).size - tailBytes);
+    const { buffer, bytesRead } = await file.read(Buffer.alloc(tailBytes), 0, tailBytes, position);
+    let since = Infinity;
+    for (const line of buffer.toString('latin1', 0, bytesRead).split('\n').reverse()) {
+      const entry = parseLine(line);
+      if (entry?.kind === 'acknowledged' || entry?.kind === 'session') break;
+      if (entry?.kind === 'intent') since = entry.at;
+    }
+    return since;
+  } finally {
+    await file.close();
+  }
+}
+
+/** Implements `ProbeRunner.tryWrites`. */
+export async function tryWrites(
+  probe: ProbeFacet,
+  cluster: ClusterSpec,
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<UnwritableGroup[]> {
+  // A separate run ID keeps these keys out of the ledger, and unique if the activity is retried.
+  const runId = randomUUID();
+  const since = new Date().toISOString();
+  const deadline = performance.now() + timeoutMs;
+  const tryGroup = async (group: GroupId | undefined, writer: number): Promise<UnwritableGroup[]> => {
+    const client = probe.connect(cluster, { name: 'final write', group });
+    try {
+      for (let seq = 1; ; seq++) {
+        const write = client.write({ runId, writer, seq }, Math.ceil(timeoutMs / fewestAttempts));
+        const outcome = await withinTime(write, timeoutMs);
+        if (outcome === 'stuck') return [{ group, since, reason: `no response within ${timeoutMs} ms` }];
+        if (outcome.kind === 'acknowledged') return [];
+        if (seq >= fewestAttempts && performance.now() >= deadline)
+          return [{ group, since, reason: outcome.reason }];
+        await sleep(retryMs, undefined, { signal });
+      }
+    } finally {
+      await client.close();
+    }
+  };
+  const { groups = [undefined] } = assign(probe, cluster, 1);
+  return (await Promise.all(groups.map(tryGroup))).flat();
+}

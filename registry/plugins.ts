@@ -1,0 +1,112 @@
+import { z } from 'zod';
+import { type Plugin, pluginProtocol, RollgateError } from '../core/index.js';
+import { hostSettings, routingSettings, systemSettings } from './settings.js';
+import { loadModule, moduleUrl } from './load-module.js';
+
+/** The systems, host kinds and proxy integrations of all loaded plugins, keyed by name. */
+export interface Plugins extends Required<Omit<Plugin, 'protocol'>> {
+  /** The URLs of the plugin modules. The write probe runs in a separate process and loads them again. */
+  readonly modules: readonly string[];
+}
+
+export const noPlugins: Plugins = { modules: [], systems: {}, hosts: {}, routers: {} };
+
+const partsOf = (what: string) =>
+  z.record(
+    z
+      .string()
+      .regex(
+        /^[a-z0-9][a-z0-9-]{0,30}$/,
+        `must be a valid ${what} name (lowercase letters, digits and hyphens)`,
+      ),
+    z.strictObject({
+      settings: z.instanceof(z.ZodType, { error: 'must be a Zod 4 schema' }),
+      create: z.custom((value) => typeof value === 'function', { error: 'must be a function' }),
+    }),
+  );
+
+const Shape = z.strictObject({
+  protocol: z.literal(pluginProtocol),
+  systems: partsOf('system').optional(),
+  hosts: partsOf('host').optional(),
+  routers: partsOf('router').optional(),
+});
+
+/** What cluster files may say without any plugin. */
+const taken = { systems: systemSettings, hosts: hostSettings, routers: routingSettings, systemSettings };
+const ports = ['systems', 'hosts', 'routers'] as const;
+
+/**
+ * Loads modules whose default export is a {@link Plugin}.
+ *
+ * @param files Paths relative to the current directory, or `file:` URLs such as those returned by
+ * `import.meta.resolve`.
+ * @throws A `RollgateError` with code `PLUGIN_REFUSED` if a module cannot be loaded, is not a compatible
+ * plugin, or defines a name that is already in use.
+ */
+export async function loadPlugins(files: readonly string[]): Promise<Plugins> {
+  let loaded = noPlugins;
+  for (const file of files) {
+    const url = moduleUrl(file);
+    if (loaded.modules.includes(url)) continue;
+    loaded = join(loaded, await load(file), { file, url });
+  }
+  return loaded;
+}
+
+async function load(file: string): Promise<Plugin> {
+  const plugin = await loadModule('plugin', file);
+  const protocol = z.looseObject({ protocol: z.int() }).safeParse(plugin).data?.protocol;
+  if (protocol !== undefined && protocol !== pluginProtocol) {
+    throw new RollgateError(
+      'PLUGIN_REFUSED',
+      `plugin ${file} uses protocol ${protocol}, but this rollgate release requires protocol ${pluginProtocol}`,
+      protocol > pluginProtocol ? 'Install a newer release of rollgate.' : 'Update the plugin.',
+    );
+  }
+  const wrong = plugin === undefined ? 'the module has no default export' : wrongIn(plugin);
+  if (wrong === undefined) return plugin as Plugin;
+  throw new RollgateError(
+    'PLUGIN_REFUSED',
+    `${file} is not a valid plugin: ${wrong}`,
+    `Use an ES module that contains "export default { protocol: ${pluginProtocol}, … } satisfies Plugin".`,
+  );
+}
+
+function wrongIn(plugin: unknown): string | undefined {
+  const parsed = Shape.safeParse(plugin);
+  const [issue] = parsed.error?.issues ?? [];
+  if (issue) {
+    const said = issue.code === 'invalid_key' ? (issue.issues[0] ?? issue) : issue;
+    return `${issue.path.join('.') || 'the default export'}: ${said.message}`;
+  }
+  for (const port of ['hosts', 'routers'] as const) {
+    for (const [kind, { settings }] of Object.entries(parsed.data?.[port] ?? {})) {
+      const { properties } = z.toJSONSchema(settings, { io: 'input', unrepresentable: 'any' });
+      const said = properties?.['kind'];
+      if (typeof said !== 'object' || said.const !== kind) {
+        return `${port}.${kind}.settings: must be an object schema with kind: z.literal('${kind}')`;
+      }
+    }
+  }
+  return undefined;
+}
+
+function join(loaded: Plugins, plugin: Plugin, { file, url }: { file: string; url: string }): Plugins {
+  for (const port of ports) {
+    const others = { ...taken[port], ...loaded[port] };
+    const clash = Object.keys(plugin[port] ?? {}).find((name) => Object.hasOwn(others, name));
+    if (clash === undefined) continue;
+    throw new RollgateError(
+      'PLUGIN_REFUSED',
+      `plugin ${file} defines ${port}.${clash}, which already exists (names in use: ${Object.keys(others).join(', ')})`,
+      'Choose a different name in the plugin, and use that name in the cluster files.',
+    );
+  }
+  return {
+    modules: [...loaded.modules, url],
+    systems: { ...loaded.systems, ...plugin.systems },
+    hosts: { ...loaded.hosts, ...plugin.hosts },
+    routers: { ...loaded.routers, ...plugin.routers },
+  };
+}

@@ -1,0 +1,41 @@
+import { z, type ZodType } from 'zod';
+import { PgbouncerSettings } from '../routers/pgbouncer/settings.js';
+import { InstalledHostSettings } from '../hosts/installed/settings.js';
+import { LocalHostSettings } from '../hosts/local/settings.js';
+import { CommandRoutingSettings } from '../routers/command/settings.js';
+import { HaproxySettings } from '../routers/haproxy/settings.js';
+import { EtcdSettings } from '../systems/etcd/settings.js';
+import { PostgresSettings } from '../systems/postgres/settings.js';
+import { ProgramSettings } from '../systems/program/settings.js';
+
+/*
+ * The settings schemas of the built-in systems, hosts and routers. This module loads no implementation or
+ * database driver, so that the client can validate cluster files quickly.
+ */
+
+/** The schema of `spec.settings` for each value of `spec.system`. */
+export const systemSettings: Readonly<Record<string, ZodType>> = {
+  postgres: PostgresSettings,
+  etcd: EtcdSettings,
+  program: ProgramSettings,
+};
+
+type Settings = Readonly<Record<string, ZodType<{ kind: string }>>>;
+
+/** `host` of a node. */
+export const hostSettings = {
+  local: LocalHostSettings,
+  installed: InstalledHostSettings,
+} as const satisfies Settings;
+
+/** `routing` of a cluster. */
+export const routingSettings = {
+  none: z.strictObject({
+    kind: z
+      .literal('none')
+      .describe('Do not manage client routing. Clients are responsible for finding an available node.'),
+  }),
+  haproxy: HaproxySettings,
+  pgbouncer: PgbouncerSettings,
+  command: CommandRoutingSettings,
+} as const satisfies Settings;

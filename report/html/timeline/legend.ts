@@ -1,0 +1,126 @@
+import { nodeStatuses, type RunState } from '../../../core/index.js';
+import { sideLabel, wasFenced } from '../../format.js';
+import { gapsOf, shardsOf } from '../../shards.js';
+import type { Summary } from '../../summary-schema.js';
+import { html, type Markup } from '../markup.js';
+import { eventShapes, failuresOf } from './axis.js';
+import { milestoneIcon, milestonesOf } from './milestones.js';
+import { nodeSpans } from './nodes.js';
+import { authoritySpans, noticeable, noticeableMs } from './writes.js';
+
+/** The legend of a run's timeline. It lists only the colors and marks that this run's chart contains. */
+export function timelineLegend(summary: Summary, state: RunState): Markup {
+  const { migration } = summary;
+  const groups = {
+    Steps: stepEntries(summary),
+    Nodes: migration ? [] : nodeEntries(summary, state),
+    Phases: unique(migration?.phases.map((p) => p.phase) ?? []).map((phase) =>
+      entry(`span m-${phase}`, phaseLabels[phase] ?? phase),
+    ),
+    Switchover: switchoverEntries(summary),
+    Events: eventEntries(summary),
+    Writes: [...rateEntries(summary, state), ...gapEntries(summary)],
+  };
+  const rows = Object.entries(groups)
+    .filter(([, entries]) => entries.length > 0)
+    .map(
+      ([name, entries]) =>
+        html`<b>${name}</b>
+          <ul class="legend">
+            ${entries}
+          </ul>`,
+    );
+  return html`<div class="legend-groups" role="group" aria-label="Legend">${rows}</div>`;
+}
+
+/** Explains the phase names that are not self-explanatory. */
+const phaseLabels: Readonly<Partial<Record<string, string>>> = {
+  bootstrapping: 'bootstrapping (initial copy)',
+  'dual-writing': 'dual-writing (replicating to the target)',
+  'cut-back': 'cut-back (rolled back)',
+  accepted: 'accepted (finalized)',
+};
+
+const unique = <T>(values: readonly T[]): T[] => [...new Set(values)];
+
+const box = html`<rect x="-6.5" y="-5.5" width="13" height="11" rx="2" />`;
+
+/** A swatch has the same CSS classes as the chart element that it explains, so their colors always match. */
+const entry = (classes: string, label: string, shape: Markup = box): Markup =>
+  html`<li><svg viewBox="-7 -7 14 14" class="${classes}">${shape}</svg>${label}</li>`;
+
+function stepEntries({ steps }: Summary): Markup[] {
+  const labels = { done: 'Finished', failed: 'Failed', running: 'In progress' };
+  // Skipped and interrupted steps look the same as completed steps.
+  const styles = steps.map(({ result }) =>
+    result === undefined ? 'running' : result === 'failed' ? result : 'done',
+  );
+  return unique(styles).map((style) => entry(`step ${style}`, labels[style]));
+}
+
+function nodeEntries({ nodes, run, asOf }: Summary, state: RunState): Markup[] {
+  const drawn = nodes.flatMap(({ id }) =>
+    nodeSpans(state, id, run.endedAt ?? asOf).map((span) => span.status),
+  );
+  const statuses = nodeStatuses.filter((s) => drawn.includes(s)).map((s) => entry(`span s-${s}`, s));
+  if (state.samples.length === 0) return statuses;
+  const curve = html`<path d="M-7 4C-3 4-3-4 0-4S3 4 7 4" />`;
+  return [...statuses, entry('lag-line', 'Replication lag (same scale for all nodes)', curve)];
+}
+
+function switchoverEntries({ switchovers }: Summary): Markup[] {
+  if (switchovers.length === 0) return [];
+  const line = (kind: string, label: string): Markup =>
+    entry('switchover', label, html`<line class="${kind}" y1="-7" y2="7" />`);
+  const entries = [entry('switchover', 'Switchover in progress')];
+  if (switchovers.some((s) => s.fencedAt !== undefined))
+    entries.push(line('fence', 'Fencing of the old primary started'));
+  if (switchovers.some((s) => s.promotedAt !== undefined || s.result === 'done')) {
+    const change = switchovers.some(wasFenced) ? 'New primary promoted' : 'Leadership transferred';
+    entries.push(line('promote', `${change} (first line), switchover finished (last line)`));
+  }
+  return entries;
+}
+
+const milestoneLabels = {
+  cleared: 'Version switch preconditions met',
+  reached: 'Feature level reached on all nodes',
+  checkpoint: 'Cluster formation checkpoint',
+  cutover: 'Cutover to the target',
+  'cut-back': 'Rollback to the source',
+  'given-up': 'Cutover or rollback canceled',
+  equal: 'Validation found no differences',
+  differs: 'Validation found differences',
+} as const;
+
+function eventEntries(summary: Summary): Markup[] {
+  const mark = (kind: keyof typeof eventShapes, events: readonly unknown[], label: string): Markup[] =>
+    events.length === 0 ? [] : [entry(kind, label, html`<path d="${eventShapes[kind]}" />`)];
+  return [
+    ...unique(milestonesOf(summary).map((m) => m.kind)).map(
+      (kind) => html`<li>${milestoneIcon(kind)}${milestoneLabels[kind]}</li>`,
+    ),
+    ...mark('decision', summary.decisions, 'Request, such as an approval or a pause'),
+    ...mark('failure', failuresOf(summary), 'Failure'),
+    ...mark('fault', summary.faults, 'Injected fault'),
+  ];
+}
+
+function rateEntries({ migration, run, asOf }: Summary, { writes }: RunState): Markup[] {
+  const hasRate = writes !== undefined && writes.buckets.length > 0;
+  if (!migration) return hasRate ? [entry('rate', 'Acknowledged probe writes per second')] : [];
+  return unique(authoritySpans(migration, run.startedAt, asOf).map((span) => span.side)).map((side) =>
+    entry(`span a-${side}`, `Writes go to ${migration[side]} (${sideLabel(side)})`),
+  );
+}
+
+function gapEntries(summary: Summary): Markup[] {
+  const { writes } = summary;
+  if (!writes) return [];
+  const lanes = writes.groups ? shardsOf(summary).map((id) => gapsOf(summary, id)) : [writes.gaps];
+  const count = Math.max(0, ...lanes.map((gaps) => noticeable(gaps).length));
+  return [
+    entry('gap', `Longest write gap${writes.groups ? ' per shard' : ''} (no probe write acknowledged)`),
+    entry('gap shorter', `Next-longest write gaps (${noticeableMs} ms or more)`),
+  ].slice(0, count);
+}

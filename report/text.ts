@@ -1,0 +1,327 @@
+import { comparisonsIn } from '../core/kinds/storage-change/kind.js';
+import { stepName } from '../core/plan/step-name.js';
+import { lostByGroup } from '../core/run/ledger.js';
+import { takeoverText } from '../core/run/view.js';
+import { describeChange, describeLeftUndone } from '../core/run/wording.js';
+import { aligned } from '../core/text.js';
+import {
+  byManager,
+  formatAim,
+  formatBytes,
+  formatClock,
+  formatDuring,
+  formatLevels,
+  formatLinearizability,
+  formatMs,
+  formatRemarks,
+  formatRole,
+  formatSpan,
+  formatTime,
+  formatValue,
+  formatVersions,
+  msBetween,
+  sideLabel,
+  switchoverLabels,
+  switchWords,
+  verdictLabels,
+  wasFenced,
+  whyNotMeasured,
+} from './format.js';
+import {
+  cutLines,
+  evidenceOf,
+  formatLossWindow,
+  formatSide,
+  migrationLines,
+  moveLines,
+} from './migration-text.js';
+import { formatGapOf, formatSwitchover, nodesByShard, shardsOf } from './shards.js';
+import type { Summary } from './summary-schema.js';
+import { windowLines } from './window-waits.js';
+
+const labelWidth = 11;
+
+/** A label, and its lines beside it. */
+export function labelled(label: string, lines: readonly string[]): string[] {
+  return lines.map((line, i) => `${(i === 0 ? label : '').padEnd(labelWidth)}${line}`);
+}
+
+/** `summary.txt`: the account of a run for people, without colour, at most about 100 columns. */
+export function renderText(summary: Summary): string {
+  const blocks = [
+    alarm(summary),
+    heading(summary),
+    labelled('WRITES', stalled(summary)),
+    failure('Failure', summary.failure),
+    failure('Cause', summary.cause),
+    labelled('Waiting', waiting(summary)),
+    labelled('Schedule', windowLines(summary)),
+    nodes(summary),
+    labelled('Compared', comparisonsIn(summary.gates)),
+    labelled('Formation', formationLines(summary)),
+    labelled('Upgrade', migrationLines(summary)),
+    labelled('Validation', cutLines(summary)),
+    labelled('Cutover', moveLines(summary)),
+    labelled(
+      'Evidence',
+      evidenceOf(summary).map(([scope, statement]) => `${scope}: ${statement}`),
+    ),
+    labelled(
+      'Switchover',
+      summary.switchovers.flatMap((h) => switchover(h, summary)),
+    ),
+    labelled('Level', switchLines(summary)),
+    labelled('Backups', backupLines(summary)),
+    labelled('Writes', writes(summary)),
+    shards(summary),
+    labelled(
+      'Gates',
+      summary.gates
+        .filter((g) => g.verdict !== 'pass')
+        .map(
+          (g) =>
+            `${g.name}${g.node === undefined ? '' : ` on ${g.node}`} ${verdictLabels[g.verdict]}: ${g.observed} (required: ${g.required})`,
+        ),
+    ),
+    labelled(
+      'Risks',
+      summary.windows.map((w) => `${w.name} (acknowledged): ${w.risk}`),
+    ),
+    labelled(
+      'Requests',
+      summary.decisions.map(
+        (d) =>
+          `${formatClock(d.at)} ${d.action}${d.step === undefined ? '' : ` ${stepName(d.step)}`} by ${d.by}${d.reason === '' ? '' : `: ${d.reason}`}${d.accepted ? '' : ` (request rejected${d.note === undefined ? '' : `: ${d.note}`})`}`,
+      ),
+    ),
+    labelled(
+      'Faults',
+      summary.faults.map((f) => `${formatClock(f.at)} ${f.kind} during ${f.during}`),
+    ),
+    labelled(
+      'Temporary',
+      summary.borrowed.length === 0
+        ? ['no temporary changes remain']
+        : summary.borrowed.map(
+            (b) =>
+              `${describeChange(b.id) ?? b.name}: ${formatValue(b.value)}. Manual cleanup: ${b.giveBack}`,
+          ),
+    ),
+    labelled(
+      'Cleanup',
+      summary.leftUndone.flatMap((l) => [
+        `ACTION REQUIRED: ${describeLeftUndone(l.what)}${l.error === '' ? '' : ` (${l.error})`}`,
+        `  Fix: ${l.command}`,
+      ]),
+    ),
+    labelled('To do', summary.followUps?.flatMap(({ what, command }) => [`${what}:`, `  ${command}`]) ?? []),
+    summary.resumeHint === '' ? [] : labelled('Next', [summary.resumeHint]),
+  ];
+  return `${blocks
+    .filter((b) => b.length > 0)
+    .map((b) => b.join('\n'))
+    .join('\n\n')}\n`;
+}
+
+/** What must not be overlooked: lost writes, and a history that has no order; empty when all is well. */
+export function alarm({ writes: measured, migration }: Summary): string[] {
+  if (!measured) return [];
+  const told = [...lostWrites(measured, migration), ...violation(measured)];
+  const line = '!'.repeat(72);
+  return told.length === 0 ? [] : [line, ...told, line];
+}
+
+function violation({ linearizability: checked }: NonNullable<Summary['writes']>): string[] {
+  if (checked?.verdict !== 'violated') return [];
+  return [
+    '!! THE HISTORY OF WRITES AND READS IS NOT LINEARIZABLE',
+    ...(checked.reason === undefined ? [] : [`!!   ${checked.reason}`]),
+  ];
+}
+
+function lostWrites(measured: NonNullable<Summary['writes']>, migration: Summary['migration']): string[] {
+  if (measured.lost === 0) return [];
+  const window = migration && formatLossWindow(migration);
+  return [
+    `!! ${measured.lost} ACKNOWLEDGED ${measured.lost === 1 ? 'WRITE WAS' : 'WRITES WERE'} LOST (out of ${measured.acknowledged})`,
+    ...(measured.groups ? [`!! ${lostByGroup(measured.groups)}`] : []),
+    ...(measured.lostBetween
+      ? [`!! acknowledged ${formatSpan(measured.lostBetween.from, measured.lostBetween.to)} UTC`]
+      : []),
+    ...(window === undefined ? [] : [`!! ${window}`]),
+    ...measured.lostKeys.slice(0, 10).map((key) => `!!   ${key}`),
+    ...(measured.lost > Math.min(10, measured.lostKeys.length) ? ['!!   …'] : []),
+  ];
+}
+
+function heading(summary: Summary): string[] {
+  const { run, asOf } = summary;
+  const span = formatMs(msBetween(run.startedAt, run.endedAt ?? asOf));
+  const times =
+    run.endedAt === undefined
+      ? `Started ${formatTime(run.startedAt)} UTC, last updated ${formatTime(asOf)} (${span})`
+      : `${formatSpan(run.startedAt, run.endedAt)} UTC (${span})`;
+  const phase =
+    run.outcome === 'running'
+      ? ` (${summary.phase}${summary.direction === 'back' ? ', rolling back' : ''})`
+      : '';
+  return [
+    `${run.cluster}: ${run.system} ${formatAim(summary)}  ${run.outcome.toUpperCase()}${phase}`,
+    `Run ${run.id}  plan ${summary.plan?.hash ?? 'none'}`,
+    times,
+  ];
+}
+
+/** What stopped the run; or for what it turned back by itself. */
+function failure(label: 'Failure' | 'Cause', failed: Summary['failure']): string[] {
+  if (!failed) return [];
+  const where = [failed.step && stepName(failed.step), failed.node].filter((t) => t !== undefined).join(', ');
+  return labelled(label, [
+    `${failed.code}${where === '' ? '' : ` in ${where}`}: ${failed.message}`,
+    `Fix: ${failed.remedy}`,
+  ]);
+}
+
+const stalled = ({ stall }: Summary): string[] =>
+  stall
+    ? [
+        `BLOCKED since ${formatTime(stall.since)} UTC: ${stall.what}`,
+        ...stall.causes.flatMap((c) => [`${c.code}: ${c.message}`, `Fix: ${c.remedy}`]),
+      ]
+    : [];
+
+const waiting = ({ waiting: w }: Summary): string[] =>
+  w ? [`for approval of ${stepName(w.step)} (${w.title}) until ${formatTime(w.expiresAt)} UTC`] : [];
+
+function nodes(summary: Summary): string[] {
+  if (summary.nodes.length === 0) return [];
+  const { migration } = summary;
+  if (migration) {
+    return aligned([
+      ['NODE', 'CLUSTER', 'VERSION', ''],
+      ...summary.nodes.map((n) => [
+        n.id,
+        sideLabel(n.roleBefore),
+        formatVersions(n, 'forward'),
+        formatSide(n.roleBefore, migration),
+      ]),
+    ]);
+  }
+  const sharded = shardsOf(summary).length > 0;
+  const rows = nodesByShard(summary).map((n) => [
+    ...(sharded ? [n.group] : []),
+    n.id,
+    formatRole(n),
+    formatVersions(n, summary.direction),
+    n.status,
+    n.startedAt === undefined ? '' : formatMs(msBetween(n.startedAt, n.endedAt ?? summary.asOf)),
+    formatRemarks(n),
+  ]);
+  return aligned([
+    [...(sharded ? ['SHARD'] : []), 'NODE', 'ROLE', 'VERSION', 'STATUS', 'DURATION', ''],
+    ...rows,
+  ]);
+}
+
+function switchover(h: Summary['switchovers'][number], summary: Summary): string[] {
+  const epoch = h.epochBefore === undefined ? '' : `  epoch ${h.epochBefore} → ${h.epochAfter ?? '?'}`;
+  const measured = formatGapOf(h);
+  const gap = measured === undefined ? '' : `  write gap ${measured}`;
+  const waited =
+    h.clientsWaitedMs === undefined ? '' : `  clients paused for at most ${h.clientsWaitedMs} ms`;
+  const positions =
+    h.fencePosition === undefined
+      ? wasFenced(h) || h.promotedAt === undefined
+        ? []
+        : [
+            `leadership transferred at ${formatClock(h.promotedAt)} (${h.how === 'transfer' ? 'no node was stopped' : byManager})`,
+          ]
+      : [
+          `old primary fenced at ${h.fencePosition}; ${h.candidatePosition === undefined ? "the promotion candidate's position is unknown" : `the promotion candidate had replayed up to ${h.candidatePosition}`}`,
+        ];
+  const takeover = h.takeover ? [takeoverText(h.takeover)] : [];
+  return [
+    `${formatSwitchover(h, summary)}  ${switchoverLabels[h.result]}${epoch}${gap}${waited}`,
+    ...positions,
+    ...takeover,
+  ];
+}
+
+const figure = (ms: number | null, step: string | null, group?: string): string =>
+  ms === null ? 'unknown' : `${Math.round(ms)} ms (${formatDuring(step, group)})`;
+
+function shards({ writes: measured }: Summary): string[] {
+  if (!measured?.groups) return [];
+  return aligned([
+    ['SHARD', 'ACKNOWLEDGED', 'LOST', 'UNKNOWN', 'LONGEST WRITE GAP', 'LONGEST READ GAP'],
+    ...measured.groups.map((g) => [
+      g.id,
+      ...[g.acknowledged, g.lost, g.unknown].map(String),
+      figure(g.longestGapMs, g.longestGapDuring),
+      g.longestReadGapMs === null ? 'unknown' : `${Math.round(g.longestReadGapMs)} ms`,
+    ]),
+  ]);
+}
+
+function writes(summary: Summary): string[] {
+  const w = summary.writes;
+  if (!w) return [whyNotMeasured(summary.measurement)];
+  return [
+    `acknowledged ${w.acknowledged}, lost ${w.lost}, longest write gap ${figure(w.longestGapMs, w.longestGapDuring, w.longestGapGroup)}`,
+    `outcome unknown ${w.unknown}, rejected but present ${w.resurrected}`,
+    `slowest probe write ${figure(w.longestWaitMs, w.longestWaitDuring, w.longestWaitGroup)}`,
+    `longest read gap ${figure(w.longestReadGapMs, w.longestReadGapDuring, w.longestReadGapGroup)}`,
+    ...(w.linearizability ? [`linearizable: ${formatLinearizability(w.linearizability)}`] : []),
+    ...w.unobserved.map(
+      (g) =>
+        `NOT OBSERVED for ${formatMs(g.ms)} starting at ${formatTime(g.from)} UTC (${formatDuring(g.during)}): the write probe was not running`,
+    ),
+  ];
+}
+
+const backupLines = ({ backups }: Summary): string[] =>
+  backups.flatMap((b) => [
+    `${b.name}  ${b.content}  ${formatBytes(b.bytes)}  at ${formatClock(b.at)}${b.restored === false ? '  RESTORE NOT TESTED' : ''}`,
+    `  ${b.path}`,
+    `  sha256 ${b.sha256}`,
+  ]);
+
+/** Where a formation stands, what it has reached and when, and what its seed came from. */
+function formationLines(summary: Summary): string[] {
+  const { seed, mode, checkpoint, checkpoints = [], snapshot, keptStandalone, stages = [] } = summary;
+  if (seed === undefined) return [];
+  return [
+    `mode ${mode ?? 'unknown'}, checkpoint ${checkpoint ?? 'none'}`,
+    `stages ${stages.join(', ')}`,
+    ...checkpoints.map((c) => `  ${formatClock(c.at)}  ${c.name}`),
+    ...(snapshot
+      ? [
+          `snapshot  ${snapshot.content}  ${formatBytes(snapshot.bytes)}`,
+          `  ${snapshot.hash}`,
+          `  sha256 ${snapshot.sha256}`,
+        ]
+      : []),
+    ...(keptStandalone === undefined
+      ? []
+      : [`the original data of the standalone node is kept at ${keptStandalone}`]),
+  ];
+}
+
+/** Each version switch: where it stands, and what was true before it. */
+function switchLines(summary: Summary): string[] {
+  return summary.switches.flatMap((s) => {
+    const width = Math.max(0, ...s.predicates.map((p) => p.name.length));
+    return [
+      `${formatLevels(s, summary)}  ${levelStage(s, summary)}`,
+      `${switchWords[s.how]}, ${s.clearedAt === undefined ? 'preconditions not met' : `preconditions met at ${formatClock(s.clearedAt)}`}${s.position === undefined ? '' : `, log position ${s.position}`}`,
+      ...s.predicates.map((p) => `  ${formatClock(p.at)}  ${p.name.padEnd(width)}  ${p.observed}`),
+    ];
+  });
+}
+
+function levelStage({ at, nodesAtLevel }: Summary['switches'][number], { run }: Summary): string {
+  const on = nodesAtLevel.length === 0 ? '' : `reported by ${nodesAtLevel.join(', ')}`;
+  if (at !== undefined)
+    return `reached at ${formatClock(at)}, ${on === '' ? 'not reported by any node' : on}`;
+  return `${run.outcome === 'running' ? 'not reached yet' : 'NOT REACHED'}${on === '' ? '' : `; ${on}`}`;
+}

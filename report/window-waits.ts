@@ -1,0 +1,15 @@
+import { stepName } from '../core/plan/step-name.js';
+import { formatMs, formatTime, msBetween } from './format.js';
+import type { Summary } from './summary-schema.js';
+
+/** Each time for which a window or a freeze has held a step, in a sentence. */
+export const windowLines = ({ windowWaits = [], waitingForWindow, asOf, measurement }: Summary): string[] => [
+  ...(waitingForWindow ? [waitingForWindow.text] : []),
+  ...windowWaits.map(({ step, why, from, to = asOf, rested }) => {
+    const unobserved =
+      rested && measurement !== 'off'
+        ? '; the write probe was stopped during the wait, so availability was not measured'
+        : '';
+    return `Step ${stepName(step)} waited ${formatMs(msBetween(from, to))} starting at ${formatTime(from)} UTC (${why})${unobserved}`;
+  }),
+];

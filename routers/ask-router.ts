@@ -1,0 +1,78 @@
+import { createHash, randomUUID } from 'node:crypto';
+import { type EffectContext, messageOf, type Obstacle, RollgateError } from '../core/index.js';
+import { callOffErrand, setErrand } from '../shell/watchdog.js';
+import type { RunScript } from '../shell/scripts.js';
+import type { Answer } from '../shell/shell.js';
+
+/** What is asked of a router's machine. @throws ROUTER_UNREACHABLE when there is no answer */
+export async function ask<T>(router: string, question: () => Promise<T>, ctx: EffectContext): Promise<T> {
+  try {
+    return await question();
+  } catch (error) {
+    ctx.signal.throwIfAborted();
+    throw unreachable(router, messageOf(error), error);
+  }
+}
+
+export const unreachable = (router: string, message: string, cause?: unknown): RollgateError =>
+  new RollgateError(
+    'ROUTER_UNREACHABLE',
+    `could not communicate with ${router}: ${message}`,
+    'Check that the worker can reach the proxy with the routing settings in the cluster file. During a run, the request is retried automatically.',
+    { cause },
+  );
+
+export const refused = (router: string, message: string): RollgateError =>
+  new RollgateError(
+    'ROUTER_REFUSED',
+    `${router}: ${message}`,
+    'Check that the routing section of the cluster file matches the proxy configuration, then retry.',
+  );
+
+export const notHeld = (router: string, why: string, remedy: string): RollgateError =>
+  new RollgateError(
+    'CLIENTS_NOT_HELD',
+    `could not pause clients through ${router}: ${why}`,
+    `No clients are paused, and the primary has not changed. ${remedy}`,
+  );
+
+/** What it wrote. @throws ROUTER_REFUSED with what it said */
+export function must(router: string, { code, stdout, stderr }: Answer): string {
+  const said = stdout.toString('utf8').trim();
+  if (code === 0) return said;
+  const why = stderr || said || `exit code ${code}`;
+  if (!/permission denied/i.test(why)) throw refused(router, why);
+  throw new RollgateError(
+    'ROUTER_REFUSED',
+    `${router}: ${why}`,
+    'Give the SSH user access to the proxy. For HAProxy, add `mode 660 group haproxy` to the stats socket line, reload HAProxy, run `usermod -aG haproxy USER`, and restart the workers. Alternatively, set routing.user to the owner of the socket and reinstall the sudoers rules from `rollgate host-access`.',
+  );
+}
+
+/** One for each router of a cluster, and another one when its settings have changed: what was asked for stays as it was. */
+export const errandName = (cluster: string, settings: unknown): string =>
+  `clients-${cluster}-${createHash('sha256').update(JSON.stringify(settings)).digest('hex').slice(0, 8)}`;
+
+/** An errand that does nothing is set, and called off again: whether the machine would do one when nobody of ours is left. */
+export async function withoutErrands(
+  router: string,
+  run: RunScript,
+  ctx: EffectContext,
+): Promise<readonly Obstacle[]> {
+  const name = `trial-${randomUUID()}`;
+  try {
+    await setErrand(run, { name, afterMs: 60_000, script: ':', args: [] }, ctx);
+    await callOffErrand(run, name, ctx);
+    return [];
+  } catch (error) {
+    ctx.signal.throwIfAborted();
+    return [
+      {
+        code: 'ROUTER_ENDS_PROCESSES',
+        message: `${router}: could not run a test watchdog (the timer on the proxy host that restores client traffic if all workers fail), so clients could be left waiting indefinitely (${messageOf(error)})`,
+        remedy:
+          'Set KillUserProcesses=no in logind.conf on the host, then run "systemctl restart systemd-logind". Also check that the user running the watchdog can write to its home directory or to /var/tmp.',
+      },
+    ];
+  }
+}

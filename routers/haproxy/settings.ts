@@ -1,0 +1,35 @@
+import { z } from 'zod';
+import { AbsolutePath, Reach, UserName } from '../../shell/settings.js';
+
+/** https://docs.haproxy.org/2.6/configuration.html#4 */
+const Identifier = z.string().regex(/^[A-Za-z0-9_.:-]+$/, 'a valid HAProxy backend or server name');
+
+/** `routing` of kind `haproxy`. */
+export const HaproxySettings = z.strictObject({
+  kind: z.literal('haproxy').describe('Control HAProxy through its runtime API.'),
+  machine: Reach.default({ kind: 'local' }).describe('Host on which HAProxy runs. Default: the worker host.'),
+  user: UserName.optional().describe(
+    'Operating system user with access to the stats socket. Default: the SSH user.',
+  ),
+  socket: AbsolutePath.default('/run/haproxy/admin.sock').describe(
+    'Path of a `stats socket` configured with `level admin`. Default: /run/haproxy/admin.sock.',
+  ),
+  servers: z
+    .record(z.string(), Identifier)
+    .default({})
+    .describe('Map of node IDs to HAProxy server names, for servers whose name differs from the node ID.'),
+  backends: z
+    .array(Identifier)
+    .min(1)
+    .optional()
+    .describe(
+      'Backends in which rollgate drains a node before stopping it. Default: all backends that have a server for the node.',
+    ),
+  writes: z
+    .array(Identifier)
+    .default([])
+    .describe(
+      'Backends that use a health check to route traffic to the primary. After a switchover, rollgate updates their server states without waiting for the next health check. Default: none.',
+    ),
+});
+export type HaproxySettings = z.infer<typeof HaproxySettings>;

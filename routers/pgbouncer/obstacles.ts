@@ -1,0 +1,199 @@
+import type { Obstacle } from '../../core/index.js';
+import type { PgbouncerSettings } from './settings.js';
+
+/** From the lines of `inspectScript`: what would keep a run from holding clients and sending them on. */
+export function obstaclesIn(
+  router: string,
+  settings: PgbouncerSettings,
+  nodes: readonly string[],
+  said: string,
+  {
+    migrates = false,
+    here,
+  }: { readonly migrates?: boolean | undefined; readonly here?: string | undefined } = {},
+): readonly Obstacle[] {
+  const lines = said.split('\n').map((line) => line.trim().split(' '));
+  const of = (kind: string): string[][] => lines.filter(([k]) => k === kind).map(([, ...rest]) => rest);
+  const [silent] = of('console');
+  if (silent) {
+    const [socket = '', ...why] = silent;
+    return [
+      {
+        code: 'ROUTER_UNREACHABLE',
+        message: `${router}: could not run admin commands as ${settings.admin} through ${socket}: ${why.join(' ')}`,
+        remedy: `Check routing.sockets, routing.port, routing.user and routing.admin in the cluster file, or add ${settings.admin} to PgBouncer's admin_users. If you generated the file before installing the sudo rules, run rollgate discover again.`,
+      },
+    ];
+  }
+  const config = new Map(of('config').map(([key = '', value = '']) => [key, value]));
+  const found: Obstacle[] = [];
+  const add = (code: string, what: string, remedy: string, acceptAs?: string): void => {
+    const message = `${router}: ${what}`;
+    if (found.some((o) => o.message === message)) return;
+    found.push({ code, message, remedy, ...(acceptAs !== undefined && { acceptAs }) });
+  };
+  const aliases = new Map(of('alias').map(([at = '', node = '']) => [at, node]));
+  const entries = of('entry');
+  const pools = of('pool');
+  for (const name of [...settings.writes, ...settings.reads]) {
+    if (entries.filter(([entry]) => entry === name).length >= settings.sockets.length) continue;
+    add(
+      'ROUTER_LACKS_NAME',
+      `database entry ${name} is missing from at least one PgBouncer process (entries from routing.writes and routing.reads that were found: ${[...new Set(entries.map(([entry = '']) => entry))].join(', ') || 'none'})`,
+      'Correct routing.writes and routing.reads in the cluster file.',
+    );
+  }
+  for (const [entry = '', at = '', paused, mode = '-'] of entries) {
+    if (settings.reads.includes(entry)) {
+      if (!nodes.includes(at) && !aliases.has(at)) continue;
+      add(
+        'ROUTER_CUTS_READS',
+        `database entry ${entry} (routing.reads) points directly to the node at ${at}, so its clients would be disconnected when that node stops`,
+        'Point the PgBouncer entry to a load balancer (routing kind haproxy or command) that serves all replicas, or remove it from routing.reads.',
+      );
+      continue;
+    }
+    const node = aliases.get(at);
+    if (settings.beside !== undefined) {
+      const there = node ?? (nodes.includes(at) ? at : undefined);
+      if (here !== undefined && there !== undefined && there !== here) {
+        add(
+          'ROUTER_ENTRY',
+          `database entry ${entry} points to the node at ${there}, but routing.beside assigns this PgBouncer to ${settings.beside}`,
+          `Point the PgBouncer entry to ${settings.beside}, or remove routing.beside.`,
+        );
+      }
+    } else {
+      const ofList = nodesInTurn(at, nodes);
+      if (ofList !== undefined) {
+        add(
+          'ROUTER_ENTRY',
+          `database entry ${entry} rotates between several hosts, including ${ofList}, instead of always using the primary`,
+          'Set a single host in the PgBouncer entry, either the primary or a load balancer.',
+        );
+      } else if (node !== undefined && isSocket(at)) {
+        add(
+          'ROUTER_ENTRY',
+          `database entry ${entry} connects to the node at ${node} through a Unix socket, so it cannot be redirected to another host`,
+          `Set host= and port= in the PgBouncer entry to the primary's address, in the same form as ${node}. ${ofItsOwn}`,
+        );
+      } else if (node !== undefined) {
+        add(
+          'ROUTER_OTHER_NAME',
+          `database entry ${entry} points to ${at}, an alias for the node at ${node}, and would not be redirected to the new primary`,
+          `Use the address from the cluster file in the PgBouncer configuration, or declare the alias in routing.nodes. ${ofItsOwn}`,
+          // In a migration nobody else takes it to the other cluster.
+          migrates ? undefined : 'router-follows-by-name',
+        );
+      } else if (migrates && !nodes.includes(at)) {
+        add(
+          'ROUTER_BETWEEN',
+          `database entry ${entry} points to ${at}, which is not a node address, so it would not be redirected at cutover`,
+          'In routing.nodes, list the addresses that PgBouncer uses for the nodes of each cluster. Alternatively, remove this PgBouncer from routing.',
+        );
+      }
+    }
+    // A user may have a mode of his own, which counts more than that of the entry.
+    const own = pools.filter(([of]) => of === entry);
+    const absent = of('user').filter(([name]) => !pools.some(([, user]) => user === name));
+    const sessions = [
+      ...own.filter(([, , pool]) => pool === 'session').map(([, user]) => user),
+      ...absent.map(([name]) => name),
+    ];
+    if (
+      own.length === 0 ? (mode === '-' ? config.get('pool_mode') : mode) === 'session' : sessions.length > 0
+    ) {
+      add(
+        'ROUTER_SESSION_POOL',
+        `database entry ${entry} uses pool_mode=session${sessions.length === 0 ? '' : ` for ${sessions.join(', ')}`}, so clients cannot be paused between transactions. Existing sessions fail with an error during the switchover${settings.beside === undefined ? '. New connections wait and are then sent to the new primary' : ''}`,
+        'If the applications support transaction pooling, set pool_mode=transaction in the [databases] or [users] section.',
+        'router-session-pools',
+      );
+    }
+    if (paused !== '0' && of('holding').length > 0) {
+      const remedy =
+        'Wait for the run to resume the clients. If its worker has crashed, the watchdog on the PgBouncer host resumes them as soon as a node accepts writes.';
+      add('ROUTER_PAUSED', `database entry ${entry} is paused by a rollgate run`, remedy);
+    } else if (paused !== '0') {
+      add(
+        'ROUTER_PAUSED',
+        `database entry ${entry} is paused`,
+        `Check that the pause is no longer needed, then run RESUME ${entry} in the PgBouncer console.`,
+      );
+    }
+  }
+  if (settings.beside !== undefined && here === undefined) {
+    add(
+      'ROUTER_LACKS_NAME',
+      `routing.beside refers to unknown node ${settings.beside}`,
+      'Set routing.beside to the ID of a node in the cluster file.',
+    );
+  }
+  if (settings.beside !== undefined && migrates) {
+    add(
+      'ROUTER_BETWEEN',
+      `this PgBouncer serves only node ${settings.beside} and cannot redirect clients to another cluster`,
+      'Remove this PgBouncer from routing, and arrange for its clients to connect to the target cluster after cutover.',
+    );
+  }
+  const leftOut = new Set(
+    of('other').flatMap(([entry = '', at = '']) =>
+      nodes.includes(at) || aliases.has(at) ? [`${entry} (at ${at})`] : [],
+    ),
+  );
+  if (leftOut.size > 0) {
+    add(
+      'ROUTER_LEFT_OUT',
+      `some database entries point to a node but are not listed in routing.writes or routing.reads: ${[...leftOut].join(', ')}. Their clients would not be paused or redirected, so their writes would fail after the switchover`,
+      "In routing.writes, list every PgBouncer entry that clients use for writes. Use '*' for the fallback entry and all databases that it serves.",
+      'router-entries-left-out',
+    );
+  }
+  const waits = Number(config.get('query_wait_timeout') ?? 0) * 1000;
+  const most = settings.hold.limit;
+  if (waits > 0 && waits <= most) {
+    add(
+      'ROUTER_IMPATIENT',
+      `query_wait_timeout is ${waits} ms, so clients that are paused for up to ${most} ms would receive errors`,
+      'Raise query_wait_timeout, or lower routing.hold.limit.',
+    );
+  }
+  // They have names of files, in which there may be blanks.
+  for (const line of said.split('\n')) {
+    const [kind, entry = '', why = ''] = line.split('\t');
+    if (kind !== 'stuck') continue;
+    if (entry === '-') {
+      const remedy = `In routing.files, list the files that contain PgBouncer's [databases] entries, and make them writable by ${settings.user}.`;
+      add('ROUTER_RIGHTS', `${why} for user ${settings.user}`, remedy);
+    } else if (entry === '/') {
+      add('ROUTER_ENTRY', why, 'Correct the invalid line in the PgBouncer configuration.');
+    } else {
+      add(
+        'ROUTER_ENTRY',
+        `database entry ${entry} cannot be redirected to a new primary because it ${why}`,
+        "Set host= and port= in the PgBouncer entry to the primary's address. The entry must be in a file that PgBouncer loads or that routing.files lists.",
+      );
+    }
+  }
+  for (const [node = '', ...why] of of('login')) {
+    add(
+      'ROUTER_NO_LOGIN',
+      `system user ${settings.user} could not connect from the PgBouncer host to the node at ${node}: ${why.join(' ')}`,
+      `Allow role ${settings.login.user} in the node's pg_hba.conf, and add its password to the .pgpass file of ${settings.user} on the PgBouncer host. rollgate uses this connection to find the primary.`,
+    );
+  }
+  return found;
+}
+
+const ofItsOwn =
+  'If each node has its own PgBouncer, set routing.beside to the ID of the local node instead.';
+
+const isSocket = (at: string): boolean => /^(:|\/|@)/.test(at);
+
+/** Of a list of hosts, which PgBouncer takes in turn: those that are nodes. */
+function nodesInTurn(at: string, nodes: readonly string[]): string | undefined {
+  const port = at.slice(at.lastIndexOf(':'));
+  const hosts = at.slice(0, -port.length).split(',');
+  const found = hosts.map((host) => host + port).filter((address) => nodes.includes(address));
+  return hosts.length > 1 && found.length > 0 ? found.join(' and ') : undefined;
+}

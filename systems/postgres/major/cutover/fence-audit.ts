@@ -1,0 +1,167 @@
+import type { ClientBase } from 'pg';
+import { type EffectContext, listed, type Pair, RollgateError, type Side } from '../../../../core/index.js';
+import type { FenceAudit } from '../../../../core/kinds/major-upgrade/fence-audit.js';
+import { sideName } from '../../../../core/kinds/major-upgrade/words.js';
+import { waitUntil } from '../../../wait.js';
+import { fenceBypass, guardPass, lookSlot } from '../../server/objects.js';
+import { primaryIfThere, primaryOf, type Server } from '../../server/primary.js';
+import { transaction } from '../../server/query.js';
+import { type Sessions, settingsOf } from '../../server/sessions.js';
+import { factTable, hasBookkeeping, readFact, writeFact } from '../bookkeeping.js';
+import { longSession } from '../long-session.js';
+import { endDatabaseClients } from './clients.js';
+import { fenceIdleDatabase, fenceRepair, recordedFenceMethod } from './database-fence.js';
+import { findForeignWrites, findUnpublishedData, isAudited, resolvedFact } from './foreign-writes.js';
+import { readSideState } from './side-state.js';
+import { openWriters } from './stray-writes.js';
+
+/** Lets a repeated finalization continue after its first attempt has dropped the slot. An operator sets it to waive the comparison. */
+const verifiedFact = 'fence-verified';
+
+const session = { name: 'fence audit', settings: { synchronous_commit: 'local', jit: 'off' } };
+
+/** Limits the list of tables in the state of a run. */
+const maxTables = 100;
+
+const otherSide = (side: Side): Side => (side === 'source' ? 'destination' : 'source');
+
+/** See `MigrationFacet.auditFence`. */
+export async function auditFence(
+  sessions: Sessions,
+  pair: Pair,
+  side: Side,
+  ctx: EffectContext,
+): Promise<FenceAudit | undefined> {
+  const [server, peer] = await Promise.all([
+    primaryOf(sessions, pair[side]),
+    primaryIfThere(sessions, pair[otherSide(side)]),
+  ]);
+  // While both clusters are fenced, the cutover uses the slot.
+  if (
+    !(peer instanceof RollgateError) &&
+    !(await peer.on((client) => readSideState(client, otherSide(side)))).open
+  )
+    return undefined;
+  return longSession(server, ctx, session, async (client) => {
+    if (!(await (side === 'source' ? hasBookkeeping(client) : isAudited(client, side)))) return undefined;
+    return audit(client, server, pair, side, ctx);
+  });
+}
+
+async function audit(
+  client: ClientBase,
+  server: Server,
+  pair: Pair,
+  side: Side,
+  ctx: EffectContext,
+): Promise<FenceAudit> {
+  const place = `the fenced ${sideName(side)} (${server.node})`;
+  const bypassed = (tables: string[], message: string, steps: string): FenceAudit => ({
+    side,
+    kind: 'bypassed',
+    tables: tables.slice(0, maxTables),
+    message,
+    remedy: `${steps} Then run: rollgate retry ${pair.source.name}. ${howToConnect(server)}`,
+  });
+  const wrote = (tables: string[]): string =>
+    `${place} accepted writes that are missing on the ${sideName(otherSide(side))} (changed tables: ${listed(tables)})`;
+  const { tables, isComplete } = await findForeignWrites(client, side, ctx);
+  if (tables.length > 0) {
+    return bypassed(tables, wrote(tables), repairSteps(pair, side));
+  }
+  const unpublished = side === 'source' ? await findUnpublishedData(client) : [];
+  if (unpublished.length > 0) {
+    const steps = `The listed tables or large objects were created after the cutover. Save them with pg_dump so that you can restore them on the target after finalization. As soon as they are saved, drop them on ${server.node}.`;
+    return bypassed(unpublished, wrote(unpublished), steps);
+  }
+  const repair = await fenceRepair(client);
+  if (repair !== undefined) {
+    const steps = `Restore the fence by running ${repair} on ${server.node}, and terminate the client sessions on that node.`;
+    return bypassed(
+      [],
+      `the fence on the ${sideName(side)} (${server.node}) was lifted outside rollgate`,
+      steps,
+    );
+  }
+  if (isComplete)
+    return {
+      side,
+      kind: 'intact',
+      message: `found no client writes that need repair in the WAL of ${place}`,
+    };
+  const message = `could not check ${place} for client writes: the fence or the replication slot ${lookSlot} is missing or unusable`;
+  return { side, kind: 'unverified', message };
+}
+
+const howToConnect = ({ cluster, node }: Server): string =>
+  `To connect to the database ${settingsOf(cluster).database} on ${node}, log in as ${settingsOf(cluster).user} with PGOPTIONS='${fenceBypass} -c ${guardPass}=on'`;
+
+const repairSteps = ({ source }: Pair, side: Side): string =>
+  `Point every client at the ${sideName(otherSide(side))}. List the mismatched rows with "rollgate major validate ${source.name}" and save them. Undo the writes that bypassed the fence on the ${sideName(side)} and reapply them on the ${sideName(otherSide(side))} until the clusters match. If validation times out, check the ${sideName(side)}'s server log for a key conflict. After your last change, confirm the repair by running UPDATE ${factTable} SET value = to_jsonb(pg_current_wal_insert_lsn()) WHERE name = '${resolvedFact}'; on the ${sideName(side)}.`;
+
+/** Verifies that emptying the destination discards no write that only the destination has. @throws FENCE_BYPASSED */
+export const requireDiscardable = (destination: Server, pair: Pair, ctx: EffectContext): Promise<void> =>
+  longSession(destination, ctx, session, async (client) => {
+    if (!(await hasBookkeeping(client))) return;
+    const found = await audit(client, destination, pair, 'destination', ctx);
+    if (found.kind === 'bypassed' && found.tables.length > 0)
+      throw new RollgateError(
+        'FENCE_BYPASSED',
+        found.message,
+        `The data on the target was not deleted. ${found.remedy}`,
+      );
+  });
+
+/**
+ * Verifies that the source is fenced and has committed no row change of its own since the cutover.
+ * @param options.compared both clusters were just found equal, which verifies a repair and substitutes for unavailable WAL
+ * @throws FENCE_BYPASSED, FENCE_UNVERIFIED
+ */
+export const requireNoFencedWrites = (
+  source: Server,
+  pair: Pair,
+  options: { readonly compared?: boolean | undefined },
+  ctx: EffectContext,
+): Promise<void> =>
+  longSession(source, ctx, session, async (client) => {
+    // An earlier attempt has passed this check and removed the bookkeeping schema.
+    if (!(await hasBookkeeping(client))) return;
+    // The cutover was made by a release without the database fence, or a failover has lost the fence.
+    if ((await recordedFenceMethod(client)) === undefined)
+      await transaction(client, () => fenceIdleDatabase(client, source.cluster));
+    const writers = await lingeringWriters(client, ctx);
+    // A session that has passed the fence could otherwise write after the last audit.
+    if (writers.length === 0) await endDatabaseClients(client, source.node, ctx);
+    const found = await audit(client, source, pair, 'source', ctx);
+    if (found.kind === 'bypassed') throw new RollgateError('FENCE_BYPASSED', found.message, found.remedy);
+    if (writers.length > 0) {
+      throw new RollgateError(
+        'FENCE_BYPASSED',
+        `the fenced source (${source.node}) has open write transactions: ${writers.join(', ')}`,
+        `Terminate these sessions and point their clients at the target cluster. Then run: rollgate retry ${source.cluster.name}`,
+      );
+    }
+    const wasRepaired = (await readFact(client, resolvedFact)) !== undefined;
+    const isVerified = options.compared === true || (await readFact(client, verifiedFact)) !== undefined;
+    if ((wasRepaired || found.kind === 'unverified') && !isVerified) {
+      throw new RollgateError(
+        'FENCE_UNVERIFIED',
+        found.kind === 'intact'
+          ? `writes that bypassed the fence on the source (${source.node}) are marked as repaired, but the repair has not been verified`
+          : found.message,
+        `${repairSteps(pair, 'source')} Then run: rollgate retry ${source.cluster.name}. If the clusters can no longer be compared, for example after a failover, see "rollgate explain FENCE_UNVERIFIED". ${howToConnect(source)}`,
+      );
+    }
+    await writeFact(client, verifiedFact, true);
+  });
+
+/** Waits briefly, because a concurrent audit has short write transactions too. */
+async function lingeringWriters(client: ClientBase, ctx: EffectContext): Promise<string[]> {
+  let writers: string[] = [];
+  await waitUntil(
+    async () => (writers = await openWriters(client)).length === 0,
+    { timeoutMs: 2000, pollMs: 50 },
+    ctx,
+  );
+  return writers;
+}

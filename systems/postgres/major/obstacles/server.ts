@@ -1,0 +1,520 @@
+import { escapeIdentifier, escapeLiteral } from 'pg';
+import type { EffectContext, Host, NodeSpec, Obstacle, Pair, TableSize } from '../../../../core/index.js';
+import { listed, nodeSpec, RollgateError } from '../../../../core/index.js';
+import { sideName } from '../../../../core/kinds/major-upgrade/words.js';
+import { ourSlots, streamName } from '../../server/objects.js';
+import type { Server } from '../../server/primary.js';
+import { columnOf, scalar } from '../../server/query.js';
+import { settingsOf } from '../../server/sessions.js';
+import { parseStandbyNames } from '../../server/standby-names.js';
+import { isOfFormerKind, isUserSchema } from '../bookkeeping.js';
+import { synchronousWith } from '../cutover/side-state.js';
+import type { RoomForWal } from '../stream/kept-wal.js';
+import {
+  counted,
+  type Look,
+  majorOf,
+  namesInTheWay,
+  namesOf,
+  obstaclesFrom,
+  placeOf,
+  type Question,
+  rowsInTheWay,
+  rowsOf,
+} from './look.js';
+
+/** Subscriptions and their senders have the names of their slots. */
+const ours = ourSlots;
+
+/** What each of the two servers must have room for: it sends in one direction and applies in the other. */
+export function serverQuestions(look: Look): Question[] {
+  const place = placeOf(look);
+  return [
+    namesInTheWay(
+      look,
+      'wal_level',
+      "SELECT current_setting('wal_level') WHERE current_setting('wal_level') <> 'logical'",
+      (level) => ({
+        code: 'PG_WAL_LEVEL',
+        message: `wal_level on ${place} is ${level}, but must be logical on both clusters`,
+        remedy: `On every ${sideName(look.side)} node, run ALTER SYSTEM SET wal_level = 'logical'; and restart the server.`,
+        usesAlterSystem: true,
+      }),
+    ),
+    // Who reads one would read from a server that gets no writes any more.
+    namesInTheWay(
+      look,
+      'for logical replication slots',
+      `SELECT slot_name FROM pg_replication_slots
+        WHERE slot_type = 'logical' AND slot_name <> ALL ($1) ORDER BY 1`,
+      (first, names) => ({
+        code: 'PG_FOREIGN_SLOTS',
+        message: `${place} has ${counted(names.length, 'logical replication slot')} that rollgate did not create and cannot migrate: ${listed(names)}`,
+        remedy: `Stop the slot's consumer, and run SELECT pg_drop_replication_slot('${first}'); to drop the slot. Set up the consumer on the target after finalization.`,
+      }),
+      [ours],
+    ),
+    // What arrives from elsewhere has an origin, and the streams of a migration carry what has none.
+    rowsInTheWay<{ name: string; database: string }>(
+      look,
+      'for subscriptions',
+      `SELECT format('%I', s.subname) AS name, d.datname AS database
+         FROM pg_subscription s JOIN pg_database d ON d.oid = s.subdbid WHERE s.subname <> ALL ($1) ORDER BY 1`,
+      (first, found) => ({
+        code: 'PG_SUBSCRIBER',
+        message: `${place} has its own subscriptions, whose changes would not be forwarded to the other cluster: ${listed(found.map((s) => `${s.name} in database ${s.database}`))}`,
+        remedy: `Run DROP SUBSCRIPTION ${first.name}; in database ${first.database}, and recreate the subscription after finalization.`,
+      }),
+      [ours],
+    ),
+    namesInTheWay(
+      look,
+      'for replication origins',
+      `SELECT quote_literal(o.roname) FROM pg_replication_origin o
+        WHERE NOT starts_with(o.roname, 'rollgate')
+          AND NOT EXISTS (SELECT FROM pg_subscription s WHERE o.roname ~ ('^pg_' || s.oid || '(_|$)')) ORDER BY 1`,
+      (first, names) => ({
+        code: 'PG_ORIGINS',
+        message: `${place} has replication origins, and writes from sessions that use them would not be replicated: ${listed(names)}`,
+        remedy: `Run SELECT pg_replication_origin_drop(${first}); to drop the origin. If no session uses it, you can instead acknowledge the risk with --accept replication-origins.`,
+        acceptAs: 'replication-origins',
+      }),
+    ),
+    // The slot is made only when every transaction that writes has ended, in whichever database; and no side is closed
+    // while one holds its tables, which it does until somebody ends it.
+    rowsInTheWay<{ name: string; database: string }>(
+      look,
+      'for prepared transactions',
+      'SELECT quote_literal(gid) AS name, database FROM pg_prepared_xacts ORDER BY prepared, gid',
+      (first, found) => ({
+        code: 'PG_PREPARED_TRANSACTIONS',
+        message: `${place} has ${counted(found.length, 'prepared transaction')}, which would block the initial snapshot and the cutover: ${listed(found.map((x) => `${x.name} in database ${x.database}`))}`,
+        remedy: `In database ${first.database}, run COMMIT PREPARED ${first.name}; or ROLLBACK PREPARED ${first.name};`,
+      }),
+    ),
+    { what: 'the replication limits', ask: () => room(look) },
+    { what: 'the WAL retention limits', ask: () => slotLimits(look) },
+  ];
+}
+
+/** What a stream cannot work with, and the value that it needs. */
+const streamNeeds = { transaction_timeout: '0', default_transaction_read_only: 'off' } as const;
+
+interface StreamSetting {
+  readonly name: keyof typeof streamNeeds;
+  readonly value: string;
+}
+
+/**
+ * Streams run as our role, with what is set for it, else for the database or every role, which the destination gets from the
+ * source, else for the server. https://www.postgresql.org/docs/18/sql-alterrole.html
+ */
+export const streamQuestion = (look: Look, source: Look): Question => ({
+  what: "the settings for rollgate's role",
+  async ask() {
+    const names = Object.keys(streamNeeds);
+    const setFor = (roles: string): string => `
+      SELECT split_part(c, '=', 1) AS name, split_part(c, '=', 2) AS value FROM pg_db_role_setting s, unnest(s.setconfig) c
+       WHERE split_part(c, '=', 1) = ANY ($1) AND s.setrole = ${roles}
+         AND s.setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
+       ORDER BY s.setdatabase DESC`;
+    const settings = [
+      ...(await rowsOf<StreamSetting>(
+        look,
+        setFor('(SELECT oid FROM pg_roles WHERE rolname = current_user)'),
+        [names],
+      )),
+      ...(await rowsOf<StreamSetting>(source, setFor('0'), [names])),
+      ...(await rowsOf<StreamSetting>(
+        look,
+        `SELECT lower(name) AS name, setting AS value FROM pg_file_settings
+          WHERE lower(name) = ANY ($1) AND applied ORDER BY seqno DESC`,
+        [names],
+      )),
+    ];
+    const inForce = [...new Map([...settings].reverse().map((s) => [s.name, s])).values()];
+    const found = inForce.filter(({ value }) => !['0', 'off', 'false', 'no'].includes(value));
+    const { user, database } = settingsOf(look.cluster);
+    return obstaclesFrom(look, found, ({ name, value }) => ({
+      code: 'PG_STREAM_SETTINGS',
+      message: `${name} is '${value}' for rollgate's role on ${placeOf(look)}, which would break logical replication`,
+      remedy: `On the ${sideName(look.side)}, run: ALTER ROLE ${escapeIdentifier(user)} IN DATABASE ${escapeIdentifier(database)} SET ${name} = ${streamNeeds[name]};`,
+    }));
+  },
+});
+
+interface Room {
+  readonly setting: string;
+  readonly limit: number;
+  /** By others than us. */
+  readonly used: number;
+  readonly needed: number;
+  readonly purpose: string;
+}
+
+/**
+ * https://www.postgresql.org/docs/18/logical-replication-config.html. As a sender each side needs a slot and two WAL
+ * senders (the stream, and the one that makes the slot); as a receiver an origin and a worker that applies.
+ */
+async function room(look: Look): Promise<Obstacle[]> {
+  const [row] = await rowsOf<Record<string, string | null>>(
+    look,
+    `SELECT current_setting('max_replication_slots') AS slots, current_setting('max_wal_senders') AS senders,
+            current_setting('max_active_replication_origins', true) AS origins,
+            current_setting('max_logical_replication_workers') AS workers,
+            current_setting('max_worker_processes') AS processes, current_setting('max_connections') AS connections,
+            (SELECT count(*) FROM pg_stat_activity
+              WHERE backend_type = 'client backend' AND application_name NOT LIKE 'rollgate%') AS "usedConnections",
+            (SELECT count(*) FROM pg_replication_slots WHERE slot_name <> ALL ($1)) AS "usedSlots",
+            (SELECT count(*) FROM pg_stat_activity
+              WHERE backend_type = 'walsender' AND application_name <> ALL ($1)) AS "usedSenders",
+            (SELECT count(*) FROM pg_replication_origin o WHERE NOT EXISTS (
+               SELECT FROM pg_subscription s WHERE o.roname = 'pg_' || s.oid AND s.subname = ANY ($1))) AS "usedOrigins",
+            (SELECT count(*) FROM pg_subscription WHERE subenabled AND subname <> ALL ($1)) AS "usedWorkers"`,
+    [ours],
+  );
+  if (!row) throw new Error('the server did not return its replication limits');
+  const of = (name: string): number => Number(row[name]);
+  const places: Room[] = [
+    {
+      setting: 'max_connections',
+      limit: of('connections'),
+      used: of('usedConnections'),
+      needed: 12,
+      purpose: 'the copy, validation and cutover sessions',
+    },
+    {
+      setting: 'max_replication_slots',
+      limit: of('slots'),
+      used: of('usedSlots'),
+      needed: (await isOfFormerKind(look.client)) ? 1 : 2,
+      purpose: 'replication and for detecting writes that bypass the fence',
+    },
+    {
+      setting: 'max_wal_senders',
+      limit: of('senders'),
+      used: of('usedSenders'),
+      needed: 2,
+      purpose: 'replication and for creating its slot',
+    },
+    {
+      // Before 18 it was this setting that bounded origins as well.
+      setting: majorOf(look) >= 18 ? 'max_active_replication_origins' : 'max_replication_slots',
+      limit: of(majorOf(look) >= 18 ? 'origins' : 'slots'),
+      used: of('usedOrigins'),
+      needed: 1,
+      purpose: "the subscription's replication origin",
+    },
+    {
+      setting: 'max_logical_replication_workers',
+      limit: of('workers'),
+      used: of('usedWorkers'),
+      needed: 1,
+      purpose: 'the apply worker',
+    },
+    {
+      // The launcher, beside the workers it starts.
+      setting: 'max_worker_processes',
+      limit: of('processes'),
+      used: of('workers'),
+      needed: 1,
+      purpose: 'the logical replication launcher',
+    },
+  ];
+  const short = places.filter((p) => p.limit < p.used + p.needed);
+  // Slots and origins may share one setting; the higher need is reported.
+  const settings = [...new Set(short.map((p) => p.setting))];
+  return settings.map((setting) => {
+    const place = short
+      .filter((p) => p.setting === setting)
+      .reduce((a, b) => (b.used + b.needed > a.used + a.needed ? b : a));
+    const least = place.used + place.needed;
+    return {
+      code: 'PG_NO_ROOM',
+      node: look.node,
+      message: `${setting} on ${placeOf(look)} is ${place.limit}, but must be at least ${least} (${place.used} in use or reserved, plus ${place.needed} for ${place.purpose})`,
+      remedy: `On every ${sideName(look.side)} node, run ALTER SYSTEM SET ${setting} = ${least}; (or a higher value) and restart the server. Alternatively, free up some of the resources that count toward this limit.`,
+      usesAlterSystem: true,
+    };
+  });
+}
+
+/**
+ * Every table of the source is locked at once for a cut and a fence; the destination makes them all in one transaction,
+ * where sequences, views and what keeps long values are locked too. A server may have more locks than it promises; that
+ * depends on who else needs the memory. https://www.postgresql.org/docs/18/runtime-config-locks.html
+ */
+export const lockQuestion = (look: Look, source: Look): Question => ({
+  what: 'the lock table size',
+  async ask() {
+    const [row] = await rowsOf<{ each: number; sessions: number }>(
+      look,
+      `SELECT current_setting('max_locks_per_transaction')::int AS each, sum(setting::int)::int AS sessions FROM pg_settings
+        WHERE name IN ('max_connections', 'max_prepared_transactions', 'max_worker_processes', 'max_wal_senders')`,
+    );
+    const kinds = look.side === 'source' ? "'r', 'p'" : "'r', 'p', 'S', 'v', 'm', 'c'";
+    const [needed = 0] = await columnOf<number>(
+      source.client,
+      `SELECT (count(*) ${look.side === 'source' ? '' : '+ 2 * count(*) FILTER (WHERE c.reltoastrelid <> 0)'})::int
+         FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+        WHERE c.relkind IN (${kinds}) AND ${isUserSchema('n.nspname')}`,
+    );
+    if (!row || row.each * row.sessions >= needed) return [];
+    return [
+      {
+        code: 'PG_NO_ROOM',
+        node: look.node,
+        message: `max_locks_per_transaction on ${placeOf(look)} is ${row.each}, which allows ${row.each * row.sessions} locks in total, but the upgrade needs ${needed} at the same time`,
+        remedy: `On every ${sideName(look.side)} node, run ALTER SYSTEM SET max_locks_per_transaction = ${Math.ceil((1.2 * needed) / row.sessions)}; (or a higher value) and restart the server.`,
+        usesAlterSystem: true,
+      },
+    ];
+  },
+});
+
+/** https://www.postgresql.org/docs/18/runtime-config-replication.html#GUC-MAX-SLOT-WAL-KEEP-SIZE */
+async function slotLimits(look: Look): Promise<Obstacle[]> {
+  const found = await rowsOf<{ name: string; value: string }>(
+    look,
+    `SELECT name, current_setting(name) AS value FROM pg_settings
+      WHERE (name = 'max_slot_wal_keep_size' AND setting <> '-1')
+         OR (name = 'idle_replication_slot_timeout' AND setting <> '0') ORDER BY 1`,
+  );
+  return found.map(({ name, value }) => ({
+    code: 'PG_SLOT_LIMIT',
+    node: look.node,
+    message: `${name} on ${placeOf(look)} is ${value}, so PostgreSQL may invalidate the upgrade's replication slot. Losing the slot requires a new copy before the cutover, and prevents a rollback after it`,
+    remedy: `On every ${sideName(look.side)} node, run ALTER SYSTEM SET ${name} = ${name === 'max_slot_wal_keep_size' ? -1 : 0}; SELECT pg_reload_conf(); to remove the limit. Alternatively, acknowledge the risk with --accept slot-limit.`,
+    usesAlterSystem: true,
+    acceptAs: 'slot-limit',
+  }));
+}
+
+/** What is asked before everything else: without these answers the other questions cannot be asked. */
+export function privileges(look: Look): Obstacle[] {
+  if (look.superuser) return [];
+  return [
+    {
+      code: 'PG_PRIVILEGES',
+      node: look.node,
+      message: `rollgate's role is not a superuser on ${placeOf(look)}`,
+      remedy:
+        'Set settings.user to a superuser, or run ALTER ROLE … SUPERUSER. A major upgrade needs superuser privileges to publish all tables, create event triggers and read password hashes.',
+    },
+  ];
+}
+
+const oldest = 13;
+/** From it on rows can be copied and applied by the rights of their table's owner. */
+const oldestDestination = 16;
+
+export function versions(source: Look, destination: Look): Obstacle[] {
+  const found: Obstacle[] = [];
+  if (majorOf(source) < oldest) {
+    found.push({
+      code: 'PG_SOURCE_TOO_OLD',
+      node: source.node,
+      message: `${placeOf(source)} runs ${source.version}, but a major upgrade requires PostgreSQL ${oldest} or later`,
+      remedy: `Upgrade the source to PostgreSQL ${oldest} or later with pg_upgrade first.`,
+    });
+  }
+  if (destination.versionNumber < source.versionNumber) {
+    found.push({
+      code: 'PG_DESTINATION_OLDER',
+      node: destination.node,
+      message: `${placeOf(destination)} runs ${destination.version}, which is older than ${source.version} on ${placeOf(source)}`,
+      remedy: `Install PostgreSQL ${source.version} or later on the target, or check whether spec.source and spec.destination are swapped.`,
+    });
+  } else if (majorOf(destination) < oldestDestination) {
+    found.push({
+      code: 'PG_DESTINATION_OLDER',
+      node: destination.node,
+      message: `${placeOf(destination)} runs ${destination.version}, but PostgreSQL ${oldestDestination} or later is required to replicate rows with the table owner's privileges`,
+      remedy: `Install PostgreSQL ${oldestDestination} or later on the target.`,
+    });
+  }
+  return found;
+}
+
+const identifierOf = async (look: Look): Promise<string | undefined> =>
+  (await namesOf(look, 'SELECT system_identifier::text FROM pg_control_system()'))[0];
+
+export function identityQuestion(source: Look, destination: Look): Question {
+  return {
+    what: 'the system identifier',
+    async ask() {
+      const [a, b] = [await identifierOf(source), await identifierOf(destination)];
+      if (a !== b) return [];
+      return [
+        {
+          code: 'PG_SAME_CLUSTER',
+          node: destination.node,
+          message: `${placeOf(source)} and ${placeOf(destination)} have the same system identifier (${a ?? 'none'}), so they are the same cluster or one is a physical copy of the other`,
+          remedy:
+            "Create the target cluster with the new version's initdb, and check the addresses in its cluster file.",
+        },
+      ];
+    },
+  };
+}
+
+/** What `synchronous_standby_names` of a side means for the streams, which are standbys to it like any other. */
+export function synchronousQuestions(look: Look): Question[] {
+  return [
+    look.side === 'source'
+      ? { what: 'synchronous_standby_names', ask: () => countsEveryStandby(look) }
+      : { what: 'synchronous_standby_names', ask: () => cannotWait(look) },
+  ];
+}
+
+interface Rule {
+  readonly names: string;
+  readonly self: string;
+}
+
+async function ruleOf(look: Look): Promise<Rule> {
+  const [rule] = await rowsOf<Rule>(
+    look,
+    `SELECT current_setting('synchronous_standby_names') AS names, current_setting('cluster_name') AS self`,
+  );
+  if (!rule) throw new Error('the node returned no settings');
+  return rule;
+}
+
+/**
+ * `*` counts whoever receives, the destination too: a commit could be confirmed because the copy has it, and by no
+ * standby. https://www.postgresql.org/docs/18/runtime-config-replication.html#GUC-SYNCHRONOUS-STANDBY-NAMES
+ */
+async function countsEveryStandby(look: Look): Promise<Obstacle[]> {
+  const { names } = await ruleOf(look);
+  const rule = parseStandbyNames(names);
+  if (rule?.names.includes('*') !== true) return [];
+  const standbys = await namesOf(
+    look,
+    `SELECT quote_ident(application_name) FROM pg_stat_replication WHERE application_name <> ALL ($1)
+      UNION SELECT quote_ident(unnest($2::text[])) ORDER BY 1`,
+    [ours, look.cluster.nodes.map(({ id }) => id)],
+  );
+  const value = escapeLiteral(`ANY ${rule.count} (${standbys.join(', ')})`);
+  return [
+    {
+      code: 'PG_SYNCHRONOUS_STANDBYS',
+      node: look.node,
+      message: `synchronous_standby_names on ${placeOf(look)} is '${names}', so the logical replication connection ${streamName('forward')} would count as a synchronous standby`,
+      remedy: `List the standbys by name. On every ${sideName(look.side)} node, run: ALTER SYSTEM SET synchronous_standby_names = ${value}; SELECT pg_reload_conf();`,
+      usesAlterSystem: true,
+    },
+  ];
+}
+
+/** The same as is asked for when the writes move: there it would be late to learn it. */
+async function cannotWait(look: Look): Promise<Obstacle[]> {
+  const { names, self } = await ruleOf(look);
+  const rule = synchronousWith(names, self);
+  if (rule.kind === 'rule') return [];
+  return [
+    {
+      code: 'PG_SYNCHRONOUS_RULE',
+      node: look.node,
+      message: `cannot enable synchronous reverse replication on ${placeOf(look)}: ${rule.reason}`,
+      remedy: rule.remedy,
+      acceptAs: 'reverse-asynchronous',
+    },
+  ];
+}
+
+/**
+ * Whether the disks of the destination have room at least for the rows. A server does not report what is free, its
+ * host may; how much indexes and the log of changes take besides is not known before. Where the host does not report
+ * it, a full disk is found while copying, and the copy goes on once there is space.
+ */
+export async function smallDisks(
+  host: (node: NodeSpec) => Host,
+  { destination }: Pair,
+  tables: readonly TableSize[],
+  ctx: EffectContext,
+): Promise<Obstacle[]> {
+  const needed = tables.reduce((sum, table) => sum + table.bytes, 0);
+  const found = await Promise.all(
+    destination.nodes.map(async (node): Promise<Obstacle[]> => {
+      const facts = await diskOf(host, node, ctx);
+      if (facts === undefined || facts.freeBytes >= needed) return [];
+      return [
+        {
+          code: 'PG_DISK_SMALL',
+          node: node.id,
+          message: `${node.id} has ${mebibytes(facts.freeBytes)} of free disk space in ${facts.path}, but the source's tables need ${mebibytes(needed)} without indexes`,
+          remedy: `Free up disk space on ${node.id}, or use a larger disk. Allow for tables, indexes and the WAL generated by the copy.`,
+        },
+      ];
+    }),
+  );
+  return found.flat();
+}
+
+const mebibytes = (bytes: number): string => `${(bytes / 1024 ** 2).toFixed(1)} MiB`;
+
+/** What a node's host tells of the disk of its data. `undefined`: nothing. */
+async function diskOf(
+  host: (node: NodeSpec) => Host,
+  node: NodeSpec,
+  ctx: EffectContext,
+  below?: string,
+): Promise<Awaited<ReturnType<Host['dataFacts']>>> {
+  try {
+    return await host(node).dataFacts(node, ctx, below);
+  } catch (error) {
+    // This worker does not run where the node does.
+    if (error instanceof RollgateError && error.code === 'HOST_UNKNOWN') return undefined;
+    throw error;
+  }
+}
+
+/** Of what is free on the disk of its WAL a sender keeps at most this part for the other side. */
+const keptPart = 0.5;
+
+/** Applies if the free disk space is unknown. Beyond the size of the database, a new copy is cheaper than the retained WAL. */
+const fallbackLimit =
+  "SELECT greatest(pg_database_size(current_database()), 16 * pg_size_bytes(current_setting('max_wal_size')))::float8";
+
+export const roomForWal =
+  (host: (node: NodeSpec) => Host): RoomForWal =>
+  async ({ cluster, node, on }, ctx) => {
+    const disk = await diskOf(host, nodeSpec(cluster, node), ctx, 'pg_wal');
+    return disk
+      ? disk.freeBytes * keptPart
+      : ((await on((client) => scalar<number>(client, fallbackLimit))) ?? 0);
+  };
+
+/**
+ * From the export on the source keeps WAL for the destination. It must have room for at least what it lets come together
+ * between two checkpoints by itself. https://www.postgresql.org/docs/18/runtime-config-wal.html#GUC-MAX-WAL-SIZE
+ */
+export async function walOfSource(
+  source: Server,
+  host: (node: NodeSpec) => Host,
+  ctx: EffectContext,
+): Promise<{ obstacles: Obstacle[]; notes: string[]; routineNotes?: string[] }> {
+  const most = await roomForWal(host)(source, ctx);
+  if (!(await diskOf(host, nodeSpec(source.cluster, source.node), ctx, 'pg_wal'))) {
+    const note = `free disk space on ${source.node} is unknown, so make sure that the node can retain ${mebibytes(most)} of WAL for the target`;
+    return { obstacles: [], notes: [note] };
+  }
+  const usual = "SELECT pg_size_bytes(current_setting('max_wal_size'))::float8";
+  const needed = (await source.on((client) => scalar<number>(client, usual))) ?? 0;
+  if (most >= needed) {
+    const note = `${source.node} retains up to ${mebibytes(most)} of WAL for the target (half of its current free disk space), and the initial copy must start over if this limit is exceeded`;
+    return { obstacles: [], notes: [], routineNotes: [note] };
+  }
+  return {
+    notes: [],
+    obstacles: [
+      {
+        code: 'PG_WAL_ROOM',
+        node: source.node,
+        message: `the WAL volume of ${source.node} has ${mebibytes(most / keptPart)} free, but needs at least twice max_wal_size (2 × ${mebibytes(needed)})`,
+        remedy: `Free up space on the WAL volume of ${source.node}. The source retains WAL until the target has received it.`,
+      },
+    ],
+  };
+}

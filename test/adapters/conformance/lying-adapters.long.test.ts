@@ -1,0 +1,123 @@
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { parse, stringify } from 'yaml';
+import type { ClusterSpec } from '../../../core/index.js';
+import { inCheckout } from '../../../lab/checkout.js';
+import { createShelfCluster, type ShelfCluster } from '../../../lab/shelf/cluster.js';
+import { testAdapter } from '../../../conformance/index.js';
+import { adapterWith } from '../../support/adapter-with.js';
+import { rollgate } from '../../support/client/rollgate.js';
+
+let sample: ShelfCluster;
+beforeAll(async () => {
+  sample = await createShelfCluster({ version: '2.0.0' });
+});
+afterAll(() => sample.destroy());
+
+/** Lies about storage have a file of their own: here that check would only take time. */
+const withoutStorage = `if [ "$verb" = describe ]; then honest "$@" | sed '/"storage":/d'; exit; fi`;
+const adapterThat = (lines: string): Promise<ClusterSpec> =>
+  adapterWith(sample, `${withoutStorage}\n${lines}`);
+
+/** The checks that do not hold. */
+async function failing(cluster: ClusterSpec): Promise<Record<string, string>> {
+  const { signal } = new AbortController();
+  const tried = await testAdapter({
+    cluster,
+    breakNodes: true,
+    signal,
+    onTried: () => undefined,
+    announce: () => undefined,
+  });
+  return Object.fromEntries(
+    tried.filter((t) => t.kind === 'fails' || t.kind === 'blocked').map((t) => [t.name, t.seen]),
+  );
+}
+
+test('R-OWN-2: the command ends with 0 where everything holds, with 1 where something does not', async () => {
+  const file = join(sample.directory, 'cluster.yaml');
+  const honest = await rollgate(['adapter', 'test', '-f', file]);
+  expect(honest, honest.stdout).toMatchObject({ code: 0, stderr: '8 ok, 8 skipped\n' });
+
+  // Its pid is that of another process.
+  const { settings } = await adapterThat(
+    `if [ "$verb" = observe ]; then honest "$@" | sed 's/"pid": [0-9]*/"pid": 1/'; exit; fi`,
+  );
+  const document = parse(await readFile(file, 'utf8')) as { spec: object };
+  const lying = join(sample.directory, 'lying.yaml');
+  await writeFile(lying, stringify({ ...document, spec: { ...document.spec, settings } }));
+  const told = await rollgate(['adapter', 'test', '-f', lying, '-o', 'json']);
+  expect(told.code).toBe(1);
+  const { ok, checks } = JSON.parse(told.stdout) as { ok: boolean; checks: { name: string; kind: string }[] };
+  expect(ok).toBe(false);
+  expect(checks.filter((c) => c.kind === 'fails').map((c) => c.name)).toEqual(['same-process']);
+});
+
+const remembering = (when: string): string => `
+  if [ "$verb" = observe ]; then
+    seen=$(dirname "$0")/seen-$ROLLGATE_NODE
+    now=$(timeout 1 "${inCheckout('lab/shelf/adapter.sh')}" "$@") && code=0 || code=$?
+    [ $code != 0 ] || echo "$now" >"$seen"
+    if ${when}; then cat "$seen"; exit; fi
+    echo "$now"; exit $code
+  fi`;
+
+test('R-OWN-2: one that says of a dead node what it said last is found out', async () => {
+  const found = await failing(await adapterThat(remembering('[ $code != 124 ]')));
+  expect(found).toEqual({
+    'dead-node': expect.stringMatching(/dead.*reachable, role/) as string,
+  });
+});
+
+test('R-OWN-2: one that says of a frozen node what it said last is found out', async () => {
+  const found = await failing(await adapterThat(remembering('[ $code = 124 ]')));
+  expect(found).toEqual({
+    'frozen-node': expect.stringMatching(/frozen.*reachable, role/) as string,
+  });
+});
+
+test('R-OWN-2: one that reads from another node than it is asked about is found out', async () => {
+  const cluster = await adapterThat(`[ "$verb" != read ] || export ROLLGATE_STALE=false
+    [ "$verb" != read ] || for address in ${sample.cluster.nodes.map((n) => n.address).join(' ')}; do
+      answer=$(ROLLGATE_ADDRESS=$address timeout 0.5 "${inCheckout('lab/shelf/adapter.sh')}" "$@") && echo "$answer" && exit
+    done`);
+  expect(await failing(cluster)).toEqual({
+    'frozen-node': expect.stringContaining('returned a new write') as string,
+  });
+});
+
+test('R-OWN-2: one that does not move the primary, and says so, is found out', async () => {
+  const found = await failing(await adapterThat(`if [ "$verb" = transfer ]; then echo '{}'; exit; fi`));
+  expect(found).toEqual({ switchover: expect.stringContaining('still the primary') as string });
+});
+
+test('R-OWN-2: one that asks the primary for the digest of every copy is found out', async () => {
+  const cluster = await adapterThat(`if [ "$verb" = compare ]; then
+    for address in ${sample.cluster.nodes.map((n) => n.address).join(' ')}; do
+      answer=$(ROLLGATE_ADDRESS=$address timeout 0.5 "${inCheckout('lab/shelf/adapter.sh')}" "$@") && echo "$answer" && exit
+    done; fi`);
+  expect(await failing(cluster)).toEqual({
+    'frozen-node': expect.stringContaining('comparison passed') as string,
+  });
+});
+
+test('R-OWN-2: one whose digests and backups do not hold what was written is found out', async () => {
+  const found = await failing(
+    await adapterThat(`case $verb in
+      compare) honest "$@" | sed 's/"digest":"[^"]*"/"digest":"same"/'; exit ;;
+      backup) answer=$(honest "$@") && echo nothing >"$ROLLGATE_PATH" && echo "$answer"; exit ;;
+    esac`),
+  );
+  expect(found).toMatchObject({
+    copies: expect.stringContaining('same did not change') as string,
+    backup: expect.stringContaining('identical') as string,
+  });
+});
+
+test('R-OWN-2: one that does not remove a member, and says so, is found out', async () => {
+  const found = await failing(await adapterThat(`if [ "$verb" = remove ]; then echo '{}'; exit; fi`));
+  expect(found).toEqual({
+    members: expect.stringContaining('membership change "remove"') as string,
+  });
+});

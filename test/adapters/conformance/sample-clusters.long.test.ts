@@ -1,0 +1,77 @@
+import { expect, test } from 'vitest';
+import type { ClusterSpec } from '../../../core/index.js';
+import { createEtcdSampleCluster } from '../../../lab/etcd/cluster.js';
+import { createSampleCluster } from '../../../lab/postgres/cluster.js';
+import { createShelfCluster } from '../../../lab/shelf/cluster.js';
+import { testAdapter, type Tried } from '../../../conformance/index.js';
+
+interface Sample {
+  readonly cluster: ClusterSpec;
+  destroy(): Promise<void>;
+}
+
+/** What came of each check, and all that was told. */
+async function tryOn(make: () => Promise<Sample>): Promise<{ kinds: Record<string, string>; told: string }> {
+  const sample = await make();
+  const told: string[] = [];
+  const onTried = ({ name, ...found }: Tried): void => void told.push(`${name}: ${JSON.stringify(found)}`);
+  const announce = (line: string): void => void told.push(line);
+  const { signal } = new AbortController();
+  try {
+    const tried = await testAdapter({ cluster: sample.cluster, breakNodes: true, signal, onTried, announce });
+    // Whom the others elect when the primary is killed is by chance.
+    const checks = tried.filter((t) => t.kind !== 'not-put-back');
+    return { kinds: Object.fromEntries(checks.map((t) => [t.name, t.kind])), told: told.join('\n') };
+  } finally {
+    await sample.destroy();
+  }
+}
+
+const all = {
+  answers: 'holds',
+  steady: 'holds',
+  'one-cluster': 'holds',
+  'same-process': 'holds',
+  writes: 'holds',
+  ledger: 'holds',
+  'frozen-node': 'holds',
+  'dead-node': 'holds',
+  switchover: 'holds',
+  'dead-primary': 'holds',
+  storage: 'not-offered',
+  drain: 'not-offered',
+};
+
+test('R-OWN-2: a service with an adapter of its own passes every check', async () => {
+  const { kinds, told } = await tryOn(() => createShelfCluster({ version: '2.0.0' }));
+  expect(kinds, told).toEqual({
+    ...all,
+    copies: 'holds',
+    backup: 'holds',
+    level: 'holds',
+    members: 'holds',
+    storage: 'holds',
+  });
+});
+
+test('R-OWN-2: the adapter of PostgreSQL passes what it offers', async () => {
+  const { kinds, told } = await tryOn(() => createSampleCluster());
+  expect(kinds, told).toEqual({
+    ...all,
+    level: 'not-offered',
+    copies: 'not-offered',
+    backup: 'not-offered',
+    members: 'not-offered',
+  });
+});
+
+test('R-OWN-2: the adapter of etcd passes what it offers', async () => {
+  const { kinds, told } = await tryOn(() => createEtcdSampleCluster());
+  expect(kinds, told).toEqual({
+    ...all,
+    copies: 'holds',
+    backup: 'not-tried',
+    level: 'not-offered',
+    members: 'holds',
+  });
+});

@@ -1,0 +1,63 @@
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { createShelfCluster, type ShelfCluster } from '../../../lab/shelf/cluster.js';
+import type { Finding } from '../../../conformance/check.js';
+import { storage } from '../../../conformance/storage.js';
+import { createTrial } from '../../../conformance/trial.js';
+import { createAdapters } from '../../../registry/adapters.js';
+import { createSecretResolver } from '../../../registry/secrets.js';
+import { adapterWith } from '../../support/adapter-with.js';
+
+let sample: ShelfCluster;
+beforeAll(async () => {
+  sample = await createShelfCluster();
+});
+afterAll(() => sample.destroy());
+
+/** This one check. Whatever it finds, each node runs on its own storage afterwards. */
+async function check(cases: string): Promise<Finding> {
+  const cluster = await adapterWith(sample, `set -o pipefail\ncase $verb in\n${cases}\nesac`);
+  const { host, system } = createAdapters({ secrets: createSecretResolver() });
+  const patience = { look: 10_000, recovery: 60_000, poll: 100 };
+  const trial = createTrial(
+    { cluster, host, system: system('program'), patience, announce: () => undefined },
+    { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' },
+  );
+  const found = await storage.run(trial);
+  expect(await trial.undoAll()).toEqual([]);
+  await trial.whole();
+  for (const { id } of cluster.nodes) expect(await sample.storages(id)).toEqual(['bolt']);
+  return found;
+}
+
+test('R-MIG-6, R-OWN-2: an adapter that cuts over a running node passes', async () => {
+  expect(await check(`describe) honest "$@" | sed 's/"stopped"/"running"/'; exit ;;`)).toMatchObject({
+    kind: 'holds',
+  });
+});
+
+test.each([
+  [
+    'whose digest is constant',
+    `digest) honest "$@" | sed 's/"digest":"[^"]*"/"digest":"same"/'; exit ;;`,
+    'same did not change',
+  ],
+  [
+    'that reads both digests from one storage',
+    'digest) export ROLLGATE_ENGINE=bolt ;;',
+    'a write made after the export',
+  ],
+  [
+    'whose feed feeds nothing',
+    `feed) touch "$0.fed"; echo '{}'; exit ;;
+     storages) if [ -e "$0.fed" ]; then honest "$@" | sed s/made/fed/; exit; fi ;;`,
+    '"feed" started dual writes: inconclusive',
+  ],
+  [
+    'whose node says something else to its peers',
+    `wire) echo "{\\"wire\\":\\"$$\\"}"; exit ;;`,
+    '"wire" response',
+  ],
+  ['that lacks a step', `describe) honest "$@" | sed 's/"feed", //'; exit ;;`, 'implement "feed"'],
+])('R-MIG-6, R-OWN-2: an adapter %s is found out', async (_, cases, words) => {
+  expect(await check(cases)).toMatchObject({ kind: 'fails', seen: expect.stringContaining(words) as string });
+});

@@ -1,0 +1,99 @@
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { until } from '../../../../../../lab/postgres/sample-cluster.js';
+import { synchronousWith } from '../../../../../../systems/postgres/major/cutover/side-state.js';
+import { logIns, twoSides, type TwoSides, validated } from './two-sides.js';
+import { switchUnderLoad } from './under-load.js';
+
+let two: TwoSides;
+beforeAll(async () => {
+  two = await twoSides();
+});
+afterAll(() => two.destroy());
+
+const limits = { maxWritePauseMs: 15_000, timeoutMs: 60_000 };
+
+describe('R-MIG-2: forth and back under load', () => {
+  it('six switches: nothing lost, nothing twice, no value of a sequence given twice, the same log-ins', async () => {
+    await two.exported();
+    const before = await logIns(two, 'source');
+    await two.stream.startStream(two.pair, 'forward', { synchronous: false }, two.ctx);
+    await switchUnderLoad(two, ['forward', 'back', 'forward', 'back', 'forward', 'back']);
+    expect(await logIns(two, 'source')).toEqual(before);
+  });
+
+  it('a large object that was made since the plan: nothing is opened', async () => {
+    const { stream, change, pair, ctx } = two;
+    await two.sql('source', 'SELECT lo_create(4711)');
+    await stream.startStream(pair, 'back', { synchronous: false }, ctx);
+    const fence = await change.fence(pair, 'forward', limits, ctx);
+    await expect(change.cutOver(pair, 'forward', fence, validated('forward'), ctx)).rejects.toMatchObject({
+      code: 'FENCE_VOID',
+      message: expect.stringContaining('1 new large object') as string,
+    });
+    expect(await change.open(pair, ctx)).toMatchObject({ destination: { kind: 'known', value: false } });
+    await two.sql('source', 'SELECT lo_unlink(4711)');
+    await change.unfence(pair, 'forward', ctx);
+    await stream.stopStream(pair, 'back', ctx);
+  });
+
+  it('synchronous: what B acknowledges is on A by then, and the reverse replication is the same', async () => {
+    const { stream, change, pair, ctx } = two;
+    await stream.startStream(pair, 'back', { synchronous: true }, ctx);
+    const there = await change.fence(pair, 'forward', limits, ctx);
+    await change.cutOver(pair, 'forward', there, validated('forward'), ctx);
+    await stream.stopStream(pair, 'forward', ctx);
+    const rule = synchronousWith('');
+    if (rule.kind === 'refused') throw new Error(rule.reason);
+    await two.sql('destination', `ALTER SYSTEM SET synchronous_standby_names = '${rule.value}'`);
+    await two.sql('destination', 'SELECT pg_reload_conf()');
+    await until('A is a synchronous standby of B', async () => {
+      const rows = await two.sql<{ state: string }>(
+        'destination',
+        "SELECT sync_state AS state FROM pg_stat_replication WHERE application_name = 'rollgate_back'",
+      );
+      return rows[0]?.state === 'sync';
+    });
+    const app = await two.login('destination', 'app');
+    for (let id = 1; id <= 20; id++) {
+      await app.query('INSERT INTO notes VALUES ($1)', [id]);
+      expect(await two.sql('source', 'SELECT id FROM notes WHERE id = $1', [id])).toEqual([{ id }]);
+    }
+    await app.end();
+    await expect(stream.stopStream(pair, 'back', ctx)).rejects.toMatchObject({ code: 'SYSTEM_REFUSED' });
+
+    await stream.startStream(pair, 'forward', { synchronous: false }, ctx);
+    const back = await change.fence(pair, 'back', limits, ctx);
+    await change.cutOver(pair, 'back', back, validated('back'), ctx);
+    await two.sql('destination', 'ALTER SYSTEM RESET synchronous_standby_names');
+    await two.sql('destination', 'SELECT pg_reload_conf()');
+    await stream.stopStream(pair, 'back', ctx);
+    expect(await change.open(pair, ctx)).toEqual({
+      source: { kind: 'known', value: true },
+      destination: { kind: 'known', value: false },
+    });
+  });
+
+  it('the closed side has failed over and been written to: nothing is opened, and nobody waits for another answer', async () => {
+    const { stream, change, pair, ctx } = two;
+    await stream.startStream(pair, 'back', { synchronous: false }, ctx);
+    const fence = await change.fence(pair, 'forward', limits, ctx);
+    // As on a new primary.
+    await two.sql('destination', 'ALTER SUBSCRIPTION rollgate_forward DISABLE');
+    await until('its slot is gone', async () => {
+      await two.sql(
+        'source',
+        'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active',
+      );
+      return (await two.sql('source', 'SELECT FROM pg_replication_slots')).length === 0;
+    });
+    await two.sql('source', 'SELECT pg_current_xact_id()');
+    await expect(change.cutOver(pair, 'forward', fence, validated('forward'), ctx)).rejects.toMatchObject({
+      code: 'FENCE_VOID',
+    });
+    await change.unfence(pair, 'forward', ctx);
+    expect(await change.open(pair, ctx)).toMatchObject({
+      source: { value: true },
+      destination: { value: false },
+    });
+  });
+});

@@ -1,0 +1,247 @@
+import { readFile, writeFile } from 'node:fs/promises';
+import { Client } from 'pg';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { Direction, Obstacle, Side } from '../../../../../core/index.js';
+import { startAgain, until } from '../../../../../lab/postgres/sample-cluster.js';
+import { createCompareDefinitions } from '../../../../../systems/postgres/major/definitions/definitions.js';
+import { createObstacles } from '../../../../../systems/postgres/major/obstacles/again.js';
+import { twoSides, type TwoSides } from './cutover/two-sides.js';
+
+let two: TwoSides;
+const nodes: Record<Side, string> = { source: 'pg-1', destination: 'new-1' };
+
+const look = (direction: Direction): Promise<readonly Obstacle[]> =>
+  createObstacles(two.sessions)(two.pair, direction, two.ctx);
+
+/** As a superuser who gets around the guard; each line by itself. */
+async function pastTheGuard(side: Side, statements: string): Promise<void> {
+  const options = '-c rollgate.migration=on -c search_path=public -c local_preload_libraries=';
+  const client = new Client({ ...two.sample[side].connection(nodes[side]), options });
+  await client.connect();
+  try {
+    for (const one of statements.split('\n')) await client.query(one);
+  } finally {
+    await client.end();
+  }
+}
+
+async function withPreparedTransactions(side: Side): Promise<void> {
+  await two.sql(side, 'ALTER SYSTEM SET max_prepared_transactions = 2');
+  await two.sample[side].stop();
+  await startAgain(two.sample[side], nodes[side]);
+  await until(`the ${side} answers`, async () => two.sql(side, 'SELECT 1').then(() => true));
+}
+
+beforeAll(async () => {
+  two = await twoSides();
+  for (const side of ['source', 'destination'] as const) await withPreparedTransactions(side);
+  await two.exported();
+  for (const direction of ['forward', 'back'] as const) {
+    await two.stream.startStream(two.pair, direction, { synchronous: false }, two.ctx);
+  }
+});
+afterAll(() => two.destroy());
+
+interface Offence {
+  readonly code: string;
+  readonly make: string;
+  readonly undo: string;
+  readonly told: string;
+  readonly remedy: string;
+  readonly acceptAs?: string;
+}
+
+/** What may come up on whichever side sends. */
+const offences: readonly Offence[] = [
+  {
+    code: 'PG_LARGE_OBJECTS',
+    make: 'SELECT lo_create(4711)',
+    undo: 'SELECT lo_unlink(4711)',
+    told: '4711',
+    remedy: 'SELECT lo_unlink',
+  },
+  {
+    code: 'PG_UNLOGGED_TABLES',
+    make: 'CREATE UNLOGGED TABLE cache (id int PRIMARY KEY)',
+    undo: 'DROP TABLE cache',
+    told: 'public.cache',
+    remedy: "SET rollgate.migration = 'on'",
+  },
+  {
+    code: 'PG_NOT_CARRIED',
+    make: 'CREATE TABLE late (id int PRIMARY KEY)',
+    undo: 'DROP TABLE late',
+    told: '"public"."late"',
+    remedy: 'DROP TABLE "public"."late";',
+  },
+  {
+    code: 'PG_NO_REPLICA_IDENTITY',
+    make: 'ALTER TABLE notes REPLICA IDENTITY NOTHING',
+    undo: 'ALTER TABLE notes REPLICA IDENTITY DEFAULT',
+    told: 'public.notes',
+    remedy: 'ALTER TABLE public.notes',
+  },
+  {
+    code: 'PG_REPLICA_TRIGGERS',
+    make: "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END'\nCREATE TRIGGER twice BEFORE INSERT ON notes FOR EACH ROW EXECUTE FUNCTION f()\nALTER TABLE notes ENABLE ALWAYS TRIGGER twice",
+    undo: 'DROP FUNCTION f() CASCADE',
+    told: 'twice on public.notes (ALWAYS)',
+    remedy: 'ENABLE TRIGGER twice;',
+  },
+  {
+    code: 'PG_FOREIGN_SLOTS',
+    make: "SELECT pg_create_logical_replication_slot('warehouse', 'pgoutput')",
+    undo: "SELECT pg_drop_replication_slot('warehouse')",
+    told: 'warehouse',
+    remedy: "pg_drop_replication_slot('warehouse')",
+  },
+  {
+    code: 'PG_SUBSCRIBER',
+    make: "CREATE SUBSCRIPTION intake CONNECTION 'host=nowhere' PUBLICATION p WITH (connect = false)",
+    undo: 'ALTER SUBSCRIPTION intake SET (slot_name = NONE)\nDROP SUBSCRIPTION intake',
+    told: 'intake in database postgres',
+    remedy: 'DROP SUBSCRIPTION intake;',
+  },
+  {
+    code: 'PG_PUBLICATIONS',
+    make: 'CREATE PUBLICATION everything FOR ALL TABLES',
+    undo: 'DROP PUBLICATION everything',
+    told: 'everything',
+    remedy: 'DROP PUBLICATION everything;',
+  },
+  {
+    code: 'PG_CHANGING_CHECKS',
+    make: 'ALTER TABLE notes ADD CONSTRAINT timely CHECK (now() IS NOT NULL)',
+    undo: 'ALTER TABLE notes DROP CONSTRAINT timely',
+    told: 'timely on public.notes',
+    remedy: 'ALTER TABLE public.notes DROP CONSTRAINT timely;',
+    acceptAs: 'changing-checks',
+  },
+  {
+    code: 'PG_EVENT_TRIGGERS',
+    make: "CREATE FUNCTION watch() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END'\nCREATE EVENT TRIGGER watching ON ddl_command_end EXECUTE FUNCTION watch()",
+    undo: 'DROP EVENT TRIGGER watching\nDROP FUNCTION watch()',
+    told: 'watching',
+    remedy: 'ALTER EVENT TRIGGER watching DISABLE;',
+    acceptAs: 'event-triggers',
+  },
+];
+
+describe('R-MIG-4: what comes up in mid-migration is found before the writes move, on real servers', () => {
+  it.each(['forward', 'back'] as const)(
+    'streams, bookkeeping, roles and guard of ours are no obstacle: %s',
+    async (direction) => {
+      expect(await look(direction)).toEqual([]);
+    },
+  );
+
+  it('a role of the destination that has become a superuser since', async () => {
+    await pastTheGuard('destination', 'CREATE ROLE risen SUPERUSER');
+    expect(await look('forward')).toMatchObject([{ code: 'PG_NEW_SUPERUSERS', node: nodes.destination }]);
+    await pastTheGuard('destination', 'DROP ROLE risen');
+  });
+
+  it.each((['source', 'destination'] as const).flatMap((side) => offences.map((o) => ({ side, ...o }))))(
+    '$code on the $side',
+    async ({ side, code, make, undo, told, remedy, acceptAs }) => {
+      const direction = side === 'source' ? 'forward' : 'back';
+      await pastTheGuard(side, make);
+      try {
+        const found = await look(direction);
+        expect(found).toMatchObject([{ code, node: nodes[side] }]);
+        expect(found[0]?.acceptAs).toBe(acceptAs);
+        expect(found[0]?.message).toContain(`(${nodes[side]})`);
+        expect(found[0]?.message).toContain(told);
+        expect(found[0]?.remedy).toContain(remedy);
+      } finally {
+        await pastTheGuard(side, undo);
+      }
+      expect(await look(direction)).toEqual([]);
+    },
+  );
+
+  it('PG_PREPARED_TRANSACTIONS: one that was left open', async () => {
+    await pastTheGuard('source', "BEGIN\nINSERT INTO notes VALUES (99)\nPREPARE TRANSACTION 'half done'");
+    const found = await look('forward');
+    await two.sql('source', "ROLLBACK PREPARED 'half done'");
+    expect(found).toMatchObject([{ code: 'PG_PREPARED_TRANSACTIONS', node: 'pg-1' }]);
+    expect(found[0]?.message).toContain("'half done'");
+    expect(found[0]?.remedy).toContain("ROLLBACK PREPARED 'half done';");
+    expect(await look('forward')).toEqual([]);
+  });
+
+  it('PG_NOT_CARRIED: a table that was made on both sides, which the definitions cannot show, and no stream knows', async () => {
+    const compare = createCompareDefinitions(two.sessions);
+    const before = await compare(two.pair, two.ctx);
+    for (const side of ['source', 'destination'] as const) {
+      await pastTheGuard(side, 'CREATE TABLE late (id int PRIMARY KEY)');
+    }
+    await two.sql('source', 'INSERT INTO late VALUES (1)');
+    expect(await compare(two.pair, two.ctx)).toEqual(before);
+    expect(await look('forward')).toMatchObject([{ code: 'PG_NOT_CARRIED' }]);
+    // In the publication alone it is not applied either.
+    await pastTheGuard('source', 'ALTER PUBLICATION rollgate_forward ADD TABLE late');
+    expect(await look('forward')).toMatchObject([{ code: 'PG_NOT_CARRIED' }]);
+    for (const side of ['source', 'destination'] as const) await pastTheGuard(side, 'DROP TABLE late');
+    expect(await look('forward')).toEqual([]);
+  });
+
+  it('PG_OTHER_DATABASES: one that was made since holds tables', async () => {
+    await two.sql('source', 'CREATE DATABASE crm');
+    const client = new Client(two.sample.source.connection('pg-1', 'crm'));
+    await client.connect();
+    await client.query('CREATE TABLE t (id int)');
+    await client.end();
+    const found = await look('forward');
+    await two.sql('source', 'DROP DATABASE crm WITH (FORCE)');
+    expect(found).toMatchObject([{ code: 'PG_OTHER_DATABASES', acceptAs: 'other-databases' }]);
+  });
+
+  it('PG_SETTINGS_DIFFER and PG_HOST_RULES: what the clients of the destination would notice', async () => {
+    await two.sql('destination', 'ALTER SYSTEM SET statement_timeout = 5000');
+    const file = Object.values((await two.sql('destination', 'SHOW hba_file'))[0] ?? {}).join('');
+    const rules = await readFile(file, 'utf8');
+    // Those of ours and for replication are not the clients'.
+    await writeFile(
+      file,
+      `${rules}host all app 10.1.2.0/24 reject\nhost all rollgate,/^rollgate_copy_ 10.1.2.0/24 scram-sha-256\nhost replication all 10.1.2.0/24 scram-sha-256\n`,
+    );
+    await two.sql('destination', 'SELECT pg_reload_conf()');
+    const found = await look('forward');
+    await writeFile(file, rules);
+    await two.sql('destination', 'ALTER SYSTEM RESET statement_timeout');
+    await two.sql('destination', 'SELECT pg_reload_conf()');
+    expect(found).toMatchObject([
+      { code: 'PG_SETTINGS_DIFFER', node: 'new-1', acceptAs: 'server-settings' },
+      { code: 'PG_HOST_RULES', node: 'new-1', acceptAs: 'host-rules' },
+    ]);
+    expect(found[0]?.message).toContain("statement_timeout '5s' instead of '0'");
+    expect(found[1]?.message).toMatch(
+      /only the target has host all app 10\.1\.2\.0 255\.255\.255\.0 reject$/,
+    );
+    expect(await look('forward')).toEqual([]);
+  });
+
+  it.each([
+    ['source', 'PG_SYNCHRONOUS_STANDBYS', '*'],
+    ['destination', 'PG_SYNCHRONOUS_RULE', 'ANY 1 (a, b)'],
+  ] as const)('a rule for commits of the %s that was set since: %s', async (side, code, rule) => {
+    // `*` would be met by the stream itself here, and nothing would wait.
+    await two.sql(side, `ALTER SYSTEM SET synchronous_standby_names = '${rule}'`);
+    await two.sql(side, 'SELECT pg_reload_conf()');
+    const codes = async (): Promise<string[]> => (await look('forward')).map((o) => o.code);
+    await until(`${code} is seen`, async () => (await codes()).length > 0, 10_000);
+    expect(await codes()).toEqual([code]);
+    // As long as the rule is in force a commit waits for standbys that are not there.
+    await two.sql(side, 'ALTER SYSTEM RESET synchronous_standby_names');
+    await two.sql(side, 'SELECT pg_reload_conf()');
+    await until('it is gone', async () => (await codes()).length === 0, 10_000);
+  });
+
+  it('after a cut-back, when the reverse replication has ended, what B has of its own is found still', async () => {
+    await two.stream.stopStream(two.pair, 'back', two.ctx);
+    expect(await look('back')).toEqual([]);
+    await two.sql('destination', 'SELECT lo_create(815)');
+    expect((await look('back')).map((o) => o.code)).toEqual(['PG_LARGE_OBJECTS']);
+  });
+});

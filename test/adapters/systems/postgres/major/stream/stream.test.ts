@@ -1,0 +1,264 @@
+import { readFile } from 'node:fs/promises';
+import { setTimeout as delay } from 'node:timers/promises';
+import { Client } from 'pg';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { nodeSpec, type Side } from '../../../../../../core/index.js';
+import { sampleLaunch, until } from '../../../../../../lab/postgres/sample-cluster.js';
+import { createLocalHost } from '../../../../../../hosts/local/host.js';
+import { layoutOf } from '../../../../../../hosts/local/layout.js';
+import { readResidue } from '../../../../../../systems/postgres/major/closing-down.js';
+import { boundKeptWal } from '../../../../../../systems/postgres/major/stream/kept-wal.js';
+import { passGuard } from '../../../../../../systems/postgres/server/objects.js';
+import { primaryOf } from '../../../../../../systems/postgres/server/primary.js';
+import { twoSides, type TwoSides, unmuteByHand } from '../cutover/two-sides.js';
+
+let two: TwoSides;
+beforeAll(async () => {
+  two = await twoSides();
+  await two.exported();
+});
+afterAll(() => two.destroy());
+
+const words = async (side: Side, word: string): Promise<number> =>
+  (await two.sql<{ n: number }>(side, 'SELECT count(*)::int AS n FROM events WHERE word = $1', [word]))[0]
+    ?.n ?? -1;
+const arrives = (side: Side, word: string): Promise<void> =>
+  until(`${word} is on the ${side}`, async () => (await words(side, word)) > 0);
+const add = (side: Side, word: string): Promise<unknown> =>
+  two.sql(side, 'INSERT INTO events VALUES ($1)', [word]);
+const subscriptions = (side: Side): Promise<{ name: string; level: string; pid: number | null }[]> =>
+  two.sql(
+    side,
+    `SELECT s.subname AS name, s.subsynccommit AS level, w.pid
+       FROM pg_subscription s LEFT JOIN pg_stat_subscription w ON w.subid = s.oid ORDER BY 1`,
+  );
+const walWriter = async (): Promise<string[]> =>
+  (
+    await two.sql<{ value: string }>(
+      'source',
+      "SELECT current_setting(n) AS value FROM unnest(ARRAY['wal_writer_delay', 'wal_writer_flush_after']) n",
+    )
+  ).map((row) => row.value);
+const ofStreams = async (side: Side): Promise<string[]> =>
+  (await readResidue(two.sessions, two.pair[side])).filter((name) => name.includes('rollgate_forward'));
+
+describe('R-MIG-1: changes flow from the export on', () => {
+  it('what was written after the export and before the stream arrives; started twice it is the same stream', async () => {
+    await add('source', 'early');
+    await two.stream.startStream(two.pair, 'forward', { synchronous: false }, two.ctx);
+    await arrives('destination', 'early');
+    const before = await subscriptions('destination');
+    await two.stream.startStream(two.pair, 'forward', { synchronous: false }, two.ctx);
+    expect(await subscriptions('destination')).toEqual(before);
+    expect(before).toMatchObject([{ name: 'rollgate_forward', level: 'off' }]);
+    await until('the stream is caught up', async () => {
+      const view = await two.stream.stream(two.pair, 'forward', two.ctx);
+      return view.lag.kind === 'known' && view.lag.value === 0;
+    });
+    expect(await two.stream.stream(two.pair, 'forward', two.ctx)).toEqual({
+      flowing: { kind: 'known', value: true },
+      lag: { kind: 'known', value: 0 },
+      commitWaitMs: 0,
+    });
+  });
+
+  it('the reverse replication is synchronous when asked for, and no change comes back to where it was made', async () => {
+    const before = await walWriter();
+    await two.stream.startStream(two.pair, 'back', { synchronous: true }, two.ctx);
+    expect(await subscriptions('source')).toMatchObject([{ name: 'rollgate_back', level: 'off' }]);
+    expect(await walWriter()).toEqual(['1ms', '0']);
+    // Neither is mute now: between servers of 16 and later origins are a second bolt.
+    await unmuteByHand(two, 'back');
+    await add('source', 'there');
+    await arrives('destination', 'there');
+    // Whatever B had sent before this one has been applied on A when it is there.
+    await add('destination', 'back');
+    await arrives('source', 'back');
+    await add('source', 'last');
+    await arrives('destination', 'last');
+    for (const side of ['source', 'destination'] as const) {
+      for (const word of ['there', 'back', 'last'])
+        expect([side, word, await words(side, word)]).toEqual([side, word, 1]);
+    }
+    await two.stream.startStream(two.pair, 'back', { synchronous: false }, two.ctx);
+    expect(await subscriptions('source')).toMatchObject([{ name: 'rollgate_back', level: 'off' }]);
+    expect(await walWriter()).toEqual(before);
+  });
+
+  it('with flushEachCommit the worker flushes by itself, and the WAL writer is as it was', async () => {
+    const before = await walWriter();
+    await two.stream.startStream(two.pair, 'back', { synchronous: true }, two.ctx);
+    const source = { ...two.pair.source, settings: { ...two.pair.source.settings, flushEachCommit: true } };
+    await two.stream.startStream({ ...two.pair, source }, 'back', { synchronous: true }, two.ctx);
+    expect(await subscriptions('source')).toMatchObject([{ name: 'rollgate_back', level: 'on' }]);
+    expect(await walWriter()).toEqual(before);
+  });
+
+  it('what B has confirmed is on the disk of A, whose server ends without a flush', async () => {
+    await two.stream.startStream(two.pair, 'back', { synchronous: true }, two.ctx);
+    await two.sql('destination', "ALTER SYSTEM SET synchronous_standby_names = 'FIRST 1 (rollgate_back)'");
+    await two.sql('destination', 'SELECT pg_reload_conf()');
+    const node = nodeSpec(two.pair.source, 'pg-1');
+    const host = createLocalHost();
+    const confirmed: number[] = [];
+    let over = false;
+    const goOn = (): boolean => !over;
+    const writing = Array.from({ length: 8 }, async (_, writer) => {
+      const client = new Client(two.sample.destination.connection('new-1'));
+      await client.connect();
+      for (let id = 1000 + writer; goOn(); id += 8) {
+        await client.query("INSERT INTO notes VALUES ($1, 'confirmed')", [id]);
+        if (goOn()) confirmed.push(id);
+      }
+      await client.end();
+    });
+    await until('many are confirmed', () => Promise.resolve(confirmed.length > 500));
+    const now = await host.status(node, sampleLaunch(node), two.ctx);
+    if (now.kind !== 'running') throw new Error('it does not run');
+    process.kill(now.pid, 'SIGQUIT');
+    await until(
+      'A is gone',
+      async () => (await host.status(node, sampleLaunch(node), two.ctx)).kind === 'stopped',
+    );
+    over = true;
+    await two.sql('destination', 'ALTER SYSTEM RESET synchronous_standby_names');
+    await two.sql('destination', 'SELECT pg_reload_conf()');
+    await Promise.all(writing);
+    // So that B cannot send it again what it had not on its disk.
+    await until('nobody reads the slot', async () => {
+      const slot = "SELECT FROM pg_replication_slots WHERE slot_name = 'rollgate_back' AND NOT active";
+      return (await two.sql('destination', slot)).length === 1;
+    });
+    await two.sql('destination', "SELECT pg_drop_replication_slot('rollgate_back')");
+    await host.start(node, sampleLaunch(node), two.ctx);
+    await until('A answers', () =>
+      two.sql('source', 'SELECT 1').then(
+        () => true,
+        () => false,
+      ),
+    );
+    const there = await two.sql<{ id: number }>('source', 'SELECT id FROM notes WHERE id >= 1000');
+    const ids = new Set(there.map((row) => row.id));
+    expect(confirmed.filter((id) => !ids.has(id))).toEqual([]);
+  });
+
+  it('no password is in the log of the receiver', async () => {
+    await two.sql('source', "ALTER SYSTEM SET log_statement = 'all'");
+    await two.sql('source', 'SELECT pg_reload_conf()');
+    await two.stream.stopStream(two.pair, 'back', two.ctx);
+    await two.stream.startStream(two.pair, 'back', { synchronous: false }, two.ctx);
+    await two.sql('source', "SELECT 'it is logged'");
+    const log = await readFile(layoutOf(nodeSpec(two.pair.source, 'pg-1')).log, 'utf8');
+    expect(log).toContain('it is logged');
+    expect(log).toContain('SET LOCAL log_statement');
+    expect(log).not.toContain(two.sample.destination.connection('new-1').password);
+    await two.sql('source', 'ALTER SYSTEM RESET log_statement');
+    await two.sql('source', 'SELECT pg_reload_conf()');
+  });
+});
+
+describe('R-SAGA-1: a stream that fails or ends', () => {
+  it('what cannot be applied is an error that names the conflict, until it is out of the way', async () => {
+    await two.stream.stopStream(two.pair, 'back', two.ctx);
+    await two.sql('destination', "INSERT INTO notes VALUES (1, 'in the way')");
+    await two.sql('source', "INSERT INTO notes VALUES (1, 'right')");
+    await until('the error is told', async () => {
+      const { error } = await two.stream.stream(two.pair, 'forward', two.ctx);
+      return (
+        error !== undefined && /rollgate_forward on new-1 had \d+ apply error.*insert_exists/.test(error)
+      );
+    });
+    await two.sql('destination', 'DELETE FROM notes WHERE id = 1');
+    await until('it has been overcome', async () => {
+      const { error, flowing } = await two.stream.stream(two.pair, 'forward', two.ctx);
+      return error === undefined && flowing.kind === 'known' && flowing.value;
+    });
+    expect(await two.sql('destination', 'SELECT text FROM notes WHERE id = 1')).toEqual([{ text: 'right' }]);
+  });
+
+  it('with the sender dead the receiver is freed of it, and the sender when it is back', async () => {
+    const host = createLocalHost();
+    const node = nodeSpec(two.pair.source, 'pg-1');
+    const now = await host.status(node, sampleLaunch(node), two.ctx);
+    if (now.kind !== 'running') throw new Error('it does not run');
+    process.kill(now.pid, 'SIGKILL');
+    await until(
+      'it is gone',
+      async () => (await host.status(node, sampleLaunch(node), two.ctx)).kind === 'stopped',
+    );
+
+    const view = await two.stream.stream(two.pair, 'forward', two.ctx);
+    expect(view.lag).toMatchObject({ kind: 'unknown' });
+    await two.stream.stopStream(two.pair, 'forward', two.ctx);
+    expect(await ofStreams('destination')).toEqual([]);
+    await two.stream.stopStream(two.pair, 'forward', two.ctx);
+
+    await host.start(node, sampleLaunch(node), two.ctx);
+    await until('it answers', async () => (await two.sql('source', 'SELECT 1')).length === 1);
+    expect(await ofStreams('source')).toEqual([
+      'publication rollgate_forward',
+      'publication rollgate_forward_look',
+      'publication rollgate_forward_marker',
+      'slot rollgate_forward',
+    ]);
+    // Its slot has been read before: nobody knows how far the receiver had come.
+    await expect(
+      two.stream.startStream(two.pair, 'forward', { synchronous: false }, two.ctx),
+    ).rejects.toMatchObject({ code: 'MIGRATION_RESTART' });
+    await two.stream.stopStream(two.pair, 'forward', two.ctx);
+    await two.stream.stopStream(two.pair, 'forward', two.ctx);
+    expect(await ofStreams('source')).toEqual([]);
+    await expect(
+      two.stream.startStream(two.pair, 'forward', { synchronous: false }, two.ctx),
+    ).rejects.toMatchObject({ code: 'MIGRATION_RESTART' });
+  });
+
+  it('a stream that flows is ended on both sides', async () => {
+    await two.stream.startStream(two.pair, 'back', { synchronous: false }, two.ctx);
+    await two.stream.stopStream(two.pair, 'back', two.ctx);
+    expect(await subscriptions('source')).toEqual([]);
+    expect(
+      await two.sql('destination', "SELECT FROM pg_replication_slots WHERE slot_name LIKE 'rollgate%'"),
+    ).toEqual([]);
+    expect(await two.sql('destination', 'SELECT FROM pg_publication')).toEqual([]);
+    expect((await two.stream.stream(two.pair, 'back', two.ctx)).flowing).toEqual({
+      kind: 'known',
+      value: false,
+    });
+  });
+});
+
+describe('R-MIG-5: a sender whose other side stays behind', () => {
+  const slots = async (): Promise<number> =>
+    (await two.sql('destination', "SELECT FROM pg_replication_slots WHERE slot_name = 'rollgate_back'"))
+      .length;
+  const standbys = async (rule: string): Promise<void> => {
+    await two.sql('destination', `ALTER SYSTEM ${rule}`);
+    await two.sql('destination', 'SELECT pg_reload_conf()');
+  };
+
+  it('drops what it keeps for it before its disk is full, by itself, and says so; never while commits wait for it', async () => {
+    await two.stream.startStream(two.pair, 'back', { synchronous: false }, two.ctx);
+    await two.sql('source', `BEGIN; ${passGuard}; ALTER SUBSCRIPTION rollgate_back DISABLE; COMMIT`);
+    await standbys("SET synchronous_standby_names = 'FIRST 1 (rollgate_back)'");
+    await boundKeptWal(await primaryOf(two.sessions, two.pair.destination), 'back', 1024 ** 2);
+    await two.sql(
+      'destination',
+      "SELECT count(pg_logical_emit_message(false, 'filler', repeat('x', 1000000))) FROM generate_series(1, 20)",
+    );
+    await delay(2500);
+    expect(await slots()).toBe(1);
+    await standbys('RESET synchronous_standby_names');
+    await until('it is dropped', async () => (await slots()) === 0);
+    await until('its watch has ended', async () => {
+      const watch = "SELECT FROM pg_stat_activity WHERE application_name = 'rollgate hold wal-back'";
+      return (await two.sql('destination', watch)).length === 0;
+    });
+    const { lag } = await two.stream.stream(two.pair, 'back', two.ctx);
+    expect(lag).toMatchObject({
+      kind: 'unknown',
+      reason: expect.stringMatching(/\d+ MiB of WAL .* 1 MiB/) as string,
+    });
+    await two.stream.stopStream(two.pair, 'back', two.ctx);
+  });
+});

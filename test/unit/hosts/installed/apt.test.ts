@@ -1,0 +1,296 @@
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import type { ArtifactSpec, EffectContext, LaunchSpec, NodeSpec } from '../../../../core/index.js';
+import { installRepack, repackCommands } from '../../../../hosts/installed/access.js';
+import { createInstalledHost } from '../../../../hosts/installed/host.js';
+import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { installedNode } from '../../../support/machines/installed-node.js';
+import { permitOnly } from '../../../support/machines/permit-only.js';
+
+const ctx: EffectContext = {
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r-1',
+  token: 1,
+};
+const launch: LaunchSpec = { executable: 'postgres', args: [], env: {}, stopSignal: 'SIGINT' };
+const artifact = (...names: string[]): ArtifactSpec => ({
+  packages: Object.fromEntries(names.map((name) => [name, '17.10-1.pgdg12+1'])),
+});
+
+/** By the format that it is asked for; `version` is installed, with a package that needs exactly that version. */
+const dpkgQuery = `
+version=$(cat "$desk/version")
+case $3 in
+  *Depends*) printf 'installed %s libc6 (>= 2), postgresql-17 (= %s)\\n' plperl-17 "$version" other-17 9
+    echo "deinstall gone-17 , postgresql-17 (= 9)" ;;
+  *Package*) shift 3; for name; do echo "installed $name=$version"; done ;;
+  *) echo "installed $version" ;;
+esac`;
+
+let desk: Desk;
+let node: NodeSpec;
+const host = createInstalledHost();
+beforeEach(() => {
+  desk = createDesk();
+  desk.write('version', '17.5-1.pgdg12+1');
+  desk.stand('dpkg-query', dpkgQuery);
+  desk.stand('systemctl', 'echo 0');
+  desk.stand(
+    'apt-cache',
+    // Short versions are padded.
+    `if [ "$1" = madison ]; then echo "$2 |   $(cat "$desk/version") | file:/x"; else echo 'SHA256: abc'; fi`,
+  );
+  node = installedNode(desk, 'home', 'db');
+});
+afterEach(() => desk.remove());
+
+test('R-HOST-3: packages are installed, also where an earlier installation was cut off', async () => {
+  desk.stand('dpkg', 'touch "$desk/repaired"');
+  desk.stand(
+    'apt-get',
+    `[ -e "$desk/repaired" ] || { echo "E: dpkg was interrupted, you must manually run 'dpkg --configure -a'" >&2; exit 100; }
+     printf 17.10-1.pgdg12+1 >"$desk/version"`,
+  );
+  expect(await host.installed(node, ctx)).toBe('17.5');
+  await host.install(node, '17.10', artifact('postgresql-17', 'plperl-17'), launch, ctx);
+  expect(await host.installed(node, ctx)).toBe('17.10');
+  expect(desk.calls('dpkg')).toEqual(['--configure -a --force-confold']);
+  expect(desk.calls('apt-get')).toHaveLength(2);
+});
+
+test('R-HOST-3: what apt says when it does not install them is in the error', async () => {
+  desk.stand('apt-get', 'echo "E: no space left" >&2; exit 100');
+  await expect(host.install(node, '17.10', artifact('postgresql-17'), launch, ctx)).rejects.toMatchObject({
+    code: 'HOST_INSTALL_FAILED',
+    message: expect.stringContaining('E: no space left') as unknown,
+  });
+  expect(desk.calls('apt-get')).toHaveLength(1);
+});
+
+/** As apt does it: what is installed is known to it, and cannot be fetched where its repository has another version. */
+const aptGet = `
+for last; do :; done
+if [ "$last" = dpkg-repack ]; then
+  [ -e "$desk/offers-repack" ] && { [ -n "$APT_CONFIG" ] || [ -e "$desk/updated" ]; } || { echo 'E: Unable to locate package dpkg-repack' >&2; exit 100; }
+  case $* in *' -s '*) ;; *) printf '#!/bin/sh\\ntouch "$desk/kept"\\n' >"$desk/bin/dpkg-repack"; chmod +x "$desk/bin/dpkg-repack" ;; esac
+  exit
+fi
+wanted=\${last#*=} installed=$(cat "$desk/version")
+case "$* $APT_CONFIG" in
+  update*) [ -n "$APT_CONFIG" ] || { cp "$desk/repository" "$desk/lists"; touch "$desk/updated"; }; exit ;;
+  download*) touch "$desk/kept"; exit ;;
+  *rollgate*conf | *' /tmp/'*) known=repository ;;
+  *) known=lists ;;
+esac
+case " $(cat "$desk/$known") $installed " in *" $wanted "*) ;; *) echo "E: Version '$wanted' was not found" >&2; exit 100 ;; esac
+case $* in
+  *--print-uris*) grep -qF "$wanted" "$desk/$known" ||
+    { echo 'Reinstallation of postgresql-17 is not possible, it cannot be downloaded.'; exit; }
+    [ -e "$desk/fetched" ] || echo "'http://x/postgresql-17_$wanted.deb' x.deb" ;;
+  *--download-only*) touch "$desk/fetched" ;;
+  *) printf %s "$wanted" >"$desk/version" ;;
+esac`;
+const aptCache = `
+case $1 in madison) ;; *) echo 'SHA256: abc'; exit ;; esac
+for each in $(cat "$desk/$([ -n "$APT_CONFIG" ] && echo repository || echo lists)"); do echo "$2 | $each | http://x"; done`;
+
+/** One machine whose repository, and what apt knows of it, have these versions; 17.5 is installed. */
+function machineWith(repository: string, lists = repository): void {
+  desk.login('rollgate', 1000);
+  desk.write('repository', repository);
+  desk.write('lists', lists);
+  desk.stand('apt-get', aptGet);
+  desk.stand('apt-cache', aptCache);
+  desk.stand('dpkg-query', dpkgQuery.replace(/ {2}\*Depends\*[^]*?;;/, '  *Depends*) ;;'));
+  desk.stand('dpkg-deb', 'case $2 in *postgresql-17=17.5-1*) test -e "$desk/kept" ;; *) exit 1 ;; esac');
+  desk.stand('mkdir', 'case $* in */var/cache/rollgate/*) ;; *) exec /bin/mkdir "$@" ;; esac');
+  const env = 'if [ "$1" = -C ]; then shift 2; fi; exec /usr/bin/env "$@"';
+  desk.stand('env', env);
+}
+const [target, former] = [artifact('postgresql-17'), { packages: { 'postgresql-17': '17.5-1.pgdg12+1' } }];
+const keptAt = '/var/cache/rollgate/postgresql-17=17.5-1.pgdg12+1';
+const stateOf = async (version: string, declared: ArtifactSpec | undefined) =>
+  (await host.verifyArtifact(node, version, declared, ctx)).state;
+
+test('R-HOST-3: packages that no repository has any more are kept before a node is touched', async () => {
+  machineWith('17.10-1.pgdg12+1');
+  desk.lacks('dpkg-repack');
+  expect(await stateOf('17.5', former)).toMatchObject({
+    kind: 'missing',
+    seen: expect.stringContaining('apt cannot install dpkg-repack') as unknown,
+    remedy: expect.stringContaining(keptAt) as unknown,
+  });
+  desk.stand('dpkg-repack', 'touch "$desk/kept"');
+  desk.stand('dpkg', 'printf 17.5-1.pgdg12+1 >"$desk/version"');
+  expect(await stateOf('17.5', former)).toMatchObject({ kind: 'ok', fetch: true });
+  await host.fetch?.(node, '17.5', former, ctx);
+  expect(desk.calls('mkdir')).toContain(`-p ${keptAt}`);
+  expect(desk.calls('env')).toContain(`-C ${keptAt} DPKG_DEB_COMPRESSOR_TYPE=none dpkg-repack postgresql-17`);
+  expect(await stateOf('17.5', former)).not.toHaveProperty('fetch');
+  await host.install(node, '17.10', target, launch, ctx);
+  expect(await host.installed(node, ctx)).toBe('17.10');
+  await host.install(node, '17.5', former, launch, ctx);
+  expect(await host.installed(node, ctx)).toBe('17.5');
+  expect(desk.calls('dpkg')).toEqual([`--force-confold -i -R ${keptAt}`]);
+});
+
+test('R-HOST-3: a repository that has dpkg-repack since is noticed, and the run installs it from there', async () => {
+  machineWith('17.10-1.pgdg12+1');
+  desk.lacks('dpkg-repack');
+  desk.write('offers-repack', '');
+  expect(await stateOf('17.5', former)).toMatchObject({ kind: 'ok', fetch: true });
+  await host.fetch?.(node, '17.5', former, ctx);
+  expect(desk.calls('env')).toContain(installRepack.slice(1).join(' '));
+  expect(await stateOf('17.5', former)).not.toHaveProperty('fetch');
+});
+
+test('R-HOST-3: the target is fetched and what runs is kept, also where apt has not heard of it yet; then nothing is left to fetch', async () => {
+  machineWith('17.10-1.pgdg12+1 17.5-1.pgdg12+1', '17.5-1.pgdg12+1');
+  for (const [version, declared] of [
+    ['17.5', former],
+    ['17.10', target],
+  ] as const) {
+    expect(await stateOf(version, declared)).toMatchObject({ kind: 'ok', fetch: true });
+    expect(desk.read('lists')).toBe('17.5-1.pgdg12+1');
+    await host.fetch?.(node, version, declared, ctx);
+    expect(await stateOf(version, declared)).not.toHaveProperty('fetch');
+  }
+  const calls = desk.calls().length;
+  await host.fetch?.(node, '17.10', target, ctx);
+  expect(desk.calls().slice(calls).join()).not.toContain('--download-only');
+  expect(desk.calls('env')).toContain(`-C ${keptAt} apt-get download postgresql-17=17.5-1.pgdg12+1`);
+  expect(await host.installed(node, ctx)).toBe('17.5');
+});
+
+test('R-HOST-3: a way back that only old lists promise is none, unless packages can be made anew', async () => {
+  machineWith('17.10-1.pgdg12+1', '17.5-1.pgdg12+1');
+  desk.lacks('dpkg-repack');
+  expect(await stateOf('17.5', former)).toMatchObject({
+    kind: 'missing',
+    seen: expect.stringMatching(/no longer provide .*postgresql-17=17\.5-1/) as unknown,
+  });
+  desk.stand('dpkg-repack');
+  expect(await stateOf('17.5', former)).toMatchObject({ kind: 'ok', fetch: true });
+});
+
+test('R-HOST-3: a way back that only old lists deny is one, and is kept as its repository has it', async () => {
+  machineWith('17.10-1.pgdg12+1 17.5-1.pgdg12+1', '');
+  desk.lacks('dpkg-repack');
+  expect(await stateOf('17.5', former)).toMatchObject({ kind: 'ok', fetch: true });
+  await host.fetch?.(node, '17.5', former, ctx);
+  expect(desk.calls('env')).toContain(`-C ${keptAt} apt-get download postgresql-17=17.5-1.pgdg12+1`);
+  expect(await stateOf('17.5', former)).not.toHaveProperty('fetch');
+});
+
+test('R-HOST-3: what cannot be fetched is said, and nothing is installed', async () => {
+  machineWith('17.10-1.pgdg12+1 17.5-1.pgdg12+1');
+  desk.stand('apt-get', `case $* in *--download-only*) echo 'E: 503' >&2; exit 100 ;; esac\n${aptGet}`);
+  await expect(host.fetch?.(node, '17.10', target, ctx)).rejects.toMatchObject({
+    code: 'HOST_INSTALL_FAILED',
+    message: expect.stringContaining('E: 503') as unknown,
+  });
+  desk.stand('sudo', 'exit 1');
+  expect(await stateOf('17.10', target)).toMatchObject({
+    kind: 'missing',
+    seen: expect.stringContaining('must be downloaded') as unknown,
+  });
+});
+
+test('R-HOST-2: packages that are held are held afterwards', async () => {
+  desk.login('rollgate', 1000);
+  desk.stand('apt-mark', 'if [ "$1" = showhold ]; then cat "$desk/held"; else echo "$2" >>"$desk/held"; fi');
+  desk.stand('apt-get', 'printf 17.10-1.pgdg12+1 >"$desk/version"; : >"$desk/held"');
+  desk.write('held', 'postgresql-17\n');
+  const artifacts = { '17.10': artifact('postgresql-17', 'plperl-17') };
+  await host.install(node, '17.10', artifacts['17.10'], launch, ctx);
+  expect(desk.read('held')).toBe('postgresql-17\n');
+
+  const found = async () =>
+    (await host.obstacles?.(node, launch, artifacts, ctx))?.filter((o) => o.acceptAs === 'hold-lost');
+  expect(await found()).toEqual([]);
+  const sudo = desk.read('bin/sudo');
+  desk.stand(
+    'sudo',
+    `case "$*" in *"-l apt-mark hold"*) exit 1 ;; esac; ${sudo.split('\n').slice(2).join('\n')}`,
+  );
+  expect(await found()).toMatchObject([
+    {
+      code: 'HOST_RIGHTS',
+      message: expect.stringMatching(/hold on postgresql-17 .*apt-mark hold/) as unknown,
+    },
+  ]);
+  desk.write('held', 'other\n');
+  expect(await found()).toEqual([]);
+});
+
+test('R-PLAN-2: a version that the cluster file lacks is what its machine offers, or nobody does', async () => {
+  machineWith('17.10-1.pgdg12+1', '17.5-1.pgdg12+1');
+  desk.stand('dpkg-query', dpkgQuery);
+  desk.stand('dpkg-repack');
+  const packages = Object.fromEntries(
+    ['postgresql-17', 'plperl-17', 'other-17'].map((name) => [name, '17.10-1.pgdg12+1']),
+  );
+  expect(await stateOf('17.10', undefined)).toMatchObject({ kind: 'ok', packages });
+  expect(await stateOf('17.5', undefined)).toMatchObject({ kind: 'ok' });
+  expect(await stateOf('17.11', undefined)).toMatchObject({
+    kind: 'missing',
+    seen: expect.stringMatching(/no repository .* postgresql-17 17\.11/) as unknown,
+  });
+  const sudo = desk.read('bin/sudo').split('\n').slice(2).join('\n');
+  desk.stand('sudo', `case "$*" in *"-l "*DPkg::Lock::Timeout=300*) exit 1 ;; esac; ${sudo}`);
+  desk.write('lists', '17.10-1.pgdg12+1');
+  desk.write('fetched', '');
+  expect(await stateOf('17.10', undefined)).toMatchObject({
+    kind: 'undeclared',
+    remedy: expect.stringContaining(
+      "'17.10': { packages: { postgresql-17: '17.10-1.pgdg12+1', plperl-17: '17.10-1.pgdg12+1', other-17: '17.10-1.pgdg12+1' } }",
+    ) as unknown,
+  });
+});
+
+test.each([
+  [
+    'all that is needed is there',
+    ['postgresql-17', 'plperl-17', 'other-17'],
+    "'file:/repo/x.deb' x.deb",
+    'ok',
+  ],
+  [
+    'one that needs its version is forgotten',
+    ['postgresql-17', 'plperl-17'],
+    '',
+    'other-17 must be upgraded',
+  ],
+  [
+    'the disk has no room for them',
+    ['postgresql-17', 'plperl-17', 'other-17'],
+    '"; echo "size 99999999999',
+    '99999999999 kB',
+  ],
+  [
+    'apt cannot install them',
+    ['postgresql-17', 'plperl-17', 'other-17'],
+    '"; exit 100; "',
+    'apt cannot install other-17=',
+  ],
+])('R-PLAN-2: %s', async (_what, names, uris, said) => {
+  desk.stand('apt-get', `echo "${uris}"`);
+  const { state } = await host.verifyArtifact(node, '17.10', artifact(...names), ctx);
+  expect(JSON.stringify(state)).toContain(said);
+});
+
+test('R-HOST-4: the sudo rules of 0.1.0 permit installing dpkg-repack, unless needrestart would restart services', async () => {
+  machineWith('17.10-1.pgdg12+1');
+  desk.lacks('dpkg-repack');
+  desk.write('offers-repack', '');
+  const legacy = 'apt-get install -y --no-install-recommends dpkg-repack';
+  const repack = repackCommands({ packages: { 'postgresql-17': '17.5-1.pgdg12+1' } });
+  permitOnly(desk, [legacy, 'apt-get update', ...repack.map((command) => command.join(' '))]);
+  desk.stand('apt-config', 'echo DPkg::Post-Invoke:: /usr/lib/needrestart/apt-pinvoke');
+  expect(await stateOf('17.5', former)).toMatchObject({
+    seen: expect.stringContaining('NEEDRESTART_SUSPEND') as unknown,
+  });
+  desk.stand('apt-config');
+  await host.fetch?.(node, '17.5', former, ctx);
+  expect(desk.calls()).toContain(legacy);
+});

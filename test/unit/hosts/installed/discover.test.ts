@@ -1,0 +1,219 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { symlinkSync } from 'node:fs';
+import { userInfo } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import type { EffectContext } from '../../../../core/index.js';
+import { lookAtMachine } from '../../../../hosts/installed/discover.js';
+import { InstalledHostSettings } from '../../../../hosts/installed/settings.js';
+import { createRandom } from '../../core/random.js';
+import { createDesk, type Desk } from '../../../support/machines/desk.js';
+
+const ctx: EffectContext = {
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r-1',
+};
+let desk: Desk;
+let server: ChildProcess;
+const data = (): string => join(desk.directory, 'data');
+
+/** A server that its unit has started, and that has a file of its data open. */
+beforeEach(async () => {
+  desk = createDesk();
+  desk.write('data/server.lock', '');
+  const script = 'exec 5<"$1"; echo begun; exec cat';
+  server = spawn('/bin/sh', ['-c', script, 'sh', join(data(), 'server.lock')], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
+  if (server.stdout) await once(server.stdout, 'data');
+  desk.login(userInfo().username, 0);
+  desk.stand('sed', `case "$*" in *"/proc/${server.pid}/cgroup") echo db ;; *) exec /bin/sed "$@" ;; esac`);
+});
+afterEach(() => {
+  server.stdin?.end();
+  desk.remove();
+});
+const found = (pid = server.pid) =>
+  lookAtMachine(
+    desk.machine,
+    { id: 'n-1', version: '1.2.3', process: { program: 'cat', file: 'server.lock', ...(pid && { pid }) } },
+    ctx,
+  );
+
+test('R-HOST-2: a node is found as its unit, a link and the directories of its versions run it', async () => {
+  for (const version of ['thing-1.2.3', 'thing-1.2.4']) desk.write(`${version}/cat`, '');
+  const programs = ['thing-1.2.3', 'thing-1.2.4'].map((name) => join(desk.directory, name, 'cat'));
+  desk.stand('test', 'exec /usr/bin/test "$@"');
+  for (const program of programs) await once(spawn('chmod', ['+x', program]), 'exit');
+  symlinkSync('thing-1.2.3', join(desk.directory, 'thing'));
+  const execStart = `{ path=${desk.directory}/thing/cat ; argv[]=cat --wal-path=/elsewhere ; ignore_errors=no ; }`;
+  desk.stand('systemctl', `case "$3" in MainPID) echo ${server.pid} ;; *) echo '${execStart}' ;; esac`);
+  const { host, artifacts, decide } = await found();
+  expect(decide).toEqual([]);
+  expect(host).toMatchObject({
+    dataDir: data(),
+    user: userInfo().username,
+    service: { kind: 'systemd', unit: 'db' },
+    package: { kind: 'directory', link: join(desk.directory, 'thing') },
+  });
+  expect(Object.keys(artifacts)).toEqual(['1.2.3', '1.2.4']);
+});
+
+test('R-HOST-2: whatever its arguments look like, the program of a unit is what systemctl says', async () => {
+  const seed = Number(process.env['ROLLGATE_SEED'] ?? 8);
+  const { pick, next } = createRandom(seed);
+  for (let round = 0; round < 8; round++) {
+    const link = join(desk.directory, `${pick(['thing', 'my thing', 'path=x'])}-${round}`);
+    symlinkSync('data', link);
+    const words = ['--data-path=/x', 'path=/y', ';', '{', '}', 'a b', '$HOME'] as const;
+    const args = Array.from({ length: Math.floor(next() * 5) }, () => pick(words)).join(' ');
+    const shown = `{ path=${link}/cat ; argv[]=${link}/cat ${args} ; ignore_errors=no ; pid=0 ; status=0/0 }`;
+    desk.write('shown', `${shown}\n`);
+    desk.stand('systemctl', `case "$3" in MainPID) echo ${server.pid} ;; *) cat "$desk/shown" ;; esac`);
+    expect((await found()).host.package, `seed ${seed}, round ${round}: ${shown}`).toEqual({
+      kind: 'directory',
+      link,
+    });
+  }
+});
+
+test('R-HOST-2: a node of a package is found with what is installed and available', async () => {
+  desk.stand('systemctl', `[ "$3" != MainPID ] || echo ${server.pid}`);
+  desk.stand('dpkg', 'echo "thing-17: $2"');
+  desk.stand(
+    'dpkg-query',
+    `case $3 in *Depends*) echo 'installed plthing x, thing-17 (= 17.5-1)' ;; *) echo 17.5-1 ;; esac`,
+  );
+  desk.stand('apt-cache', "printf 'thing-17 | %s | http://x\\n' 17.10-1 17.5-1");
+  const { host, artifacts } = await found();
+  expect(host.package).toEqual({ kind: 'apt', name: 'thing-17' });
+  expect(artifacts).toEqual({
+    '17.10': { packages: { 'thing-17': '17.10-1', plthing: '17.10-1' } },
+    '17.5': { packages: { 'thing-17': '17.5-1', plthing: '17.5-1' } },
+  });
+});
+
+test('R-HOST-2: repositories are asked for the version that a cluster is to go to', async () => {
+  desk.stand('systemctl', `[ "$3" != MainPID ] || echo ${server.pid}`);
+  desk.stand('dpkg', 'echo "thing-17: $2"');
+  desk.stand('dpkg-query', `case $3 in *Depends*) ;; *) echo 17.5-1 ;; esac`);
+  desk.stand('apt-get', 'touch "$desk/heard"');
+  desk.stand('apt-cache', `[ ! -e "$desk/heard" ] || echo 'thing-17 | 17.10-1 | http://x'`);
+  const process = { program: 'cat', file: 'server.lock', ...(server.pid && { pid: server.pid }) };
+  const offered = async (to?: string) => {
+    const found = await lookAtMachine(desk.machine, { id: 'n-1', process, to }, ctx);
+    return [Object.keys(found.artifacts), found.decide.length];
+  };
+  expect(await offered()).toEqual([['17.5'], 0]);
+  expect(await offered('17.10')).toEqual([['17.10', '17.5'], 0]);
+  expect(await offered('17.11')).toEqual([['17.10', '17.5'], 1]);
+});
+
+test('R-HOST-2: a node of a package of Red Hat is found with all that belongs to it', async () => {
+  desk.stand('systemctl', `[ "$3" != MainPID ] || echo ${server.pid}`);
+  desk.stand('dpkg', 'exit 1');
+  desk.stand(
+    'rpm',
+    `case "$*" in
+      -qf*) echo thing17-server ;;
+      -qa*) printf '%s 1:17.5-1.el9 %s\\n' thing17-server 'thing17(x86-64) = 1:17.5-1.el9' other 'lib(x) = 1:17.5-1' other /bin/sh ;;
+      *) printf 1:17.5-1.el9 ;;
+    esac`,
+  );
+  desk.stand('dnf', "printf 'thing17-server-%s\\n\\n' 1:17.5-1.el9 1:17.10-1.el9 1:17.10-2.el9");
+  const { host, artifacts } = await found();
+  expect(host.package).toEqual({ kind: 'dnf', name: 'thing17-server' });
+  const both = (version: string) => ({ packages: { 'thing17-server': version, thing17: version } });
+  expect(artifacts).toEqual({ '17.10': both('1:17.10-2.el9'), '17.5': both('1:17.5-1.el9') });
+});
+
+test('R-HOST-2: a program that was copied to its place is found, and one that needs libraries is not taken for it', async () => {
+  desk.stand('systemctl', `[ "$3" != MainPID ] || echo ${server.pid}`);
+  for (const name of ['dpkg', 'rpm']) desk.stand(name, 'exit 1');
+  desk.stand('ldd', 'exit 1');
+  const { host, artifacts } = await found();
+  expect(host.package).toMatchObject({ kind: 'file', path: expect.stringMatching(/\/bin\/cat$/) as unknown });
+  expect(artifacts).toMatchObject({ '1.2.3': { path: '/var/cache/rollgate/cat-1.2.3' } });
+  desk.stand('ldd');
+  expect((await found()).decide).toEqual([expect.stringContaining('host.package') as unknown]);
+});
+
+test('R-HOST-2: a binary that its unit starts through /bin/bash is found from the process', async () => {
+  const shown = '{ path=/bin/bash ; argv[]=/bin/bash -c cat ; ignore_errors=no ; }';
+  desk.stand('systemctl', `case "$3" in MainPID) echo ${server.pid} ;; *) echo '${shown}' ;; esac`);
+  for (const name of ['dpkg', 'rpm', 'ldd']) desk.stand(name, 'exit 1');
+  const { host } = await found();
+  expect(host.package).toMatchObject({ kind: 'file', path: expect.stringMatching(/\/bin\/cat$/) as unknown });
+  const replacesBin = { ...host, package: { kind: 'directory', link: '/bin' } };
+  expect(InstalledHostSettings.safeParse(replacesBin).error?.message).toContain('system directory');
+});
+
+test('R-HOST-2: whoever may not look by sudo finds what everybody sees, and is told what hides the rest', async () => {
+  desk.login('rollgate', 1000);
+  desk.stand('sudo', 'exit 1');
+  desk.stand('dpkg', 'echo "thing-17: $2"');
+  desk.stand('dpkg-query', `case $3 in *Depends*) ;; *) echo 17.5-1 ;; esac`);
+  desk.stand('apt-cache', "printf 'thing-17 | %s | http://x\\n' 17.5-1");
+  desk.stand('systemctl', `[ "$3" != MainPID ] || echo ${server.pid}`);
+  const process = { program: 'cat', file: 'server.lock', ...(server.pid && { pid: server.pid }) };
+  const at = (more: object) =>
+    lookAtMachine(desk.machine, { id: 'n-1', process: { ...process, ...more } }, ctx);
+  const { host, decide } = await at({ dataDir: data() });
+  expect(decide).toEqual([]);
+  expect(host).toMatchObject({ dataDir: data(), package: { kind: 'apt', name: 'thing-17' } });
+  expect(host).not.toHaveProperty('record');
+  expect((await at({})).decide).toEqual([expect.stringMatching(/rollgate .*sudo.*host\.dataDir/) as unknown]);
+});
+
+test('R-HOST-2: a data directory is known by an option, a variable or a file, where nobody may look by sudo', async () => {
+  desk.login('rollgate', 1000);
+  desk.stand('sudo', 'exit 1');
+  const dataDirBy = ['data-dir', 'THING_DATA_DIR'] as const;
+  const file = desk.write('thing.yml', 'name: x\ndata-dir: "/data/by-file"\n');
+  const dataDirOf = async (...args: string[]): Promise<unknown> => {
+    const thing = spawn('/bin/sh', ['-c', 'echo begun; read x', 'thing', ...args]);
+    await once(thing.stdout, 'data');
+    const process = { program: 'sh', file: 'server.lock', dataDirBy, ...(thing.pid && { pid: thing.pid }) };
+    const seen = await lookAtMachine(desk.machine, { id: 'n-1', process }, ctx);
+    thing.stdin.end();
+    return seen.host.dataDir;
+  };
+  desk.stand('systemctl', 'echo');
+  expect(await dataDirOf('--data-dir', '/data/apart')).toBe('/data/apart');
+  expect(await dataDirOf('--name=x', '--data-dir=/data/at-once')).toBe('/data/at-once');
+  expect(await dataDirOf(`--config-file=${file}`)).toBe('/data/by-file');
+  expect(await dataDirOf('--data-dir=elsewhere')).toBeUndefined();
+  desk.stand('systemctl', `[ "$3" != Environment ] || echo 'A=b THING_DATA_DIR=/data/by-unit'`);
+  expect(await dataDirOf()).toBe('/data/by-unit');
+});
+
+test('R-HOST-2: a server that Patroni runs is to be discovered by that', async () => {
+  const patroni = spawn('sh', ['-c', 'read x', '/usr/bin/patroni']);
+  desk.stand('systemctl', `[ "$3" != MainPID ] || echo ${patroni.pid}`);
+  try {
+    expect((await found()).decide[0]).toMatch(/Patroni .*\(db\)/);
+  } finally {
+    patroni.kill();
+  }
+});
+
+test('what does not show is left to whoever writes the file', async () => {
+  const gone = { id: 'n-1', process: { program: 'no-such-program', file: 'x' } };
+  const { decide } = await lookAtMachine(desk.machine, gone, ctx);
+  expect(decide).toEqual(expect.arrayContaining([expect.stringMatching(/^(?!.*sudo).*host\.dataDir/)]));
+});
+
+test('R-HOST-2: without sudo, the package of a binary is found through a symbolic link', async () => {
+  desk.write('versions/17/cat', '');
+  symlinkSync('versions/17', join(desk.directory, 'current'));
+  desk.login('rollgate', 1000);
+  desk.stand('sudo', 'exit 1');
+  desk.stand('head', 'echo "$desk/current/cat"');
+  desk.stand('dpkg', 'case $2 in */versions/17/cat) echo "thing-17: $2" ;; *) exit 1 ;; esac');
+  for (const name of ['systemctl', 'dpkg-query', 'apt-cache']) desk.stand(name);
+  const process = { program: 'cat', file: 'server.lock', pid: server.pid ?? 0, supervised: true } as const;
+  const { host } = await lookAtMachine(desk.machine, { id: 'n-1', process }, ctx);
+  expect(host.package).toEqual({ kind: 'apt', name: 'thing-17' });
+});

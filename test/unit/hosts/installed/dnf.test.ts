@@ -1,0 +1,273 @@
+import { rmSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import type { ArtifactSpec, EffectContext, LaunchSpec, NodeSpec } from '../../../../core/index.js';
+import { sudoers } from '../../../../hosts/installed/access.js';
+import { createInstalledHost } from '../../../../hosts/installed/host.js';
+import { InstalledHostSettings } from '../../../../hosts/installed/settings.js';
+import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { installedNode } from '../../../support/machines/installed-node.js';
+import { permitOnly } from '../../../support/machines/permit-only.js';
+
+/* What real dnf and rpm do: `test/machines/dnf.test.ts`. */
+
+const ctx: EffectContext = {
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r-1',
+  token: 1,
+};
+const launch: LaunchSpec = { executable: 'postgres', args: [], env: {}, stopSignal: 'SIGINT' };
+const artifact: ArtifactSpec = {
+  packages: { postgresql17: '17.10-1PGDG.rhel9', 'postgresql17-server': '17.10-1PGDG.rhel9' },
+};
+
+/** `versions` has what is installed, a line each: after a cut two of them. */
+const rpm = `
+case "$*" in
+  -U*) [ ! -e "$desk/lacking" ] || { echo 'error: Failed dependencies' >&2; exit 1; }
+    case "$*" in *--test*) ;; *) echo 17.10-1PGDG.rhel9 >"$desk/versions" ;; esac ;;
+  *REQUIRENAME*) while read -r v; do echo "postgresql17-server $v postgresql17(x86-64) = $v"; done <"$desk/versions" ;;
+  *ARCH*) while read -r v; do echo postgresql17.x86_64; done <"$desk/versions" ;;
+  *) shift 3; for name; do sed "s/^/$name=/" "$desk/versions"; done ;;
+esac`;
+
+/** `kept` is there when files of packages are. */
+const find = `
+case "$*" in
+  *'-exec rpm '*) exec rpm -U "$@" ;;
+  *'-exec mv '*) touch "$desk/kept" ;;
+  *) [ ! -e "$desk/kept" ] || echo kept.rpm ;;
+esac`;
+
+let desk: Desk;
+let node: NodeSpec;
+const host = createInstalledHost();
+beforeEach(() => {
+  desk = createDesk();
+  desk.write('versions', '17.5-1PGDG.rhel9\n');
+  desk.write('locks', '# Added lock on Thu Dec 24 11:08:50 2026\npostgresql17-0:17.5-1PGDG.rhel9.*\n');
+  desk.stand('rpm', rpm);
+  desk.stand('find', find);
+  desk.stand('mkdir');
+  desk.stand('systemctl', 'echo 0');
+  desk.stand('sed', 'case "$*" in */versionlock.conf) echo "$desk/locks" ;; *) exec /bin/sed "$@" ;; esac');
+  const installed = installedNode(desk, 'home', 'postgresql-17');
+  node = { ...installed, host: { ...installed.host, package: { kind: 'dnf', name: 'postgresql17-server' } } };
+});
+afterEach(() => desk.remove());
+/** Whoever logs in is not root, and may not do what has these words. */
+const refuse = (words: string): void => {
+  desk.login('rollgate', 1000);
+  const permitted = desk.read('bin/sudo').split('\n').slice(2).join('\n');
+  desk.stand('sudo', `case "$*" in *"-l "*"${words}"*) exit 1 ;; esac; ${permitted}`);
+};
+
+test('R-HOST-3: packages that were kept are installed, and a lock names the version that is there afterwards', async () => {
+  desk.stand('dnf');
+  desk.write('kept', '');
+  expect(await host.installed(node, ctx)).toBe('17.5');
+  await host.install(node, '17.10', artifact, launch, ctx);
+  expect(await host.installed(node, ctx)).toBe('17.10');
+  expect(desk.calls('dnf').map((call) => call.split(' ')[0])).toEqual(['versionlock', 'versionlock']);
+  expect(desk.calls('dnf').at(-1)).toBe('versionlock --setopt=reposdir=/dev/null add postgresql17');
+});
+
+test('R-HOST-3: what was cut off is installed again', async () => {
+  desk.stand('dnf');
+  desk.write('versions', '17.5-1PGDG.rhel9\n17.10-1PGDG.rhel9\n');
+  expect(await host.installed(node, ctx)).toBeUndefined();
+  await host.install(node, '17.10', artifact, launch, ctx);
+  expect(await host.installed(node, ctx)).toBe('17.10');
+});
+
+test('R-HOST-3: what rpm says when it does not install them is in the error', async () => {
+  desk.stand('dnf');
+  desk.write('kept', '');
+  desk.write('lacking', '');
+  await expect(host.install(node, '17.10', artifact, launch, ctx)).rejects.toMatchObject({
+    code: 'HOST_INSTALL_FAILED',
+    message: expect.stringContaining('Failed dependencies') as unknown,
+  });
+});
+
+test.each([
+  ['what dnf has would have to be kept', ':', { kind: 'ok', fetch: true }],
+  [
+    'dnf has not heard of what a repository offers now',
+    '[ "$1" = repoquery ] || { echo "Error: Unable to find a match" >&2; exit 1; }; printf "%s-17.10-1PGDG.rhel9\\n" postgresql17 postgresql17-server',
+    { kind: 'ok', fetch: true },
+  ],
+  [
+    'something would have to be fetched',
+    `echo 'cannot be downloaded due to "--cacheonly" option' >&2; exit 1`,
+    { kind: 'ok', fetch: true },
+  ],
+  [
+    'dnf cannot install them',
+    'echo "Error: Unable to find a match" >&2; exit 1',
+    { kind: 'missing', seen: expect.stringContaining('Unable to find') as unknown },
+  ],
+  [
+    'a dependency that would have to be updated is named',
+    `printf ' postgresql17  x86_64  17.10-1PGDG.rhel9  pgdg17  2 M\\n openssl-libs\\n    x86_64  1:3.5.1-3.el9  baseos  2 M\\n'`,
+    {
+      kind: 'missing',
+      remedy: expect.stringContaining('dnf install openssl-libs-1:3.5.1-3.el9"') as unknown,
+    },
+  ],
+  ['nobody may ask dnf', 'echo "sudo: a password is required" >&2; exit 1', { kind: 'unknown' }],
+])('R-PLAN-2: %s', async (_what, dnf, state) => {
+  desk.stand('dnf', dnf);
+  expect((await host.verifyArtifact(node, '17.10', artifact, ctx)).state).toMatchObject(state);
+});
+
+test('R-PLAN-2: packages that belong together are declared together', async () => {
+  const { state } = await host.verifyArtifact(
+    node,
+    '17.10',
+    { packages: { 'postgresql17-server': '17.10-1PGDG.rhel9' } },
+    ctx,
+  );
+  expect(state).toMatchObject({
+    kind: 'missing',
+    seen: expect.stringMatching(/^postgresql17 .* postgresql17-server/) as unknown,
+  });
+});
+
+test('R-PLAN-2: a version that the cluster file lacks is what its machine offers of all that belong together', async () => {
+  desk.stand('dnf', '[ "$1" != repoquery ] || echo postgresql17-server-17.10-1PGDG.rhel9');
+  const stateOf = async (version: string) => (await host.verifyArtifact(node, version, undefined, ctx)).state;
+  expect(await stateOf('17.10')).toMatchObject({ kind: 'ok', packages: artifact.packages });
+  expect(await stateOf('17.11')).toMatchObject({
+    kind: 'missing',
+    remedy: expect.stringContaining('dnf list --refresh') as unknown,
+  });
+  refuse('dnf install');
+  expect(await stateOf('17.10')).toMatchObject({
+    kind: 'undeclared',
+    remedy: expect.stringContaining(
+      "'17.10': { packages: { postgresql17: '17.10-1PGDG.rhel9', postgresql17-server: '17.10-1PGDG.rhel9' } }",
+    ) as unknown,
+  });
+});
+
+test('R-HOST-3: packages are fetched before anything is changed, or it is said what is in the way', async () => {
+  desk.stand(
+    'dnf',
+    `case "$*" in
+      *--downloadonly*) [ ! -e "$desk/away" ] || { echo 'Error: Failed to download metadata' >&2; exit 1; }; touch "$desk/fetched" ;;
+      *) [ -e "$desk/fetched" ] || { echo 'due to "--cacheonly" option' >&2; exit 1; } ;;
+    esac`,
+  );
+  desk.write('away', '');
+  await expect(host.fetch?.(node, '17.10', artifact, ctx)).rejects.toMatchObject({
+    code: 'HOST_INSTALL_FAILED',
+    message: expect.stringContaining('Failed to download') as unknown,
+  });
+  refuse('--downloadonly');
+  expect((await host.verifyArtifact(node, '17.10', artifact, ctx)).state).toMatchObject({
+    kind: 'missing',
+    seen: expect.stringMatching(/downloaded.*--downloadonly/s) as unknown,
+  });
+  desk.login('rollgate', 0);
+  rmSync(join(desk.directory, 'away'));
+  await host.fetch?.(node, '17.10', artifact, ctx);
+  await host.fetch?.(node, '17.10', artifact, ctx);
+  expect(desk.calls('dnf').filter((call) => call.includes('--downloadonly'))).toHaveLength(2);
+  // Whatever repositories say from now on.
+  desk.stand('dnf', 'exit 1');
+  expect((await host.verifyArtifact(node, '17.10', artifact, ctx)).state).not.toHaveProperty('fetch');
+  desk.write('lacking', '');
+  expect((await host.verifyArtifact(node, '17.10', artifact, ctx)).state).toMatchObject({
+    kind: 'missing',
+    seen: expect.stringContaining('Failed dependencies') as unknown,
+  });
+});
+
+test('R-HOST-3: packages that no repository has any more are made anew of their installed files, before a node is touched', async () => {
+  const former = {
+    packages: { postgresql17: '17.5-1PGDG.rhel9', 'postgresql17-server': '17.5-1PGDG.rhel9' },
+  };
+  const stateOf = async () => (await host.verifyArtifact(node, '17.5', former, ctx)).state;
+  const dnf = (offered: string): void => {
+    desk.stand(
+      'dnf',
+      `case "$*" in
+        *repoquery*rpmrebuild) ${offered} ;; *repoquery*) echo postgresql17-server-17.10-1PGDG.rhel9 ;;
+        *reinstall*) echo 'Error: No packages marked for reinstall.' >&2; exit 1 ;;
+      esac`,
+    );
+  };
+  dnf('');
+  desk.lacks('rpmrebuild');
+  expect(await stateOf()).toMatchObject({
+    kind: 'missing',
+    remedy: expect.stringContaining('dnf install epel-release') as unknown,
+  });
+  await expect(host.fetch?.(node, '17.5', former, ctx)).rejects.toMatchObject({
+    code: 'HOST_INSTALL_FAILED',
+    message: expect.stringContaining('dnf install epel-release') as unknown,
+  });
+  dnf('echo rpmrebuild-0:2.16-1.el9.noarch');
+  refuse('rpmrebuild --batch');
+  expect(await stateOf()).toMatchObject({
+    kind: 'missing',
+    seen: expect.stringMatching(/rebuilt.*rpmrebuild/s) as unknown,
+  });
+  desk.login('rollgate', 0);
+  expect(await stateOf()).toMatchObject({ kind: 'ok', fetch: true });
+  desk.stand('rpmrebuild', 'touch "$desk/kept"');
+  await host.fetch?.(node, '17.5', former, ctx);
+  expect(desk.calls('rpmrebuild').map((call) => call.split(' ').at(-1))).toEqual(
+    Object.keys(former.packages),
+  );
+  expect(await stateOf()).not.toHaveProperty('fetch');
+});
+
+test('R-HOST-4: whoever logs in may do by dnf what a run does, and a lock that he may not move is named', async () => {
+  const artifacts = { '17.10': artifact };
+  const rights = sudoers('rollgate', InstalledHostSettings.parse(node.host), artifacts);
+  expect(rights).toContain('/usr/bin/systemctl stop dnf-automatic.timer');
+  expect(rights).toMatch(
+    /\/usr\/bin\/dnf install [^\n]* postgresql17-17.10-1PGDG.rhel9 postgresql17-server-17.10/,
+  );
+  for (const way of ['install', 'reinstall'])
+    expect(rights).toMatch(
+      new RegExp(
+        `/usr/bin/dnf ${way} [^\\n]* --downloadonly [^\\n]*/var/cache/rollgate/fetched postgresql17-17`,
+      ),
+    );
+  expect(rights).toMatch(/\/usr\/bin\/dnf install [^\n]* rpmrebuild\n/);
+  expect(rights).toMatch(/\/usr\/bin\/env rpmrebuild --batch [^\n]* postgresql17-server\n/);
+  expect(rights).toContain(
+    String.raw`/usr/bin/dnf versionlock --setopt\=reposdir\=/dev/null add postgresql17`,
+  );
+  refuse('dnf versionlock');
+  const found = await host.obstacles?.(node, launch, artifacts, ctx);
+  expect(found?.filter((o) => o.code === 'HOST_RIGHTS')).toMatchObject([
+    { acceptAs: 'hold-lost', message: expect.stringMatching(/hold on postgresql17 /) as unknown },
+  ]);
+});
+
+test('R-PLAN-2: dnf 5 is rejected by name', async () => {
+  desk.stand('dnf5');
+  symlinkSync('dnf5', join(desk.directory, 'bin/dnf'));
+  expect((await host.verifyArtifact(node, '17.10', artifact, ctx)).state).toMatchObject({
+    kind: 'missing',
+    seen: expect.stringContaining('dnf 5') as unknown,
+  });
+});
+
+test('R-HOST-4: the sudo rules of 0.1.0 still permit an installation', async () => {
+  desk.stand('dnf');
+  desk.write('kept', '');
+  const restore =
+    'find /var/cache/rollgate/postgresql17-17.10-1PGDG.rhel9 -name *.rpm -exec rpm -U --oldpackage --replacepkgs --replacefiles {} +';
+  const locks = ['postgresql17', 'postgresql17-server'].flatMap((name) =>
+    ['delete', 'add'].map((change) => `dnf versionlock --disablerepo=* ${change} ${name}`),
+  );
+  permitOnly(desk, [restore, ...locks]);
+  await host.install(node, '17.10', artifact, launch, ctx);
+  expect(desk.calls('dnf').at(-1)).toBe('versionlock --disablerepo=* add postgresql17');
+});

@@ -1,0 +1,207 @@
+import { execFileSync } from 'node:child_process';
+import { chmodSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { userInfo } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import type { DirectoryArtifact, EffectContext, LaunchSpec, NodeSpec } from '../../../../core/index.js';
+import { sudoers } from '../../../../hosts/installed/access.js';
+import { createInstalledHost } from '../../../../hosts/installed/host.js';
+import { InstalledHostSettings } from '../../../../hosts/installed/settings.js';
+import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { installedNode } from '../../../support/machines/installed-node.js';
+import { permitOnly } from '../../../support/machines/permit-only.js';
+
+const ctx: EffectContext = {
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r-1',
+  token: 1,
+};
+const launch: LaunchSpec = { executable: 'thing', args: [], env: {}, stopSignal: 'SIGTERM' };
+
+let desk: Desk;
+let node: NodeSpec;
+const host = createInstalledHost();
+/** A program that says its version. */
+const put = (path: string, version: string): void => {
+  mkdirSync(dirname(join(desk.directory, path)), { recursive: true });
+  chmodSync(
+    desk.write(path, `#!/bin/sh\necho "thing Version: ${version}"\necho "Go Version: go1.24.0"\n`),
+    0o755,
+  );
+};
+const at = (version: string): DirectoryArtifact => ({ path: join(desk.directory, `thing-${version}`) });
+const stateOf = async (version: string, artifact?: DirectoryArtifact) =>
+  (await host.verifyArtifact(node, version, artifact, ctx, launch)).state;
+const inPlace = (): string[] => readdirSync(join(desk.directory, 'local'));
+
+beforeEach(() => {
+  desk = createDesk();
+  desk.stand('systemctl', 'echo 0');
+  for (const name of ['thing', 'thingctl', 'other', 'thing.old']) put(`local/${name}`, '1.2.3');
+  for (const name of ['thing', 'thingctl', 'thingutl']) put(`thing-1.2.4/${name}`, '1.2.4');
+  chmodSync(join(desk.directory, 'local/thing'), 0o700);
+  const installed = installedNode(desk, 'home', 'thing');
+  const path = join(desk.directory, 'local/thing');
+  node = {
+    ...installed,
+    host: { ...installed.host, user: userInfo().username, package: { kind: 'file', path } },
+  };
+});
+afterEach(() => desk.remove());
+
+test('R-HOST-3: a program that was copied there is replaced with those of its release, and kept for the way back', async () => {
+  expect(await host.installed(node, ctx)).toBe('1.2.3');
+  const before = await stateOf('1.2.3', at('1.2.3'));
+  expect(before).toMatchObject({ kind: 'ok', fetch: true });
+  await host.fetch?.(node, '1.2.3', at('1.2.3'), ctx);
+  await host.fetch?.(node, '1.2.4', at('1.2.4'), ctx);
+  expect(await stateOf('1.2.3', at('1.2.3'))).toEqual({
+    kind: 'ok',
+    sha256: 'sha256' in before && before.sha256,
+  });
+  for (const version of ['1.2.4', '1.2.3']) {
+    await host.install(node, version, at(version), launch, ctx);
+    expect(await host.installed(node, ctx)).toBe(version);
+    expect(desk.read('local/thingctl')).toContain(version);
+    expect(desk.read('local/other')).toContain('1.2.3');
+    expect(desk.read('local/thing.old')).toContain('1.2.3');
+    expect(inPlace().sort()).toEqual(['other', 'thing', 'thing.old', 'thingctl']);
+    expect(statSync(join(desk.directory, 'local/thing')).mode & 0o777).toBe(0o700);
+  }
+});
+
+test('R-HOST-3: a release that its machine can get is tried at the plan, fetched before the run, and installed', async () => {
+  put('made/thing-1.2.7/thing', '1.2.7');
+  execFileSync('tar', [
+    '-czf',
+    join(desk.directory, 'release'),
+    '-C',
+    join(desk.directory, 'made'),
+    'thing-1.2.7',
+  ]);
+  desk.stand(
+    'curl',
+    `[ "$4" = https://x/v1.2.7/thing.tar.gz ] || { echo "curl: (22) 404" >&2; exit 22; }; cp "$desk/release" "$3"`,
+  );
+  const installer = { ...(node.host['package'] as object), from: 'https://x/v{version}/thing.tar.gz' };
+  node = { ...node, host: { ...node.host, package: installer } };
+  const state = await stateOf('1.2.7', at('1.2.7'));
+  expect(state).toMatchObject({ kind: 'ok', fetch: true });
+  // Once for all plans.
+  expect(await stateOf('1.2.7', at('1.2.7'))).toEqual(state);
+  expect(desk.calls('curl')).toHaveLength(1);
+  const declared = { ...at('1.2.7'), ...(state.kind === 'ok' && { sha256: state.sha256 }) };
+  await host.programsFor(
+    node,
+    '1.2.7',
+    declared,
+    { names: ['thing'], directory: join(desk.directory, 'copy') },
+    ctx,
+  );
+  expect(desk.read('copy/thing')).toContain('1.2.7');
+  await host.fetch?.(node, '1.2.7', declared, ctx);
+  expect(await stateOf('1.2.7', declared)).toEqual({ kind: 'ok', sha256: declared.sha256 });
+  await host.install(node, '1.2.7', declared, launch, ctx);
+  expect(await host.installed(node, ctx)).toBe('1.2.7');
+
+  // Somebody tidies up, while another release is served by that name.
+  await host.install(node, '1.2.4', at('1.2.4'), launch, ctx);
+  for (const place of ['thing-1.2.7', 'home/.cache'])
+    rmSync(join(desk.directory, place), { recursive: true });
+  execFileSync('tar', ['-czf', join(desk.directory, 'release'), '-C', desk.directory, 'thing-1.2.4']);
+  expect(await stateOf('1.2.7', declared)).toMatchObject({
+    kind: 'missing',
+    seen: /thing\.tar\.gz .*thing 1\.2\.4/,
+  });
+  execFileSync('tar', [
+    '-czf',
+    join(desk.directory, 'release'),
+    '-C',
+    join(desk.directory, 'made'),
+    'thing-1.2.7',
+  ]);
+  await host.install(node, '1.2.7', declared, launch, ctx);
+  expect(await host.installed(node, ctx)).toBe('1.2.7');
+  expect(await stateOf('1.2.8', at('1.2.8'))).toMatchObject({
+    seen: /v1\.2\.8\/thing\.tar\.gz .*404/,
+  });
+  const rights = sudoers('rollgate', InstalledHostSettings.parse(node.host), { '1.2.7': at('1.2.7') });
+  expect(rights).toMatch(/NOPASSWD: \/usr\/bin\/curl .*https\\:\/\/x\/v1\.2\.7\/thing\.tar\.gz\n/);
+});
+
+test('what runs can be tried, and fetched for a copy of its data, before it is kept', async () => {
+  const tool = { artifact: at('1.2.3').path, executable: 'thing', args: [], timeoutMs: 5000 };
+  expect((await host.runTool(node, tool, ctx)).stdout).toContain('1.2.3');
+  const before = await stateOf('1.2.3', at('1.2.3'));
+  const declared = { ...at('1.2.3'), ...(before.kind === 'ok' && { sha256: before.sha256 }) };
+  const copy = { names: ['thingctl'], directory: join(desk.directory, 'copy') };
+  await host.programsFor(node, '1.2.3', declared, copy, ctx);
+  expect(desk.read('copy/thingctl')).toContain('1.2.3');
+});
+
+test('R-HOST-3: what lay beside a program when an installation was cut off is replaced by the next one', async () => {
+  put('local/thing', '1.2.4');
+  await host.install(node, '1.2.4', at('1.2.4'), launch, ctx);
+  expect(desk.read('local/thingctl')).toContain('1.2.4');
+});
+
+test('R-PLAN-2: a release that is not there, or is another one, is told at the plan', async () => {
+  expect(await stateOf('1.2.5', at('1.2.5'))).toEqual({ kind: 'absent', path: at('1.2.5').path });
+  expect(await stateOf('1.2.5', at('1.2.4'))).toMatchObject({
+    reason: expect.stringContaining('thing 1.2.4') as unknown,
+  });
+  desk.write('thing-1.2.6/README', '');
+  expect(await stateOf('1.2.6', at('1.2.6'))).toMatchObject({
+    reason: expect.stringContaining('no thing binary') as unknown,
+  });
+  const usual = '/var/cache/rollgate/thing-1.2.3';
+  expect(await stateOf('1.2.3')).toMatchObject({ kind: 'ok', fetch: true, path: usual });
+  expect(await stateOf('1.2.4')).toMatchObject({
+    remedy: expect.stringContaining("'1.2.4': { path:") as unknown,
+  });
+  expect(await stateOf('1.2.4', { ...at('1.2.4'), sha256: 'a'.repeat(64) })).toMatchObject({
+    kind: 'differs',
+  });
+});
+
+test('R-HOST-3: a disk that takes no more changes nothing, and is named', async () => {
+  desk.stand('cp', 'echo "cp: No space left on device" >&2; exit 1');
+  const says = { code: 'HOST_INSTALL_FAILED', message: expect.stringContaining('No space left') as unknown };
+  await expect(host.fetch?.(node, '1.2.3', at('1.2.3'), ctx)).rejects.toMatchObject(says);
+  await expect(host.install(node, '1.2.4', at('1.2.4'), launch, ctx)).rejects.toMatchObject(says);
+  expect(await host.installed(node, ctx)).toBe('1.2.3');
+});
+
+test('R-HOST-4: whoever logs in may put there the declared releases alone', async () => {
+  const artifacts = { '1.2.3': at('1.2.3'), '1.2.4': at('1.2.4') };
+  const rights = sudoers('rollgate', InstalledHostSettings.parse(node.host), artifacts);
+  expect(rights).toContain(`/usr/bin/find -L ${at('1.2.4').path} -maxdepth 1`);
+  desk.login('rollgate', 1000);
+  desk.stand(
+    'sudo',
+    `case "$*" in *mkdir*) exit 1 ;; esac; ${desk.read('bin/sudo').split('\n').slice(2).join('\n')}`,
+  );
+  const found = await host.obstacles?.(node, launch, artifacts, ctx);
+  expect(found?.find((o) => o.code === 'HOST_RIGHTS')?.message).toMatch(
+    /mkdir -p [^;]*thing-1\.2\.3\.rollgate-new/,
+  );
+  expect(await stateOf('1.2.3', at('1.2.3'))).toMatchObject({
+    kind: 'missing',
+    seen: expect.stringContaining('mkdir') as unknown,
+  });
+  expect(await stateOf('1.2.3')).toMatchObject({
+    remedy: expect.stringContaining("Add '1.2.3': { path: /var/cache/rollgate/thing-1.2.3 }") as unknown,
+  });
+});
+
+test('R-HOST-4: the sudo rules of 0.1.0 still permit keeping the installed version', async () => {
+  const { path } = at('1.2.3');
+  permitOnly(desk, [
+    `mkdir -p ${path}.rollgate-new`,
+    `find -L ${desk.directory}/local -maxdepth 1 -type f -regex .*/thing[a-z]* -exec cp -p -t ${path}.rollgate-new {} +`,
+    `mv -T ${path}.rollgate-new ${path}`,
+  ]);
+  await host.fetch?.(node, '1.2.3', at('1.2.3'), ctx);
+  expect(readdirSync(path).sort()).toEqual(['thing', 'thingctl']);
+});

@@ -1,0 +1,83 @@
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { identityKey } from '../../../../core/identity.js';
+import type { EffectContext, NodeSpec } from '../../../../core/index.js';
+import { floatingObstacles } from '../../../../hosts/installed/floating.js';
+import { createInstalledHost } from '../../../../hosts/installed/host.js';
+import { createMachines } from '../../../../hosts/installed/machine.js';
+import { pacemakerObstacles } from '../../../../hosts/installed/pacemaker.js';
+import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { installedNode } from '../../../support/machines/installed-node.js';
+
+const ctx: EffectContext = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r-1' };
+let desk: Desk;
+let node: NodeSpec;
+beforeEach(() => {
+  desk = createDesk();
+  node = installedNode(desk, 'data', 'db');
+});
+afterEach(() => desk.remove());
+
+test('R-SAFE-4: only the pinned host is changed, even if another has the same machine ID', async () => {
+  const host = createInstalledHost();
+  desk.write('data/file', 'before');
+  const [machineId, mac] = (await host.identify?.(node, ctx))?.split(' ') ?? [];
+  const write = (pinned: string) =>
+    host.writeFile(node, 'file', 'after', { ...ctx, identities: { [identityKey(node)]: { host: pinned } } });
+  for (const other of [`${machineId} 02:ff:ff:ff:ff:01`, `another ${mac}`]) {
+    await expect(write(other)).rejects.toMatchObject({ code: 'IDENTITY_CHANGED' });
+    expect(desk.read('data/file')).toBe('before');
+  }
+  // One of its interfaces has been removed.
+  await write(`${machineId} 02:ff:ff:ff:ff:01 ${mac}`);
+  expect(desk.read('data/file')).toBe('after');
+});
+
+test.each([
+  { what: 'the first address', address: '192.0.2.1', floats: false },
+  { what: 'an added address', address: '192.0.2.100', floats: true },
+  { what: 'a static alias', address: '192.0.2.100', network: 'Address=192.0.2.100/32', floats: false },
+  { what: 'a DNS name of the primary role', address: 'primary.db.service.consul', floats: true },
+  { what: 'a host that is named after its role', address: 'pg-master.example.com', floats: false },
+  { what: 'another DNS name', address: 'db-1.forward.example.com', floats: false },
+  { what: 'a second network', address: '198.51.100.1', floats: false },
+  {
+    what: 'an address of keepalived',
+    address: '198.51.100.1',
+    keepalived: 'virtual_ipaddress {\n198.51.100.1/24\n}',
+    floats: true,
+  },
+  {
+    what: 'the source address of keepalived',
+    address: '192.0.2.1',
+    keepalived: 'virtual_ipaddress { 192.0.2.100 }\nunicast_src_ip 192.0.2.1',
+    floats: false,
+  },
+])(
+  'R-PLAN-5: $what counts as floating: $floats',
+  async ({ address, network = '', keepalived = '', floats }) => {
+    desk.stand(
+      'ip',
+      `printf '2: %s scope global\\n' 'eth0 inet 192.0.2.1/24' 'eth0 inet 192.0.2.100/32' 'eth1 inet 198.51.100.1/24'`,
+    );
+    desk.stand('grep', `case "$*" in */etc/network/*) echo '${network}' ;; esac`);
+    desk.stand('uname', 'echo pg-master');
+    desk.stand('getent', 'case $2 in [a-z]*) echo 192.0.2.1 STREAM ;; esac');
+    desk.stand('cat', `echo '${keepalived}'`);
+    expect(await floatingObstacles(createMachines()(node), `${address}:5432`, ctx)).toMatchObject(
+      floats ? [{ code: 'FLOATING_ADDRESS', remedy: /192\.0\.2\.1\b/ }] : [],
+    );
+  },
+);
+
+const database = '<primitive id="db" class="ocf" type="pgsqlms"/>';
+test.each([
+  ['manages the server', `echo '${database}<nvpair name="maintenance-mode" value="false"/>'`, true],
+  ['cannot be queried', 'exit 4', true],
+  ['is in maintenance mode', `echo '${database}<nvpair name="maintenance-mode" value="true"/>'`, false],
+  ['manages only a virtual IP', `echo '<primitive id="ip" class="ocf" type="IPaddr2"/>'`, false],
+])('R-PLAN-5: a Pacemaker that %s', async (_, cibadmin, isRejected) => {
+  desk.stand('systemctl');
+  desk.stand('cibadmin', cibadmin);
+  const found = await pacemakerObstacles(createMachines()(node), ctx);
+  expect(found.map((o) => [o.code, o.acceptAs])).toEqual(isRejected ? [['RESOURCE_MANAGER', undefined]] : []);
+});

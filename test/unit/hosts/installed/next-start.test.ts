@@ -1,0 +1,71 @@
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import type { EffectContext, NextStart } from '../../../../core/index.js';
+import { createInstalledHost } from '../../../../hosts/installed/host.js';
+import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { installedNode } from '../../../support/machines/installed-node.js';
+
+const ctx: EffectContext = {
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r-1',
+};
+
+let desk: Desk;
+beforeEach(() => {
+  desk = createDesk();
+  desk.write('data/member', '');
+});
+afterEach(() => desk.remove());
+
+const startOf = (shown: readonly string[]): Promise<NextStart | undefined> => {
+  desk.stand('systemctl', `cat <<'X'\n${shown.join('\n')}\nX`);
+  return (
+    createInstalledHost().nextStart?.(installedNode(desk, 'data', 'etcd'), ctx) ?? Promise.resolve(undefined)
+  );
+};
+const command = (argv: string): string =>
+  `ExecStart={ path=/usr/bin/etcd ; argv[]=${argv} ; ignore_errors=no ; start_time=[n/a] ; pid=0 }`;
+
+test('what a unit gives its program is read of the unit and of its files as systemd reads them', async () => {
+  desk.write('conf/1.env', 'ETCD_NAME=first\n; ETCD_X=1\n # ETCD_X=1\nETCD_QUOTA_BACKEND_BYTES=8GB  \n');
+  desk.write(
+    'conf/2.env',
+    `ETCD_NAME='a "b" '"c\\$"\nARGS="--debug --name='x y'"\nJSON={"a": \\\\ "b"}\nEMPTY=\nLONG=a\\\nb\n`,
+  );
+  const found = await startOf([
+    command('/usr/bin/etcd $ARGS --x=${ETCD_QUOTA_BACKEND_BYTES} $$1 $NONE'),
+    'Environment=ETCD_NAME=unit "ETCD_TOKEN=with \\"space\\""',
+    `EnvironmentFiles=${join(desk.directory, 'conf/*.env')} (ignore_errors=no)`,
+    `EnvironmentFiles=${join(desk.directory, 'conf/absent')} (ignore_errors=yes)`,
+  ]);
+  expect(found).toEqual({
+    command: ['/usr/bin/etcd', '--debug', '--name=x y', '--x=8GB', '$1'],
+    env: {
+      ETCD_NAME: 'a "b" c$',
+      ETCD_TOKEN: 'with "space"',
+      ETCD_QUOTA_BACKEND_BYTES: '8GB',
+      ARGS: "--debug --name='x y'",
+      JSON: '{"a": \\ "b"}',
+      EMPTY: '',
+      LONG: 'ab',
+    },
+    unread: [],
+  });
+});
+
+test('a unit that is enabled starts with its machine', async () => {
+  expect(await startOf([command('/usr/bin/etcd'), 'UnitFileState=enabled'])).toHaveProperty('isAtBoot', true);
+  expect(await startOf([command('/usr/bin/etcd'), 'UnitFileState=disabled'])).not.toHaveProperty('isAtBoot');
+});
+
+test('a file that may not be read is named, with when it was changed', async () => {
+  const path = desk.write('secret.env', 'ETCD_NAME=x');
+  desk.stand('cat', `case $1 in *.env) exit 1 ;; *) exec /bin/cat "$@" ;; esac`);
+  const found = await startOf([command('/usr/bin/etcd'), `EnvironmentFiles=${path} (ignore_errors=no)`]);
+  expect(found).toEqual({
+    command: ['/usr/bin/etcd'],
+    env: {},
+    unread: [{ path, changedAt: expect.stringMatching(/^\d{4}-.*Z$/) as string }],
+  });
+});

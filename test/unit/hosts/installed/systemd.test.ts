@@ -1,0 +1,246 @@
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import type { EffectContext, LaunchSpec, NodeSpec } from '../../../../core/index.js';
+import { createInstalledHost } from '../../../../hosts/installed/host.js';
+import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { installedNode } from '../../../support/machines/installed-node.js';
+
+const ctx = (token?: number): EffectContext => ({
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'r-1',
+  ...(token !== undefined && { token }),
+});
+const launch: LaunchSpec = {
+  executable: 'bin/sleep',
+  args: [],
+  env: {},
+  stopSignal: 'SIGTERM',
+  pidFile: 'server.pid',
+};
+const unit = 'postgresql@17-main';
+
+/** Its unit runs `sleep` in the data directory; `active` lists whatever else is active. */
+const systemctl = `
+pid=$(cat "$desk/data/server.pid" 2>/dev/null)
+case "$*" in
+  reset-failed*) rm "$desk/state" ;;
+  *ActiveState*postgresql*) cat "$desk/state" 2>/dev/null || echo inactive ;;
+  'start --no-block '*) cd "$desk/data"; setsid sleep 600 </dev/null >/dev/null 2>&1 & echo $! >"$desk/data/server.pid" ;;
+  *MainPID*) [ -e "/proc/$pid/exe" ] && echo "$pid" || echo 0 ;;
+  *'Job '*) echo; echo dead ;;
+  *Restart*) echo on-failure ;;
+  'is-enabled -q old-db') ;;
+  'is-enabled '*) exit 1 ;;
+  'is-active -q '*) grep -qxF "$3" "$desk/active" ;;
+  'stop apt'*) sed -i "/^$2\\$/d" "$desk/active" ;;
+  'start apt'*) echo "$2" >>"$desk/active" ;;
+  *ActiveState*) grep -qxF "$5" "$desk/active" && echo activating || echo inactive ;;
+  list-units*) printf '%s.service loaded active running\\n' postgresql@17-main postgresql@17-other ;;
+esac`;
+
+let desk: Desk;
+let node: NodeSpec;
+const host = createInstalledHost();
+beforeEach(() => {
+  desk = createDesk();
+  desk.stand('systemctl', systemctl);
+  desk.write('active', 'apt-daily.timer\n');
+  desk.write('data/PG_VERSION', '17\n');
+  node = installedNode(desk, 'data', unit);
+});
+afterEach(async () => {
+  await host.stop(node, launch, { timeoutMs: 10_000, pollMs: 10 }, ctx());
+  desk.remove();
+});
+const changes = (): string[] => desk.calls('systemctl').filter((call) => /^(?:start|stop|reset)/.test(call));
+
+test.each(['failed', 'activating'])(
+  'R-HOST-3: a unit that is %s is reset and started, and stopped before systemd can restart it',
+  async (state) => {
+    desk.write('state', state);
+    await host.start(node, launch, ctx(1));
+    expect(await host.status(node, launch, ctx())).toMatchObject({ kind: 'running' });
+    await host.stop(node, launch, { timeoutMs: 10_000, pollMs: 10 }, ctx(2));
+    expect(await host.status(node, launch, ctx())).toEqual({ kind: 'stopped', ours: true });
+    expect(changes()).toEqual([
+      `reset-failed ${unit}`,
+      `start --no-block ${unit}`,
+      `stop --no-block ${unit}`,
+    ]);
+  },
+);
+
+test('R-HOST-2: timers that were active are stopped for the time of a run, and started again', async () => {
+  const holder = { cluster: 'a', temporal: 't', runId: 'r-1', since: '2026-01-01T00:00:00Z' };
+  await host.hold(node, holder, ctx(1));
+  await host.hold(node, holder, ctx(1));
+  expect(desk.read('active')).toBe('');
+  await host.release(node, 'r-1', ctx(2));
+  expect(desk.read('active')).toBe('apt-daily.timer\n');
+  expect(changes()).toEqual(['stop apt-daily.timer', 'start apt-daily.timer']);
+});
+
+test('R-TRAIN-2: a run that waits lets the timers run, keeps the data, and stops them again', async () => {
+  const holder = { cluster: 'a', temporal: 't', runId: 'r-1', since: '2026-01-01T00:00:00Z' };
+  await host.hold(node, holder, ctx(1));
+  await host.releaseTimers?.(node, 'another run', ctx(2));
+  expect(desk.read('active')).toBe('');
+  await host.releaseTimers?.(node, 'r-1', ctx(2));
+  expect([desk.read('active'), await host.holder(node, ctx())]).toEqual(['apt-daily.timer\n', holder]);
+  await host.hold(node, holder, ctx(3));
+  expect(desk.read('active')).toBe('');
+  await host.release(node, 'r-1', ctx(4));
+  expect(desk.read('active')).toBe('apt-daily.timer\n');
+});
+
+test('R-PLAN-5: whatever else restarts servers there is named, and what the login may not do', async () => {
+  await host.start(node, launch, ctx(1));
+  desk.write('active', 'puppet\npacemaker\napt-daily-upgrade.service\n');
+  desk.stand('cibadmin');
+  desk.stand('grep', 'case "$*" in *crontab*) echo /etc/cron.d/team ;; *) exec /bin/grep "$@" ;; esac');
+  desk.login('rollgate', 1000);
+  desk.stand(
+    'sudo',
+    'shift; case "$*" in *"-l "*reset-failed*) exit 1 ;; "-k -l"*) exit ;; -u*) shift 3 ;; esac; exec "$@"',
+  );
+  const found = await createInstalledHost().obstacles?.(node, launch, {}, ctx());
+  expect(found?.map(({ code, message }) => [code, /(?:: |^)(?!.*: )(.*)/.exec(message)?.[1]])).toEqual([
+    ['HOST_RIGHTS', `systemctl reset-failed ${unit}`],
+    ['UPGRADE_UNDER_WAY', expect.stringContaining('apt-daily-upgrade.service') as unknown],
+    ['FAILOVER_MANAGER', expect.stringContaining('pacemaker') as unknown],
+    ['CONFIGURATION_MANAGER', expect.stringContaining('puppet, /etc/cron.d/team ') as unknown],
+    ['PACKAGE_SHARED', 'postgresql@17-other'],
+  ]);
+});
+
+test('R-PLAN-5: what a package would start with the data of a node, beside its own unit, is named', async () => {
+  desk.stand('dpkg-query', 'printf "/usr/lib/systemd/system/%s.service\\n" db thing@ old-db');
+  desk.stand('pg_lsclusters', 'printf "17 %s 5432 down postgres $desk/%s /x.log\\n" left data other other');
+  const patroni = { ...node, host: { ...node.host, service: { kind: 'systemd', unit: 'db.service' } } };
+  const found = async () =>
+    (await host.obstacles?.(patroni, launch, {}, ctx()))?.filter((o) => o.code === 'UNIT_LEFT_OVER');
+  expect(await found()).toMatchObject([
+    {
+      message: /n-1 .* db.service.* old-db$/,
+      remedy: /systemctl disable old-db/,
+    },
+    {
+      message: /postgresql@17-left/,
+      remedy: /echo manual >\/etc\/postgresql\/17\/left\/start.conf/,
+    },
+  ]);
+  desk.stand('sed', 'case "$*" in *start.conf) echo manual ;; *) exec /bin/sed "$@" ;; esac');
+  expect(await found()).toHaveLength(1);
+});
+
+test('R-PLAN-5: under Patroni, another running cluster of the same major version shares the package', async () => {
+  desk.stand(
+    'pg_lsclusters',
+    'printf "%s %s 5432 online postgres $desk/%s /x.log\\n" 17 main data 17 wiki wiki 17 idle idle 16 old old',
+  );
+  desk.write('active', 'postgresql@17-main\npostgresql@17-wiki\npostgresql@16-old\n');
+  const patroni = { ...node, host: { ...node.host, service: { kind: 'systemd', unit: 'patroni' } } };
+  const found = await host.obstacles?.(patroni, launch, {}, ctx());
+  expect(found?.filter((o) => o.code === 'PACKAGE_SHARED')).toMatchObject([
+    { message: /: postgresql@17-wiki$/ },
+  ]);
+});
+
+test('R-SAGA-2: a lock alone leaves the update timers running', async () => {
+  const holder = { cluster: 'a', temporal: 't', runId: 'r-1', since: '2026-01-01T00:00:00Z' };
+  await host.hold(node, holder, ctx(1), { lockOnly: true });
+  expect([desk.read('active'), await host.holder(node, ctx())]).toEqual(['apt-daily.timer\n', holder]);
+});
+
+test('R-PLAN-5: a service that a package of Red Hat restarts with that of the node is named', async () => {
+  const { host: settings } = node;
+  const own = { service: { kind: 'systemd', unit }, package: { kind: 'dnf', name: 'postgresql17-server' } };
+  desk.write('active', 'postgresql-17\n');
+  desk.stand('rpm', 'echo /usr/lib/systemd/system/postgresql-17.service');
+  const found = await host.obstacles?.({ ...node, host: { ...settings, ...own } }, launch, {}, ctx());
+  expect(found?.filter((o) => o.code === 'PACKAGE_SHARED')).toMatchObject([
+    { message: /: postgresql@17-other, postgresql-17$/ },
+  ]);
+});
+
+test('R-PLAN-2: a node that belongs to another user than the cluster file says could not be stopped', async () => {
+  await host.start(node, launch, ctx(1));
+  desk.login('rollgate', 1000);
+  desk.stand('stat', 'case "$*" in *%U*) echo ubuntu ;; *) exec /usr/bin/stat "$@" ;; esac');
+  const other = { ...node, host: { ...node.host, user: 'postgres' } };
+  const found = await createInstalledHost().obstacles?.(other, launch, {}, ctx());
+  expect(found).toContainEqual({
+    code: 'HOST_RIGHTS',
+    node: 'n-1',
+    remedy: expect.stringContaining('host.user to ubuntu') as unknown,
+    message: /process \d+ \(sleep\) .* ubuntu/,
+  });
+});
+
+test('R-HOST-2: a server that answers before its unit has started is run by it', async () => {
+  await host.start(node, launch, ctx(1));
+  desk.stand(
+    'systemctl',
+    'case "$*" in *MainPID*) echo 0 ;; *"Job "*) echo 7; echo start ;; *) exit 1 ;; esac',
+  );
+  const found = async () => (await host.obstacles?.(node, launch, {}, ctx()))?.map(({ code }) => code);
+  expect(await found()).toContain('HOST_SERVICE');
+  desk.stand('sed', `case "$*" in */cgroup) echo ${unit}.service ;; *) exec /bin/sed "$@" ;; esac`);
+  expect(await found()).not.toContain('HOST_SERVICE');
+  // Its start ends between the question for its process and the one whether it starts.
+  desk.stand(
+    'systemctl',
+    `case "$*" in
+      *MainPID*) if [ -e "$desk/started" ]; then head -n 1 "$desk/data/${String(launch.pidFile)}"; else echo 0; fi ;;
+      *"Job "*) touch "$desk/started"; echo 0; echo running ;;
+      *) exit 1 ;;
+    esac`,
+  );
+  expect(await found()).not.toContain('HOST_SERVICE');
+  desk.stand('systemctl', systemctl);
+});
+
+test('R-HOST-3: a supervised node that something else has started is none', async () => {
+  const supervised = { ...launch, supervisor: 'active' } as const;
+  await host.start(node, launch, ctx(1));
+  await expect(host.start(node, supervised, ctx(2))).rejects.toThrow(/outside its configured service/);
+  const found = await host.obstacles?.(node, supervised, {}, ctx());
+  expect(found?.map(({ code }) => code)).toContain('HOST_SERVICE');
+  desk.stand('systemctl', `case "$*" in *MainPID*) echo ${process.pid} ;; *) exit 1 ;; esac`);
+  await host.start(node, supervised, ctx(3));
+  desk.stand(
+    'sed',
+    `case "$*" in */proc/${process.pid}/cgroup) echo patroni.service ;; */cgroup) echo db.service ;; *) exec /bin/sed "$@" ;; esac`,
+  );
+  await expect(host.start(node, supervised, ctx(4))).rejects.toThrow(
+    /server is process \d+ \(sleep\) .* db.service/,
+  );
+  desk.stand('systemctl', systemctl);
+});
+
+test('a program runs there with its input and environment, and a directory is measured', async () => {
+  const program = { artifact: '', executable: 'sh', timeoutMs: 5000, input: 'words', env: { HERE: "it's" } };
+  const args = ['-c', 'echo "$HERE $1 $(cat)"', 'sh', 'a b'];
+  expect(await host.runTool(node, { ...program, args }, ctx())).toMatchObject({
+    code: 0,
+    stdout: "it's a b words\n",
+  });
+  expect(await host.dataFacts(node, ctx())).toMatchObject({
+    empty: false,
+    path: join(desk.directory, 'data'),
+  });
+  expect(await host.dataFacts(node, ctx(), 'gone')).toBeUndefined();
+});
+
+test('R-SAGA-2: of two runs that take the same data at once one is told of the other', async () => {
+  const holder = { cluster: 'a', temporal: 't', runId: 'r-1', since: '2026-01-01T00:00:00Z' };
+  desk.write('other', JSON.stringify({ ...holder, cluster: 'b', runId: 'r-2' }));
+  desk.stand('ln', 'cat "$desk/other" >"$2"; exec /bin/ln "$@"');
+  await expect(host.hold(node, holder, ctx(1))).rejects.toMatchObject({ code: 'DATA_HELD' });
+});
+
+test('a data directory that is not there is named', async () => {
+  const other = { ...node, host: { ...node.host, dataDir: join(desk.directory, 'gone') } };
+  await expect(host.readFile(other, 'f', ctx())).rejects.toThrow(`${desk.directory}/gone does not exist`);
+});

@@ -1,0 +1,119 @@
+import { describe, expect, test } from 'vitest';
+import type { RunState, WriteLedger } from '../../../core/index.js';
+import { viewOf, writesText } from '../../../core/run/view.js';
+import { renderHtml } from '../../../report/html/run.js';
+import { PipelineSummary } from '../../../report/pipeline-schema.js';
+import { formatLongestGap } from '../../../report/pipeline-text.js';
+import { summarizePipeline } from '../../../report/summarize-pipeline.js';
+import { summarize } from '../../../report/summarize.js';
+import { Summary } from '../../../report/summary-schema.js';
+import { renderText } from '../../../report/text.js';
+import { at, finishedRun } from './fixture.js';
+import { completedPipeline } from './pipeline-fixture.js';
+import { shardedRun } from './shards-fixture.js';
+
+const pageOf = (state: RunState): string => renderHtml(summarize(state), state);
+const wordsOf = (state: RunState): string =>
+  pageOf(state)
+    .replaceAll(/<[^>]+>/g, ' ')
+    .replaceAll(/\s+/g, ' ');
+
+function gapsWith(other: Partial<WriteLedger>) {
+  const run = shardedRun();
+  const { switchovers } = summarize({ ...run, writes: run.writes && { ...run.writes, ...other } });
+  return switchovers.map((h) => [h.writeGapMs, h.writeGapAtMostMs]);
+}
+
+describe('R-OWN-3: the report tells of each shard', () => {
+  test('summary.json has each one, and names that of the longest gap', () => {
+    const { writes } = Summary.parse(summarize(shardedRun()));
+    expect(writes).toMatchObject({ longestGapMs: 5000, longestGapGroup: 'b', longestReadGapGroup: 'c' });
+    expect(
+      writes?.groups?.map((g) => [g.id, g.longestGapMs, g.longestGapDuring, g.longestReadGapMs]),
+    ).toEqual([
+      ['a', 431, 'switchover/a', 60],
+      ['b', 5000, 'replace/c2', 61],
+      ['c', 70, 'replace/b1', 62],
+    ]);
+  });
+
+  test('a switchover has the gap of its own shard, or a bound, while another one is dark', () => {
+    expect(gapsWith({})).toEqual([
+      [431, undefined],
+      [180, undefined],
+      [undefined, 25],
+    ]);
+    const words = wordsOf(shardedRun());
+    expect(words.match(/(?<=Write gap )\d+ ms(?= Epoch)/g)).toEqual(['431 ms', '180 ms']);
+    expect(words).toContain('Write gap at most 25 ms');
+  });
+
+  test('it has none where nobody watched, or where the clients of all shards were one crowd', () => {
+    const none = [undefined, undefined];
+    expect(gapsWith({ unobserved: [{ ms: 3000, from: at(9), to: at(12) }] })).toEqual([
+      none,
+      [180, undefined],
+      none,
+    ]);
+    expect(gapsWith({ endedAt: at(11.2) })[2]).toEqual(none);
+    expect(gapsWith({ groups: undefined })).toEqual([none, none, none]);
+  });
+
+  test('summary.txt', () => {
+    const text = renderText(summarize(shardedRun(14)));
+    expect(text).toContain('!! 14 in shard b\n');
+    expect(text).toContain('longest write gap 5000 ms (in shard b, during replace/c2)');
+    expect(text).toMatch(/^a +16071 +0 +1 +431 ms \(during switchover\/a\) +60 ms$/m);
+    expect(text).toMatch(/shard a: a1 → a2 .* write gap 431 ms/);
+    expect(text.match(/(?<=^[abc] +)[abc]\d/gm)).toEqual(['a1', 'a2', 'b1', 'b2', 'c1', 'c2']);
+  });
+
+  test('report.html', () => {
+    const words = wordsOf(shardedRun(14));
+    expect(words).toContain('14 acknowledged writes were lost 14 in shard b');
+    expect(words).toContain('b 2 16,071 14 1 5.0 s during replace/c2 61 ms');
+    expect(words).toContain('5000 ms in shard b');
+    const labels = [...pageOf(shardedRun()).matchAll(/top:([\d.]+)%">\s*<b>([^<]+)/g)];
+    expect(
+      labels
+        .sort((a, b) => Number(a[1]) - Number(b[1]))
+        .map((l) => l[2])
+        .join(),
+    ).toBe('Steps,Shard a,a1,a2,Shard b,b1,b2,Shard c,c1,c2,Events,Writes');
+  });
+
+  test('the name of a shard stays text', () => {
+    const state = JSON.parse(JSON.stringify(shardedRun(1)).replaceAll('"b"', '"<img>"')) as RunState;
+    expect(pageOf(state)).toContain('shard &lt;img&gt;');
+    expect(pageOf(state)).not.toContain('<img>');
+  });
+
+  test('status and the Temporal UI', () => {
+    const run = shardedRun(14);
+    expect(run.writes && writesText(run.writes)).toMatch(
+      /48213 acknowledged, 14 lost \(14 in shard b\), 3 .* 5000 ms \(shard b\)$/,
+    );
+    const table = viewOf(run, at(50)).find((block) => block.kind === 'table');
+    expect(table?.head.slice(0, 2)).toEqual(['Shard', 'Node']);
+    expect(table?.rows.map((r) => r.cells.slice(0, 2).join(' ')).join()).toBe(
+      'a a1,a a2,b b1,b b2,c c1,c c2',
+    );
+  });
+
+  test('a pipeline names the shard of its longest gap', () => {
+    const pipeline = PipelineSummary.parse(
+      summarizePipeline({ ...completedPipeline(), writes: shardedRun().writes }),
+    );
+    expect(pipeline.writes && formatLongestGap(pipeline, pipeline.writes)).toMatch(
+      /^5000 ms \(.*, in shard b, /,
+    );
+  });
+
+  test('of one group nobody speaks', () => {
+    const run = finishedRun();
+    const summary = summarize(run);
+    const body = pageOf(run).split('</style>')[1];
+    expect(JSON.stringify([renderText(summary), body, viewOf(run, at(50))])).not.toMatch(/shard/i);
+    expect(JSON.stringify(summary.writes)).not.toMatch(/group/i);
+  });
+});

@@ -1,0 +1,94 @@
+import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { ClusterSpec, type EffectContext, nodeSpec } from '../../../core/index.js';
+import { until } from '../../../lab/postgres/sample-cluster.js';
+import { createScripts, type RunScript } from '../../../shell/scripts.js';
+import { createCommandRouter } from '../../../routers/command/router.js';
+import { CommandRoutingSettings } from '../../../routers/command/settings.js';
+import { createDesk } from '../../support/machines/desk.js';
+
+const ctx: EffectContext = {
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'late',
+};
+const cluster = ClusterSpec.parse({
+  name: `late-${process.pid}`,
+  system: 'postgres',
+  nodes: [{ id: 'n1', address: 'db-1:5432', host: { kind: 'installed' } }],
+});
+
+test('R-ROUTE-2: a worker that was frozen before it holds clients comes too late, and holds nobody', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'rollgate-late-'));
+  const said = (): Promise<string> => readFile(join(directory, 'said'), 'utf8').catch(() => '');
+  const program = join(directory, 'lb');
+  await writeFile(program, `#!/bin/sh\necho "$1" >>${directory}/said\n`);
+  await chmod(program, 0o755);
+  const settings = CommandRoutingSettings.parse({
+    kind: 'command',
+    limit: '50ms',
+    ...Object.fromEntries(
+      ['drain', 'restore', 'state', 'hold', 'release'].map((word) => [word, [program, word]]),
+    ),
+  });
+  const run = createScripts()({ kind: 'local' }).asLogin();
+  const thawed: RunScript = async (script, args, ...more) => {
+    // The machine has let everybody go meanwhile, and nobody is left to do it again.
+    if (args.includes('hold')) await until('it is done', async () => (await said()) === 'release\n');
+    return run(script, args, ...more);
+  };
+  const router = createCommandRouter(settings, () => ({ as: () => thawed, asLogin: () => thawed }));
+  try {
+    await expect(router.hold?.(cluster, nodeSpec(cluster, 'n1'), ctx)).rejects.toMatchObject({
+      code: 'CLIENTS_NOT_HELD',
+    });
+    expect(await said()).not.toContain('hold');
+  } finally {
+    await rm(directory, { recursive: true });
+  }
+});
+
+test('R-ROUTE-2: clients are held by the program of the user, and let go by another one', async () => {
+  const desk = createDesk();
+  try {
+    desk.stand('lb');
+    const words = ['drain', 'restore', 'state', 'hold', 'release'].map((word) => [word, ['lb', word]]);
+    const settings = { kind: 'command', machine: desk.machine, ...Object.fromEntries(words) } as object;
+    const router = createCommandRouter(CommandRoutingSettings.parse(settings), createScripts());
+    await router.hold?.(cluster, nodeSpec(cluster, 'n1'), ctx);
+    await router.release?.(cluster, nodeSpec(cluster, 'n1'), ctx);
+    expect(desk.calls('lb')).toEqual(['hold n1 db-1:5432', 'release n1 db-1:5432']);
+  } finally {
+    desk.remove();
+  }
+});
+
+test('R-PLAN-5: a plan looks for the programs of the user, and has one of them say whether the others would work', async () => {
+  const desk = createDesk();
+  try {
+    desk.stand('lb', 'case $1 in state) echo routed ;; check) echo "no rights for $2" >&2; exit 1 ;; esac');
+    const obstacles = async (more: object): Promise<unknown> => {
+      const words = ['drain', 'restore', 'state', 'hold', 'release'].map((word) => [word, ['lb', word]]);
+      const settings = {
+        kind: 'command',
+        machine: desk.machine,
+        ...Object.fromEntries(words),
+        ...more,
+      } as object;
+      return createCommandRouter(CommandRoutingSettings.parse(settings), createScripts()).obstacles?.(
+        cluster,
+        ctx,
+      );
+    };
+    expect(await obstacles({})).toEqual([]);
+    expect(desk.calls('lb')).toEqual(['state n1 db-1:5432']);
+    await expect(obstacles({ check: ['lb', 'check'] })).rejects.toThrow('no rights for n1');
+    await expect(obstacles({ release: ['/opt/gone', 'primary'] })).rejects.toThrow(
+      'not executable: /opt/gone',
+    );
+  } finally {
+    desk.remove();
+  }
+});

@@ -1,0 +1,120 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, symlinkSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import type { ClusterSpec } from '../../../core/index.js';
+import { routersBeside } from '../../../routers/discover.js';
+import { createRouters } from '../../../registry/routers.js';
+import { installedNode } from '../../support/machines/installed-node.js';
+import { createDesk, type Desk } from '../../support/machines/desk.js';
+
+const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r-1' };
+let desk: Desk;
+let ends: (() => Promise<unknown>)[];
+beforeEach(() => {
+  desk = createDesk();
+  // Discovery reads /proc, which also lists the poolers of other tests and of containers. Show only this test's processes.
+  desk.stand(
+    'cat',
+    'case $1 in /proc/*/comm) grep -qF "$desk/" "${1%comm}cmdline" || exit 1 ;; esac; exec /bin/cat "$@"',
+  );
+  ends = [];
+});
+afterEach(async () => {
+  for (const end of ends) await end();
+  desk.remove();
+});
+
+/** A process that is called like a router, and was started with this file. */
+async function runs(program: string, ...args: string[]): Promise<void> {
+  const file = resolve(desk.directory, program);
+  if (!existsSync(file)) symlinkSync('/bin/sh', file);
+  const child = spawn(file, ['-c', 'echo begun; read x', ...args], { stdio: ['pipe', 'pipe', 'inherit'] });
+  ends.push(() => {
+    child.stdin.end();
+    return once(child, 'exit');
+  });
+  await once(child.stdout, 'data');
+}
+const beside = (databases: string) => desk.write('pgbouncer.ini', `[databases]\n${databases}\n`);
+const found = async () => (await routersBeside(desk.machine, 'db-1', ctx)).map(({ router }) => router);
+
+test('R-HOST-2: a PgBouncer beside a node is found, with the entries that lead there', async () => {
+  const file = beside(
+    'orders = host=/run/postgresql dbname=orders\n; old = host=x\n* = port=5433\n[pgbouncer]\nlisten_port = 6433\nunix_socket_dir = /tmp',
+  );
+  await runs('pgbouncer', file);
+  const settings = { kind: 'pgbouncer', machine: desk.machine, port: 6433, sockets: ['/tmp'] };
+  expect(await found()).toEqual([{ ...settings, writes: ['orders', '*'], beside: 'db-1' }]);
+  beside('orders = host=10.0.0.1 port=5432\n[pgbouncer]\nlisten_port = 6432');
+  expect(await found()).toEqual([{ kind: 'pgbouncer', machine: desk.machine, writes: ['orders'] }]);
+});
+
+test('R-HOST-2: of a PgBouncer whose file may not be read it is said that its entries are a guess', async () => {
+  await runs('pgbouncer', join(desk.directory, 'nowhere.ini'));
+  expect(await routersBeside(desk.machine, 'db-1', ctx)).toMatchObject([
+    { router: { writes: ['*'] }, isRead: false },
+  ]);
+});
+
+test('R-PLAN-5: a PgBouncer that would leave its clients at the former primary is refused unless routing names it', async () => {
+  const cluster: ClusterSpec = {
+    name: 'orders',
+    system: 'postgres',
+    settings: {},
+    artifacts: {},
+    routing: { kind: 'none' },
+    nodes: [{ ...installedNode(desk, 'data', 'db'), address: '10.0.0.1:5432' }],
+  };
+  const codes = async () =>
+    ((await createRouters()(cluster).obstacles?.(cluster, ctx)) ?? []).map((o) => o.code);
+  expect(await codes()).toEqual([]);
+  await runs('pgbouncer', beside('orders = host=10.0.0.1'));
+  expect(await codes()).toEqual(['ROUTER_UNNAMED']);
+  beside('orders = dbname=orders');
+  expect(await codes()).toEqual(['ROUTER_UNNAMED']);
+  beside('orders = host=10.0.0.99');
+  expect(await codes()).toEqual([]);
+  // What cannot be learned does not pass.
+  Object.assign(desk.machine, { command: ['/nowhere'] });
+  await expect(codes()).rejects.toMatchObject({ code: /^ROUTER_(UNREACHABLE|REFUSED)$/ });
+});
+
+test('R-HOST-2: a HAProxy of two processes is found once, with the backends that only the primary passes', async () => {
+  const file = desk.write(
+    'haproxy.cfg',
+    `global
+  stats socket /run/haproxy.sock mode 660 level admin
+listen primary
+  option httpchk OPTIONS /primary
+  server db-1 10.0.0.1:5432 check port 8008
+backend replicas
+  http-check send meth GET uri /replica
+`,
+  );
+  await runs('haproxy', '-f', file);
+  await runs('haproxy', '-f', file);
+  const settings = { kind: 'haproxy', machine: desk.machine, socket: '/run/haproxy.sock' };
+  expect(await found()).toEqual([{ ...settings, writes: ['primary'] }]);
+});
+
+test('control: the pooler of another test is not seen', async () => {
+  const other = createDesk();
+  await runs(join(other.directory, 'pgbouncer'), 'other.ini');
+  other.remove();
+  expect(await found()).toEqual([]);
+});
+
+test('R-HOST-2: the files that PgBouncer includes are read', async () => {
+  await runs('pgbouncer', beside(`%include ${desk.write('databases.txt', 'meta = host=/run/postgresql')}`));
+  expect(await found()).toMatchObject([{ writes: ['meta'], beside: 'db-1' }]);
+});
+
+test('R-HOST-2: every -f of HAProxy is read, and a private socket is used as its owner', async () => {
+  const main = desk.write('haproxy.cfg', 'global\n stats socket /run/haproxy.sock mode 600 level admin\n');
+  desk.write('conf.d/db.cfg', 'listen primary\n option httpchk OPTIONS /primary\n');
+  desk.write('conf.d/db.cfg.old', 'listen unused\n option httpchk OPTIONS /primary\n');
+  await runs('haproxy', '-f', main, '-f', join(desk.directory, 'conf.d'));
+  expect(await found()).toMatchObject([{ writes: ['primary'], user: 'root' }]);
+});

@@ -1,0 +1,206 @@
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { inCheckout } from '../../../../lab/checkout.js';
+import { createRandom } from '../../core/random.js';
+
+let root: string;
+beforeAll(() => {
+  root = mkdtempSync(join(tmpdir(), 'rollgate-entries-'));
+});
+afterAll(() => rmSync(root, { recursive: true }));
+
+type Files = Readonly<Record<string, string>>;
+
+/** `main.ini` is what a process reads, from this directory; `named.ini` is one of `files` of the cluster file. */
+function asPgbouncerReads(files: Files, ...question: readonly string[]): string {
+  const directory = mkdtempSync(join(root, 'files-'));
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(directory, name)), { recursive: true });
+    writeFileSync(join(directory, name), text.replaceAll('HERE', directory));
+  }
+  const roots = [
+    ...('main.ini' in files ? [`process\t${directory}\t${directory}/main.ini`] : []),
+    ...('named.ini' in files ? [`named\t/\t${directory}/named.ini`] : []),
+  ];
+  const args = question.map((word) => word.replaceAll('HERE', directory));
+  const script = `set -f; roots=$1; shift; . ${inCheckout('routers/pgbouncer/entries.sh')}; read_files "$@"`;
+  const said = execFileSync('/bin/sh', ['-c', script, 'sh', roots.join('\n'), ...args], { encoding: 'utf8' });
+  return said.replaceAll(directory, 'HERE');
+}
+
+/** What `files` are when `app` leads to db-2:5433; what does not change is left out. */
+function sent(files: Files, names = 'app'): Files {
+  const lines = asPgbouncerReads(files, 'changes', names, 'db-2:5433').trim().split('\n').filter(Boolean);
+  return Object.fromEntries(
+    lines.sort().map((line) => {
+      const [kind, what = '', why = ''] = line.split('\t');
+      if (kind === 'stuck') return [what, why];
+      return [what.replace('HERE/', ''), asPgbouncerReads(files, 'text', names, 'db-2:5433', what)];
+    }),
+  );
+}
+
+const inDatabases = (text: string) => `[databases]\n${text}\n[pgbouncer]\nlisten_port = 6432\n`;
+
+describe('R-ROUTE-2: an entry leads elsewhere, and everything else stays as it was', () => {
+  test.each([
+    ['as most have it', 'app = host=db-1 port=5432 dbname=app', 'app = host=db-2 port=5433 dbname=app'],
+    ['without a port', 'app=host=db-1 pool_size=5', 'app=host=db-2 pool_size=5 port=5433'],
+    ['in any order', 'app = port=1 dbname=x host=db-1', 'app = port=5433 dbname=x host=db-2'],
+    ['with blanks', '\t app \t=\t host = db-1  port  =5432  ', '\t app \t=\t host = db-2  port  =5433  '],
+    ['with quotes', "app = host='db-1' port='5432'", 'app = host=db-2 port=5433'],
+    [
+      'beside a value that looks like a host',
+      "app = connect_query='SELECT ''a'' -- host=x' host=db-1 port=5432",
+      "app = connect_query='SELECT ''a'' -- host=x' host=db-2 port=5433",
+    ],
+    ['with a quoted name', "'app' = host=db-1 port=5432", "'app' = host=db-2 port=5433"],
+    ['from Windows', 'app = host=db-1\r', 'app = host=db-2 port=5433\r'],
+    ['with several hosts', 'app = host=db-1,db-2 port=5432', 'app = host=db-2 port=5433'],
+    [
+      'beside others, and comments',
+      '; app = host=db-1\n#app = host=db-1\nmyapp = host=db-1\napp.x = host=db-1\napp = host=db-1 port=5432',
+      '; app = host=db-1\n#app = host=db-1\nmyapp = host=db-1\napp.x = host=db-1\napp = host=db-2 port=5433',
+    ],
+    [
+      'twice, of which PgBouncer takes the last',
+      'app = host=old port=1\napp = host=db-1 port=5432',
+      'app = host=old port=1\napp = host=db-2 port=5433',
+    ],
+    ['by the fallback entry', '* = host=db-1 port=5432', '* = host=db-2 port=5433'],
+    [
+      'by its own entry, where there is a fallback too',
+      '* = host=db-1 port=5432\napp = host=db-1 port=5432',
+      '* = host=db-1 port=5432\napp = host=db-2 port=5433',
+    ],
+  ])('%s', (_how, before, after) => {
+    expect(sent({ 'main.ini': inDatabases(before) })).toEqual({ 'main.ini': inDatabases(after) });
+  });
+
+  const app = 'app = host=db-1 port=5432\n';
+  const there = 'app = host=db-2 port=5433\n';
+  const nested = (levels: number): Files => ({
+    'main.ini': '[databases]\n%include 1.ini\n',
+    ...Object.fromEntries(
+      Array.from({ length: levels }, (_, i) => [`${i + 1}.ini`, `%include ${i + 2}.ini\n`]),
+    ),
+    [`${levels + 1}.ini`]: app,
+  });
+  test.each<[string, Files, Files]>([
+    [
+      'in an included file',
+      { 'main.ini': inDatabases('%include HERE/a b.ini'), 'a b.ini': app },
+      { 'a b.ini': there },
+    ],
+    [
+      'in one that is named from where PgBouncer runs',
+      { 'main.ini': inDatabases('%include d/a.ini'), 'd/a.ini': '%include d/b.ini\n', 'd/b.ini': app },
+      { 'd/b.ini': there },
+    ],
+    ['as deep as PgBouncer goes', nested(9), { '10.ini': there }],
+    ['in a part that the cluster file names', { 'named.ini': app }, { 'named.ini': there }],
+    [
+      'in a part, while the fallback entry is for others',
+      { 'main.ini': inDatabases('* = host=x\n%include HERE/named.ini'), 'named.ini': app },
+      { 'named.ini': there },
+    ],
+    [
+      'by a fallback entry in a part, unless its own is elsewhere',
+      { 'main.ini': inDatabases(app), 'named.ini': '* = host=db-1\n' },
+      { 'main.ini': inDatabases(there) },
+    ],
+    ['in a file that is right already', { 'main.ini': inDatabases(there) }, {}],
+  ])('%s', (_where, files, after) => {
+    expect(sent(files)).toEqual(after);
+  });
+
+  test.each<[string, Files, Files]>([
+    ['no host', { 'main.ini': inDatabases('app = dbname=app') }, { app: 'has no host= in HERE/main.ini' }],
+    ['no entry', { 'main.ini': inDatabases('') }, { app: 'was not found in any configuration file' }],
+    [
+      'an entry of users alone',
+      { 'main.ini': '[users]\napp = pool_size=1\n' },
+      { app: 'was not found in any configuration file' },
+    ],
+    [
+      'a value that PgBouncer does not take',
+      { 'main.ini': inDatabases("app = host='db-1") },
+      { app: 'has invalid syntax in HERE/main.ini' },
+    ],
+    [
+      'an included file that is not there',
+      { 'main.ini': inDatabases('%include gone.ini') },
+      { app: 'was not found: HERE/gone.ini is not readable' },
+    ],
+    [
+      'files that include too deep',
+      nested(10),
+      { app: 'was not found: HERE/11.ini is included more than 10 levels deep' },
+    ],
+    [
+      'a line that ends the reading',
+      { 'main.ini': inDatabases(`"my app" = host=x\n${app}`) },
+      {
+        '/': 'PgBouncer would not load HERE/main.ini, which has a syntax error in line 2',
+        app: 'was not found: HERE/main.ini has a syntax error in line 2',
+      },
+    ],
+  ])('%s is said before anything changes', (_what, files, why) => {
+    expect(sent(files)).toEqual(why);
+  });
+});
+
+test('R-ROUTE-2: whoever has no entry of his own is served by the fallback entry', () => {
+  const files = { 'main.ini': inDatabases('app = host=a\n* = host=b\n[users]\nx = pool_size=1') };
+  expect(asPgbouncerReads(files, 'own').trim().split('\n').sort()).toEqual(['*', '/whole', 'app']);
+});
+
+/** An independent reading of one line of `[databases]`: its name, and its settings. */
+function entryIn(line: string): [string, Record<string, string>] | undefined {
+  const [, name, value = ''] = /^\s*([\w.*-]+)[ \t]*=[ \t]*(.*?)\s*$/.exec(line) ?? [];
+  if (name === undefined) return undefined;
+  const pairs = value.matchAll(/([^= ]+) *= *(?:'((?:[^']|'')*)'|([^ ]+))/g);
+  return [
+    name,
+    Object.fromEntries([...pairs].map(([, key = '', quoted, bare]) => [key, quoted ?? bare ?? ''])),
+  ];
+}
+
+test('R-ROUTE-2: whatever a file looks like, its entry alone changes, and of that its host and port', () => {
+  const seed = Number(process.env['ROLLGATE_SEED'] ?? 20);
+  const { pick, chance, next } = createRandom(seed);
+  const some = (most: number): string => ' '.repeat(Math.floor(next() * (most + 1)));
+  const pair = (key: string, value: string): string =>
+    `${key}${some(1)}=${some(1)}${chance(0.3) ? `'${value}'` : value}`;
+  const entry = (name: string): string => {
+    const pairs = [
+      pair('host', pick(['db-1', '10.0.0.1', 'a.example'])),
+      pair('dbname', pick(['app', 'host', 'port'])),
+    ];
+    if (chance(0.6)) pairs.push(pair('port', pick(['5432', '6543'])));
+    if (chance(0.3)) pairs.push(`connect_query='SET x = ''host=y port=1'''`);
+    pairs.sort(() => next() - 0.5);
+    return `${some(2)}${name}${pick(['', ' ', '\t'])}=${some(2)}${pairs.join(' ' + some(2))}${some(2)}${pick(['', '\r'])}`;
+  };
+  for (let round = 0; round < 40; round++) {
+    const others = Array.from({ length: 6 }, () =>
+      pick([
+        () => entry(pick(['my-app', 'app2', 'app.x', 'App'])),
+        () => '',
+        () => `;${entry('app')}`,
+        () => `# ${entry('app')}`,
+      ])(),
+    );
+    const at = Math.floor(next() * 7);
+    const lines = ['[databases]', ...others.slice(0, at), entry(pick(['app', '*'])), ...others.slice(at)];
+    const text = `${lines.join('\n')}\n`;
+    const after = (sent({ 'main.ini': text })['main.ini'] ?? text).split('\n');
+    const told = `seed ${seed}, round ${round}:\n${text}`;
+    expect(after.toSpliced(at + 1, 1), told).toEqual(text.split('\n').toSpliced(at + 1, 1));
+    const [name, settings] = entryIn(lines[at + 1] ?? '') ?? [];
+    expect(entryIn(after[at + 1] ?? ''), told).toEqual([name, { ...settings, host: 'db-2', port: '5433' }]);
+  }
+});

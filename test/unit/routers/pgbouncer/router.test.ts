@@ -1,0 +1,350 @@
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { userInfo } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { ClusterSpec, type EffectContext, nodeSpec } from '../../../../core/index.js';
+import { inCheckout } from '../../../../lab/checkout.js';
+import { until } from '../../../../lab/postgres/sample-cluster.js';
+import { createScripts } from '../../../../shell/scripts.js';
+import { createPgbouncer } from '../../../../routers/pgbouncer/router.js';
+import { PgbouncerSettings } from '../../../../routers/pgbouncer/settings.js';
+import { createDesk, type Desk } from '../../../support/machines/desk.js';
+
+const ctx: EffectContext = {
+  signal: new AbortController().signal,
+  heartbeat: () => undefined,
+  runId: 'desk',
+};
+const cluster = ClusterSpec.parse({
+  name: 'orders',
+  system: 'postgres',
+  nodes: ['db-1', 'db-2'].map((id) => ({ id, address: `${id}:5432`, host: { kind: 'installed' } })),
+});
+const psql = readFileSync(inCheckout('test/support/machines/pgbouncer.sh'), 'utf8');
+
+let desk: Desk;
+beforeEach(() => {
+  desk = createDesk();
+  desk.stand('psql', psql);
+  desk.stand('sleep', 'case $1 in 10) exec /bin/sleep 10 ;; *) exec /bin/sleep 0.05 ;; esac');
+  for (const process of ['p1', 'p2'])
+    serve(process, 'app = host=db-1 port=5432\nother = host=db-1 port=5432');
+  primaryIs('db-1');
+});
+afterEach(() => desk.remove());
+
+/** A process of PgBouncer; its entries are those of `[databases]`. */
+function serve(name: string, entries: string): void {
+  desk.write(`${name}/conf.ini`, `[databases]\n${entries}\n[pgbouncer]\n`);
+  desk.write(`${name}/pid`, String(process.pid));
+  const config = { conffile: desk.directory + `/${name}/conf.ini`, pidfile: desk.directory + `/${name}/pid` };
+  const times = { server_lifetime: 3600, server_idle_timeout: 600, server_login_retry: 15 };
+  const all = { ...config, ...times, pool_mode: 'transaction' };
+  desk.write(
+    `${name}/config`,
+    Object.entries(all)
+      .map(([key, value]) => `${key}|${value}\n`)
+      .join(''),
+  );
+}
+function primaryIs(node: string | undefined): void {
+  for (const id of ['db-1', 'db-2']) desk.write(`nodes/${id}`, id === node ? 'f\n' : 't\n');
+}
+const router = (more: object = {}) =>
+  createPgbouncer(
+    PgbouncerSettings.parse({
+      kind: 'pgbouncer',
+      machine: desk.machine,
+      user: userInfo().username,
+      writes: ['app', 'other'],
+      sockets: ['p1', 'p2'].map((name) => join(desk.directory, name)),
+      hold: { within: '10s', limit: '1m' },
+      ...more,
+    }),
+    createScripts(),
+  );
+const [old, next] = [nodeSpec(cluster, 'db-1'), nodeSpec(cluster, 'db-2')];
+const entriesOf = (name: string): string => desk.read(`${name}/conf.ini`);
+
+test('R-ROUTE-2: clients of every process are held, and sent on to whoever takes writes', async () => {
+  const { hold, waiting, release, prolong } = router();
+  await hold?.(cluster, old, ctx);
+  expect(await waiting?.(cluster, ctx)).toMatchObject([
+    { what: expect.stringContaining('app, other') as unknown },
+  ]);
+  await prolong?.(cluster, ctx);
+  primaryIs('db-2');
+  await release?.(cluster, next, ctx);
+  expect(await waiting?.(cluster, ctx)).toEqual([]);
+  for (const name of ['p1', 'p2']) {
+    expect(entriesOf(name)).toBe(
+      '[databases]\napp = host=db-2 port=5432\nother = host=db-2 port=5432\n[pgbouncer]\n',
+    );
+  }
+  // Again, when everybody is there.
+  await release?.(cluster, next, ctx);
+});
+
+test('R-ROUTE-2: nobody is held while a transaction goes on for too long', async () => {
+  desk.write('p1/busy.app', '');
+  const hurried = router({ hold: { within: '300ms', limit: '1m' } });
+  await expect(hurried.hold?.(cluster, old, ctx)).rejects.toMatchObject({
+    code: 'CLIENTS_NOT_HELD',
+    message: expect.stringContaining('300 ms') as unknown,
+  });
+  expect(await router().waiting?.(cluster, ctx)).toEqual([]);
+});
+
+test('R-ROUTE-2: a client who keeps his server until he leaves does not keep the others from being held', async () => {
+  desk.write('p1/session.other', '');
+  const { hold, waiting, release } = router();
+  await hold?.(cluster, old, ctx);
+  expect(await waiting?.(cluster, ctx)).toMatchObject([
+    { what: expect.stringContaining('app, other') as unknown },
+  ]);
+  await release?.(cluster, old, ctx);
+  desk.write('p1/busy.app', '');
+  const hurried = router({ hold: { within: '300ms', limit: '1m' } });
+  await expect(hurried.hold?.(cluster, old, ctx)).rejects.toThrow('300 ms');
+  expect(await waiting?.(cluster, ctx)).toEqual([]);
+});
+
+test('R-ROUTE-2: nobody is held whom nothing could send on', async () => {
+  serve('p2', 'app = host=db-1 port=5432\nother = dbname=x');
+  desk.write('p2/loaded', 'app|db-1|5432\nother|db-1|5432\n');
+  await expect(router().hold?.(cluster, old, ctx)).rejects.toMatchObject({
+    code: 'ROUTER_REFUSED',
+    message: expect.stringMatching(/new primary: other has no host= in .*p2/) as unknown,
+  });
+});
+
+test('R-ROUTE-2: a worker that was frozen before it holds clients comes too late, and holds nobody', async () => {
+  desk.write('p1/on-pause', 'rm "$desk"/home/.rollgate-*/clients-*');
+  await expect(router().hold?.(cluster, old, ctx)).rejects.toMatchObject({
+    message: expect.stringContaining('watchdog') as unknown,
+  });
+  expect(await router().waiting?.(cluster, ctx)).toEqual([]);
+});
+
+test('R-ROUTE-2: the machine lets clients go by itself, as soon as a node takes writes', async () => {
+  primaryIs(undefined);
+  const { hold, waiting } = router();
+  await hold?.(cluster, old, ctx);
+  // Its time has come.
+  const errand = readdirSync(join(desk.directory, 'home'), { recursive: true, encoding: 'utf8' }).find(
+    (path) => /clients-[^.]*$/.test(path),
+  );
+  desk.write(`home/${errand ?? ''}`, '0\n');
+  primaryIs('db-2');
+  await until('nobody waits', async () => (await waiting?.(cluster, ctx))?.length === 0);
+  expect(entriesOf('p1')).toContain('app = host=db-2 port=5432');
+  // It looks again for some seconds.
+  await until('it is done', () => Promise.resolve(readdirSync(join(desk.directory, 'home')).length === 0));
+});
+
+test('R-ROUTE-2: everybody whom the fallback entry serves is held with those of writes', async () => {
+  for (const process of ['p1', 'p2']) serve(process, '* = host=db-1 port=5432\nown = host=db-9 port=5432');
+  desk.write('p1/auto', 'visitor\n');
+  const { hold, waiting, release } = router({ writes: ['app'] });
+  await hold?.(cluster, old, ctx);
+  expect(await waiting?.(cluster, ctx)).toMatchObject([
+    { what: expect.stringContaining('clients of app, visitor are') as unknown },
+  ]);
+  primaryIs('db-2');
+  await release?.(cluster, next, ctx);
+  expect(entriesOf('p2')).toContain('* = host=db-2 port=5432\nown = host=db-9 port=5432\n');
+});
+
+test('R-ROUTE-2: where writes names the fallback entry, it is called so when its clients wait', async () => {
+  for (const process of ['p1', 'p2']) serve(process, '* = host=db-1 port=5432');
+  desk.write('p1/auto', 'visitor\n');
+  const { hold, waiting, release } = router({ writes: ['*'] });
+  await hold?.(cluster, old, ctx);
+  expect((await waiting?.(cluster, ctx))?.[0]?.what).toMatch(/^clients of (\*, visitor|visitor, \*) are/);
+  await release?.(cluster, old, ctx);
+  expect(told('"*"')).toEqual([]);
+});
+
+test('R-ROUTE-2: nobody is told to end a pause that a run has made', async () => {
+  const { hold, release, obstacles } = router({ writes: ['app'], reads: ['other'] });
+  const remedies = async () =>
+    (await obstacles?.(cluster, ctx))?.filter((o) => o.code === 'ROUTER_PAUSED').map((o) => o.remedy);
+  await hold?.(cluster, old, ctx);
+  expect(await remedies()).toEqual([expect.stringMatching(/^Wait /)]);
+  await release?.(cluster, old, ctx);
+  for (const process of ['p1', 'p2']) desk.write(`${process}/paused.app`, '');
+  expect(await remedies()).toEqual([expect.stringContaining('RESUME app')]);
+});
+
+const told = (command: string): string[] => desk.calls('psql').filter((call) => call.includes(command));
+
+test('R-ROUTE-2: a look ends no login at an entry that nobody used a moment ago, and none stays paused unseen', async () => {
+  for (const process of ['p1', 'p2']) serve(process, '* = host=db-1 port=5432');
+  const { hold, waiting, release, obstacles } = router({ writes: ['app'] });
+  expect((await obstacles?.(cluster, ctx))?.map(({ code }) => code)).toEqual([]);
+  await waiting?.(cluster, ctx);
+  await release?.(cluster, old, ctx);
+  await hold?.(cluster, old, ctx);
+  expect(told('RECONNECT "app"')).toEqual([]);
+  // It has had no client for a while.
+  for (const process of ['p1', 'p2']) desk.write(`${process}/auto`, '');
+  await release?.(cluster, old, ctx);
+  for (const process of ['p1', 'p2'])
+    expect(readdirSync(join(desk.directory, process))).not.toContain('paused.app');
+});
+
+test('R-ROUTE-2: after a release the wait between logins is as before, by a RELOAD only where it was lost', async () => {
+  desk.write('p2/config', desk.read('p2/config').replace('retry|15', 'retry|0'));
+  const { hold, release } = router();
+  await hold?.(cluster, old, ctx);
+  await release?.(cluster, old, ctx);
+  expect(told('SET server_login_retry = 0 -c RESUME')).toHaveLength(2);
+  expect(desk.read('p1/config')).toContain('server_login_retry|15\n');
+  expect(told('RELOAD')).toEqual([expect.stringContaining('/p2 ')]);
+});
+
+test('R-ROUTE-2: a console that does not take its wait between logins back is named, however clients were let go', async () => {
+  const { hold, release, drain } = router({ beside: 'db-1' });
+  // Only the pause that is meant to time out gets a short limit.
+  const hurried = router({ beside: 'db-1', hold: { within: '300ms', limit: '1m' } });
+  const named = async (lettingGo: () => Promise<unknown> | undefined): Promise<void> => {
+    serve('p2', 'app = host=db-1 port=5432\nother = host=db-1 port=5432');
+    await expect(lettingGo()).rejects.toThrow(/admin console at \S*p2/);
+  };
+  desk.write('p2/stuck', '');
+  await hold?.(cluster, old, ctx);
+  await named(() => release?.(cluster, old, ctx));
+  await named(() => drain(cluster, old, ctx));
+  desk.write('p1/busy.app', '');
+  await named(() => hurried.hold?.(cluster, old, ctx));
+});
+
+test('R-ROUTE-2: a process that has ended does not keep the others from letting their clients go', async () => {
+  const { hold, waiting, release } = router();
+  await hold?.(cluster, old, ctx);
+  desk.write('p2/down', 'connection to server on socket failed: Connection refused\n');
+  primaryIs('db-2');
+  await expect(release?.(cluster, next, ctx)).rejects.toThrow(/admin console at .*p2/);
+  expect(await waiting?.(cluster, ctx)).toEqual([]);
+  expect(entriesOf('p1')).toContain('app = host=db-2 port=5432');
+});
+
+test('R-ROUTE-2: clients wait until their way leads to a node that takes writes', async () => {
+  const { hold, release } = router();
+  await hold?.(cluster, old, ctx);
+  primaryIs(undefined);
+  const released = release?.(cluster, next, ctx);
+  const asked = (): number => desk.calls('psql').filter((call) => call.includes('host=db-2 ')).length;
+  await until('it has asked twice', () => Promise.resolve(asked() > 1));
+  expect(entriesOf('p1')).toContain('app = host=db-1 port=5432');
+  primaryIs('db-2');
+  await released;
+  expect(entriesOf('p1')).toContain('app = host=db-2 port=5432');
+});
+
+test('R-ROUTE-2: where a process does not read its file again it is said, and clients go on waiting', async () => {
+  const { hold, waiting, release } = router();
+  await hold?.(cluster, old, ctx);
+  desk.write('p2/deaf', '');
+  primaryIs('db-2');
+  await expect(release?.(cluster, next, ctx)).rejects.toThrow(/RELOAD.* db-1:5432/);
+  expect(await waiting?.(cluster, ctx)).toHaveLength(1);
+});
+
+test('R-ROUTE-2: beside a node clients are held while it is the primary, and leave when it is not any more', async () => {
+  const text = '[databases]\napp = host=127.0.0.1 port=5432\nother = host=db-1 port=5432\n[pgbouncer]\n';
+  for (const process of ['p1', 'p2']) serve(process, text.split('\n').slice(1, 3).join('\n'));
+  const { hold, waiting, release, drain } = router({ beside: 'db-1' });
+  const killed = (): number => desk.calls('psql').filter((call) => call.includes('KILL "app"')).length;
+  await hold?.(cluster, next, ctx);
+  expect(await waiting?.(cluster, ctx)).toEqual([]);
+  await hold?.(cluster, old, ctx);
+  expect(await waiting?.(cluster, ctx)).toHaveLength(1);
+  await release?.(cluster, old, ctx);
+  expect(killed()).toBe(0);
+  await hold?.(cluster, old, ctx);
+  primaryIs('db-2');
+  await release?.(cluster, next, ctx);
+  // One for each process.
+  expect(killed()).toBe(2);
+  expect(await waiting?.(cluster, ctx)).toEqual([]);
+  expect(entriesOf('p1')).toBe(text);
+  await drain(cluster, next, ctx);
+  expect(killed()).toBe(2);
+  await drain(cluster, old, ctx);
+  expect(killed()).toBe(4);
+  expect(await waiting?.(cluster, ctx)).toEqual([]);
+  // A transaction that goes on is left to end, or to the node.
+  desk.write('p1/busy.app', '');
+  await router({ beside: 'db-1', hold: { within: '300ms', limit: '1m' } }).drain(cluster, old, ctx);
+  expect(killed()).toBe(4);
+});
+
+const connections = 'database|connect_time|ptr';
+test('R-ROUTE-1: connections of readers are made anew, and settings are as they were', async () => {
+  for (const process of ['p1', 'p2']) desk.write(`${process}/servers`, `${connections}\nread|12:00|1\n`);
+  desk.write('p2/busy.servers', '');
+  const { drain } = router({ reads: ['read'] });
+  await drain(cluster, next, ctx);
+  const asked = (process: string): string =>
+    desk
+      .calls('psql')
+      .filter((call) => call.includes(`/${process} `))
+      .join('\n');
+  expect(asked('p1')).toMatch(/SET server_lifetime = 0.3 [^]*SET server_lifetime = 3600 /);
+  expect(asked('p1')).not.toContain('RECONNECT');
+  expect(asked('p2')).toContain(
+    'SET server_lifetime = 3600 -c SET server_idle_timeout = 600 -c RECONNECT "read"',
+  );
+});
+
+test('R-PLAN-5: what would keep clients from being held or sent on is said by the plan', async () => {
+  for (const process of ['p1', 'p2']) {
+    serve(process, 'app = host=127.0.0.1 port=5432\nother = host=db-2 port=5432\n* = host=db-1 port=5432');
+    desk.write(`${process}/auto`, `stranger\nwith blank\n`);
+  }
+  rmSync(join(desk.directory, 'nodes', 'db-1'));
+  desk.stand('hostname', 'echo 10.0.0.9');
+  const own = { ...cluster, nodes: [...cluster.nodes, { ...old, id: 'db-3', address: 'localhost:5432' }] };
+  const found = await router().obstacles?.(own, ctx);
+  expect(
+    found?.map(({ code, message }) => `${code} ${message.replace(/^PgBouncer at [^:]*: /, '')}`),
+  ).toEqual([
+    expect.stringMatching(/^ROUTER_OTHER_NAME .*app .*127\.0\.0\.1:5432.* localhost:5432/),
+    expect.stringMatching(/^ROUTER_LEFT_OUT .*: \* \(at db-1:5432\), with\?blank \(at db-1:5432\)\./),
+    expect.stringMatching(/^ROUTER_NO_LOGIN .* db-1:5432: connection to db-1 failed: Connection refused$/),
+    expect.stringMatching(/^ROUTER_NO_LOGIN .* localhost:5432:/),
+  ]);
+});
+
+test('R-ROUTE-2: beside a node, a login through its Unix socket is sufficient', async () => {
+  for (const process of ['p1', 'p2']) serve(process, 'app = host=/run/db port=5432');
+  rmSync(join(desk.directory, 'nodes'), { recursive: true });
+  desk.stand('psql', `case "$*" in *host=/run/db*) exec cat "$desk/local" ;; esac\n${psql}`);
+  desk.stand('pg_isready');
+  const { hold, waiting, release, obstacles } = router({ beside: 'db-1', writes: ['app'] });
+  const codes = async () => (await obstacles?.(cluster, ctx))?.map((o) => o.code);
+  expect(await codes()).toContain('ROUTER_NO_LOGIN');
+  for (const [primary, isStandby] of [
+    [old, 'f'],
+    [next, 't'],
+  ] as const) {
+    desk.write('local', isStandby);
+    await hold?.(cluster, old, ctx);
+    await release?.(cluster, primary, ctx);
+    expect(await waiting?.(cluster, ctx)).toEqual([]);
+    expect(desk.calls('psql').some((call) => call.includes('KILL'))).toBe(primary === next);
+  }
+  expect(await codes()).not.toContain('ROUTER_NO_LOGIN');
+});
+
+test('R-ROUTE-2: beside a node, clients stay paused while the database fence rejects logins on both clusters', async () => {
+  for (const process of ['p1', 'p2']) serve(process, 'app = host=/run/db port=5432');
+  const { hold, waiting, release } = router({ beside: 'db-1', writes: ['app'] });
+  await hold?.(cluster, old, ctx);
+  const rejection = 'FATAL: could not access file "$libdir/plugins/database is fenced by rollgate"';
+  desk.stand('psql', `case "$*" in *pg_is_in_recovery*) echo '${rejection}' >&2; exit 2 ;; esac\n${psql}`);
+  desk.stand('pg_isready');
+  await expect(release?.(cluster, next, ctx)).rejects.toThrow();
+  expect(await waiting?.(cluster, ctx)).toHaveLength(1);
+});

@@ -1,0 +1,51 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { inCheckout } from '../../../lab/checkout.js';
+import { program } from '../../../shell/load-script.js';
+import { createScripts } from '../../../shell/scripts.js';
+import { createDesk, type Desk } from '../../support/machines/desk.js';
+
+const functions = program(import.meta.url, '../../../shell/flush.sh');
+let desk: Desk;
+beforeEach(() => {
+  desk = createDesk();
+  desk.write('data/a file', 'x');
+});
+afterEach(() => desk.remove());
+
+async function run(implementation: string, command: string): Promise<{ code: number; syncs: string[] }> {
+  desk.stand('sync', `[ "$1" != --version ] || echo 'sync (${implementation} coreutils)'`);
+  const script = `${functions}\ncd "$desk" && ${command}`;
+  const { code } = await createScripts()(desk.machine).asLogin()(script, [], new AbortController());
+  return { code, syncs: desk.calls('sync').filter((call) => call !== '--version') };
+}
+
+test('GNU sync flushes each listed path', async () => {
+  expect(await run('GNU', 'flush_listed find data')).toEqual({ code: 0, syncs: ['data', 'data/a file'] });
+});
+
+test('with uutils, files and directories are flushed without sync', async () => {
+  expect(await run('uutils', 'flush data data/*')).toEqual({ code: 0, syncs: [] });
+});
+
+test('with uutils and no Perl, only the file system of the path is flushed', async () => {
+  desk.stand('perl', 'exit 127');
+  expect(await run('uutils', 'flush data')).toEqual({ code: 0, syncs: ['-f data'] });
+});
+
+test.each(['flush absent data', 'flush_listed find absent data', 'flush_listed printf "absent\\ndata"'])(
+  '%s fails',
+  async (command) => {
+    expect(await run('uutils', command)).toMatchObject({ code: 1 });
+  },
+);
+
+test('no script calls `sync PATH` directly', () => {
+  const offenders = ['hosts', 'routers', 'systems']
+    .flatMap((top) =>
+      readdirSync(inCheckout(top), { recursive: true, encoding: 'utf8' }).map((path) => `${top}/${path}`),
+    )
+    .filter((path) => /\.(?:sh|ts)$/.test(path))
+    .filter((path) => /(?<![\w-])sync (?:"\$|\{\})/.test(readFileSync(inCheckout(path), 'utf8')));
+  expect(offenders, 'use `flush` of shell/flush.sh').toEqual([]);
+});

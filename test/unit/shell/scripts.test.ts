@@ -1,0 +1,94 @@
+import { userInfo } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { setErrand } from '../../../shell/watchdog.js';
+import { createScripts } from '../../../shell/scripts.js';
+import { createDesk, type Desk } from '../../support/machines/desk.js';
+
+const ctx = { signal: new AbortController().signal };
+let desk: Desk;
+beforeEach(() => {
+  desk = createDesk();
+});
+afterEach(() => desk.remove());
+
+test.each([
+  { login: 'db', uid: 70, as: [], root: ['sudo -n true'], owner: [] },
+  { login: 'root', uid: 0, as: ['runuser -u db -- /bin/sh'], root: [], owner: ['runuser -u db -- true'] },
+  {
+    login: 'rollgate',
+    uid: 1000,
+    as: ['sudo -n -u db -- /bin/sh'],
+    root: ['sudo -n true'],
+    owner: ['sudo -n -u db -- true'],
+  },
+])('R-HOST-4: $login becomes another user as he may', async ({ login, uid, as, root, owner }) => {
+  desk.login(login, uid);
+  const scripts = createScripts()(desk.machine);
+  const asked = async (script: string, run = scripts.asLogin('db')): Promise<string[]> => {
+    const before = desk.calls().length;
+    expect(await run(script, [], ctx)).toMatchObject({ code: 0 });
+    return desk
+      .calls()
+      .slice(before)
+      .filter((call) => /^(?:sudo|runuser) /.test(call));
+  };
+  expect(await asked('true', scripts.as('db'))).toEqual(as);
+  expect(await asked('as_root true')).toEqual(root);
+  expect(await asked('as_owner true')).toEqual(owner);
+});
+
+test.each([
+  { where: '0::/user.slice/user-0.slice/session-2.scope', killed: true, lasts: true },
+  { where: '0::/system.slice/cron.service', killed: true, lasts: true },
+  { where: '0::/user.slice/user-7.slice/session-2.scope', killed: false, lasts: true },
+  { where: '0::/user.slice/user-7.slice/session-2.scope', killed: true, lasts: false },
+])('R-SAGA-1: an errand of $where that would end with its login is refused: $killed', async (login) => {
+  desk.stand(
+    'cat',
+    `if [ "$1" = /proc/self/cgroup ]; then echo '${login.where}'; else exec /bin/cat "$@"; fi`,
+  );
+  desk.stand('busctl', `echo 'b ${String(login.killed)}'`);
+  const run = createScripts()(desk.machine).asLogin();
+  const errand = { name: 'e', afterMs: 60_000, script: 'true', args: [] };
+  const taken = setErrand(run, errand, ctx);
+  if (login.lasts) expect(await taken).toBe(true);
+  else await expect(taken).rejects.toThrow('KillUserProcesses=no');
+});
+
+test('R-HOST-4: a machine is not asked by more connections than sshd lets in, and whoever leaves waits for none', async () => {
+  const scripts = createScripts()(desk.machine);
+  const together = `touch "$desk/running-$$"; ls "$desk" | grep -c running; sleep 0.2; rm "$desk/running-$$"`;
+  const all = Array.from({ length: 12 }, (_, i) =>
+    (i % 2 === 0 ? scripts.asLogin() : scripts.as(userInfo().username))(together, [], ctx),
+  );
+  const leaving = new AbortController();
+  const left = scripts.asLogin()('true', [], { signal: leaving.signal });
+  leaving.abort(new Error('left'));
+  await expect(left).rejects.toThrow('left');
+  const counts = (await Promise.all(all)).map(({ stdout }) => Number(stdout.toString()));
+  expect(counts).toHaveLength(12);
+  expect(Math.max(...counts)).toBeGreaterThan(1);
+  expect(Math.max(...counts)).toBeLessThanOrEqual(5);
+});
+
+test('R-HOST-4: connections that cannot be opened keep nobody else waiting', async () => {
+  const run = createScripts()({ kind: 'command', command: ['no\0program'] }).asLogin();
+  for (let i = 0; i < 7; i++) await expect(run('true', [], ctx)).rejects.toThrow(/null bytes/);
+});
+
+test.each([
+  ['Host key verification failed.', /: ssh rollgate@db-1 true$/],
+  ['rollgate@db-1: Permission denied (publickey).', /: ssh-copy-id rollgate@db-1$/],
+  ['ssh: connect to host db-1 port 22: No route to host', /No route to host \(.*code 255\)$/],
+])('R-HOST-4: where ssh says "%s", the error has the line to type', async (said, message) => {
+  desk.stand('ssh', `echo '${said}' >&2; exit 255`);
+  vi.stubEnv('desk', desk.directory);
+  vi.stubEnv('PATH', `${join(desk.directory, 'bin')}:${process.env['PATH'] ?? ''}`);
+  try {
+    const run = createScripts()({ kind: 'ssh', destination: 'rollgate@db-1' }).asLogin();
+    await expect(run('true', [], ctx)).rejects.toThrow(message);
+  } finally {
+    vi.unstubAllEnvs();
+  }
+});

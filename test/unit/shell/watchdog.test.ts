@@ -1,0 +1,78 @@
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { homedir, tmpdir, userInfo } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { until } from '../../../lab/postgres/sample-cluster.js';
+import { callOffErrand, setErrand } from '../../../shell/watchdog.js';
+import { createScripts } from '../../../shell/scripts.js';
+
+const ctx = { signal: new AbortController().signal };
+const run = createScripts()({ kind: 'local' }).asLogin();
+let directory: string;
+let name: string;
+
+beforeEach(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'rollgate-errand-'));
+  name = `test-${process.pid}-${Math.random().toString(36).slice(2)}`;
+});
+afterEach(() => rm(directory, { recursive: true, force: true }));
+
+const done = async (): Promise<string> => readFile(join(directory, 'done'), 'utf8').catch(() => '');
+const isGone = async (): Promise<boolean> => {
+  const own = join(homedir(), `.rollgate-${userInfo().uid}`);
+  return !(await readdir(own).catch(() => [])).some((file) => file.startsWith(name));
+};
+const errand = (afterMs: number, script = 'echo "$2" >>"$1"', word = 'once') => ({
+  name,
+  afterMs,
+  script,
+  args: [join(directory, 'done'), word],
+});
+
+test('is done once, by the machine itself, when its time has come', async () => {
+  expect(await setErrand(run, errand(50, 'echo "$2" >>"$1"', `it's "two" words`), ctx)).toBe(true);
+  await until('it is done', async () => (await done()) !== '');
+  expect(await done()).toBe(`it's "two" words\n`);
+  await until('nothing of it is left', isGone);
+});
+
+test('is put off by whoever sets it again, and not done once it is called off', async () => {
+  await setErrand(run, errand(300), ctx);
+  await setErrand(run, errand(600_000), ctx);
+  // The same clock and the same way: what was put off would have been done before this one.
+  const other = { ...errand(700, 'echo other >>"$1"'), name: `${name}-other` };
+  await setErrand(run, other, ctx);
+  await until('the other one is done', async () => (await done()) !== '');
+  expect(await done()).toBe('other\n');
+  expect(await callOffErrand(run, name, ctx)).toBe(true);
+  expect(await callOffErrand(run, name, ctx)).toBe(true);
+  await until('nothing of it is left', isGone);
+});
+
+test('says so while it is being done', async () => {
+  const slow = errand(0, 'echo "$2" >>"$1"; while [ ! -e "$1.end" ]; do sleep 0.05; done');
+  await setErrand(run, slow, ctx);
+  await until('it has begun', async () => (await done()) !== '');
+  expect(await callOffErrand(run, name, ctx)).toBe(false);
+  expect(await setErrand(run, slow, ctx)).toBe(false);
+  await run('touch "$1.end"', slow.args, ctx);
+  await until('it has ended', () => callOffErrand(run, name, ctx));
+  expect(await done()).toBe('once\n');
+});
+
+test('is set while others end, whose last one takes the folder away', async () => {
+  const ends = run(
+    'while [ ! -e "$1/end" ]; do rmdir "$2" 2>/dev/null; sleep 0.005; done',
+    [directory, join(homedir(), `.rollgate-${userInfo().uid}`)],
+    ctx,
+  );
+  try {
+    for (let round = 0; round < 40; round++) {
+      expect(await setErrand(run, errand(600_000), ctx)).toBe(true);
+      expect(await callOffErrand(run, name, ctx)).toBe(true);
+    }
+  } finally {
+    await writeFile(join(directory, 'end'), '');
+    await ends;
+  }
+});

@@ -1,0 +1,27 @@
+import { expect, it } from 'vitest';
+import { synchronousWith } from '../../../../../../systems/postgres/major/cutover/side-state.js';
+
+it.each([
+  ['', undefined, 'FIRST 1 (rollgate_back)'],
+  ['a', undefined, 'FIRST 2 (rollgate_back, a)'],
+  ['FIRST 2 (a, b)', undefined, 'FIRST 3 (rollgate_back, a, b)'],
+  ['ANY 2 (a, "b c")', undefined, 'FIRST 3 (rollgate_back, a, "b c")'],
+  ['ANY 1 ("new-1", "new-2")', 'new-1', 'FIRST 2 (rollgate_back, "new-2")'],
+  ['FIRST 1 (rollgate_back)', undefined, 'FIRST 1 (rollgate_back)'],
+])('R-MIG-2: %j of %s becomes %j', (former, self, value) => {
+  expect(synchronousWith(former, self)).toEqual({ kind: 'rule', value });
+});
+
+it.each([
+  ['ANY 1 (a, b)', undefined, /1 of 2/],
+  ['a, b', undefined, /1 of 2/],
+  ['FIRST 1 (*)', undefined, /any standby/],
+  ['ANY 2 (a)', undefined, /2 standbys .* 1,/],
+  ['ANY 1 ("new-1")', 'new-1', /1 standby .* 0,/],
+  ['ANY 1 (a b)', undefined, /could not be parsed/],
+])('what cannot be said exactly is refused by name: %j of %s', (former, self, reason) => {
+  const rule = synchronousWith(former, self);
+  expect(rule).toMatchObject({ kind: 'refused' });
+  expect(rule.kind === 'refused' && rule.reason).toMatch(reason);
+  expect(rule.kind === 'refused' && rule.reason).toContain(former);
+});

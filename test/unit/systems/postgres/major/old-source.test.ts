@@ -1,0 +1,31 @@
+import { expect, it } from 'vitest';
+import { ClusterSpec } from '../../../../../core/index.js';
+import type { Look } from '../../../../../systems/postgres/major/obstacles/look.js';
+import { oldSourceQuestions } from '../../../../../systems/postgres/major/obstacles/old-source.js';
+
+/** A server that finds nothing, whatever it is asked. */
+const look = (versionNumber: number, tls?: object): Look => ({
+  side: 'source',
+  node: 'n',
+  version: '',
+  versionNumber,
+  superuser: true,
+  cluster: ClusterSpec.parse({
+    name: 'c',
+    system: 'postgres',
+    settings: { user: 'u', tls },
+    nodes: [{ id: 'n', address: 'n:1', host: { kind: 'model' } }],
+  }),
+  client: { query: () => Promise.resolve({ rows: [] }) } as unknown as Look['client'],
+});
+
+it.each([
+  [150_018, {}, ['PG_TLS_AUTHORITY']],
+  [150_018, { ca: '/ca.crt' }, []],
+  [150_018, { rejectUnauthorized: false }, []],
+  [150_018, undefined, []],
+  [160_014, {}, []],
+])('R-MIG-4: a source of %i and a destination with tls %j: %j', async (version, tls, codes) => {
+  const found = await Promise.all(oldSourceQuestions(look(version), look(180_004, tls)).map((q) => q.ask()));
+  expect(found.flat().map((o) => o.code)).toEqual(codes);
+});

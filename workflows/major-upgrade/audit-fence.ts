@@ -1,0 +1,122 @@
+import { CancellationScope, condition, isCancellation, patched, sleep } from '@temporalio/workflow';
+import { auditKey, type FenceAudit } from '../../core/kinds/major-upgrade/fence-audit.js';
+import { receiverOf, type Side } from '../../core/kinds/major-upgrade/migration.js';
+import { flowing } from '../../core/kinds/major-upgrade/phases.js';
+import { actLong, watch } from '../engine/activities.js';
+import { beside } from '../engine/beside.js';
+import { failStep, failureOf, now } from '../engine/failure.js';
+import { recordVerdicts } from '../engine/record.js';
+import { type MigrationRun, partsOf } from './migration-run.js';
+import { isHalfMoved } from './move-writes.js';
+
+/*
+ * One watch audits the fenced cluster alongside all steps, also while the run is paused or blocked, and stores its latest result in
+ * `fenceAudit`. Steps react to that result: `unlessFenceBypassed` ends a wait, and `requireFenceIntact` audits once more before a decision.
+ */
+
+/** The cluster that is fenced and receives replication. There is none during a cutover or rollback, which make their own checks. */
+function fencedSide(run: MigrationRun): Side | undefined {
+  const { state } = partsOf(run);
+  if (run.shielded || run.state.direction === 'back') return undefined;
+  if (state.authority === 'source' && isHalfMoved(run, 'forward')) return undefined;
+  const direction = ['dual-writing', 'cutting-over'].includes(state.phase) ? 'forward' : flowing(state);
+  const side = direction && receiverOf(direction);
+  return side === state.authority ? undefined : side;
+}
+
+/** Each cluster has its own patch, so that a run of an earlier release is audited from its cutover on. */
+const isAudited = (side: Side | undefined): side is Side =>
+  side !== undefined && patched(`fenced-${side}-is-audited`);
+
+export const whileAuditing = <T>(run: MigrationRun, body: () => Promise<T>): Promise<T> =>
+  beside(() => keepAuditing(run).catch(ignoreCancellation), body);
+
+async function keepAuditing(run: MigrationRun): Promise<never> {
+  const { state } = partsOf(run);
+  for (;;) {
+    const [side, known] = [fencedSide(run), auditKey(state.fenceAudit)];
+    const changed = (): Promise<void> =>
+      condition(() => fencedSide(run) !== side || auditKey(state.fenceAudit) !== known);
+    if (isAudited(side))
+      await beside(() => recordNextAudit(run, side, known).catch(ignoreCancellation), changed);
+    else await changed();
+  }
+}
+
+async function recordNextAudit(run: MigrationRun, side: Side, known: string): Promise<void> {
+  const { pair, target } = partsOf(run);
+  for (;;) {
+    try {
+      const summary = `Monitor the fenced cluster ${pair[side].name} for client writes`;
+      record(run, await watch('watchFence', summary, { ...target, side, known }));
+      return;
+    } catch (error) {
+      if (isCancellation(error)) throw error;
+      record(run, { side, kind: 'unverified', message: failureOf(error).message });
+      await sleep('1m');
+    }
+  }
+}
+
+function ignoreCancellation(error: unknown): void {
+  if (!isCancellation(error)) throw error;
+}
+
+const verdicts = { intact: 'pass', bypassed: 'hold', unverified: 'unknown' } as const;
+
+function record(run: MigrationRun, audit: FenceAudit | null): void {
+  if (!audit) return;
+  const { state } = partsOf(run);
+  state.fenceAudit = audit;
+  if (audit.kind === 'bypassed' && audit.tables.length > 0) {
+    const tables = [...new Set([...(state.foreignWrites?.[audit.side] ?? []), ...audit.tables])];
+    state.foreignWrites = { ...state.foreignWrites, [audit.side]: tables };
+  }
+  recordVerdicts(run, [
+    {
+      name: 'fence-intact',
+      verdict: verdicts[audit.kind],
+      observed: audit.message,
+      required: 'no client writes on the fenced cluster',
+      at: now(),
+    },
+  ]);
+}
+
+function bypassOf(run: MigrationRun): Extract<FenceAudit, { kind: 'bypassed' }> | undefined {
+  const audit = partsOf(run).state.fenceAudit;
+  return audit?.kind === 'bypassed' && audit.side === fencedSide(run) ? audit : undefined;
+}
+
+/**
+ * The result `unverified` does not fail here, because a comparison of both clusters replaces it before finalization.
+ * @throws StepFailure FENCE_BYPASSED
+ */
+export async function requireFenceIntact(run: MigrationRun): Promise<void> {
+  const { pair, target } = partsOf(run);
+  const side = fencedSide(run);
+  if (!isAudited(side)) return;
+  record(
+    run,
+    await actLong('auditFence', `Check the fenced cluster ${pair[side].name} for client writes`, {
+      ...target,
+      side,
+    }),
+  );
+  const bypass = bypassOf(run);
+  if (bypass) failStep('FENCE_BYPASSED', bypass.message, bypass.remedy);
+}
+
+/** Cancels `wait` as soon as the watch finds that the fence was bypassed. @throws StepFailure FENCE_BYPASSED */
+export async function unlessFenceBypassed<T>(run: MigrationRun, wait: () => Promise<T>): Promise<T> {
+  // After a retry, the stored result may predate the repair.
+  if (bypassOf(run)) await requireFenceIntact(run);
+  const scope = new CancellationScope();
+  let bypass: ReturnType<typeof bypassOf>;
+  const cancelOnBypass = (): Promise<void> =>
+    condition(() => (bypass = bypassOf(run)) !== undefined).then(() => scope.cancel(), ignoreCancellation);
+  return beside(cancelOnBypass, () => scope.run(wait)).catch((error: unknown) => {
+    if (bypass && isCancellation(error)) failStep('FENCE_BYPASSED', bypass.message, bypass.remedy);
+    throw error;
+  });
+}
