@@ -26,7 +26,7 @@ const config: KnipConfig = ({ production = false }) => ({
     'test/fakes/temporal/workflow.ts',
   ],
   project: [
-    '{core,workflows,activities,shell,systems,hosts,routers,compat,registry,temporal,probe,report,trains,discovery,conformance,worker,client}/**/*.ts!',
+    '{core,workflows,activities,util,shell,systems,hosts,routers,compat,registry,temporal,probe,report,trains,discovery,conformance,worker,client}/**/*.ts!',
     'client/adapter-templates/*.mts',
     '{lab,test}/**/*.{ts,mjs}',
     '*.{ts,js}',

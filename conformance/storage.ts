@@ -1,5 +1,5 @@
 import { type EffectContext, findNode, nodeSpec, type Position, valueOf } from '../core/index.js';
-import { waitUntil } from '../systems/wait.js';
+import { waitUntil } from '../util/poll.js';
 import type { ChangingNode, StorageComparison, StorageFacet, WhichStorage } from '../core/ports/storage.js';
 import { type Check, fails, type Finding, holds, notOffered, Unfit } from './check.js';
 import type { Trial } from './trial.js';

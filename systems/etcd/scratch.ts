@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import type { ClusterSpec, EffectContext, NodeId, ScratchFacet } from '../../core/index.js';
 import { RollgateError } from '../../core/index.js';
-import { waitUntil } from '../wait.js';
+import { waitUntil } from '../../util/poll.js';
 import { encode, type EtcdClient, settingsOf } from './client.js';
 import { requireNoAnswer } from './refusal.js';
 import { after, endOf, ownerKey, range } from './keys.js';

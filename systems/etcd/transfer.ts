@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import type { ClusterSpec, EffectContext, NodeId, Promotion, TransferSwitchover } from '../../core/index.js';
 import { messageOf, RollgateError } from '../../core/index.js';
-import { waitUntil } from '../wait.js';
+import { waitUntil } from '../../util/poll.js';
 import { readByQuorum } from './answer.js';
 import { type EtcdClient, settingsOf } from './client.js';
 import { askStatuses, latestLeader, type Statuses } from './status.js';

@@ -11,7 +11,7 @@ import {
   type SelfRaisingSwitch,
   unknown,
 } from '../../core/index.js';
-import { waitUntil } from '../wait.js';
+import { waitUntil } from '../../util/poll.js';
 import { type Answer, leaderOf } from './answer.js';
 import type { EtcdClient, RequestOptions } from './client.js';
 import { asRollgateError, EtcdError, grpcCode } from './refusal.js';

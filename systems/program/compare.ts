@@ -8,7 +8,7 @@ import {
   messageOf,
   type NodeId,
 } from '../../core/index.js';
-import { waitUntil } from '../wait.js';
+import { waitUntil } from '../../util/poll.js';
 import { type AdapterDependencies, askAdapter } from './adapter.js';
 import type { Answer } from './protocol.js';
 

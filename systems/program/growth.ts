@@ -14,7 +14,7 @@ import {
 import type { GrowthFacet } from '../../core/ports/growth.js';
 import { withOnly } from '../../core/with-only.js';
 import { growthByMembership } from '../growth-by-membership.js';
-import { waitUntil } from '../wait.js';
+import { waitUntil } from '../../util/poll.js';
 import { type AdapterDependencies, askAdapter } from './adapter.js';
 import type { Describe } from './describe.js';
 import { nodesIn } from './groups.js';

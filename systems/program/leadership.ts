@@ -1,6 +1,6 @@
 import type { ClusterSpec, EffectContext, LeadershipFacet, NodeId } from '../../core/index.js';
 import { messageOf, RollgateError } from '../../core/index.js';
-import { waitUntil } from '../wait.js';
+import { waitUntil } from '../../util/poll.js';
 import { type AdapterDependencies, askAdapter } from './adapter.js';
 import { askForChange } from './ask-for-change.js';
 import type { Describe } from './describe.js';

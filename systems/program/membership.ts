@@ -10,7 +10,7 @@ import {
   otherServer,
   RollgateError,
 } from '../../core/index.js';
-import { waitUntil } from '../wait.js';
+import { waitUntil } from '../../util/poll.js';
 import { type AdapterDependencies, askAdapter } from './adapter.js';
 import { askForChange } from './ask-for-change.js';
 import { launch } from './launch.js';

@@ -1,6 +1,6 @@
 import type { ClusterSpec, EffectContext, NodeId, ScratchFacet } from '../../core/index.js';
 import { groupsIn, messageOf, nodeSpec } from '../../core/index.js';
-import { waitUntil } from '../wait.js';
+import { waitUntil } from '../../util/poll.js';
 import { type AdapterDependencies, askAdapter } from './adapter.js';
 import type { Description } from './describe.js';
 import { nodesIn, onAny, ownKeys } from './groups.js';

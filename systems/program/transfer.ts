@@ -1,6 +1,6 @@
 import type { GroupView, NodeId, NodeView, Promotion, TransferSwitchover } from '../../core/index.js';
 import { messageOf, RollgateError, valueOf } from '../../core/index.js';
-import { waitUntil } from '../wait.js';
+import { waitUntil } from '../../util/poll.js';
 import type { AdapterDependencies } from './adapter.js';
 import { askForChange } from './ask-for-change.js';
 import type { Look } from './observe.js';

@@ -13,7 +13,7 @@ import {
   RollgateError,
 } from '../../../core/index.js';
 import { DataDirectory } from '../../data-directory.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import { type EtcdClient, settingsOf } from '../client.js';
 
 /** A member that runs on a copy of ours for a moment; the client of {@link EtcdClient} reaches it as any other. */

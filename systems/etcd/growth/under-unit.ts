@@ -6,7 +6,7 @@ import {
   nodeSpec,
   RollgateError,
 } from '../../../core/index.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import { settingsOf } from '../client.js';
 import { launch, peerUrl } from '../launch.js';
 import { hex, memberOf, type MembershipDeps, readAsPrimary } from '../membership/change.js';

@@ -1,6 +1,6 @@
 import type { ClusterSpec, EffectContext, HostStatus, MembershipFacet, NodeId } from '../../../core/index.js';
 import { nodeSpec, RollgateError } from '../../../core/index.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import type { EtcdClient } from '../client.js';
 import { requireNoAnswer } from '../refusal.js';
 import { launch } from '../launch.js';

@@ -10,7 +10,7 @@ import {
   type NodeSpec,
   RollgateError,
 } from '../../../core/index.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import { type EtcdClient, settingsOf } from '../client.js';
 import { requireNoAnswer } from '../refusal.js';
 import { launch, peerUrl } from '../launch.js';

@@ -1,7 +1,7 @@
 import { z, type ZodType } from 'zod';
 import type { ClusterSpec, NodeId } from '../../../core/index.js';
 import { decode, type EtcdClient } from '../client.js';
-import { jsonIn } from '../../json.js';
+import { jsonIn } from '../../../util/json.js';
 import { range } from '../keys.js';
 
 /** A PostgreSQL cluster whose leader lock is a key of this etcd. */

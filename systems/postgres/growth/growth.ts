@@ -1,6 +1,6 @@
 import { type ClusterSpec, type EffectContext, nodeSpec, RollgateError } from '../../../core/index.js';
 import type { GrowthFacet, Joining } from '../../../core/ports/growth.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import { formatConninfo } from '../server/conninfo.js';
 import { primaryOf } from '../server/primary.js';
 import { writeSetting } from '../upgrade/auto-conf.js';

@@ -1,5 +1,5 @@
 import { type EffectContext, RollgateError } from '../../../core/index.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import type { Server } from '../server/primary.js';
 import { finds } from '../server/query.js';
 

@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Client } from 'pg';
 import type { EffectContext, ExportCut, MigrationFacet, Position, TableSize } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import { bookkeeping, streamName } from '../server/objects.js';
 import { parseLsn, primaryOf, type Server } from '../server/primary.js';
 import { columnOf, scalar, sqlState } from '../server/query.js';

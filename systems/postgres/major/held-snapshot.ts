@@ -1,6 +1,6 @@
 import type { Client } from 'pg';
 import { type EffectContext, RollgateError } from '../../../core/index.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import { endSessions } from '../server/end-sessions.js';
 import type { Server } from '../server/primary.js';
 import { scalar, sqlState } from '../server/query.js';

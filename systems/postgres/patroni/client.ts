@@ -3,7 +3,7 @@ import { Agent, request } from 'undici';
 import type { ZodType } from 'zod';
 import type { ClusterSpec, NodeId, SecretResolver } from '../../../core/index.js';
 import { messageOf, nodeSpec, RollgateError } from '../../../core/index.js';
-import { jsonIn } from '../../json.js';
+import { jsonIn } from '../../../util/json.js';
 import { endpointOf } from '../server/conninfo.js';
 import { derivedTimeout, longestMs, measureResponse } from '../server/response-times.js';
 import { settingsOf } from '../server/sessions.js';

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { type ClusterSpec, type EffectContext, type Obstacle, RollgateError } from '../../../core/index.js';
 import type { GrowthFacet, GrowthProspect, WantedGrowth } from '../../../core/ports/growth.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import { beforeOf, noteBefore } from '../growth/before.js';
 import { endBackups, lookAtDisks, setAside } from '../growth/directory.js';
 import { isNeeded, joinerOf, primaryBeside } from '../growth/growth.js';

@@ -1,6 +1,6 @@
 import type { ClusterSpec, EffectContext, Handover, NodeId } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import { parseLsn, takesWrites, timelineOf } from '../server/primary.js';
 import { scalar } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';

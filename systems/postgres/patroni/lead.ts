@@ -6,7 +6,7 @@ import {
   nodeSpec,
   RollgateError,
 } from '../../../core/index.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import { takesWrites } from '../server/primary.js';
 import type { Candidate, SwitchoverDependencies } from '../upgrade/switchover/control-file.js';
 import { end } from '../upgrade/switchover/resume.js';

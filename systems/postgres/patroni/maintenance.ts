@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterSpec, EffectContext, Host, NodeId, NodeSpec } from '../../../core/index.js';
 import { nodeSpec, RollgateError } from '../../../core/index.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import type { PatroniClient } from './client.js';
 import { endMaintenanceErrand, errandName, patienceMs } from './watchdog.js';
 import { changeNothing, changeShared, readShared } from './shared-settings.js';

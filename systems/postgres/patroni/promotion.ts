@@ -1,5 +1,5 @@
 import { type EffectContext, messageOf } from '../../../core/index.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 
 /** How often the candidate is asked whether it takes writes, ms: clients wait for it. */
 const pollMs = 5;

@@ -11,7 +11,7 @@ import {
   type NodeState,
   RollgateError,
 } from '../../../core/index.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import { settingsOf } from '../server/sessions.js';
 import { saveUnarchived } from '../upgrade/promotion/unarchived.js';
 import { standbySignal } from '../upgrade/replica.js';

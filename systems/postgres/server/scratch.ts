@@ -9,7 +9,7 @@ import {
   RollgateError,
   type ScratchFacet,
 } from '../../../core/index.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import { passGuard, probeRole } from './objects.js';
 import { primaryIfThere, primaryOf, serverOf } from './primary.js';
 import { finds, isOurSchema, sqlState } from './query.js';

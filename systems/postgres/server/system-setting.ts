@@ -1,6 +1,6 @@
 import type { ClientBase } from 'pg';
 import { type EffectContext, RollgateError } from '../../../core/index.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import { columnOf, scalar } from './query.js';
 
 /** The value of a setting in postgresql.auto.conf; `undefined`: it is not there. */

@@ -1,6 +1,6 @@
 import { type ClusterSpec, listed, RollgateError } from '../../../core/index.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import { noteBefore } from '../growth/before.js';
 import type { Machine } from '../growth/machine.js';
 import { askPrimary, without } from '../growth/members.js';

@@ -4,7 +4,7 @@ import type { EffectContext, Pair, Position } from '../../../core/index.js';
 import { messageOf, RollgateError } from '../../../core/index.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
 import { program } from '../../../shell/load-script.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import { joinerOf } from '../growth/growth.js';
 import { linesOf, type Machine } from '../growth/machine.js';
 import { askPrimary, type Member } from '../growth/members.js';

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ClientBase } from 'pg';
 import type { Position } from '../../../core/index.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import { parseLsn } from '../server/primary.js';
 import { columnOf, finds, majorVersion, scalar, sqlState } from '../server/query.js';
 import { applicationName, isManaged, keepalives, ofEffect, type OwnSession } from '../server/sessions.js';

@@ -1,7 +1,7 @@
 import { type ClusterSpec, type Position, RollgateError } from '../../../core/index.js';
 import type { StorageFacet, WhichStorage } from '../../../core/ports/storage.js';
 import type { WantedStorage } from '../../../core/spec.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import { shadowName } from '../server/objects.js';
 import { isUnreachable, parseLsn } from '../server/primary.js';
 import { finds, scalar } from '../server/query.js';

@@ -1,6 +1,6 @@
 import type { ClientBase } from 'pg';
 import { type ClusterSpec, type EffectContext, RollgateError } from '../../../core/index.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import { shadowName } from '../server/objects.js';
 import { isUnreachable, primaryIfThere } from '../server/primary.js';
 import { columnOf, finds, scalar } from '../server/query.js';

@@ -1,6 +1,6 @@
 import type { ClientBase } from 'pg';
 import { type EffectContext, RollgateError } from '../../../core/index.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import { senders, streamName } from '../server/objects.js';
 import { takesWrites } from '../server/primary.js';
 import { columnOf, scalar } from '../server/query.js';

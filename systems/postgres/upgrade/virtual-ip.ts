@@ -7,7 +7,7 @@ import {
   nodeSpec,
   RollgateError,
 } from '../../../core/index.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import {
   endpointOf,
   formatConninfo,

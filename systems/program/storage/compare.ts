@@ -6,7 +6,7 @@ import {
   RollgateError,
 } from '../../../core/index.js';
 import type { StorageComparison } from '../../../core/ports/storage.js';
-import { waitUntil } from '../../wait.js';
+import { waitUntil } from '../../../util/poll.js';
 import { type AdapterDependencies, askAdapter, settingsOf } from '../adapter.js';
 import { inWords, serves, storagesOf } from './storages.js';
 

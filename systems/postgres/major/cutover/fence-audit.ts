@@ -2,7 +2,7 @@ import type { ClientBase } from 'pg';
 import { type EffectContext, listed, type Pair, RollgateError, type Side } from '../../../../core/index.js';
 import type { FenceAudit } from '../../../../core/kinds/major-upgrade/fence-audit.js';
 import { sideName } from '../../../../core/kinds/major-upgrade/words.js';
-import { waitUntil } from '../../../wait.js';
+import { waitUntil } from '../../../../util/poll.js';
 import { fenceBypass, guardPass, lookSlot } from '../../server/objects.js';
 import { primaryIfThere, primaryOf, type Server } from '../../server/primary.js';
 import { transaction } from '../../server/query.js';

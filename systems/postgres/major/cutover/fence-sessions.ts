@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { Client, ClientBase } from 'pg';
 import type { Direction, EffectContext, Pair, Side } from '../../../../core/index.js';
 import { receiverOf, RollgateError, senderOf } from '../../../../core/index.js';
-import { waitUntil } from '../../../wait.js';
+import { waitUntil } from '../../../../util/poll.js';
 import { endSessions } from '../../server/end-sessions.js';
 import { streamName } from '../../server/objects.js';
 import { primaryOf, type Server } from '../../server/primary.js';

@@ -1,6 +1,6 @@
 import type { ClientBase } from 'pg';
 import { type EffectContext, listed, RollgateError } from '../../../../core/index.js';
-import { waitUntil } from '../../../wait.js';
+import { waitUntil } from '../../../../util/poll.js';
 import { fencedSetting, fenceSchema, guardPass, passGuard } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
 import { columnOf, isOurSchema } from '../../server/query.js';

@@ -1,6 +1,6 @@
 import type { ClientBase } from 'pg';
 import { type Direction, type EffectContext, opposite, type Side } from '../../../../core/index.js';
-import { waitUntil } from '../../../wait.js';
+import { waitUntil } from '../../../../util/poll.js';
 import { lookPublication, lookSlot, streamName } from '../../server/objects.js';
 import { parseLsn } from '../../server/primary.js';
 import { columnOf, scalar, sqlState } from '../../server/query.js';

@@ -3,7 +3,7 @@ import type { ClientBase } from 'pg';
 import type { Direction, EffectContext, Position, Side } from '../../../../core/index.js';
 import { messageOf } from '../../../../core/index.js';
 import { counted } from '../../../../core/train/words.js';
-import { waitUntil } from '../../../wait.js';
+import { waitUntil } from '../../../../util/poll.js';
 import { bookkeeping, streamName } from '../../server/objects.js';
 import { parseLsn } from '../../server/primary.js';
 import { finds, scalar } from '../../server/query.js';

@@ -1,6 +1,6 @@
 import type { ClientBase } from 'pg';
 import type { Direction, EffectContext } from '../../../../core/index.js';
-import { waitUntil } from '../../../wait.js';
+import { waitUntil } from '../../../../util/poll.js';
 import type { Server } from '../../server/primary.js';
 import { columnOf, scalar } from '../../server/query.js';
 import { isManaged } from '../../server/sessions.js';

@@ -1,7 +1,7 @@
 import { type ClientBase, escapeIdentifier } from 'pg';
 import type { ClusterSpec, Direction, EffectContext, TableSize } from '../../../../core/index.js';
 import { RollgateError, senderOf } from '../../../../core/index.js';
-import { waitUntil } from '../../../wait.js';
+import { waitUntil } from '../../../../util/poll.js';
 import { lookPublication, markerPublication, passGuard, streamName } from '../../server/objects.js';
 import { primaryOf } from '../../server/primary.js';
 import { scalar, sqlState } from '../../server/query.js';

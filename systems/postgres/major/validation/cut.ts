@@ -10,7 +10,7 @@ import {
   RollgateError,
   type Side,
 } from '../../../../core/index.js';
-import { waitUntil } from '../../../wait.js';
+import { waitUntil } from '../../../../util/poll.js';
 import { streamName } from '../../server/objects.js';
 import { parseLsn, primaryOf, type Server } from '../../server/primary.js';
 import { finds, scalar } from '../../server/query.js';

@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { ClientBase } from 'pg';
 import type { Direction, EffectContext, Side } from '../../../../core/index.js';
 import { receiverOf, RollgateError, senderOf } from '../../../../core/index.js';
-import { waitUntil } from '../../../wait.js';
+import { waitUntil } from '../../../../util/poll.js';
 import { forgetActivity } from '../../server/end-sessions.js';
 import { streamName } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';

@@ -1,5 +1,5 @@
 import type { Consumer, ConsumersFacet } from '../../../../core/ports/consumers.js';
-import { waitUntil } from '../../../wait.js';
+import { waitUntil } from '../../../../util/poll.js';
 import { repmgrConsumers, whyRepmgrIsBehind } from '../repmgr/checks.js';
 import { primaryOf, type Server } from '../../server/primary.js';
 import { columnOf, finds, scalar } from '../../server/query.js';

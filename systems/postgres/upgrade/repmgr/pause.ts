@@ -1,6 +1,6 @@
 import { type ClusterSpec, type NodeId, RollgateError, type SettingsFacet } from '../../../../core/index.js';
 import type { BorrowRequest } from '../../../../core/view.js';
-import { waitUntil } from '../../../wait.js';
+import { waitUntil } from '../../../../util/poll.js';
 import type { Sessions } from '../../server/sessions.js';
 import { monitorsUpstream, readDaemon, readDaemons } from './daemon.js';
 import { findRepmgr } from './metadata.js';

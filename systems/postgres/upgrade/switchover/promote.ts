@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClientBase } from 'pg';
 import type { ClusterSpec, EffectContext, Fence, FencedSwitchover, Limits } from '../../../../core/index.js';
 import { nodeSpec, RollgateError } from '../../../../core/index.js';
-import { waitUntil } from '../../../wait.js';
+import { waitUntil } from '../../../../util/poll.js';
 import { senders } from '../../server/objects.js';
 import { parseLsn, timelineOf } from '../../server/primary.js';
 import { finds, scalar } from '../../server/query.js';

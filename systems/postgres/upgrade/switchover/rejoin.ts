@@ -1,6 +1,6 @@
 import type { ClusterSpec, EffectContext, FencedSwitchover, Limits } from '../../../../core/index.js';
 import { messageOf, nodeSpec, RollgateError } from '../../../../core/index.js';
-import { waitUntil } from '../../../wait.js';
+import { waitUntil } from '../../../../util/poll.js';
 import { finds } from '../../server/query.js';
 import { tidy } from '../carry-slots.js';
 import { commitsPass } from '../commits.js';

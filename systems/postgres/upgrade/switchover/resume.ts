@@ -1,6 +1,6 @@
 import type { ClusterSpec, EffectContext, FencedSwitchover, Limits } from '../../../../core/index.js';
 import { nodeSpec, RollgateError } from '../../../../core/index.js';
-import { waitUntil } from '../../../wait.js';
+import { waitUntil } from '../../../../util/poll.js';
 import { standbySignal, startAsReplica } from '../replica.js';
 import { hostUnknown, othersOf, readControl, type SwitchoverDependencies } from './control-file.js';
 import { liftResuming, writeGuard, writeResuming } from './guard.js';

@@ -80,7 +80,7 @@ test('without root a node runs as our own user; naming that user is fine, anothe
 
 /** The host's own code as it was built, where any user can read it. */
 async function built(place: string): Promise<string> {
-  for (const folder of ['core', 'shell', 'hosts']) {
+  for (const folder of ['core', 'util', 'shell', 'hosts']) {
     await cp(inCheckout('dist', folder), join(place, folder), { recursive: true });
   }
   await cp(inCheckout('node_modules', 'zod'), join(place, 'node_modules', 'zod'), { recursive: true });
