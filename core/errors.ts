@@ -111,10 +111,4 @@ Object.defineProperty(RollgateError, Symbol.hasInstance, {
   },
 });
 
-/** For a message: at most ten names, and how many more there are. */
-export function listed(names: readonly string[]): string {
-  const more = names.length - 10;
-  return names.slice(0, 10).join(', ') + (more > 0 ? ` and ${more} more` : '');
-}
-
 export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

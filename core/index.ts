@@ -1,5 +1,6 @@
 export * from './aside.js';
 export * from './errors.js';
+export { listed } from './format.js';
 export * from './kinds/cluster-formation/run.js';
 export * from './kinds/cluster-formation/state.js';
 export * from './kinds/cluster-growth/run.js';

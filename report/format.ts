@@ -1,18 +1,8 @@
+import { counted } from '../core/format.js';
 import type { Side } from '../core/index.js';
 import { kindNamed } from '../core/kinds/registry.js';
 import { stepName } from '../core/plan/step-name.js';
 import type { Summary } from './summary-schema.js';
-
-/** `312 ms`, `14.2 s`, `3 min 5 s`, `2 h 4 min`. */
-export function formatMs(ms: number): string {
-  if (ms < 1000) return `${Math.round(ms)} ms`;
-  if (ms < 60_000) return `${(Math.floor(ms / 100) / 10).toFixed(1)} s`;
-  const seconds = Math.floor(ms / 1000);
-  if (seconds < 3600) return `${Math.floor(seconds / 60)} min ${seconds % 60} s`;
-  return `${Math.floor(seconds / 3600)} h ${Math.floor((seconds % 3600) / 60)} min`;
-}
-
-export const formatCount = (n: number): string => String(n).replaceAll(/\B(?=(\d{3})+(?!\d))/g, ',');
 
 /** `2026-11-21 03:52:11` in UTC. */
 export const formatTime = (iso: string): string => iso.slice(0, 19).replace('T', ' ');
@@ -25,13 +15,6 @@ export function formatSpan(from: string, to: string): string {
 
 /** `03:52:11.482` in UTC. */
 export const formatClock = (iso: string): string => iso.slice(11, 23);
-
-/** `812 B`, `236.0 KiB`, `1.4 GiB`. */
-export function formatBytes(bytes: number): string {
-  if (bytes < 1024) return `${bytes} B`;
-  const power = Math.min(4, Math.floor(Math.log2(bytes) / 10));
-  return `${(bytes / 1024 ** power).toFixed(1)} ${['KiB', 'MiB', 'GiB', 'TiB'][power - 1] ?? ''}`;
-}
 
 /** A setting's value as it can be read: an empty one is seen. */
 export const formatValue = (value: string): string => (value === '' ? '(empty)' : value);
@@ -94,7 +77,7 @@ export function formatLinearizability(
   checked: NonNullable<NonNullable<Summary['writes']>['linearizability']>,
 ): string {
   const reason = checked.reason === undefined ? '' : `: ${checked.reason}`;
-  const amount = `${formatAmount(checked.operations, 'operation')} on ${formatAmount(checked.registers, 'register')}`;
+  const amount = `${counted(checked.operations, 'operation')} on ${counted(checked.registers, 'register')}`;
   switch (checked.verdict) {
     case 'linearizable':
       return `yes, ${amount}`;
@@ -104,8 +87,6 @@ export function formatLinearizability(
       return `not checked${reason}`;
   }
 }
-
-export const formatAmount = (n: number, of: string): string => `${formatCount(n)} ${of}${n === 1 ? '' : 's'}`;
 
 /** Why there are no figures on writes, in one sentence. */
 export function whyNotMeasured(measurement: Summary['measurement']): string {

@@ -1,16 +1,7 @@
 import { receiverOf, senderOf, type Validation } from '../core/index.js';
 import { asynchronousText, indexesText } from '../core/kinds/major-upgrade/view.js';
-import {
-  formatAmount,
-  formatBytes,
-  formatClock,
-  formatCount,
-  formatMs,
-  formatTime,
-  formatValue,
-  msBetween,
-  sideLabel,
-} from './format.js';
+import { counted, formatBytes, formatCount, formatMs } from '../core/format.js';
+import { formatClock, formatTime, formatValue, msBetween, sideLabel } from './format.js';
 import { cutOf } from './summarize-writes.js';
 import type { Summary } from './summary-schema.js';
 
@@ -37,10 +28,10 @@ export function migrationLines({ migration, run, asOf }: Summary): string[] {
 }
 
 function copyLine({ rows, bytes, ms, ranges, done }: NonNullable<Migration['copy']>): string {
-  const amount = `${formatAmount(rows, 'row')}, ${formatBytes(bytes)}`;
+  const amount = `${counted(rows, 'row')}, ${formatBytes(bytes)}`;
   return ms === undefined
     ? `copied so far: ${amount}, ${done} of ${ranges} chunks`
-    : `copied: ${amount} in ${formatMs(ms)}, ${formatAmount(ranges, 'chunk')}`;
+    : `copied: ${amount} in ${formatMs(ms)}, ${counted(ranges, 'chunk')}`;
 }
 
 /** States what was verified for all clients and what only for the probe, as pairs of scope and statement. */
@@ -84,10 +75,10 @@ export function evidenceOf({ migration, writes }: Summary): (readonly [string, s
 export const cutLines = ({ migration }: Summary): string[] => (migration?.cuts ?? []).flatMap(cutText);
 
 const cutText = (cut: Migration['cuts'][number]): string[] => [
-  `${cut.name}  ${formatEquality(cut)}: compared ${formatAmount(cut.rows, 'row')} in ${formatAmount(cut.tables, 'table')} at ${cut.position}, writes paused for ${formatMs(cut.writePauseMs)}`,
+  `${cut.name}  ${formatEquality(cut)}: compared ${counted(cut.rows, 'row')} in ${counted(cut.tables, 'table')} at ${cut.position}, writes paused for ${formatMs(cut.writePauseMs)}`,
   ...cut.differing.map(
     ({ table, rows }) =>
-      `  ${table}: ${formatAmount(rows.source, 'row')} on the source, ${formatCount(rows.destination)} on the target`,
+      `  ${table}: ${counted(rows.source, 'row')} on the source, ${formatCount(rows.destination)} on the target`,
   ),
   ...cut.differences.flatMap((d) => [
     `    ${d.table} ${formatKey(d.key)}: ${differenceWords[d.kind]}`,
@@ -140,7 +131,7 @@ export function formatLossWindow({ lossWindow, source, destination }: Migration)
       ? `Any acknowledged writes that had not been replicated to ${source} are lost; their number was not measured`
       : lost === 0
         ? `No acknowledged probe writes are missing on ${source}`
-        : `${formatAmount(lost, 'acknowledged probe write')} ${lost === 1 ? 'is' : 'are'} missing on ${source}`;
+        : `${counted(lost, 'acknowledged probe write')} ${lost === 1 ? 'is' : 'are'} missing on ${source}`;
   return `Target cluster ${destination} was active from ${formatTime(from)} to ${formatTime(to)} UTC and was then declared lost (acknowledged risk: ${window}). ${measured}`;
 }
 
@@ -148,7 +139,7 @@ export function formatLossWindow({ lossWindow, source, destination }: Migration)
 export const formatEquality = ({ mismatches }: Migration['cuts'][number]): string =>
   mismatches === 0
     ? 'no differences'
-    : `${formatAmount(mismatches, 'row')} ${mismatches === 1 ? 'differs' : 'differ'}`;
+    : `${counted(mismatches, 'row')} ${mismatches === 1 ? 'differs' : 'differ'}`;
 
 /** `id=7, part=2`; without a key, the whole row. */
 export const formatKey = (key: Readonly<Record<string, string | null>>): string =>

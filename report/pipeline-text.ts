@@ -1,14 +1,6 @@
 import { stepName } from '../core/plan/step-name.js';
-import { aligned } from '../core/text.js';
-import {
-  formatAmount,
-  formatDuring,
-  formatMs,
-  formatSpan,
-  formatTime,
-  kindTitle,
-  msBetween,
-} from './format.js';
+import { aligned, counted, formatMs } from '../core/format.js';
+import { formatDuring, formatSpan, formatTime, kindTitle, msBetween } from './format.js';
 import type { PipelineSummary } from './pipeline-schema.js';
 import type { Summary } from './summary-schema.js';
 import { alarm, labelled, renderText } from './text.js';
@@ -174,7 +166,7 @@ export function formatOnFailure({ onFailure, pointOfNoReturn }: PipelineSummary)
 
 /** `2 of 3 stages completed`. */
 export const formatStages = ({ stages }: PipelineSummary): string =>
-  `${stages.filter((s) => s.outcome === 'completed').length} of ${formatAmount(stages.length, 'stage')} completed`;
+  `${stages.filter((s) => s.outcome === 'completed').length} of ${counted(stages.length, 'stage')} completed`;
 
 /** Why there are no figures over all, or what they leave out. */
 export function unmeasuredLines(pipeline: PipelineSummary): string[] {

@@ -3,16 +3,14 @@ import { stepName } from '../core/plan/step-name.js';
 import { lostByGroup } from '../core/run/ledger.js';
 import { takeoverText } from '../core/run/view.js';
 import { describeChange, describeLeftUndone } from '../core/run/wording.js';
-import { aligned } from '../core/text.js';
+import { aligned, formatBytes, formatMs } from '../core/format.js';
 import {
   byManager,
   formatAim,
-  formatBytes,
   formatClock,
   formatDuring,
   formatLevels,
   formatLinearizability,
-  formatMs,
   formatRemarks,
   formatRole,
   formatSpan,

@@ -1,5 +1,6 @@
 import { stepName } from '../core/plan/step-name.js';
-import { formatMs, formatTime, msBetween } from './format.js';
+import { formatMs } from '../core/format.js';
+import { formatTime, msBetween } from './format.js';
 import type { Summary } from './summary-schema.js';
 
 /** Each time for which a window or a freeze has held a step, in a sentence. */

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { messageOf, type SecretResolver } from '../core/index.js';
 import type { TrainPorts } from '../core/ports/train.js';
-import { duration } from '../core/text.js';
+import { duration } from '../core/format.js';
 import type { MetricVerdict } from '../core/train/decide/halt.js';
 import type { MetricCheck } from '../core/train/spec.js';
 

@@ -11,7 +11,7 @@ import {
   type RunState,
   unknown,
 } from '../../core/index.js';
-import { aligned } from '../../core/text.js';
+import { aligned } from '../../core/format.js';
 import type { Paint } from './cli.js';
 import { type NamedFiles, stateWithFiles, withFiles } from './options.js';
 import { runFrame } from './run-frame.js';

@@ -2,7 +2,7 @@ import type { RunState } from '../../core/index.js';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
 import type { Tone, ViewBlock, ViewLine } from '../../core/run/view-block.js';
 import { viewOf } from '../../core/run/view.js';
-import { aligned } from '../../core/text.js';
+import { aligned } from '../../core/format.js';
 import type { Paint } from './cli.js';
 
 const colours: Readonly<Partial<Record<Tone, Parameters<Paint>[0]>>> = {

@@ -14,7 +14,7 @@ import { fileArguments, type NamedFiles, stateWithFiles, timeoutOption } from '.
 import { exitCodeOf, exitCodes } from './print-error.js';
 import { runFrame, type Screen } from './run-frame.js';
 import { createEventTeller, eventLine, outcomeLine, timelineOf } from './run-lines.js';
-import { capitalized } from '../../core/text.js';
+import { capitalized } from '../../core/format.js';
 
 interface WatchRunOptions {
   /** Whether the events are what was asked for (`watch`) or only tell what is going on (`start --wait`). */

@@ -1,7 +1,7 @@
 import { WorkflowExecutionAlreadyStartedError } from '@temporalio/client';
 import { RollgateError } from '../../core/index.js';
 import { type TrainDocuments, trainIdOf, trainWorkflowType } from '../../core/train/state.js';
-import { counted } from '../../core/train/words.js';
+import { counted } from '../../core/format.js';
 import { packTrain } from '../../temporal/train-payload.js';
 import type { Session } from '../session.js';
 import { writePath } from '../spec/document-schemas.js';

@@ -1,5 +1,5 @@
 import type { Direction } from '../kinds/major-upgrade/migration.js';
-import { replicationName } from '../text.js';
+import { replicationName } from '../format.js';
 import type { GroupId, NodeId, Position } from '../view.js';
 
 /** `unknown` (also: stale, errored) never passes. */

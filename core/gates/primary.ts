@@ -1,4 +1,4 @@
-import { namesAre } from '../text.js';
+import { namesAre } from '../format.js';
 import { type ClusterView, type GroupView, type NodeId, nodesOf, type NodeView, valueOf } from '../view.js';
 import {
   answers,

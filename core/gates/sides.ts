@@ -1,5 +1,5 @@
 import type { StreamView } from '../ports/migration.js';
-import { replicationName } from '../text.js';
+import { replicationName } from '../format.js';
 import type { ClusterView, Observed } from '../view.js';
 import { type Finding, lagsAtMost, notKnown, objecting, objectionTo, pass } from './facts.js';
 import type { Gate } from './gate.js';

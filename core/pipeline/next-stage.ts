@@ -1,6 +1,6 @@
 import { kindNamed, kindOf, type RunState } from '../kinds/registry.js';
 import { outcomeOf } from '../run/status.js';
-import { capitalized } from '../text.js';
+import { capitalized } from '../format.js';
 import { chaptersOf, isOver, placeOf } from './chapter.js';
 import type { PipelineState, UndoableRunState } from './state.js';
 

@@ -1,4 +1,4 @@
-import { duration } from '../text.js';
+import { duration } from '../format.js';
 import { type PlanInput, routersOf } from './input.js';
 import type { PlanStep } from './plan.js';
 

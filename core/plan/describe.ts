@@ -1,6 +1,6 @@
 import type { PlanWords } from '../kinds/kind.js';
 import { runKinds } from '../kinds/registry.js';
-import { aligned } from '../text.js';
+import { aligned } from '../format.js';
 import type { PipelinePlan, Plan, PlanStep, Refusal, Reversibility } from './plan.js';
 import { stepName } from './step-name.js';
 

@@ -1,5 +1,5 @@
 import { gateNames, restartGates } from '../gates/of-step.js';
-import { duration } from '../text.js';
+import { duration } from '../format.js';
 import { type GroupView, known, type NodeId, type NodeView } from '../view.js';
 import type { PlanInput } from './input.js';
 import type { PlanStep } from './plan.js';

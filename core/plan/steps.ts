@@ -15,7 +15,7 @@ import {
   switchByLast,
   switchStepId,
 } from '../kinds/rolling-upgrade/next-step.js';
-import { duration } from '../text.js';
+import { duration } from '../format.js';
 import { type GroupView, type NodeId, unknown, valueOf } from '../view.js';
 import { comparesAtEnd, savingEffects } from './capabilities.js';
 import { acceptedStop, isByCaller, notLearned, type PlanInput, routersOf } from './input.js';

@@ -1,4 +1,4 @@
-import { listed } from '../errors.js';
+import { listed } from '../format.js';
 import { clipped } from '../train/words.js';
 
 /**

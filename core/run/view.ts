@@ -4,7 +4,7 @@ import { isPastNoReturn } from '../kinds/rolling-upgrade/undo.js';
 import { chaptersOf, clusterOfRun, isOver } from '../pipeline/chapter.js';
 import { chapterName, stageText, undoAcrossStages } from '../pipeline/next-stage.js';
 import { stepName } from '../plan/step-name.js';
-import { capitalized } from '../text.js';
+import { capitalized } from '../format.js';
 import { lostByGroup } from './ledger.js';
 import { isGoingBack, isPausedBy, pausesOf, whosePause } from './pauses.js';
 import type { NodeStatus, Stall, SwitchoverRecord, SwitchRecord, Takeover } from './state.js';

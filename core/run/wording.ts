@@ -1,6 +1,6 @@
 import type { Done } from '../ports/data-system.js';
 import type { Verdict } from '../gates/gate.js';
-import { replicationName } from '../text.js';
+import { replicationName } from '../format.js';
 import type { Ending } from './status.js';
 
 /** Completes "the run …". */

@@ -10,7 +10,8 @@ import {
   type TrainDocuments,
   type TrainState,
 } from './state.js';
-import { clipped, clusterStatusLabels, counted, some } from './words.js';
+import { counted } from '../format.js';
+import { clipped, clusterStatusLabels, some } from './words.js';
 
 /** Names of updates and signals. */
 export const trainControls = ['pause', 'resume', 'approve', 'skip', 'retry', 'abort', 'update'] as const;

@@ -1,5 +1,5 @@
 import { line, type Tone, type ViewBlock, type ViewLine } from '../run/view-block.js';
-import { duration } from '../text.js';
+import { counted, duration } from '../format.js';
 import type { WaveSpec } from './spec.js';
 import type {
   ClusterProgress,
@@ -10,7 +10,7 @@ import type {
   TrainWait,
 } from './state.js';
 import { isFinished, isInProgress, own, progressIn, statusOf, whyOf } from './state.js';
-import { clipped, clusterStatusLabels, counted, some } from './words.js';
+import { clipped, clusterStatusLabels, some } from './words.js';
 
 /** A cluster of a train, as people are shown it. */
 export interface ShownCluster extends Omit<ClusterProgress, 'status'> {

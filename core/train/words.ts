@@ -16,8 +16,6 @@ export function some(names: readonly string[], most = 3): string {
   return `${names.slice(0, most).join(', ')} and ${names.length - most} more`;
 }
 
-export const counted = (count: number, thing: string): string => `${count} ${thing}${count === 1 ? '' : 's'}`;
-
 /** Text of others, fit for a terminal and for the state: one line, of about so many bytes at most as JSON. */
 export function clipped(text: string, most = 240): string {
   const line = text.replace(/\p{Cc}+/gu, ' ').trim();

@@ -1,4 +1,4 @@
-import { counted } from '../../core/train/words.js';
+import { counted } from '../../core/format.js';
 
 /** One way to go about it, and what an application noticed. */
 export interface Bar {

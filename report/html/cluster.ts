@@ -1,9 +1,8 @@
 import { stepName } from '../../core/plan/step-name.js';
 import { describeLeftUndone } from '../../core/run/wording.js';
+import { formatBytes, formatMs } from '../../core/format.js';
 import {
-  formatBytes,
   formatClock,
-  formatMs,
   formatRemarks,
   formatRole,
   formatValue,

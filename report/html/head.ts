@@ -1,17 +1,8 @@
 import { kindNamed } from '../../core/kinds/registry.js';
 import { stepName } from '../../core/plan/step-name.js';
 import { lostByGroup } from '../../core/run/ledger.js';
-import {
-  formatAim,
-  formatAmount,
-  formatClock,
-  formatCount,
-  formatDuring,
-  formatMs,
-  formatSpan,
-  msBetween,
-  whyNotMeasured,
-} from '../format.js';
+import { counted, formatCount, formatMs } from '../../core/format.js';
+import { formatAim, formatClock, formatDuring, formatSpan, msBetween, whyNotMeasured } from '../format.js';
 import { formatLossWindow } from '../migration-text.js';
 import type { Summary } from '../summary-schema.js';
 import { windowLines } from '../window-waits.js';
@@ -63,7 +54,7 @@ export function figures(summary: Summary): Markup {
       tile(
         'Acknowledged writes',
         formatCount(writes.acknowledged),
-        `from ${formatAmount(writes.writers, 'probe writer')}${writes.groups ? ` on ${writes.groups.length} shards` : ''}`,
+        `from ${counted(writes.writers, 'probe writer')}${writes.groups ? ` on ${writes.groups.length} shards` : ''}`,
       ),
     writes &&
       tile(
@@ -114,7 +105,7 @@ function migrationTiles(
   const rows = cuts.reduce((n, c) => n + c.rows, 0);
   const differ = cuts.reduce((n, c) => n + c.mismatches, 0);
   const gaps = switches.map((s) => s.measuredGapMs ?? s.writeGapMs).filter((g) => g !== undefined);
-  const at = formatAmount(cuts.length, 'validation');
+  const at = counted(cuts.length, 'validation');
   const compared =
     differ === 0
       ? tile('Rows compared', formatCount(rows), `no differences in ${at}`, 'good')

@@ -1,4 +1,5 @@
-import { formatMs, formatTime } from '../format.js';
+import { formatMs } from '../../core/format.js';
+import { formatTime } from '../format.js';
 
 declare const trusted: unique symbol;
 

@@ -1,13 +1,6 @@
 import { indexesText } from '../../core/kinds/major-upgrade/view.js';
-import {
-  formatAmount,
-  formatBytes,
-  formatClock,
-  formatCount,
-  formatMs,
-  msBetween,
-  sideLabel,
-} from '../format.js';
+import { counted, formatBytes, formatCount, formatMs } from '../../core/format.js';
+import { formatClock, msBetween, sideLabel } from '../format.js';
 import {
   differenceWords,
   evidenceOf,
@@ -64,7 +57,7 @@ export function migrationSection(summary: Summary): Markup | undefined {
 }
 
 function copied({ rows, bytes, ms, ranges, done }: NonNullable<Migration['copy']>): string {
-  const amount = `${formatAmount(rows, 'row')}, ${formatBytes(bytes)}`;
+  const amount = `${counted(rows, 'row')}, ${formatBytes(bytes)}`;
   return ms === undefined ? `${amount} so far, ${done} of ${ranges} chunks` : `${amount} in ${formatMs(ms)}`;
 }
 
@@ -137,7 +130,7 @@ function differencesSection(cuts: Migration['cuts']): Markup | undefined {
             ${cut.differing.map(
               ({ table: name, rows }) =>
                 html`<li>
-                  <code>${name}</code>: ${formatAmount(rows.source, 'row')} on the source,
+                  <code>${name}</code>: ${counted(rows.source, 'row')} on the source,
                   ${formatCount(rows.destination)} on the target
                 </li>`,
             )}

@@ -2,7 +2,8 @@ import { scaleLinear } from 'd3-scale';
 import { chaptersOf, type RunState } from '../../core/index.js';
 import { kindNamed } from '../../core/kinds/registry.js';
 import { stepName } from '../../core/plan/step-name.js';
-import { formatAim, formatClock, formatCount, formatMs, msBetween } from '../format.js';
+import { formatCount, formatMs } from '../../core/format.js';
+import { formatAim, formatClock, msBetween } from '../format.js';
 import type { PipelineSummary } from '../pipeline-schema.js';
 import {
   formatLongestGap,

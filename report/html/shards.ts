@@ -1,4 +1,5 @@
-import { formatCount, formatDuring } from '../format.js';
+import { formatCount } from '../../core/format.js';
+import { formatDuring } from '../format.js';
 import type { Summary } from '../summary-schema.js';
 import { html, type Markup, ms, table } from './markup.js';
 

@@ -1,13 +1,12 @@
 import { scaleLinear } from 'd3-scale';
 import { takeoverText } from '../../core/run/view.js';
+import { formatCount, formatMs } from '../../core/format.js';
 import {
   byManager,
   formatClock,
-  formatCount,
   formatDuring,
   formatLevels,
   formatLinearizability,
-  formatMs,
   msBetween,
   switchoverLabels,
   switchStage,

@@ -3,7 +3,7 @@ import type { RunState } from '../../core/kinds/registry.js';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
 import type { Plan } from '../../core/plan/plan.js';
 import type { Ending, RunFailure } from '../../core/run/status.js';
-import { counted } from '../../core/train/words.js';
+import { counted } from '../../core/format.js';
 import { act } from './activities.js';
 import { type Answer, attempt } from './attempt.js';
 import { now } from './failure.js';

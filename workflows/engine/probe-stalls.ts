@@ -1,5 +1,5 @@
 import { condition, isCancellation, patched } from '@temporalio/workflow';
-import { capitalized } from '../../core/text.js';
+import { capitalized } from '../../core/format.js';
 import { act, watch } from './activities.js';
 import { beside } from './beside.js';
 import { failureOf } from './failure.js';

@@ -4,7 +4,7 @@ import { stepName } from '../../core/plan/step-name.js';
 import { isPausedBy } from '../../core/run/pauses.js';
 import { failedWith, type RunFailure, type Work } from '../../core/run/status.js';
 import { rejoinCommand } from '../../core/run/view.js';
-import { duration } from '../../core/text.js';
+import { duration } from '../../core/format.js';
 import type { NodeId } from '../../core/view.js';
 import { attend } from './attend.js';
 import { failStep, Interrupted, now } from './failure.js';

@@ -3,7 +3,7 @@ import { type Direction, opposite } from '../../core/kinds/major-upgrade/migrati
 import type { Compensation } from '../../core/run/compensation.js';
 import type { BorrowedSetting } from '../../core/run/ledger.js';
 import { describeChange } from '../../core/run/wording.js';
-import { replicationName } from '../../core/text.js';
+import { replicationName } from '../../core/format.js';
 import type { BorrowRequest } from '../../core/view.js';
 import { act } from './activities.js';
 import { failureOf, now } from './failure.js';

@@ -1,4 +1,3 @@
-import { listed } from '../../core/errors.js';
 import { streamGates } from '../../core/gates/of-step.js';
 import {
   type Cut,
@@ -12,8 +11,7 @@ import { batchesOf, bytesOf, compareSums, rangesOf, workOf } from '../../core/ki
 import type { Progress } from '../../core/kinds/major-upgrade/state.js';
 import { sideName } from '../../core/kinds/major-upgrade/words.js';
 import type { TableHash } from '../../core/run/activities.js';
-import { replicationName } from '../../core/text.js';
-import { counted } from '../../core/train/words.js';
+import { counted, listed, replicationName } from '../../core/format.js';
 import { actLong } from '../engine/activities.js';
 import { failStep, now } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';

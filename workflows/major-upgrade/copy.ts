@@ -1,7 +1,7 @@
 import { exportCut, exportHold } from '../../core/kinds/major-upgrade/phases.js';
 import { batchesOf, bytesOf, rangesOf, workOf } from '../../core/kinds/major-upgrade/ranges.js';
 import type { Progress } from '../../core/kinds/major-upgrade/state.js';
-import { counted } from '../../core/train/words.js';
+import { counted } from '../../core/format.js';
 import { actLong } from '../engine/activities.js';
 import { failStep, failureOf, now, Overtaken } from '../engine/failure.js';
 import { publish } from '../engine/publish.js';

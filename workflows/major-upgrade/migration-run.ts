@@ -10,7 +10,7 @@ import { phaseDescriptions } from '../../core/kinds/major-upgrade/words.js';
 import type { Activities, PairTarget } from '../../core/run/activities.js';
 import type { BorrowedSetting } from '../../core/run/ledger.js';
 import type { StorageMigrationSpec } from '../../core/spec.js';
-import { replicationName } from '../../core/text.js';
+import { replicationName } from '../../core/format.js';
 import { actLong } from '../engine/activities.js';
 import { failStep, now } from '../engine/failure.js';
 import { publish } from '../engine/publish.js';

@@ -12,7 +12,7 @@ import {
 import { cutoverValidation } from '../../core/kinds/major-upgrade/phases.js';
 import type { SideSwitch } from '../../core/kinds/major-upgrade/state.js';
 import type { NotAfter, SentClients } from '../../core/run/activities.js';
-import { replicationName } from '../../core/text.js';
+import { replicationName } from '../../core/format.js';
 import { valueOf } from '../../core/view.js';
 import { act, actLong, actPatiently } from '../engine/activities.js';
 import { failStep, failureOf, now } from '../engine/failure.js';

@@ -1,9 +1,8 @@
 import { condition } from '@temporalio/workflow';
-import { listed } from '../../core/errors.js';
+import { counted, listed } from '../../core/format.js';
 import { type Direction, passedFrom } from '../../core/kinds/major-upgrade/migration.js';
 import { cutBackCut, cutoverValidation, validationOf } from '../../core/kinds/major-upgrade/phases.js';
 import { momentOfCutover } from '../../core/kinds/major-upgrade/undo.js';
-import { counted } from '../../core/train/words.js';
 import { actLong } from '../engine/activities.js';
 import { failStep, failureOf, now, Overtaken } from '../engine/failure.js';
 import { addEvent } from '../engine/record.js';

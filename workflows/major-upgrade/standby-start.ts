@@ -1,5 +1,5 @@
 import { isCancellation, sleep } from '@temporalio/workflow';
-import { listed } from '../../core/errors.js';
+import { listed } from '../../core/format.js';
 import type { IndexCheck } from '../../core/kinds/major-upgrade/migration.js';
 import { cutoverCut } from '../../core/kinds/major-upgrade/phases.js';
 import type { FromStandby } from '../../core/kinds/major-upgrade/state.js';

@@ -1,6 +1,6 @@
 import type { Compensation, MigrationCompensation } from '../../core/run/compensation.js';
 import { failedWith } from '../../core/run/status.js';
-import { replicationName } from '../../core/text.js';
+import { replicationName } from '../../core/format.js';
 import { actLong, actPatiently } from '../engine/activities.js';
 import type { Run } from '../engine/run.js';
 import { unlockClusters } from './locks.js';

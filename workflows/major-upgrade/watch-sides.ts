@@ -2,7 +2,7 @@ import { CancellationScope, isCancellation, sleep } from '@temporalio/workflow';
 import type { GateName, GateVerdict } from '../../core/gates/gate.js';
 import { replicaGates, streamGates } from '../../core/gates/of-step.js';
 import { type Direction, senderOf } from '../../core/kinds/major-upgrade/migration.js';
-import { counted } from '../../core/train/words.js';
+import { counted } from '../../core/format.js';
 import type { Obstacle } from '../../core/view.js';
 import { actLong, glance, watch } from '../engine/activities.js';
 import { beside } from '../engine/beside.js';

@@ -4,7 +4,7 @@ import type { RunState } from '../../core/kinds/registry.js';
 import type { NextStep } from '../../core/kinds/rolling-upgrade/next-step.js';
 import { runsLater } from '../../core/plan/version-path.js';
 import type { Drained, NotAfter } from '../../core/run/activities.js';
-import { duration } from '../../core/text.js';
+import { duration } from '../../core/format.js';
 import { type ClusterView, findNode, type NodeId, unknown, valueOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';
 import { failStep, now, Overtaken } from '../engine/failure.js';

@@ -1,6 +1,6 @@
 import { Command, Option } from 'commander';
 import type { Phase } from '../../../core/index.js';
-import { aligned } from '../../../core/text.js';
+import { aligned } from '../../../core/format.js';
 import { writeArtifacts } from '../../../report/write-artifacts.js';
 import { endings, finished, type FormerPhase } from '../../former-names.js';
 import type { RunListing } from '../../run-list.js';

@@ -1,6 +1,6 @@
 import { Command, Option } from 'commander';
 import { type ControlReply, RollgateError } from '../../../core/index.js';
-import { aligned } from '../../../core/text.js';
+import { aligned } from '../../../core/format.js';
 import { objectionToTrain } from '../../../core/train/controls.js';
 import { viewOfApproval, viewOfTrain } from '../../../core/train/view.js';
 import { writeTrainReport } from '../../../report/write-artifacts.js';

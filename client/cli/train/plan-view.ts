@@ -1,7 +1,8 @@
 import { line, type Tone, type ViewBlock, type ViewLine } from '../../../core/run/view-block.js';
 import { wallTime } from '../../../core/schedule/openings.js';
 import { waveTerms } from '../../../core/train/view.js';
-import { clipped, counted, some } from '../../../core/train/words.js';
+import { counted } from '../../../core/format.js';
+import { clipped, some } from '../../../core/train/words.js';
 import type { PlannedCluster, TrainPlan } from '../../train/plan.js';
 
 const verdicts: Readonly<Record<PlannedCluster['verdict'], { readonly word: string; readonly tone: Tone }>> =

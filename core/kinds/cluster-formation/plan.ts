@@ -13,7 +13,7 @@ import { comparesCopies, keptFor, savingEffects } from '../../plan/capabilities.
 import { decidedSteps, hashOf } from '../../plan/hash.js';
 import type { Plan, PlanNode, PlanStep, Reversibility } from '../../plan/plan.js';
 import type { ClusterSpec, FormationStage } from '../../spec.js';
-import { duration } from '../../text.js';
+import { duration } from '../../format.js';
 import { type GroupId, type NodeId, valueOf } from '../../view.js';
 import { type FormationPlanInput, refusalsOfFormation } from './refusals.js';
 

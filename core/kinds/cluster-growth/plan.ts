@@ -10,7 +10,7 @@ import { clientNotes, proofRefusals, sameSoftware } from '../../plan/same-softwa
 import { approved, type Draft, finish, prepare } from '../../plan/steps.js';
 import type { GrowthProspect, WantedGrowth } from '../../ports/growth.js';
 import type { ClusterGrowthSpec, ClusterSpec } from '../../spec.js';
-import { duration } from '../../text.js';
+import { duration } from '../../format.js';
 import { type NodeId, type Obstacle, valueOf } from '../../view.js';
 import { cutOffGroups, cutOffRefusal } from '../rolling-upgrade/plan.js';
 import { growthWords } from './kind.js';

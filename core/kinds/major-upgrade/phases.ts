@@ -1,4 +1,4 @@
-import { counted } from '../../train/words.js';
+import { counted } from '../../format.js';
 import { type Direction, passedFrom, type Validation } from './migration.js';
 import { lostSide, type MigrationPhase, migrationPhases, type MigrationState } from './state.js';
 

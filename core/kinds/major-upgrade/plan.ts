@@ -1,11 +1,10 @@
-import { listed } from '../../errors.js';
 import { gateNames, nothingLeftBehind, replicaGates, streamGates } from '../../gates/of-step.js';
 import { decidedSteps, hashOf } from '../../plan/hash.js';
 import { acknowledgedRisks } from '../../plan/input.js';
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
 import { severalGroupsRefusals, unknownStepRefusals } from '../../plan/refusals.js';
 import type { ClusterSpec, StorageMigrationSpec } from '../../spec.js';
-import { duration } from '../../text.js';
+import { duration, listed } from '../../format.js';
 import type { Obstacle } from '../../view.js';
 import { reverseAsynchronous, withoutAccepted } from './loss.js';
 import type { MigrationView, Pair, Side } from './migration.js';

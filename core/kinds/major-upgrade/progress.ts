@@ -1,5 +1,5 @@
 import { phaseOf } from '../../run/status.js';
-import { counted } from '../../train/words.js';
+import { counted } from '../../format.js';
 import type { MigrationRunState } from './run.js';
 import type { MigrationState, Progress } from './state.js';
 

@@ -1,7 +1,7 @@
 import { gateNames, replicaGates, streamGates } from '../../gates/of-step.js';
 import type { PlanStep } from '../../plan/plan.js';
 import type { StorageMigrationSpec } from '../../spec.js';
-import { duration } from '../../text.js';
+import { duration } from '../../format.js';
 import type { Pair } from './migration.js';
 
 export type Draft = Omit<PlanStep, 'approval' | 'action'>;

@@ -1,5 +1,5 @@
 import { waitsFor } from '../../run/status.js';
-import { duration } from '../../text.js';
+import { duration } from '../../format.js';
 import type { Validation } from './migration.js';
 import type { MigrationRunState } from './run.js';
 import { isRetiring, type MigrationState } from './state.js';

@@ -1,6 +1,6 @@
 import { line, type ViewBlock, type ViewLine } from '../../run/view-block.js';
 import type { StorageMigrationSpec } from '../../spec.js';
-import { counted } from '../../train/words.js';
+import { counted } from '../../format.js';
 import { type Mismatch, receiverOf, senderOf, type Validation } from './migration.js';
 import { progressText } from './progress.js';
 import type { MigrationRunState } from './run.js';

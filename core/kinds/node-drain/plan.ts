@@ -9,7 +9,7 @@ import { unknownNodeRefusals } from '../../plan/refusals.js';
 import { approved, type Draft, prepare, switchOver, unmanaged, windowEffects } from '../../plan/steps.js';
 import { compareVersions } from '../../plan/version-path.js';
 import type { NodeDrainSpec } from '../../spec.js';
-import { duration } from '../../text.js';
+import { duration } from '../../format.js';
 import { type GroupView, type NodeId, valueOf } from '../../view.js';
 import { cutOffGroups, cutOffRefusal } from '../rolling-upgrade/plan.js';
 

@@ -9,7 +9,7 @@ import { clientNotes, proofRefusals, sameSoftware } from '../../plan/same-softwa
 import { approved, type Draft, finish, prepare, switchOver, windowEffects } from '../../plan/steps.js';
 import type { StorageProspect } from '../../ports/storage.js';
 import type { StorageChangeSpec } from '../../spec.js';
-import { duration } from '../../text.js';
+import { duration } from '../../format.js';
 import { type GroupView, valueOf } from '../../view.js';
 import { cutOffGroups, cutOffRefusal } from '../rolling-upgrade/plan.js';
 import { storageWords } from './kind.js';

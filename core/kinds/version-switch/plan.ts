@@ -10,7 +10,7 @@ import { refusalsOf, refusalsOfDone } from '../../plan/preconditions.js';
 import { approved, closing, type Draft, prepare } from '../../plan/steps.js';
 import { compareVersions } from '../../plan/version-path.js';
 import type { VersionSwitchSpec } from '../../spec.js';
-import { duration } from '../../text.js';
+import { duration } from '../../format.js';
 import { findNode, type GroupView, nodesOf, valueOf } from '../../view.js';
 import { notesOf } from '../rolling-upgrade/plan.js';
 

@@ -1,7 +1,8 @@
 import { momentOf } from '../../schedule/openings.js';
 import type { ReleaseTrainSpec } from '../spec.js';
 import { isFinished, own, type Train, type TrainCluster } from '../state.js';
-import { counted, some } from '../words.js';
+import { counted } from '../../format.js';
+import { some } from '../words.js';
 import { send } from './messages.js';
 import { createChances, usualMs } from './openings.js';
 import { iso, statusNow, told, type Turn, zoneOf } from './turn.js';

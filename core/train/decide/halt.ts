@@ -1,7 +1,7 @@
-import { duration } from '../../text.js';
+import { counted, duration } from '../../format.js';
 import type { ClusterProgress, MetricProgress } from '../state.js';
 import { isHalted, own, whyOf } from '../state.js';
-import { clipped, counted } from '../words.js';
+import { clipped } from '../words.js';
 import { send } from './messages.js';
 import type { CalledTurn } from './roll-call.js';
 import { act, calendarsDigest, calendarsOf, change, note, progressOf, statusNow, type Turn } from './turn.js';

@@ -1,4 +1,4 @@
-import { duration } from '../../text.js';
+import { duration } from '../../format.js';
 import type { ActionOutcome, SeenRun, Terms, Train, TrainAction, TrainCluster } from '../state.js';
 import { isInProgress, own, progressIn } from '../state.js';
 import { clipped } from '../words.js';

@@ -1,6 +1,7 @@
 import type { SeenRun, Train, TrainCluster, TrainDecision, TrainEnding } from '../state.js';
 import { isHalted, isInProgress, own, whyOf } from '../state.js';
-import { counted, some } from '../words.js';
+import { counted } from '../../format.js';
+import { some } from '../words.js';
 import { abridge } from './abridge.js';
 import { foresee } from './forecast.js';
 import { halt, haltCommands, helpFor, isTroubled, type MetricVerdict, steerRuns } from './halt.js';

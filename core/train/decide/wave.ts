@@ -1,6 +1,7 @@
 import type { WaveSpec } from '../spec.js';
 import { isInProgress, own, type TrainCluster } from '../state.js';
-import { counted, some } from '../words.js';
+import { counted } from '../../format.js';
+import { some } from '../words.js';
 import { apartKeys } from './forecast.js';
 import { isFresh, startWithinMs } from './learn.js';
 import { send } from './messages.js';

@@ -1,6 +1,7 @@
 import type { scaleUtc } from 'd3-scale';
 import { stepName } from '../../../core/plan/step-name.js';
-import { formatClock, formatMs, msBetween, switchoverLabels, wasFenced } from '../../format.js';
+import { formatMs } from '../../../core/format.js';
+import { formatClock, msBetween, switchoverLabels, wasFenced } from '../../format.js';
 import type { Summary } from '../../summary-schema.js';
 import { html, join, type Markup } from '../markup.js';
 

@@ -1,4 +1,5 @@
-import { formatAmount, formatClock } from '../../format.js';
+import { counted } from '../../../core/format.js';
+import { formatClock } from '../../format.js';
 import { formatEquality, formatMove } from '../../migration-text.js';
 import type { Summary } from '../../summary-schema.js';
 import { html, type Markup } from '../markup.js';
@@ -91,7 +92,7 @@ const cutsOf = ({ cuts }: Migration): Milestone[] =>
     at: cut.endedAt,
     kind: cut.mismatches === 0 ? 'equal' : 'differs',
     name: formatEquality(cut),
-    told: `Validation ${cut.name} compared ${formatAmount(cut.rows, 'row')}: ${formatEquality(cut)}`,
+    told: `Validation ${cut.name} compared ${counted(cut.rows, 'row')}: ${formatEquality(cut)}`,
   }));
 
 const maxRows = 6;

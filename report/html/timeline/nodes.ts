@@ -1,7 +1,8 @@
 import { scaleLinear } from 'd3-scale';
 import { area, curveMonotoneX, line } from 'd3-shape';
 import type { NodeStatus, RunState } from '../../../core/index.js';
-import { formatClock, formatMs, msBetween } from '../../format.js';
+import { formatMs } from '../../../core/format.js';
+import { formatClock, msBetween } from '../../format.js';
 import { withStructuredFields } from '../../legacy-events.js';
 import { html, type Markup } from '../markup.js';
 import { barHeight, fit, laneHeight, left, px, right, type Time } from './axis.js';

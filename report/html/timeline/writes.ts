@@ -1,7 +1,8 @@
 import { scaleLinear } from 'd3-scale';
 import { area, curveStepAfter } from 'd3-shape';
 import { type ProbeBucket, receiverOf, type RunState, type Side } from '../../../core/index.js';
-import { formatClock, formatDuring, formatMs, msBetween } from '../../format.js';
+import { formatMs } from '../../../core/format.js';
+import { formatClock, formatDuring, msBetween } from '../../format.js';
 import { phaseSpans } from '../../migration-text.js';
 import type { Summary } from '../../summary-schema.js';
 import { html, type Markup } from '../markup.js';

@@ -17,7 +17,8 @@ import {
   writesOf,
 } from '../../../core/train/view.js';
 import { clusterStatusLabels, some } from '../../../core/train/words.js';
-import { formatAmount, formatCount, formatMs, msBetween } from '../../format.js';
+import { counted, formatCount, formatMs } from '../../../core/format.js';
+import { msBetween } from '../../format.js';
 import { span, tile } from '../head.js';
 import { html, type Markup, table, time, wrapping } from '../markup.js';
 import { page } from '../page.js';
@@ -45,9 +46,7 @@ export function renderTrainHtml(train: Train, asOf: string, faults: RunState['fa
       <p class="kicker">rollgate · release train</p>
       <h1>
         ${spec.name}
-        <span class="versions"
-          >${formatAmount(clusters.length, `${fleet.system} cluster`)} to ${spec.to}</span
-        >
+        <span class="versions">${counted(clusters.length, `${fleet.system} cluster`)} to ${spec.to}</span>
       </h1>
       <p class="outcome o-${moods[progress.status]}"><b>${headline(train)}</b></p>
       <p class="meta">
@@ -75,7 +74,7 @@ function lossAlarm({ progress: { lost = 0 } }: Train, clusters: readonly ShownCl
   return (
     lost > 0 &&
     html`<section class="alarm" role="alert">
-      <h2>${formatAmount(lost, 'acknowledged write')} lost</h2>
+      <h2>${counted(lost, 'acknowledged write')} lost</h2>
       <p>
         ${where}. Preserve all data directories for analysis. The report of each affected run lists the lost
         writes.
@@ -112,7 +111,7 @@ function figures(train: Train, clusters: readonly ShownCluster[], asOf: string):
         tile(
           'Acknowledged writes',
           formatCount(writes.acknowledged),
-          `probe writes in ${formatAmount(writes.runs, 'run')} (latest run per cluster)`,
+          `probe writes in ${counted(writes.runs, 'run')} (latest run per cluster)`,
         ),
         tile(
           'Lost writes',

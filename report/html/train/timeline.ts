@@ -2,7 +2,8 @@ import { scaleUtc } from 'd3-scale';
 import type { RunState } from '../../../core/index.js';
 import { isInProgress, own, type Train, type TrainSpan } from '../../../core/train/state.js';
 import type { ShownCluster } from '../../../core/train/view.js';
-import { formatMs, formatSpan, formatTime, msBetween } from '../../format.js';
+import { formatMs } from '../../../core/format.js';
+import { formatSpan, formatTime, msBetween } from '../../format.js';
 import { html, type Markup } from '../markup.js';
 import { fit, px, right, type Time, width } from '../timeline/axis.js';
 

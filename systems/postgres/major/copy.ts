@@ -4,7 +4,7 @@ import { type Client, type ClientBase, escapeIdentifier } from 'pg';
 import { from as copyFrom, to as copyTo } from 'pg-copy-streams';
 import type { EffectContext, ExportCut, MigrationFacet, TableRange } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
-import { counted } from '../../../core/train/words.js';
+import { counted } from '../../../core/format.js';
 import { primaryOf } from '../server/primary.js';
 import { finds, scalar } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';

@@ -1,5 +1,5 @@
 import { type Aside, type ClusterSpec, declaredAside, valueOf } from '../../../core/index.js';
-import { duration } from '../../../core/text.js';
+import { duration } from '../../../core/format.js';
 import type { Answer } from './facts.js';
 import { firstUpstream, upstreamOf } from './upstream.js';
 

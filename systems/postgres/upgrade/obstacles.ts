@@ -1,5 +1,5 @@
 import type { Obstacle } from '../../../core/index.js';
-import { duration } from '../../../core/text.js';
+import { duration } from '../../../core/format.js';
 import { bookkeeping } from '../server/objects.js';
 import { slotOf } from './carry-slots.js';
 import { type Answer, type NodeFacts, replicationOf, ruleOf } from './facts.js';

@@ -1,6 +1,6 @@
 import type { ClientBase } from 'pg';
 import { type Direction, RollgateError, senderOf } from '../../../../core/index.js';
-import { counted } from '../../../../core/train/words.js';
+import { counted } from '../../../../core/format.js';
 import { scalar, transaction } from '../../server/query.js';
 import { factTable, readFact, writeFact } from '../bookkeeping.js';
 import { endTransactions, isOpenAndMute, mute, openAndMute, unmute } from '../stream/muting.js';

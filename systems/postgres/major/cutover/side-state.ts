@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { ClientBase } from 'pg';
 import type { Direction, EffectContext, Position, Side } from '../../../../core/index.js';
 import { messageOf } from '../../../../core/index.js';
-import { counted } from '../../../../core/train/words.js';
+import { counted } from '../../../../core/format.js';
 import { waitUntil } from '../../../../util/poll.js';
 import { bookkeeping, streamName } from '../../server/objects.js';
 import { parseLsn } from '../../server/primary.js';

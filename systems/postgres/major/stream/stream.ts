@@ -1,7 +1,7 @@
 import type { ClientBase } from 'pg';
 import type { Direction, EffectContext, MigrationFacet, Observed, Pair } from '../../../../core/index.js';
 import { known, receiverOf, RollgateError, senderOf, unknown, valueOf } from '../../../../core/index.js';
-import { counted } from '../../../../core/train/words.js';
+import { counted } from '../../../../core/format.js';
 import { waitUntil } from '../../../../util/poll.js';
 import {
   fenceBypass,
