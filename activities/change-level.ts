@@ -1,5 +1,5 @@
-import { answers } from '../core/gates/facts.js';
-import { understands } from '../core/gates/levels.js';
+import { whyUnreachable } from '../core/gates/facts.js';
+import { whyLevelUnsupported } from '../core/gates/levels.js';
 import type { ChangingActivities, CommandedSwitch, DataSystem, EffectContext } from '../core/index.js';
 import { nodesOf, RollgateError, valueOf } from '../core/index.js';
 import { compareVersions } from '../core/plan/version-path.js';
@@ -26,7 +26,7 @@ export async function changeLevel(
     );
   }
   // Another node may have been started since the gates were asked.
-  const unfit = nodesOf(view).flatMap((n) => answers(n) ?? understands(n, to) ?? []);
+  const unfit = nodesOf(view).flatMap((n) => whyUnreachable(n) ?? whyLevelUnsupported(n, to) ?? []);
   if (unfit.length > 0) {
     throw new RollgateError(
       'GATE_HELD',

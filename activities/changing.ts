@@ -1,5 +1,5 @@
 import { Context } from '@temporalio/activity';
-import { answers, healthy, notKnown } from '../core/gates/facts.js';
+import { whyUnreachable, whyUnhealthy, notKnown } from '../core/gates/facts.js';
 import type { ClusterSpec, ClusterView, Drained, EffectContext, NodeId } from '../core/index.js';
 import { findNode, nodeSpec, otherServer, RollgateError, valueOf } from '../core/index.js';
 import { changeLevel } from './change-level.js';
@@ -123,7 +123,7 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
           );
         }
         const former = upstream === undefined ? undefined : findNode(view, upstream);
-        const follows = former && !answers(former) ? former.id : primary;
+        const follows = former && !whyUnreachable(former) ? former.id : primary;
         await system.startAsReplica(cluster, node, follows, ctx);
       }
       await deps.host(spec).start(spec, launch, ctx);
@@ -273,7 +273,7 @@ async function requireServing(
       'Keep the node that clients have written to as the primary, and reconfigure any other primary as its replica. Then retry the step.',
     );
   }
-  const unwell = seen ? healthy(seen) : notKnown(`no status is available for ${node}`);
+  const unwell = seen ? whyUnhealthy(seen) : notKnown(`no status is available for ${node}`);
   if (!unwell) return;
   throw new RollgateError(
     'NODE_UNHEALTHY',

@@ -1,5 +1,5 @@
 import { Context } from '@temporalio/activity';
-import { answers } from '../core/gates/facts.js';
+import { whyUnreachable } from '../core/gates/facts.js';
 import type { Activities, ClusterSpec, DataSystem, EffectContext, NotAfter, Router } from '../core/index.js';
 import { findNode, nodeSpec, RollgateError, valueOf } from '../core/index.js';
 import { senderOf } from '../core/kinds/major-upgrade/migration.js';
@@ -26,7 +26,7 @@ const untouched: Untouched = {
     ['routed', 'not-managed'].includes(await router(cluster).state(cluster, nodeSpec(cluster, node), ctx)),
   stopNode: async ({ system }, { cluster, node }, ctx) => {
     const seen = findNode(await system(cluster).observe(cluster, ctx), node);
-    return seen !== undefined && answers(seen) === undefined;
+    return seen !== undefined && whyUnreachable(seen) === undefined;
   },
   settlePrimary: async ({ system }, { cluster, group, move }, ctx) => {
     const seen = (await system(cluster).observe(cluster, ctx)).groups.find((g) => g.id === group);

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { unhealthyGroup } from '../core/gates/primary.js';
+import { whyGroupUnhealthy } from '../core/gates/primary.js';
 import {
   type ClusterSpec,
   type ClusterView,
@@ -211,7 +211,7 @@ export async function seePair(
 /** A copy is not begun beside a failover. */
 const unwell = (view: ClusterView): Obstacle[] =>
   view.groups.flatMap((group) => {
-    const found = unhealthyGroup(group);
+    const found = whyGroupUnhealthy(group);
     if (!found) return [];
     return {
       code: 'CLUSTER_UNHEALTHY',

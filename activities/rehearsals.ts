@@ -17,7 +17,7 @@ import {
   RollgateError,
   staying,
 } from '../core/index.js';
-import { answers } from '../core/gates/facts.js';
+import { whyUnreachable } from '../core/gates/facts.js';
 import { distinctObstacles } from '../core/plan/distinct-obstacles.js';
 import { type ActivityDependencies, sleep } from './effect.js';
 import { observed } from './observed.js';
@@ -191,7 +191,7 @@ export const withoutEchoes = (view: ClusterView, obstacles: readonly Obstacle[])
   distinctObstacles(obstacles).filter((o) => {
     if (!isNotTried(o)) return true;
     const node = nodesOf(view).find((n) => n.id === o.node);
-    return !(node && answers(node));
+    return !(node && whyUnreachable(node));
   });
 
 /**

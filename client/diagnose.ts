@@ -1,4 +1,4 @@
-import { answers, healthy } from '../core/gates/facts.js';
+import { whyUnreachable, whyUnhealthy } from '../core/gates/facts.js';
 import { orAccept } from '../core/plan/input.js';
 import type { ClusterView, NodeView, Observed } from '../core/index.js';
 import { nodesOf, RollgateError, searchAttributes, valueOf } from '../core/index.js';
@@ -136,7 +136,7 @@ export function clusterChecks(view: ClusterView, accepted: readonly string[] = [
 
 function nodeCheck(view: ClusterView, node: NodeView): Check {
   const name = `${view.cluster}/${node.id}`;
-  if (answers(node)) {
+  if (whyUnreachable(node)) {
     return {
       name,
       ok: false,
@@ -145,7 +145,7 @@ function nodeCheck(view: ClusterView, node: NodeView): Check {
         'Check that the node is running and reachable from the workers. Verify the address, user and secret references in the cluster file.',
     };
   }
-  const unwell = healthy(node);
+  const unwell = whyUnhealthy(node);
   if (unwell) {
     return {
       name,

@@ -1,4 +1,4 @@
-import { healthy } from '../core/gates/facts.js';
+import { whyUnhealthy } from '../core/gates/facts.js';
 import { type ClusterView, findNode, type NodeView, valueOf } from '../core/index.js';
 import { fails, type Finding } from './check.js';
 
@@ -36,8 +36,8 @@ function worse(
   led: readonly string[],
   leads: readonly string[],
 ): string | undefined {
-  if (!is || healthy(was)) return undefined;
-  const unwell = healthy(is)?.observed;
+  if (!is || whyUnhealthy(was)) return undefined;
+  const unwell = whyUnhealthy(is)?.observed;
   if (unwell !== undefined) return unwell;
   const levels = [was, is].map((n) => n.featureLevel && valueOf(n.featureLevel));
   if (levels[0] !== levels[1])

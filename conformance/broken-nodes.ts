@@ -1,4 +1,4 @@
-import { healthy, isReplica, lagsAtMost } from '../core/gates/facts.js';
+import { whyUnhealthy, whyNotReplica, whyLagExceeds } from '../core/gates/facts.js';
 import type { ClusterView, NodeId } from '../core/index.js';
 import { findNode, nodesOf, RollgateError, valueOf } from '../core/index.js';
 import { comparesCopies } from '../core/plan/capabilities.js';
@@ -28,7 +28,7 @@ async function lookWithout(
 ): Promise<Finding & { ms: number }> {
   const { view, ms } = await look();
   const said = saidOf(view, id);
-  const silent = nodesOf(view).flatMap((n) => (n.id === id ? [] : (healthy(n)?.observed ?? [])));
+  const silent = nodesOf(view).flatMap((n) => (n.id === id ? [] : (whyUnhealthy(n)?.observed ?? [])));
   const finding =
     said.length > 0
       ? fails(
@@ -90,7 +90,7 @@ export const frozenNode: Check = {
       // Others write on.
       await shows(token(compared), [], patience.look);
       const node = findNode((await look()).view, id);
-      if (!node || lagsAtMost(node, 0, '')) return false;
+      if (!node || whyLagExceeds(node, 0, '')) return false;
       if (!(await shows(token(compared), [id], 0)).includes(id)) throw new Untrue(id);
       return ++compared === comparisons;
     }).catch((error: unknown) => {
@@ -156,7 +156,9 @@ export const deadNode: Check = {
     const isBack = await trial.until((view) => {
       const node = findNode(view, id);
       if (!node) return false;
-      against = (healthy(node) ?? isReplica(node) ?? lagsAtMost(node, 0, view.positionUnit))?.observed ?? '';
+      against =
+        (whyUnhealthy(node) ?? whyNotReplica(node) ?? whyLagExceeds(node, 0, view.positionUnit))?.observed ??
+        '';
       return against === '';
     });
     if (isBack) return holds(`${found.seen}; after restarting, ${id} caught up`);

@@ -1,4 +1,4 @@
-import { follows, healthy } from '../core/gates/facts.js';
+import { whyNotReplicatingFrom, whyUnhealthy } from '../core/gates/facts.js';
 import type { NodeView, Observed } from '../core/index.js';
 import { findNode, nodesOf, nodeSpec, otherServer, valueOf, wrongGroup } from '../core/index.js';
 import { obstacleRefusals } from '../core/plan/refusals.js';
@@ -100,7 +100,9 @@ export const oneCluster: Check = {
         );
       }
       const against = nodes
-        .flatMap((n) => healthy(n) ?? (n.id === primary ? [] : (follows(n, primary) ?? [])))
+        .flatMap(
+          (n) => whyUnhealthy(n) ?? (n.id === primary ? [] : (whyNotReplicatingFrom(n, primary) ?? [])),
+        )
         .map((o) => o.observed);
       if (epoch.kind === 'unknown') against.push(`the epoch (leadership term) is unknown: ${epoch.reason}`);
       if (against.length > 0)

@@ -1,5 +1,5 @@
 import { type EffectContext, findNode, type NodeId, RollgateError, valueOf } from '../core/index.js';
-import { lagsAtMost } from '../core/gates/facts.js';
+import { whyLagExceeds } from '../core/gates/facts.js';
 import { type Check, fails, holds, notOffered } from './check.js';
 import type { Trial } from './trial.js';
 
@@ -59,7 +59,7 @@ async function join(trial: Trial, id: NodeId, by: EffectContext): Promise<void> 
   await system.membership?.startMember(cluster, id, by);
   await trial.until((view) => {
     const node = findNode(view, id);
-    return node !== undefined && valueOf(node.role) !== undefined && !lagsAtMost(node, 0, '');
+    return node !== undefined && valueOf(node.role) !== undefined && !whyLagExceeds(node, 0, '');
   });
   await system.membership?.promoteLearner(cluster, id, by);
 }

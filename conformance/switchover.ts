@@ -1,5 +1,5 @@
 import { settlePrimary } from '../activities/settle-primary.js';
-import { replicasFollow } from '../core/gates/primary.js';
+import { checkReplicasFollow } from '../core/gates/primary.js';
 import { type EffectContext, type GroupId, groupsIn, type NodeId, valueOf } from '../core/index.js';
 import { createNoRouter } from '../routers/none.js';
 import { type Check, fails, type Finding, holds, notOffered } from './check.js';
@@ -151,7 +151,7 @@ async function requireFollowers(trial: Trial, { group }: Whole, primary: NodeId)
   const isFollowed = await trial.until(({ groups }) => {
     const now = groups.find((g) => g.id === group.id) ?? group;
     astray = now.nodes.flatMap(({ id }) => {
-      const { verdict, observed } = replicasFollow(now, primary, [id]);
+      const { verdict, observed } = checkReplicasFollow(now, primary, [id]);
       return id === primary || verdict === 'pass' ? [] : [{ id, why: observed }];
     });
     return astray.length === 0;

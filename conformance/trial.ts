@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { offersOf } from '../activities/plan-facts.js';
-import { healthy, inSync, isReplica } from '../core/gates/facts.js';
+import { whyUnhealthy, whyNotInSync, whyNotReplica } from '../core/gates/facts.js';
 import {
   type ClusterSpec,
   type ClusterView,
@@ -140,7 +140,7 @@ export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoA
       told.some((t) => t.node === node) &&
       seen !== undefined &&
       valueOf(seen.role) === 'primary' &&
-      !healthy(seen)
+      !whyUnhealthy(seen)
     );
   };
   const requireDown: Trial['requireDown'] = async (node) => {
@@ -168,7 +168,7 @@ export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoA
         const [primary, ...others] = group?.primaries ?? [];
         const epoch = group && valueOf(group.epoch);
         seen = nodesOf(view)
-          .flatMap((n) => healthy(n) ?? inSync(n) ?? [])
+          .flatMap((n) => whyUnhealthy(n) ?? whyNotInSync(n) ?? [])
           .map((o) => o.observed)
           .join('; ');
         if (!group || primary === undefined || others.length > 0)
@@ -234,7 +234,7 @@ export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoA
 }
 
 function spareOf({ nodes }: GroupView): NodeId {
-  const replicas = nodes.filter((n) => !isReplica(n));
+  const replicas = nodes.filter((n) => !whyNotReplica(n));
   const spare = replicas.findLast((n) => n.stop.verdict === 'pass');
   if (spare) return spare.id;
   const why = replicas.map((n) => n.stop.evidence)[0] ?? 'the group has no replica';

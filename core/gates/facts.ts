@@ -35,7 +35,7 @@ export function objecting(objections: readonly Finding[]): Finding | undefined {
 /** What speaks against one node, fact by fact; `undefined` when nothing does. */
 type Objection = Finding | undefined;
 
-export const answers = (node: NodeView): Objection =>
+export const whyUnreachable = (node: NodeView): Objection =>
   objectionTo(
     node.reachable,
     `whether ${node.id} is reachable`,
@@ -43,7 +43,7 @@ export const answers = (node: NodeView): Objection =>
     () => `${node.id} is unreachable`,
   );
 
-export const roleIsKnown = (node: NodeView): Objection =>
+export const whyRoleUnknown = (node: NodeView): Objection =>
   objectionTo(
     node.role,
     `the role of ${node.id}`,
@@ -51,7 +51,7 @@ export const roleIsKnown = (node: NodeView): Objection =>
     () => '',
   );
 
-export const isReplica = (node: NodeView): Objection =>
+export const whyNotReplica = (node: NodeView): Objection =>
   objectionTo(
     node.role,
     `the role of ${node.id}`,
@@ -59,7 +59,7 @@ export const isReplica = (node: NodeView): Objection =>
     (r) => `${node.id} is a ${r}`,
   );
 
-const serves = (node: NodeView): Objection =>
+const whyNotServing = (node: NodeView): Objection =>
   objectionTo(
     node.serving,
     `whether ${node.id} is serving requests`,
@@ -71,9 +71,10 @@ const serves = (node: NodeView): Objection =>
  * What speaks against the health of a node: it answers, says its role, and serves. This is the only definition;
  * whatever asks for a healthy node asks here.
  */
-export const healthy = (node: NodeView): Objection => answers(node) ?? roleIsKnown(node) ?? serves(node);
+export const whyUnhealthy = (node: NodeView): Objection =>
+  whyUnreachable(node) ?? whyRoleUnknown(node) ?? whyNotServing(node);
 
-export const inSync = (node: NodeView): Objection =>
+export const whyNotInSync = (node: NodeView): Objection =>
   objectionTo(
     node.inSync,
     `whether ${node.id} is in sync`,
@@ -82,7 +83,7 @@ export const inSync = (node: NodeView): Objection =>
   );
 
 /** A negative lag is no distance: the node may have what the primary never had. */
-export function lagsAtMost(node: NodeView, most: number, unit: string): Objection {
+export function whyLagExceeds(node: NodeView, most: number, unit: string): Objection {
   if (node.lag.kind === 'known' && !isDistance(node.lag.value)) {
     return notKnown(`${node.id} reports an invalid replication lag of ${node.lag.value} ${unit}`);
   }
@@ -96,7 +97,7 @@ export function lagsAtMost(node: NodeView, most: number, unit: string): Objectio
 
 export const isDistance = (lag: number): boolean => Number.isFinite(lag) && lag >= 0;
 
-export const follows = (node: NodeView, primary: NodeId): Objection =>
+export const whyNotReplicatingFrom = (node: NodeView, primary: NodeId): Objection =>
   objectionTo(
     node.upstream,
     `the upstream node of ${node.id}`,
@@ -108,9 +109,9 @@ export const follows = (node: NodeView, primary: NodeId): Objection =>
   );
 
 /** What speaks against the upstream of a replica: the primary, or any node where it stands aside for following another. */
-export const followsRightly = (node: NodeView, primary: NodeId): Objection =>
+export const whyWrongUpstream = (node: NodeView, primary: NodeId): Objection =>
   node.aside?.follows === undefined
-    ? follows(node, primary)
+    ? whyNotReplicatingFrom(node, primary)
     : objectionTo(
         node.upstream,
         `the upstream node of ${node.id}`,
@@ -118,7 +119,7 @@ export const followsRightly = (node: NodeView, primary: NodeId): Objection =>
         () => `${node.id} is not replicating from any node`,
       );
 
-export const runs = (node: NodeView, allowed: readonly string[]): Objection =>
+export const whyWrongVersion = (node: NodeView, allowed: readonly string[]): Objection =>
   objectionTo(
     node.version,
     `the version of ${node.id}`,

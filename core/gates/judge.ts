@@ -1,35 +1,35 @@
 import { namesAre } from '../format.js';
 import { type ClusterView, type GroupView, type NodeId, type NodeView, valueOf } from '../view.js';
 import {
-  answers,
+  whyUnreachable,
   type Finding,
-  followsRightly,
+  whyWrongUpstream,
   type GateContext,
-  healthy,
+  whyUnhealthy,
   hold,
-  inSync,
-  isReplica,
-  lagsAtMost,
+  whyNotInSync,
+  whyNotReplica,
+  whyLagExceeds,
   notKnown,
   objecting,
   objectionTo,
   type Observation,
   pass,
-  runs,
+  whyWrongVersion,
 } from './facts.js';
 import type { Gate } from './gate.js';
-import { onePosition, onLevel, understands, versionFits } from './levels.js';
+import { checkOnePosition, whyNotAtLevel, whyLevelUnsupported, checkVersionFits } from './levels.js';
 import {
-  epochGrew,
-  inFlightFinished,
-  nothingElseDrained,
-  onePrimary,
-  replicasFollow,
+  checkEpochGrew,
+  checkInFlightFinished,
+  checkNothingElseDrained,
+  checkOnePrimary,
+  checkReplicasFollow,
   sayPrimaries,
   solePrimary,
 } from './primary.js';
-import { replicasCaughtUp, streamCaughtUp } from './sides.js';
-import { soakHeld } from './soak.js';
+import { checkReplicasCaughtUp, checkStreamCaughtUp } from './sides.js';
+import { checkSoakHeld } from './soak.js';
 
 type NodeGate = Extract<Gate, { node: string }>;
 type GroupGate = Exclude<Extract<Gate, { group: string }>, { gate: 'epoch-grew' }>;
@@ -37,13 +37,13 @@ type GroupGate = Exclude<Extract<Gate, { group: string }>, { gate: 'epoch-grew' 
 /** What a gate says to an observation that is fresh. */
 export function judge(gate: Gate, view: Observation, ctx: GateContext): Finding {
   if (gate.gate === 'stream-caught-up')
-    return streamCaughtUp(gate, view.streams?.[gate.direction], view.positionUnit);
-  if (gate.gate === 'replicas-caught-up') return replicasCaughtUp(view, gate.maxLag);
+    return checkStreamCaughtUp(gate, view.streams?.[gate.direction], view.positionUnit);
+  if (gate.gate === 'replicas-caught-up') return checkReplicasCaughtUp(view, gate.maxLag);
   if ('group' in gate) {
     const group = view.groups.find((g) => g.id === gate.group);
     if (!group) return notKnown(`no status is available for replication group ${gate.group}`);
     return gate.gate === 'epoch-grew'
-      ? epochGrew(group, gate.node, gate.above)
+      ? checkEpochGrew(group, gate.node, gate.above)
       : judgeGroup(gate, group, view);
   }
   const group = view.groups.find((g) => g.nodes.some((n) => n.id === gate.node));
@@ -59,18 +59,18 @@ function judgeGroup(gate: GroupGate, group: GroupView, view: ClusterView): Findi
       return everyNode(
         group,
         gate.except,
-        healthy,
+        whyUnhealthy,
         (ids) => `${namesAre(ids)} healthy${slowness(group.nodes)}`,
       );
     case 'one-primary':
-      return onePrimary(group);
+      return checkOnePrimary(group);
     case 'no-obstacles':
-      return noObstacles(group, view, gate);
+      return checkNoObstacles(group, view, gate);
     case 'version-skew':
       return everyNode(
         group,
         [],
-        (n) => runs(n, gate.versions),
+        (n) => whyWrongVersion(n, gate.versions),
         (ids) => `${namesAre(ids)} running version ${gate.versions.join(' or ')}`,
       );
     case 'candidate-in-sync':
@@ -78,11 +78,11 @@ function judgeGroup(gate: GroupGate, group: GroupView, view: ClusterView): Findi
         group,
         gate.candidates,
         (n) =>
-          healthy(n) ??
-          isReplica(n) ??
-          runs(n, [gate.version]) ??
-          inSync(n) ??
-          lagsAtMost(n, gate.maxLag, unit),
+          whyUnhealthy(n) ??
+          whyNotReplica(n) ??
+          whyWrongVersion(n, [gate.version]) ??
+          whyNotInSync(n) ??
+          whyLagExceeds(n, gate.maxLag, unit),
         (ids) =>
           `${namesAre(ids)} running version ${gate.version}, in sync, and at most ${gate.maxLag} ${unit} behind`,
       );
@@ -91,7 +91,7 @@ function judgeGroup(gate: GroupGate, group: GroupView, view: ClusterView): Findi
         group,
         gate.candidates,
         (n) =>
-          answers(n) ??
+          whyUnreachable(n) ??
           objectionTo(
             n.position,
             `the replication position of ${n.id}`,
@@ -101,22 +101,22 @@ function judgeGroup(gate: GroupGate, group: GroupView, view: ClusterView): Findi
         (ids) => `${namesAre(ids)} at position ${gate.position.text}`,
       );
     case 'replicas-follow':
-      return replicasFollow(group, gate.primary, gate.replicas);
+      return checkReplicasFollow(group, gate.primary, gate.replicas);
     case 'all-on-target':
-      return allOnTarget(group, gate.versions, gate.except ?? []);
+      return checkAllOnTarget(group, gate.versions, gate.except ?? []);
     case 'feature-level-active':
-      return levelActive(group, gate.level);
+      return checkLevelActive(group, gate.level);
     case 'feature-level-understood':
       return everyNode(
         group,
         [],
-        (n) => answers(n) ?? understands(n, gate.level),
+        (n) => whyUnreachable(n) ?? whyLevelUnsupported(n, gate.level),
         (ids) => `feature level ${gate.level} is supported by ${ids.join(', ')}`,
       );
     case 'feature-level-position':
-      return onePosition(group);
+      return checkOnePosition(group);
     case 'version-understands-level':
-      return versionFits(group, gate);
+      return checkVersionFits(group, gate);
   }
 }
 
@@ -130,35 +130,43 @@ function judgeNode(
   const unit = view.positionUnit;
   switch (gate.gate) {
     case 'quorum-without-node':
-      return quorumWithout(node, gate.acceptedWindows);
+      return checkQuorumWithout(node, gate.acceptedWindows);
     case 'others-in-sync':
-      return othersInSync(group, [node.id, ...gate.except], gate.maxLag, unit);
+      return checkOthersInSync(group, [node.id, ...gate.except], gate.maxLag, unit);
     case 'nothing-else-drained':
-      return nothingElseDrained(node.id, view, ctx);
+      return checkNothingElseDrained(node.id, view, ctx);
     case 'in-flight-finished':
-      return inFlightFinished(node, gate.since, view);
+      return checkInFlightFinished(node, gate.since, view);
     case 'lag-zero':
-      if (node.aside?.late) return answers(node) ?? pass(notWaitedFor(node));
-      return answers(node) ?? lagsAtMost(node, 0, unit) ?? pass(`${node.id} has no replication lag`);
+      if (node.aside?.late) return whyUnreachable(node) ?? pass(notWaitedFor(node));
+      return (
+        whyUnreachable(node) ?? whyLagExceeds(node, 0, unit) ?? pass(`${node.id} has no replication lag`)
+      );
     case 'node-healthy':
-      return healthy(node) ?? pass(`${node.id} is healthy${slowness([node])}`);
+      return whyUnhealthy(node) ?? pass(`${node.id} is healthy${slowness([node])}`);
     case 'version-reported': {
       const version = gate.version ?? valueOf(node.version) ?? '';
-      return answers(node) ?? runs(node, [version]) ?? pass(`${node.id} is running version ${version}`);
+      return (
+        whyUnreachable(node) ??
+        whyWrongVersion(node, [version]) ??
+        pass(`${node.id} is running version ${version}`)
+      );
     }
     case 'caught-up':
-      return caughtUp(node, group, unit);
+      return checkCaughtUp(node, group, unit);
     case 'soak-held':
-      return soakHeld(node, group, gate.forMs, ctx);
+      return checkSoakHeld(node, group, gate.forMs, ctx);
     case 'node-feature-level':
       return (
-        answers(node) ?? onLevel(node, gate.level) ?? pass(`${node.id} is at feature level ${gate.level}`)
+        whyUnreachable(node) ??
+        whyNotAtLevel(node, gate.level) ??
+        pass(`${node.id} is at feature level ${gate.level}`)
       );
     case 'learner-caught-up':
       return (
-        answers(node) ??
-        isLearner(node) ??
-        lagsAtMost(node, gate.maxLag, unit) ??
+        whyUnreachable(node) ??
+        whyNotLearner(node) ??
+        whyLagExceeds(node, gate.maxLag, unit) ??
         pass(`learner ${node.id} is at most ${gate.maxLag} ${unit} behind`)
       );
   }
@@ -169,7 +177,7 @@ const slowness = (nodes: readonly NodeView[]): string =>
   nodes.map(({ slow }) => (slow === undefined ? '' : ` (warning: ${slow})`)).join('');
 
 /** A node that does not answer may hide what forbids the run. */
-function noObstacles(
+function checkNoObstacles(
   group: GroupView,
   view: ClusterView,
   { accepted, primaryStays }: Extract<Gate, { gate: 'no-obstacles' }>,
@@ -178,11 +186,11 @@ function noObstacles(
     .filter((o) => o.acceptAs === undefined || !accepted.includes(o.acceptAs))
     .filter((o) => !(primaryStays && o.switchoverOnly));
   if (found.length > 0) return hold(found.map((o) => `${o.code}: ${o.message}`).join('; '));
-  return everyNode(group, [], answers, (ids) => `no blockers were found on ${ids.join(', ')}`);
+  return everyNode(group, [], whyUnreachable, (ids) => `no blockers were found on ${ids.join(', ')}`);
 }
 
 /** The system's own word; a risk that it names counts as a hold unless the spec accepts exactly this name. */
-function quorumWithout(node: NodeView, accepted: readonly string[]): Finding {
+function checkQuorumWithout(node: NodeView, accepted: readonly string[]): Finding {
   const { verdict, evidence, window } = node.stop;
   if (verdict === 'hold' && window && accepted.includes(window.name)) {
     return pass(`${evidence}; risk ${window.name} was acknowledged (${window.risk})`);
@@ -194,34 +202,43 @@ const notWaitedFor = ({ id, aside }: NodeView): string =>
   `${id} ${aside?.reason ?? ''}, so its replication lag is ignored`;
 
 /** In sync with a primary that does not answer would be a memory, not an observation. */
-function othersInSync(group: GroupView, except: readonly string[], maxLag: number, unit: string): Finding {
+function checkOthersInSync(
+  group: GroupView,
+  except: readonly string[],
+  maxLag: number,
+  unit: string,
+): Finding {
   const primary = group.nodes.find((n) => n.id === solePrimary(group));
   if (!primary) return hold(`cannot check whether the replicas are in sync: ${sayPrimaries(group)}`);
-  const silent = answers(primary);
+  const silent = whyUnreachable(primary);
   if (silent) return silent;
   const others = group.nodes.filter((n) => n.id !== primary.id && !except.includes(n.id) && !n.aside);
   if (others.length === 0) return pass(`${primary.id} has no other replica that must be in sync`);
-  const objections = others.flatMap((n) => answers(n) ?? inSync(n) ?? lagsAtMost(n, maxLag, unit) ?? []);
+  const objections = others.flatMap(
+    (n) => whyUnreachable(n) ?? whyNotInSync(n) ?? whyLagExceeds(n, maxLag, unit) ?? [],
+  );
   const ids = others.map((n) => n.id);
   return objecting(objections) ?? pass(`${namesAre(ids)} in sync and at most ${maxLag} ${unit} behind`);
 }
 
-function caughtUp(node: NodeView, group: GroupView, unit: string): Finding {
+function checkCaughtUp(node: NodeView, group: GroupView, unit: string): Finding {
   const primary = solePrimary(group);
   if (primary === undefined)
     return hold(`cannot check whether ${node.id} has caught up: ${sayPrimaries(group)}`);
-  const unwell = healthy(node);
+  const unwell = whyUnhealthy(node);
   if (unwell) return unwell;
   if (primary === node.id) return pass(`${node.id} is the only primary`);
   const { aside } = node;
   if (aside?.late) return pass(notWaitedFor(node));
-  const behind = followsRightly(node, primary) ?? lagsAtMost(node, 0, unit);
+  const behind = whyWrongUpstream(node, primary) ?? whyLagExceeds(node, 0, unit);
   if (aside) return behind ?? pass(`${node.id} ${aside.reason} and has no replication lag`);
-  return behind ?? inSync(node) ?? pass(`${node.id} is in sync with ${primary} and has no replication lag`);
+  return (
+    behind ?? whyNotInSync(node) ?? pass(`${node.id} is in sync with ${primary} and has no replication lag`)
+  );
 }
 
 /** A node that the gate names and the observation lacks has not said what it runs. */
-function allOnTarget(
+function checkAllOnTarget(
   group: GroupView,
   versions: Readonly<Record<string, string>>,
   except: readonly string[],
@@ -232,12 +249,12 @@ function allOnTarget(
   return everyNode(
     group,
     except,
-    (n) => answers(n) ?? runs(n, wanted(n)),
+    (n) => whyUnreachable(n) ?? whyWrongVersion(n, wanted(n)),
     (ids) => `${namesAre(ids)} running the target version`,
   );
 }
 
-const isLearner = (node: NodeView): Finding | undefined =>
+const whyNotLearner = (node: NodeView): Finding | undefined =>
   objectionTo(
     node.role,
     `the role of ${node.id}`,
@@ -246,7 +263,7 @@ const isLearner = (node: NodeView): Finding | undefined =>
   );
 
 /** Whether the group and every node are on this feature level; a downgrade under way would take it back. */
-export function levelActive(group: GroupView, level: string): Finding {
+export function checkLevelActive(group: GroupView, level: string): Finding {
   if (!group.featureLevel) return notKnown(`group ${group.id} does not report a feature level`);
   return (
     objectionTo(
@@ -264,7 +281,7 @@ export function levelActive(group: GroupView, level: string): Finding {
     everyNode(
       group,
       [],
-      (n) => answers(n) ?? onLevel(n, level),
+      (n) => whyUnreachable(n) ?? whyNotAtLevel(n, level),
       (ids) => `group ${group.id} and its nodes (${ids.join(', ')}) are at feature level ${level}`,
     )
   );

@@ -1,12 +1,12 @@
 import { type GroupView, type NodeView, type Position, unknown, valueOf } from '../view.js';
-import { answers, type Finding, notKnown, objecting, objectionTo, pass } from './facts.js';
+import { whyUnreachable, type Finding, notKnown, objecting, objectionTo, pass } from './facts.js';
 
 /* Gates on feature levels. A level that a node does not report is unknown: systems without levels are never asked. */
 
 const nothingSaid = ({ id }: { id: string }, what: string) => unknown(`${id} does not report ${what}`);
 
 /** The node itself is on this feature level. */
-export const onLevel = (node: NodeView, level: string): Finding | undefined =>
+export const whyNotAtLevel = (node: NodeView, level: string): Finding | undefined =>
   node.featureLevel === undefined
     ? notKnown(`${node.id} does not report a feature level`)
     : objectionTo(
@@ -17,7 +17,7 @@ export const onLevel = (node: NodeView, level: string): Finding | undefined =>
       );
 
 /** The running release of the node says itself that it understands this feature level. */
-export const understands = (node: NodeView, level: string): Finding | undefined =>
+export const whyLevelUnsupported = (node: NodeView, level: string): Finding | undefined =>
   objectionTo(
     node.understands ?? nothingSaid(node, 'its supported feature levels'),
     `which feature levels ${node.id} supports`,
@@ -27,7 +27,7 @@ export const understands = (node: NodeView, level: string): Finding | undefined 
   );
 
 /** Whether a version, which understands these feature levels, can take part in the group as it is now. */
-export const versionFits = (
+export const checkVersionFits = (
   { id, featureLevel }: GroupView,
   { version, levels }: { version: string; levels: readonly string[] },
 ): Finding =>
@@ -44,7 +44,7 @@ export const levelSince = ({ nodes }: GroupView): Position | undefined =>
   nodes.flatMap((n) => (n.levelSince && valueOf(n.levelSince)) ?? [])[0];
 
 /** The feature level changed at the same entry of the log on every node; a system that does not say where is not asked. */
-export function onePosition(group: GroupView): Finding {
+export function checkOnePosition(group: GroupView): Finding {
   const { id, nodes } = group;
   if (nodes.every((n) => n.levelSince === undefined)) {
     return pass(`group ${id} does not report the log position at which its feature level changed`);
@@ -52,7 +52,7 @@ export function onePosition(group: GroupView): Finding {
   const first = levelSince(group);
   const objections = nodes.flatMap(
     (n) =>
-      answers(n) ??
+      whyUnreachable(n) ??
       objectionTo(
         n.levelSince ?? nothingSaid(n, 'this position'),
         `the log position at which ${n.id} changed feature level`,

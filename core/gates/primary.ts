@@ -1,21 +1,21 @@
 import { namesAre } from '../format.js';
 import { type ClusterView, type GroupView, type NodeId, nodesOf, type NodeView, valueOf } from '../view.js';
 import {
-  answers,
+  whyUnreachable,
   type Finding,
-  followsRightly,
+  whyWrongUpstream,
   type GateContext,
-  healthy,
+  whyUnhealthy,
   hold,
   isDistance,
   notKnown,
   objecting,
   objectionTo,
   pass,
-  roleIsKnown,
+  whyRoleUnknown,
 } from './facts.js';
 
-/** The only node that takes writes, as seen; whether others are hidden is {@link onePrimary}'s question. */
+/** The only node that takes writes, as seen; whether others are hidden is {@link checkOnePrimary}'s question. */
 export const solePrimary = (group: GroupView): NodeId | undefined =>
   group.primaries.length === 1 ? group.primaries[0] : undefined;
 
@@ -28,9 +28,9 @@ export const sayPrimaries = (group: GroupView): string =>
       : `multiple nodes (${group.primaries.join(', ')}) are accepting writes`;
 
 /** A node that does not answer, or does not say its role, could be a second primary: then nothing is known. */
-export function onePrimary(group: GroupView): Finding {
+export function checkOnePrimary(group: GroupView): Finding {
   if (group.primaries.length > 1) return hold(sayPrimaries(group));
-  const hidden = objecting(group.nodes.flatMap((n) => answers(n) ?? roleIsKnown(n) ?? []));
+  const hidden = objecting(group.nodes.flatMap((n) => whyUnreachable(n) ?? whyRoleUnknown(n) ?? []));
   if (hidden)
     return notKnown(
       `${sayPrimaries(group)}, but an undetected primary cannot be ruled out: ${hidden.observed}`,
@@ -45,14 +45,14 @@ export function onePrimary(group: GroupView): Finding {
 }
 
 /** What speaks against a group as a whole: a node that is not healthy, then everything but one primary. */
-export function unhealthyGroup(group: GroupView): Finding | undefined {
-  const unwell = objecting(group.nodes.flatMap((n) => healthy(n) ?? []));
+export function whyGroupUnhealthy(group: GroupView): Finding | undefined {
+  const unwell = objecting(group.nodes.flatMap((n) => whyUnhealthy(n) ?? []));
   if (unwell) return unwell;
-  const primary = onePrimary(group);
+  const primary = checkOnePrimary(group);
   return primary.verdict === 'pass' ? undefined : primary;
 }
 
-export function epochGrew(group: GroupView, node: NodeId, above: number): Finding {
+export function checkEpochGrew(group: GroupView, node: NodeId, above: number): Finding {
   if (solePrimary(group) !== node)
     return hold(`${node} should be the only primary, but ${sayPrimaries(group)}`);
   return (
@@ -66,7 +66,7 @@ export function epochGrew(group: GroupView, node: NodeId, above: number): Findin
 }
 
 /** Compared with the primary's own epoch: a replica on an older one follows a history that has ended. */
-export function replicasFollow(group: GroupView, primary: NodeId, replicas: readonly NodeId[]): Finding {
+export function checkReplicasFollow(group: GroupView, primary: NodeId, replicas: readonly NodeId[]): Finding {
   if (solePrimary(group) !== primary)
     return hold(`${primary} should be the only primary, but ${sayPrimaries(group)}`);
   const leading = group.nodes.find((n) => n.id === primary);
@@ -88,8 +88,8 @@ export function replicasFollow(group: GroupView, primary: NodeId, replicas: read
         (e) => `${id} is in epoch ${e}, but primary ${primary} is in epoch ${wanted}`,
       );
     // One that receives late learns of the new epoch late.
-    if (node.aside?.late) return answers(node) ?? [];
-    return answers(node) ?? followsRightly(node, primary) ?? epoch() ?? [];
+    if (node.aside?.late) return whyUnreachable(node) ?? [];
+    return whyUnreachable(node) ?? whyWrongUpstream(node, primary) ?? epoch() ?? [];
   });
   const followers =
     replicas.length === 0 ? 'no replica is required to replicate' : `${namesAre(replicas)} replicating`;
@@ -97,7 +97,7 @@ export function replicasFollow(group: GroupView, primary: NodeId, replicas: read
 }
 
 /** Nodes that the run has drained are known to be out even if the router says otherwise. */
-export function nothingElseDrained(node: NodeId, view: ClusterView, ctx: GateContext): Finding {
+export function checkNothingElseDrained(node: NodeId, view: ClusterView, ctx: GateContext): Finding {
   const routing = ctx.routing ?? {};
   const seen = [...nodesOf(view).map((n) => n.id), ...Object.keys(routing), ...ctx.drained];
   const others = [...new Set(seen)].filter((id) => id !== node);
@@ -113,7 +113,7 @@ export function nothingElseDrained(node: NodeId, view: ClusterView, ctx: GateCon
 }
 
 /** Transactions begun after the drain are not waited for: they are not ours to end, and more always come. */
-export function inFlightFinished(node: NodeView, since: string, view: ClusterView): Finding {
+export function checkInFlightFinished(node: NodeView, since: string, view: ClusterView): Finding {
   const { inFlight, leads, id } = node;
   const leading =
     leads &&

@@ -1,13 +1,13 @@
 import type { StreamView } from '../ports/migration.js';
 import { replicationName } from '../format.js';
 import type { ClusterView, Observed } from '../view.js';
-import { type Finding, lagsAtMost, notKnown, objecting, objectionTo, pass } from './facts.js';
+import { type Finding, whyLagExceeds, notKnown, objecting, objectionTo, pass } from './facts.js';
 import type { Gate } from './gate.js';
-import { solePrimary, unhealthyGroup } from './primary.js';
+import { solePrimary, whyGroupUnhealthy } from './primary.js';
 
 /** Gates of a storage migration: the stream between its sides, and the servers of the side that takes the writes. */
 
-export function streamCaughtUp(
+export function checkStreamCaughtUp(
   { direction, maxLag }: Extract<Gate, { gate: 'stream-caught-up' }>,
   seen: Observed<StreamView> | undefined,
   unit: string,
@@ -36,14 +36,14 @@ export function streamCaughtUp(
 }
 
 /** Lag alone is asked for: whether a replica counts as in sync is a matter of the cluster's own settings. */
-export function replicasCaughtUp(view: ClusterView, maxLag: number): Finding {
+export function checkReplicasCaughtUp(view: ClusterView, maxLag: number): Finding {
   if (view.groups.every((g) => g.nodes.length === 0)) return notKnown('no status is available for any node');
   const objections = view.groups.flatMap((group): Finding | readonly Finding[] => {
-    const unhealthy = unhealthyGroup(group);
+    const unhealthy = whyGroupUnhealthy(group);
     if (unhealthy) return unhealthy;
     return group.nodes
       .filter((n) => n.id !== solePrimary(group) && !n.aside?.late)
-      .flatMap((n) => lagsAtMost(n, maxLag, view.positionUnit) ?? []);
+      .flatMap((n) => whyLagExceeds(n, maxLag, view.positionUnit) ?? []);
   });
   return (
     objecting(objections) ??

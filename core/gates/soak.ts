@@ -1,5 +1,5 @@
 import type { ClusterView, GroupView, NodeId, NodeView } from '../view.js';
-import { type Finding, type GateContext, healthy, hold, inSync, notKnown, pass } from './facts.js';
+import { type Finding, type GateContext, whyUnhealthy, hold, whyNotInSync, notKnown, pass } from './facts.js';
 import { solePrimary } from './primary.js';
 
 /** Since when each node has been healthy and in sync, as of the last look. Each wait gives it to the next. */
@@ -27,22 +27,22 @@ export function soakAfter(
     before !== undefined && Math.abs(Date.parse(observedAt) - Date.parse(before.lookedAt)) <= maxGapMs;
   const since = view.groups.flatMap((group) =>
     group.nodes
-      .filter((node) => interrupts(node, group) === undefined)
+      .filter((node) => whySoakInterrupted(node, group) === undefined)
       .map(({ id }) => [id, (close ? before.since[id] : undefined) ?? observedAt] as const),
   );
   return { lookedAt: observedAt, since: Object.fromEntries(since) };
 }
 
 /** A primary has nobody to be in sync with, and who stands aside need not be. */
-const interrupts = (node: NodeView, group: GroupView): Finding | undefined =>
-  healthy(node) ?? (solePrimary(group) === node.id || node.aside ? undefined : inSync(node));
+const whySoakInterrupted = (node: NodeView, group: GroupView): Finding | undefined =>
+  whyUnhealthy(node) ?? (solePrimary(group) === node.id || node.aside ? undefined : whyNotInSync(node));
 
 /**
  * Reads the present too, not only the waiter's memory: a node that has just fallen out of sync has not held,
  * whatever was noted before.
  */
-export function soakHeld(node: NodeView, group: GroupView, forMs: number, ctx: GateContext): Finding {
-  const interruption = interrupts(node, group);
+export function checkSoakHeld(node: NodeView, group: GroupView, forMs: number, ctx: GateContext): Finding {
+  const interruption = whySoakInterrupted(node, group);
   if (interruption) return interruption;
   const since = ctx.heldSince?.[node.id];
   if (since === undefined) return hold(`the soak period for ${node.id} has not started yet`);

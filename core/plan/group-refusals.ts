@@ -1,4 +1,4 @@
-import { answers, roleIsKnown } from '../gates/facts.js';
+import { whyUnreachable, whyRoleUnknown } from '../gates/facts.js';
 import { sayPrimaries } from '../gates/primary.js';
 import { type GroupView, valueOf } from '../view.js';
 import { notLearned, type PlanInput } from './input.js';
@@ -60,7 +60,7 @@ function primaryRefusals(group: GroupView): Refusal[] {
     ];
   }
   // A silent node may be the primary: it is refused for its silence, and NO_PRIMARY would be a guess.
-  const silent = group.nodes.some((n) => answers(n) ?? roleIsKnown(n));
+  const silent = group.nodes.some((n) => whyUnreachable(n) ?? whyRoleUnknown(n));
   if (group.primaries.length === 1 || silent) return [];
   return [
     {
@@ -90,7 +90,7 @@ function identityRefusals(group: GroupView): Refusal[] {
 
 function unknownRefusals(input: PlanInput, group: GroupView): Refusal[] {
   // A node that does not answer, or says nothing of itself, is refused by its own name already.
-  if (group.nodes.some((n) => answers(n) || n.role.kind === 'unknown')) return [];
+  if (group.nodes.some((n) => whyUnreachable(n) || n.role.kind === 'unknown')) return [];
   return [...darkRefusals(group), ...(input.rules.levels || isCommanded(input) ? levelRefusals(group) : [])];
 }
 

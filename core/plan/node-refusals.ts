@@ -1,4 +1,4 @@
-import { answers, healthy, isDistance } from '../gates/facts.js';
+import { whyUnreachable, whyUnhealthy, isDistance } from '../gates/facts.js';
 import { solePrimary } from '../gates/primary.js';
 import { type GroupView, type NodeView, type Observed, valueOf } from '../view.js';
 import { seesToPrimary } from './capabilities.js';
@@ -35,7 +35,7 @@ export function nodeRefusals(
 }
 
 export function unreachableRefusal(node: NodeView): Refusal | undefined {
-  if (!answers(node)) return undefined;
+  if (!whyUnreachable(node)) return undefined;
   const why = node.reachable.kind === 'unknown' ? `: ${node.reachable.reason}` : '';
   return {
     code: 'NODE_UNREACHABLE',
@@ -71,7 +71,7 @@ function darkFacts(group: GroupView, node: NodeView, changes: boolean): string[]
 }
 
 function servingRefusals(node: NodeView): Refusal[] {
-  if (!healthy(node)) return [];
+  if (!whyUnhealthy(node)) return [];
   return [
     {
       code: 'NODE_NOT_SERVING',

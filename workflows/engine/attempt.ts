@@ -108,7 +108,7 @@ async function afterFailure(
     if (status === 'draining' || status === 'drained' || status === 'copying')
       setStatus(run, at.node ?? '', 'pending');
   };
-  const overtaken = overtakenBy(run, error);
+  const overtaken = whyStepObsolete(run, error);
   if (overtaken !== undefined) {
     if (overtaken !== '')
       addEvent(
@@ -149,7 +149,7 @@ async function afterFailure(
 }
 
 /** Why the step does not fit the cluster any more: the next turn decides from how the cluster is now. */
-function overtakenBy({ procedure }: Run, error: unknown): string | undefined {
+function whyStepObsolete({ procedure }: Run, error: unknown): string | undefined {
   if (error instanceof Overtaken) return error.message;
   if (!procedure.overtakenBy || error instanceof Interrupted) return undefined;
   const { code, message } = failureOf(error);

@@ -22,11 +22,12 @@ export async function replaceNode(run: Run, step: Replace, view: ClusterView): P
   const { node } = step;
   progressOf(run, node).startedAt ??= now();
   // A node that has its clients back, and must change all the same, is taken out like any other.
-  const isOut = step.resume && (isDrained(run, node) || !answers(view, node) || isOn(view, node, step.to));
+  const isOut =
+    step.resume && (isDrained(run, node) || !isReachable(view, node) || isOn(view, node, step.to));
   const seen = isOut ? view : await takeOut(run, step, view);
 
-  const onTarget = answers(seen, node) && isOn(seen, node, step.to);
-  if (!onTarget && step.resume) await levelOf(run, step, answers(seen, node));
+  const onTarget = isReachable(seen, node) && isOn(seen, node, step.to);
+  if (!onTarget && step.resume) await levelOf(run, step, isReachable(seen, node));
   await (onTarget ? attach(run, step, run.settings.timeouts.start) : swap(run, step));
   await rejoin(run, step);
 }
@@ -40,7 +41,7 @@ export const isByCaller = (run: Run): boolean => run.procedure.isByCaller?.(run)
 const isDrained = ({ state }: Run, node: NodeId): boolean =>
   state.borrowed.some((b) => b.kind === 'routing' && b.node === node);
 
-const answers = (view: ClusterView, node: NodeId): boolean =>
+const isReachable = (view: ClusterView, node: NodeId): boolean =>
   valueOf(findNode(view, node)?.reachable ?? unknown('not observed')) === true;
 
 const isOn = (view: ClusterView, node: NodeId, version: string): boolean =>

@@ -1,5 +1,5 @@
 import { stillAside } from '../../core/aside.js';
-import { answers } from '../../core/gates/facts.js';
+import { whyUnreachable } from '../../core/gates/facts.js';
 import { switchoverGates } from '../../core/gates/of-step.js';
 import { successorsOf } from '../../core/kinds/node-drain/plan.js';
 import type { UpgradeRunState } from '../../core/kinds/rolling-upgrade/run.js';
@@ -81,7 +81,7 @@ export function bringUp(run: Run, view: ClusterView): Promise<Answer> | undefine
   return attempt(run, `restart/${node}`, `Return ${node} to service`, node, async () => {
     const seen = findNode(view, node);
     // Of one that answers it is not known whether it was down: its turn comes again.
-    if (seen && answers(seen)) await stopAndStart(run, node);
+    if (seen && whyUnreachable(seen)) await stopAndStart(run, node);
     else await attach(run, inPlace(run, node), run.settings.timeouts.start);
     await rejoin(run, inPlace(run, node));
   });

@@ -1,4 +1,4 @@
-import { answers } from '../../core/gates/facts.js';
+import { whyUnreachable } from '../../core/gates/facts.js';
 import { storageGates } from '../../core/gates/of-step.js';
 import type { OpenNode } from '../../core/kinds/storage-change/next-node.js';
 import {
@@ -55,7 +55,7 @@ export async function changeBack(run: StorageRun, open: OpenNode, view: ClusterV
   const node = open.node.id;
   const step = inPlace(run, node);
   if (open.cutsOver) {
-    const isUp = answers(open.node) === undefined;
+    const isUp = whyUnreachable(open.node) === undefined;
     if (isUp) await feed(run, node, 'old');
     // No restart is rehearsed: that would try the storage which is being left.
     if (isUp && !outOfService(run.state).includes(node))

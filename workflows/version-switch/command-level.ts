@@ -27,7 +27,10 @@ export const isOn = ({ groups }: ClusterView, level: string): boolean =>
   groups.every((g) => activeIn(g) === level);
 
 /** A group that others have brought to none of these feature levels. */
-export const strayIn = ({ groups }: ClusterView, levels: readonly string[]): string | undefined => {
+export const whyLevelUnexpected = (
+  { groups }: ClusterView,
+  levels: readonly string[],
+): string | undefined => {
   const stray = groups.find((g) => !levels.includes(activeIn(g) ?? levels[0] ?? ''));
   return stray && `group ${stray.id} is at feature level ${activeIn(stray) ?? ''}`;
 };
@@ -122,7 +125,9 @@ async function lookOnceMore(
 ): Promise<void> {
   const view = await act('observeCluster', 'Check the cluster status before the version switch', run.target);
   remember(run, view);
-  const stray = isOn(view, to) ? `the cluster is already at feature level ${to}` : strayIn(view, [from, to]);
+  const stray = isOn(view, to)
+    ? `the cluster is already at feature level ${to}`
+    : whyLevelUnexpected(view, [from, to]);
   if (stray !== undefined) throw new Overtaken(`${stray} because of a change made outside this run`);
   const what = `the cluster passes the final checks before switching to feature level ${to}`;
   await passGates(run, { what, timeoutMs: run.settings.timeouts.gate, gates });

@@ -2,7 +2,7 @@ import { commandedGates } from '../../core/gates/of-step.js';
 import type { RunState } from '../../core/kinds/registry.js';
 import { commandStep } from '../../core/kinds/version-switch/plan.js';
 import type { SwitchInput, SwitchRunState } from '../../core/kinds/version-switch/run.js';
-import { hasSwitched, noWayBack } from '../../core/kinds/version-switch/undo.js';
+import { hasSwitched, whyIrreversible } from '../../core/kinds/version-switch/undo.js';
 import type { Plan } from '../../core/plan/plan.js';
 import { failedWith } from '../../core/run/status.js';
 import { act, actToPlan } from '../engine/activities.js';
@@ -19,7 +19,7 @@ import { newState, type Procedure, type Run, runOf } from '../engine/run.js';
 import { compareAtEnd } from '../engine/safeguards.js';
 import type { Stage } from '../engine/stage.js';
 import { setWork } from '../engine/status.js';
-import { commandLevel, groupsOf, isOn, reached, strayIn } from './command-level.js';
+import { commandLevel, groupsOf, isOn, reached, whyLevelUnexpected } from './command-level.js';
 
 type SwitchRun = Run<SwitchRunState>;
 
@@ -77,7 +77,7 @@ async function turnOnce(run: SwitchRun): Promise<Answer | 'complete'> {
   const view = await attempt(run, 'observe', 'Observe', undefined, async () => {
     const seen = await act('observeCluster', 'Check the cluster status', run.target);
     remember(run, seen);
-    const stray = levels && strayIn(seen, [levels.from, levels.to]);
+    const stray = levels && whyLevelUnexpected(seen, [levels.from, levels.to]);
     if (stray !== undefined) {
       failStep(
         'STUCK',
@@ -142,8 +142,8 @@ const switchProcedure: Procedure<SwitchRunState> = {
     return 'give-up';
   },
   // Where there is no way back, a failure waits for an operator, whatever the spec says of failures.
-  mustWait: ({ state }) => noWayBack(state) !== undefined,
-  objectionTo: ({ state }, request) => (request === 'rollback' ? noWayBack(state) : undefined),
+  mustWait: ({ state }) => whyIrreversible(state) !== undefined,
+  objectionTo: ({ state }, request) => (request === 'rollback' ? whyIrreversible(state) : undefined),
 };
 
 export const switchStage: Stage<SwitchRunState> = {

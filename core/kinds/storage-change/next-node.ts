@@ -1,4 +1,4 @@
-import { answers } from '../../gates/facts.js';
+import { whyUnreachable } from '../../gates/facts.js';
 import type { StorageView } from '../../ports/storage.js';
 import { type ClusterView, type NodeId, nodesOf, type NodeView, valueOf } from '../../view.js';
 import type { StorageViews } from './run.js';
@@ -35,7 +35,7 @@ export function openNodes(
   });
   const rank = ({ node, storage, cutsOver }: OpenNode): number =>
     [
-      answers(node) !== undefined,
+      whyUnreachable(node) !== undefined,
       storage.serves === 'old' && storage.hasOther,
       !cutsOver,
       valueOf(node.role) !== 'primary' && !node.aside,

@@ -1,6 +1,6 @@
-import { answers } from '../../gates/facts.js';
-import { levelActive } from '../../gates/judge.js';
-import { understands } from '../../gates/levels.js';
+import { whyUnreachable } from '../../gates/facts.js';
+import { checkLevelActive } from '../../gates/judge.js';
+import { whyLevelUnsupported } from '../../gates/levels.js';
 import { commandedGates, commandGates, endCopies, gateNames } from '../../gates/of-step.js';
 import { comparesAtEnd, savingEffects } from '../../plan/capabilities.js';
 import { finished } from '../../plan/hash.js';
@@ -31,7 +31,7 @@ export function planVersionSwitch({ versionSwitch, ...seen }: SwitchPlanInput): 
   const from = levelOf(view.groups, to);
   const steps = approved(input, [prepare(input, false), command(input, from), finish(input)]);
   const unfit = unfitRefusals(input);
-  const isDone = unfit.length === 0 && view.groups.every((g) => levelActive(g, to).verdict === 'pass');
+  const isDone = unfit.length === 0 && view.groups.every((g) => checkLevelActive(g, to).verdict === 'pass');
   const found = isDone
     ? refusalsOfDone(input)
     : [...refusalsOf(input, [], steps), ...levelRefusals(input, from)];
@@ -152,7 +152,7 @@ function levelRefusals(input: PlanInput, from: string): Refusal[] {
     ...view.groups.flatMap((g) => differingRefusals(g, activeIn(g) === to ? to : from)),
     // A node that does not answer is refused for that.
     ...nodesOf(view).flatMap((n): Refusal[] => {
-      const objection = answers(n) ? undefined : understands(n, to);
+      const objection = whyUnreachable(n) ? undefined : whyLevelUnsupported(n, to);
       if (!objection) return [];
       return [
         {
@@ -186,8 +186,8 @@ function levelRefusals(input: PlanInput, from: string): Refusal[] {
 
 /** Nodes that have not come to the feature level of their group need somebody to look, not another change. */
 function differingRefusals(group: GroupView, from: string): Refusal[] {
-  if (activeIn(group) === undefined || group.nodes.some(answers)) return [];
-  const { verdict, observed } = levelActive(group, from);
+  if (activeIn(group) === undefined || group.nodes.some(whyUnreachable)) return [];
+  const { verdict, observed } = checkLevelActive(group, from);
   if (verdict === 'pass') return [];
   return [
     {

@@ -7,7 +7,7 @@ export const hasSwitched = ({ switches, plan, pipeline }: SwitchRunState): boole
 const isCleared = ({ clearedAt }: SwitchRunState['switches'][number]): boolean => clearedAt !== undefined;
 
 /** Why there is no way back from here, or `undefined`. */
-export function noWayBack(state: SwitchRunState): string | undefined {
+export function whyIrreversible(state: SwitchRunState): string | undefined {
   const { levels, pointOfNoReturn } = state.plan ?? {};
   if (pointOfNoReturn === undefined || !levels || !hasSwitched(state)) return undefined;
   return `${state.run.system} does not support lowering the feature level from ${levels.to} to ${levels.from}`;
@@ -16,7 +16,7 @@ export function noWayBack(state: SwitchRunState): string | undefined {
 /** What a rollback of a version switch would do from here (R-SAGA 6). */
 export function undoOfSwitch(state: SwitchRunState): string {
   const { levels, pointOfNoReturn } = state.plan ?? {};
-  const none = noWayBack(state);
+  const none = whyIrreversible(state);
   if (none !== undefined) return `not possible, because ${none}`;
   const what =
     levels && hasSwitched(state)
