@@ -19,9 +19,8 @@ import {
   workflowIdOf,
   workflowTypes,
 } from '../core/index.js';
-import type { GrowthRunSpec } from '../core/kinds/cluster-growth/run.js';
 import { kindOfSpec } from '../core/kinds/registry.js';
-import type { StorageRunSpec } from '../core/kinds/storage-change/run.js';
+import type { GrowthRunSpec, StorageRunSpec } from '../core/run/specs.js';
 import { attributeKeys } from './run-list.js';
 import { requireWorker, type Session } from './session.js';
 import { asRollgateError, lacksSearchAttribute } from './temporal-errors.js';

@@ -1,15 +1,11 @@
 import { workflowInfo } from '@temporalio/workflow';
-import { kindOfSpec, nameOfKind, type RunState } from '../core/kinds/registry.js';
+import { kindOfSpec, nameOfKind } from '../core/kinds/registry.js';
 import { asChapter } from '../core/pipeline/chapter.js';
 import { nextStage } from '../core/pipeline/next-stage.js';
-import type {
-  PipelineInput,
-  PipelineState,
-  StageRunState,
-  StageSpec,
-  UndoableRunState,
-} from '../core/pipeline/state.js';
+import type { PipelineState } from '../core/pipeline/state.js';
 import { documentOf } from '../core/run/documents.js';
+import type { PipelineInput } from '../core/run/input.js';
+import type { RunState, StageRunState, StageSpec, UndoableRunState } from '../core/run/state.js';
 import { actToPlan } from './engine/activities.js';
 import { installControls } from './engine/controls.js';
 import { finish } from './engine/finish.js';

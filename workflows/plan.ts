@@ -1,11 +1,13 @@
 import { workflowInfo } from '@temporalio/workflow';
-import type { FormationInput } from '../core/kinds/cluster-formation/run.js';
-import type { GrowthInput } from '../core/kinds/cluster-growth/run.js';
-import type { RunInput } from '../core/kinds/rolling-upgrade/run.js';
-import type { StorageInput } from '../core/kinds/storage-change/run.js';
-import type { MigrationInput } from '../core/kinds/major-upgrade/run.js';
-import type { SwitchInput } from '../core/kinds/version-switch/run.js';
-import type { PipelineInput } from '../core/pipeline/state.js';
+import type {
+  FormationInput,
+  GrowthInput,
+  MigrationInput,
+  PipelineInput,
+  RunInput,
+  StorageInput,
+  SwitchInput,
+} from '../core/run/input.js';
 import type { ClusterFormationSpec, ClusterSpec } from '../core/spec.js';
 import { act, actToPlan } from './engine/activities.js';
 

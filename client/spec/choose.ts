@@ -1,5 +1,4 @@
 import { RollgateError } from '../../core/index.js';
-import type { StageSpec } from '../../core/pipeline/state.js';
 import type {
   ClusterFormationSpec,
   ClusterGrowthSpec,
@@ -11,6 +10,7 @@ import type {
   StorageMigrationSpec,
   VersionSwitchSpec,
 } from '../../core/index.js';
+import type { StageSpec } from '../../core/run/state.js';
 import { documentKinds, type Specs } from './document-kinds.js';
 import { nearestWord } from './problems.js';
 import type { TrainSpecs } from './train-problems.js';

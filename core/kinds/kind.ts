@@ -1,20 +1,13 @@
 import type { PlanNode } from '../plan/plan.js';
-import type { RunRecord } from '../run/state.js';
+import type { RunState } from '../run/state.js';
 import type { RunFailure } from '../run/status.js';
 import type { ViewBlock, ViewLine } from '../run/view-block.js';
-import type { ClusterSpec } from '../spec.js';
-
-/** What the state of a run has beside its record. */
-interface AnyRunState extends RunRecord {
-  readonly kind: string;
-  readonly spec: { readonly cluster: ClusterSpec };
-}
 
 /**
  * What only one kind of run says of itself. Engine, client, command line and report read it, and name no kind; how it is run
  * and undone is in its folder of `workflows/`.
  */
-export interface RunKind<S extends AnyRunState> {
+export interface RunKind<S extends RunState> {
   /** The name that people read: `rolling upgrade`. */
   readonly title: string;
   /** The Temporal workflow of this kind. */
@@ -66,7 +59,7 @@ export interface PlanWords {
   isOf?(nodes: readonly PlanNode[]): boolean;
 }
 
-interface StageWords<S extends AnyRunState> {
+interface StageWords<S extends RunState> {
   /** Whether a pipeline can undo the stage after it has completed. */
   readonly isUndoable: boolean;
   /** The target of the stage, for a table of stages. */

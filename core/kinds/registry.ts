@@ -1,3 +1,4 @@
+import type { RunState } from '../run/state.js';
 import { clusterFormation } from './cluster-formation/kind.js';
 import { clusterGrowth } from './cluster-growth/kind.js';
 import type { RunKind } from './kind.js';
@@ -7,7 +8,7 @@ import { storageChange } from './storage-change/kind.js';
 import { storageMigration } from './major-upgrade/kind.js';
 import { versionSwitch } from './version-switch/kind.js';
 
-/** Every kind of run. A new one is a folder here, one in `workflows/`, and a line in both registries. */
+/** The descriptor of each kind of run. The compiler requires an entry for every member of `RunState`. */
 export const runKinds = {
   RollingUpgrade: rollingUpgrade,
   VersionSwitch: versionSwitch,
@@ -16,12 +17,7 @@ export const runKinds = {
   NodeDrain: nodeDrain,
   ClusterGrowth: clusterGrowth,
   StorageChange: storageChange,
-} as const;
-
-type StateOf<K> = K extends RunKind<infer S> ? S : never;
-
-/** The whole state of a run: one plain serialisable object, carried through continue-as-new. */
-export type RunState = StateOf<(typeof runKinds)[keyof typeof runKinds]>;
+} as const satisfies { [S in RunState as S['kind']]: RunKind<S> };
 
 /** The kind of a run. */
 export const kindOf = <S extends RunState>(state: S): RunKind<S> =>

@@ -1,5 +1,5 @@
-import type { RunState } from '../kinds/registry.js';
 import type { ProbeBucket } from '../run/ledger.js';
+import type { RunState } from '../run/state.js';
 import type { PipelineState } from './state.js';
 
 /** What a pipeline has run so far, oldest first, the stage in progress last; any other run is its only chapter. */

@@ -1,8 +1,9 @@
-import { kindNamed, kindOf, type RunState } from '../kinds/registry.js';
+import { kindNamed, kindOf } from '../kinds/registry.js';
+import type { RunState, UndoableRunState } from '../run/state.js';
 import { outcomeOf } from '../run/status.js';
 import { capitalized } from '../format.js';
 import { chaptersOf, isOver, placeOf } from './chapter.js';
-import type { PipelineState, UndoableRunState } from './state.js';
+import type { PipelineState } from './state.js';
 
 /** Where a pipeline goes when a stage of it has ended. */
 type NextStage =

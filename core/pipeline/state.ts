@@ -1,24 +1,4 @@
-import type { UpgradeRunState } from '../kinds/rolling-upgrade/run.js';
-import type { MigrationRunState } from '../kinds/major-upgrade/run.js';
-import type { SwitchRunState } from '../kinds/version-switch/run.js';
-import type { InputOfEvery } from '../run/input.js';
 import type { Outcome } from '../run/status.js';
-import type { PipelineSpec } from '../spec.js';
-
-/** The state of a run that a pipeline can have as a stage. */
-export type StageRunState = UpgradeRunState | SwitchRunState | MigrationRunState;
-
-/** Of a stage that can be undone after it has completed. */
-export type UndoableRunState = UpgradeRunState | SwitchRunState;
-
-/** One stage of a pipeline: a run of its own, with a plan and a proof of its own. */
-export type StageSpec = StageRunState['spec'];
-
-export interface PipelineInput extends InputOfEvery<StageRunState> {
-  readonly pipeline: PipelineSpec;
-  /** What its stages name, in their order. */
-  readonly stages: readonly StageSpec[];
-}
 
 /** The progress of the pipeline that a run belongs to. */
 export interface PipelineState {
@@ -38,7 +18,7 @@ export interface PipelineState {
   /** The stages in execution order, with their targets and outcomes. */
   stages: {
     readonly name: string;
-    readonly kind: StageRunState['kind'];
+    readonly kind: 'RollingUpgrade' | 'VersionSwitch' | 'StorageMigration';
     /** The target version, the feature level of a version switch, or the target cluster of a major upgrade. */
     readonly to: string;
     /** The ID used to name the stage's temporary objects and probe journals. */

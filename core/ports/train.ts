@@ -1,5 +1,5 @@
-import type { RunInput } from '../kinds/rolling-upgrade/run.js';
 import type { ControlInput } from '../run/control.js';
+import type { RunInput } from '../run/input.js';
 import type { ClusterSpec } from '../spec.js';
 import type { MetricVerdict } from '../train/decide/halt.js';
 import type { RunAsk } from '../train/decide/learn.js';

@@ -2,7 +2,6 @@ import type { Asides } from '../aside.js';
 import type { Gate, GateVerdict } from '../gates/gate.js';
 import type { Soak } from '../gates/soak.js';
 import type { Identities } from '../identity.js';
-import type { RunState } from '../kinds/registry.js';
 import type { FenceAudit } from '../kinds/major-upgrade/fence-audit.js';
 import type {
   Cut,
@@ -19,7 +18,6 @@ import type {
   TableRange,
   TableSize,
 } from '../kinds/major-upgrade/migration.js';
-import type { StageSpec } from '../pipeline/state.js';
 import type { PipelinePlan, Plan } from '../plan/plan.js';
 import type { Backup, Done, Member, SeedSnapshot, StandaloneView } from '../ports/data-system.js';
 import type { DataMode, ModeRecord } from '../ports/host.js';
@@ -40,7 +38,7 @@ import type { Move } from '../switchover/next-step.js';
 import type { BorrowRequest, ClusterView, GroupId, NodeId, Observed, Obstacle, Position } from '../view.js';
 import type { BorrowedSetting, WriteLedger } from './ledger.js';
 import type { NodeChangingActivities, NodeReadingActivities } from './node-activities.js';
-import type { Stall, Takeover } from './state.js';
+import type { RunState, StageSpec, Stall, Takeover } from './state.js';
 import type { Consumer, FollowUp } from '../ports/consumers.js';
 
 /** Every activity gets the cluster and the run it works for; nothing else is shared. */

@@ -1,7 +1,7 @@
-import type { RunState } from '../kinds/registry.js';
 import { clusterOfRun } from '../pipeline/chapter.js';
 import { type Calendar, calendarOf, isAlwaysOpen, type RunCalendars } from '../schedule/calendar.js';
 import { documentOf } from './documents.js';
+import type { RunState } from './state.js';
 
 /** The windows and freezes that hold now. A later stage of a pipeline may be of another cluster, which keeps its own. */
 export function ownCalendars(state: RunState): RunCalendars {

@@ -1,5 +1,6 @@
-import { kindOfSpec, type RunState } from '../kinds/registry.js';
+import { kindOfSpec } from '../kinds/registry.js';
 import type { RunSettings } from '../spec.js';
+import type { RunState } from './state.js';
 
 /** What was written for a run, by kind. `cluster` is the one that the run is of. */
 export type RunSpec = RunState['spec'];

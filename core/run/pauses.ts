@@ -1,22 +1,5 @@
-import type { RunState } from '../kinds/registry.js';
+import type { Pause, RunState } from './state.js';
 import { isToPause } from './status.js';
-
-/** A request to pause a run before its next step. */
-export interface Pause {
-  /**
-   * The application that owns the pause, such as a release train. Other applications cannot clear the pause.
-   * This field is omitted for an operator's pause.
-   */
-  readonly owner?: string;
-  /** The operator or application that requested the pause. */
-  readonly by: string;
-  readonly reason: string;
-  /**
-   * The time of the request, in ISO 8601 format. It is missing from state stored by releases that did not
-   * track pauses separately.
-   */
-  readonly at?: string;
-}
 
 /** Who has paused the run, oldest first. */
 export function pausesOf(state: Pick<RunState, 'status' | 'pauses'>): readonly Pause[] {

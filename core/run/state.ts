@@ -1,7 +1,6 @@
 import type { GateVerdict } from '../gates/gate.js';
 import type { Identities } from '../identity.js';
 import type { FormationState } from '../kinds/cluster-formation/state.js';
-import type { RunState } from '../kinds/registry.js';
 import type { MigrationState } from '../kinds/major-upgrade/state.js';
 import type { PipelineState } from '../pipeline/state.js';
 import type { Plan, StepId, SwitchKind } from '../plan/plan.js';
@@ -11,7 +10,15 @@ import type { RunCalendars } from '../schedule/calendar.js';
 import type { GroupId, NodeId, Obstacle, Position, WaitingWriter } from '../view.js';
 import type { Compensation } from './compensation.js';
 import type { BorrowedSetting, WriteLedger } from './ledger.js';
-import type { Pause } from './pauses.js';
+import type {
+  DrainRunSpec,
+  FormationRunSpec,
+  GrowthRunSpec,
+  MigrationRunSpec,
+  StorageRunSpec,
+  SwitchRunSpec,
+  UpgradeRunSpec,
+} from './specs.js';
 import type { Ending, RunFailure, RunStatus } from './status.js';
 import type { Consumer, FollowUp } from '../ports/consumers.js';
 
@@ -256,7 +263,27 @@ export interface WindowWait {
   rested?: true;
 }
 
-/** What the state of every run has. */
+/** A request to pause a run before its next step. */
+export interface Pause {
+  /**
+   * The application that owns the pause, such as a release train. Other applications cannot clear the pause.
+   * This field is omitted for an operator's pause.
+   */
+  readonly owner?: string;
+  /** The operator or application that requested the pause. */
+  readonly by: string;
+  readonly reason: string;
+  /**
+   * The time of the request, in ISO 8601 format. It is missing from state stored by releases that did not
+   * track pauses separately.
+   */
+  readonly at?: string;
+}
+
+/**
+ * The state that all kinds of run share. `chapters` makes it recursive with {@link RunState}, so the state of
+ * each kind is declared in this module too.
+ */
 export interface RunRecord {
   readonly schemaVersion: 1;
   readonly run: {
@@ -323,6 +350,77 @@ export interface RunRecord {
   /** The command that goes on from here; empty when the run is over. */
   resumeHint: string;
 }
+
+export interface UpgradeRunState extends RunRecord {
+  readonly kind: 'RollingUpgrade';
+  readonly spec: UpgradeRunSpec;
+}
+
+export interface SwitchRunState extends RunRecord {
+  readonly kind: 'VersionSwitch';
+  readonly spec: SwitchRunSpec;
+}
+
+export interface FormationRunState extends RunRecord {
+  readonly kind: 'ClusterFormation';
+  readonly spec: FormationRunSpec;
+  readonly formation: FormationState;
+}
+
+export interface MigrationRunState extends RunRecord {
+  readonly kind: 'StorageMigration';
+  readonly spec: MigrationRunSpec;
+  readonly migration: MigrationState;
+}
+
+/** A drain: one node is taken out for its caller, and comes back when the caller says so. */
+export interface DrainRunState extends RunRecord {
+  readonly kind: 'NodeDrain';
+  readonly spec: DrainRunSpec;
+}
+
+/** A growth: nodes join a running cluster, or are made anew there. */
+export interface GrowthRunState extends RunRecord {
+  readonly kind: 'ClusterGrowth';
+  readonly spec: GrowthRunSpec;
+  /** The nodes that count in the cluster. Gates ask about these. */
+  members: NodeId[];
+  /** The nodes that have still to join, in order; on the way back, those that have still to leave. */
+  open: NodeId[];
+  /** The nodes that an earlier run has left half joined, but for those that this one has taken out. */
+  inherited?: readonly NodeId[];
+}
+
+/** A change of storage: one node after the other gets another one, while the cluster runs. */
+export interface StorageRunState extends RunRecord {
+  readonly kind: 'StorageChange';
+  readonly spec: StorageRunSpec;
+  /** What nodes have said to their peers before their change. */
+  readonly wires: Record<NodeId, string>;
+  /** Nodes that this run has seen serve from the new storage and feed the old one. */
+  readonly changed: NodeId[];
+  /** From then on old storage is removed, ISO 8601. */
+  acceptedAt?: string;
+}
+
+/** The whole state of a run: one plain serialisable object, carried through continue-as-new. */
+export type RunState =
+  | UpgradeRunState
+  | SwitchRunState
+  | FormationRunState
+  | MigrationRunState
+  | DrainRunState
+  | GrowthRunState
+  | StorageRunState;
+
+/** The state of a run that a pipeline can have as a stage. */
+export type StageRunState = UpgradeRunState | SwitchRunState | MigrationRunState;
+
+/** Of a stage that can be undone after it has completed. */
+export type UndoableRunState = UpgradeRunState | SwitchRunState;
+
+/** One stage of a pipeline: a run of its own, with a plan and a proof of its own. */
+export type StageSpec = StageRunState['spec'];
 
 /** Where a migration stands; `undefined`: the run is of another kind. */
 export const migrationIn = (state: RunState): MigrationState | undefined =>

@@ -1,4 +1,5 @@
-import { kindOf, type RunState } from '../kinds/registry.js';
+import { kindOf } from '../kinds/registry.js';
+import type { RunState } from './state.js';
 
 /** One line for people: what `rollback` would do now. */
 export function describeUndo(state: RunState): string | undefined {

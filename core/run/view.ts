@@ -1,5 +1,5 @@
 import type { GateVerdict } from '../gates/gate.js';
-import { kindOf, type RunState } from '../kinds/registry.js';
+import { kindOf } from '../kinds/registry.js';
 import { isPastNoReturn } from '../kinds/rolling-upgrade/undo.js';
 import { chaptersOf, clusterOfRun, isOver } from '../pipeline/chapter.js';
 import { chapterName, stageText, undoAcrossStages } from '../pipeline/next-stage.js';
@@ -7,7 +7,7 @@ import { stepName } from '../plan/step-name.js';
 import { capitalized } from '../format.js';
 import { lostByGroup } from './ledger.js';
 import { isGoingBack, isPausedBy, pausesOf, whosePause } from './pauses.js';
-import type { NodeStatus, Stall, SwitchoverRecord, SwitchRecord, Takeover } from './state.js';
+import type { NodeStatus, RunState, Stall, SwitchoverRecord, SwitchRecord, Takeover } from './state.js';
 import { drainedIn, endedAtOf, failedWith, outcomeOf, phaseOf, waitsFor, windowAwaited } from './status.js';
 import { describeUndo } from './undo.js';
 import { line, type Tone, toneOfNode, type ViewBlock, type ViewLine } from './view-block.js';

@@ -1,7 +1,7 @@
 import { nextStage, type NextStage } from '../../core/kinds/cluster-formation/next-stage.js';
-import type { FormationInput, FormationRunState } from '../../core/kinds/cluster-formation/run.js';
-import type { RunState } from '../../core/kinds/registry.js';
 import type { FormationView } from '../../core/run/activities.js';
+import type { FormationInput } from '../../core/run/input.js';
+import type { FormationRunState, RunState } from '../../core/run/state.js';
 import { failedWith } from '../../core/run/status.js';
 import type { ClusterSpec } from '../../core/spec.js';
 import { valueOf } from '../../core/view.js';

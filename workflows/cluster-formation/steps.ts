@@ -1,8 +1,8 @@
 import { endGates, serveGates } from '../../core/gates/of-step.js';
-import type { FormationRunState } from '../../core/kinds/cluster-formation/run.js';
 import { comparesCopies } from '../../core/plan/capabilities.js';
 import type { DataMode } from '../../core/ports/host.js';
 import type { FormationView, NotAfter } from '../../core/run/activities.js';
+import type { FormationRunState } from '../../core/run/state.js';
 import type { NodeId } from '../../core/view.js';
 import { act } from '../engine/activities.js';
 import { now } from '../engine/failure.js';

@@ -1,7 +1,7 @@
 import { patched } from '@temporalio/workflow';
-import type { GrowthInput, GrowthRunState } from '../../core/kinds/cluster-growth/run.js';
-import type { RunState } from '../../core/kinds/registry.js';
 import type { Plan } from '../../core/plan/plan.js';
+import type { GrowthInput } from '../../core/run/input.js';
+import type { GrowthRunState, RunState } from '../../core/run/state.js';
 import type { ClusterView, NodeId } from '../../core/view.js';
 import { withOnly } from '../../core/with-only.js';
 import { act, actToPlan } from '../engine/activities.js';

@@ -1,6 +1,6 @@
 import { growthGates } from '../../core/gates/of-step.js';
-import type { GrowthRunState } from '../../core/kinds/cluster-growth/run.js';
 import type { JoiningNode } from '../../core/run/node-activities.js';
+import type { GrowthRunState } from '../../core/run/state.js';
 import type { NodeId } from '../../core/view.js';
 import { withOnly } from '../../core/with-only.js';
 import { act, actLong } from '../engine/activities.js';

@@ -1,6 +1,5 @@
-import type { RunState } from '../../core/kinds/registry.js';
 import type { PlanStep } from '../../core/plan/plan.js';
-import type { NodeStatus } from '../../core/run/state.js';
+import type { NodeStatus, RunState } from '../../core/run/state.js';
 import { failedWith } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
 import { writesFirst } from './attend.js';

@@ -7,7 +7,6 @@ import {
   patched,
   setHandler,
 } from '@temporalio/workflow';
-import type { RunState } from '../../core/kinds/registry.js';
 import { isOver } from '../../core/pipeline/chapter.js';
 import { stepName } from '../../core/plan/step-name.js';
 import { ownCalendars } from '../../core/run/calendars.js';
@@ -20,8 +19,8 @@ import {
   statusQuery,
 } from '../../core/run/control.js';
 import { documentOf } from '../../core/run/documents.js';
-import { isPausedBy, type Pause, pausesOf, whosePause } from '../../core/run/pauses.js';
-import type { ControlAction } from '../../core/run/state.js';
+import { isPausedBy, pausesOf, whosePause } from '../../core/run/pauses.js';
+import type { ControlAction, Pause, RunState } from '../../core/run/state.js';
 import { drainedIn, failedWith, isToPause, phaseOf, waitsFor, windowAwaited } from '../../core/run/status.js';
 import { areCalendars, areSame } from '../../core/schedule/told-calendars.js';
 import { now } from './failure.js';

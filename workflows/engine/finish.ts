@@ -1,11 +1,11 @@
 import { CancellationScope } from '@temporalio/workflow';
 import { endGates } from '../../core/gates/of-step.js';
-import { kindOf, type RunState } from '../../core/kinds/registry.js';
+import { kindOf } from '../../core/kinds/registry.js';
 import { lostByGroup } from '../../core/run/ledger.js';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
 import { nextStage } from '../../core/pipeline/next-stage.js';
 import { pausesOf } from '../../core/run/pauses.js';
-import type { Stall } from '../../core/run/state.js';
+import type { RunState, Stall } from '../../core/run/state.js';
 import { type Ending, failedWith, isToPause } from '../../core/run/status.js';
 import { outcomeTexts } from '../../core/run/wording.js';
 import type { NodeId } from '../../core/view.js';

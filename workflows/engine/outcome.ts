@@ -1,5 +1,5 @@
 import { ApplicationFailure } from '@temporalio/workflow';
-import type { RunState } from '../../core/kinds/registry.js';
+import type { RunState } from '../../core/run/state.js';
 import { failedWith, outcomeOf } from '../../core/run/status.js';
 import { outcomeTexts } from '../../core/run/wording.js';
 

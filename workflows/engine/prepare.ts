@@ -1,7 +1,7 @@
 import { patched } from '@temporalio/workflow';
-import type { RunState } from '../../core/kinds/registry.js';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
 import type { Plan } from '../../core/plan/plan.js';
+import type { RunState } from '../../core/run/state.js';
 import type { Ending, RunFailure } from '../../core/run/status.js';
 import { counted } from '../../core/format.js';
 import { act } from './activities.js';

@@ -1,5 +1,5 @@
 import { setCurrentDetails } from '@temporalio/workflow';
-import type { RunState } from '../../core/kinds/registry.js';
+import type { RunState } from '../../core/run/state.js';
 import type { Tone, ViewBlock, ViewLine } from '../../core/run/view-block.js';
 import { viewOf } from '../../core/run/view.js';
 

@@ -1,10 +1,10 @@
 import { CancellationScope, isCancellation, workflowInfo } from '@temporalio/workflow';
-import { nameOfKind, type RunState } from '../../core/kinds/registry.js';
+import { nameOfKind } from '../../core/kinds/registry.js';
 import type { Target } from '../../core/run/activities.js';
 import type { KindCompensation } from '../../core/run/compensation.js';
 import { documentOf } from '../../core/run/documents.js';
 import type { InputOfEvery } from '../../core/run/input.js';
-import type { RunRecord } from '../../core/run/state.js';
+import type { RunRecord, RunState } from '../../core/run/state.js';
 import type { Ending } from '../../core/run/status.js';
 import type { ClusterSpec, RunSettings } from '../../core/spec.js';
 import type { ClusterView, NodeId } from '../../core/view.js';

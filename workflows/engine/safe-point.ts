@@ -1,7 +1,7 @@
 import { allHandlersFinished, condition, continueAsNew, workflowInfo } from '@temporalio/workflow';
-import type { RunState } from '../../core/kinds/registry.js';
 import { stepName } from '../../core/plan/step-name.js';
 import { isPausedBy } from '../../core/run/pauses.js';
+import type { RunState } from '../../core/run/state.js';
 import { failedWith, type RunFailure, type Work } from '../../core/run/status.js';
 import { rejoinCommand } from '../../core/run/view.js';
 import { duration } from '../../core/format.js';

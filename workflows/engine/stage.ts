@@ -1,4 +1,4 @@
-import type { StageRunState } from '../../core/pipeline/state.js';
+import type { StageRunState } from '../../core/run/state.js';
 import type { Procedure, Run } from './run.js';
 
 /** A kind of run as a stage of a pipeline. */

@@ -1,7 +1,7 @@
 import { defineSearchAttributeKey, SearchAttributeType } from '@temporalio/common';
 import { upsertSearchAttributes, workflowInfo } from '@temporalio/workflow';
-import type { RunState } from '../../core/kinds/registry.js';
 import { searchAttributes, withoutSearchAttributes } from '../../core/run/control.js';
+import type { RunState } from '../../core/run/state.js';
 import type { RunFailure, RunStatus, Work } from '../../core/run/status.js';
 import { failedWith, isToPause, phaseOf } from '../../core/run/status.js';
 import { publish } from './publish.js';

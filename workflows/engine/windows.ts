@@ -1,9 +1,8 @@
 import { workflowInfo } from '@temporalio/workflow';
-import type { RunState } from '../../core/kinds/registry.js';
 import { stepName } from '../../core/plan/step-name.js';
 import type { CalendarLook, NotAfter } from '../../core/run/activities.js';
 import { calendarsOf } from '../../core/run/calendars.js';
-import type { WindowWait } from '../../core/run/state.js';
+import type { RunState, WindowWait } from '../../core/run/state.js';
 import type { AwaitedWindow } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
 import { watch } from './activities.js';

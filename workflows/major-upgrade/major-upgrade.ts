@@ -1,7 +1,7 @@
-import type { RunState } from '../../core/kinds/registry.js';
 import { cutoverCut, cutovers, cutoverValidation, fenceCut } from '../../core/kinds/major-upgrade/phases.js';
-import type { MigrationInput, MigrationRunState } from '../../core/kinds/major-upgrade/run.js';
 import { momentOfCutover } from '../../core/kinds/major-upgrade/undo.js';
+import type { MigrationInput } from '../../core/run/input.js';
+import type { MigrationRunState, RunState } from '../../core/run/state.js';
 import { failedWith } from '../../core/run/status.js';
 import { actLong, actToPlan } from '../engine/activities.js';
 import { type Answer, approvalFor, attempt } from '../engine/attempt.js';

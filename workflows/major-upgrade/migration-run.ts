@@ -1,14 +1,12 @@
 import type { Direction, Pair, Side, TableSize } from '../../core/kinds/major-upgrade/migration.js';
 import { objectionToPhase } from '../../core/kinds/major-upgrade/phases.js';
-import type {
-  MigrationInput,
-  MigrationRunSpec,
-  MigrationRunState,
-} from '../../core/kinds/major-upgrade/run.js';
 import type { MigrationPhase, MigrationState } from '../../core/kinds/major-upgrade/state.js';
 import { phaseDescriptions } from '../../core/kinds/major-upgrade/words.js';
 import type { Activities, PairTarget } from '../../core/run/activities.js';
+import type { MigrationInput } from '../../core/run/input.js';
 import type { BorrowedSetting } from '../../core/run/ledger.js';
+import type { MigrationRunSpec } from '../../core/run/specs.js';
+import type { MigrationRunState } from '../../core/run/state.js';
 import type { StorageMigrationSpec } from '../../core/spec.js';
 import { replicationName } from '../../core/format.js';
 import { actLong } from '../engine/activities.js';

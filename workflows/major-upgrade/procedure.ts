@@ -1,12 +1,9 @@
 import { ApplicationFailure, patched, workflowInfo } from '@temporalio/workflow';
 import type { Side, Validation } from '../../core/kinds/major-upgrade/migration.js';
 import { validationOf } from '../../core/kinds/major-upgrade/phases.js';
-import type {
-  MigrationInput,
-  MigrationRunState,
-  ValidationInput,
-} from '../../core/kinds/major-upgrade/run.js';
 import { isRetiring, lostSide, silentSide } from '../../core/kinds/major-upgrade/state.js';
+import type { MigrationInput, ValidationInput } from '../../core/run/input.js';
+import type { MigrationRunState } from '../../core/run/state.js';
 import { failedWith } from '../../core/run/status.js';
 import type { Observed } from '../../core/view.js';
 import { act, actLong } from '../engine/activities.js';

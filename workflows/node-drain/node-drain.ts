@@ -1,9 +1,9 @@
 import { stillAside } from '../../core/aside.js';
 import { switchoverGates } from '../../core/gates/of-step.js';
 import { successorsOf } from '../../core/kinds/node-drain/plan.js';
-import type { DrainInput, DrainRunState } from '../../core/kinds/node-drain/run.js';
-import type { RunState } from '../../core/kinds/registry.js';
 import type { Plan } from '../../core/plan/plan.js';
+import type { DrainInput } from '../../core/run/input.js';
+import type { DrainRunState, RunState } from '../../core/run/state.js';
 import type { ClusterView } from '../../core/view.js';
 import { act, actToPlan } from '../engine/activities.js';
 import { type Answer, attempt } from '../engine/attempt.js';

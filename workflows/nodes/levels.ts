@@ -1,8 +1,7 @@
 import type { Gate } from '../../core/gates/gate.js';
 import { activeGates, switchGates } from '../../core/gates/of-step.js';
 import type { NextStep } from '../../core/kinds/rolling-upgrade/next-step.js';
-import type { UpgradeRunState } from '../../core/kinds/rolling-upgrade/run.js';
-import type { SwitchRecord } from '../../core/run/state.js';
+import type { SwitchRecord, UpgradeRunState } from '../../core/run/state.js';
 import { duration } from '../../core/format.js';
 import { type ClusterView, type NodeId, valueOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';

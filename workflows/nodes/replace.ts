@@ -1,10 +1,10 @@
 import { type Asides, asidesOf } from '../../core/aside.js';
 import { fittingGates, levelGates, replaceGates } from '../../core/gates/of-step.js';
-import type { RunState } from '../../core/kinds/registry.js';
 import type { NextStep } from '../../core/kinds/rolling-upgrade/next-step.js';
 import { runsLater } from '../../core/plan/version-path.js';
 import type { Drained, NotAfter } from '../../core/run/activities.js';
 import { duration } from '../../core/format.js';
+import type { RunState } from '../../core/run/state.js';
 import { type ClusterView, findNode, type NodeId, unknown, valueOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';
 import { failStep, now, Overtaken } from '../engine/failure.js';

@@ -2,7 +2,7 @@ import { stillAside } from '../../core/aside.js';
 import { whyUnreachable } from '../../core/gates/facts.js';
 import { switchoverGates } from '../../core/gates/of-step.js';
 import { successorsOf } from '../../core/kinds/node-drain/plan.js';
-import type { UpgradeRunState } from '../../core/kinds/rolling-upgrade/run.js';
+import type { UpgradeRunState } from '../../core/run/state.js';
 import { type ClusterView, findNode, type NodeId, nodesOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';
 import { type Answer, attempt, attemptDisturbing } from '../engine/attempt.js';

@@ -1,9 +1,9 @@
 import { ActivityFailure } from '@temporalio/workflow';
 import { wholeGates } from '../../core/gates/of-step.js';
-import type { RunState } from '../../core/kinds/registry.js';
 import { outOfService as outOfServiceStatuses } from '../../core/kinds/rolling-upgrade/next-step.js';
 import { seesToPrimary } from '../../core/plan/capabilities.js';
 import type { Plan } from '../../core/plan/plan.js';
+import type { RunState } from '../../core/run/state.js';
 import { type ClusterView, type GroupId, type NodeId, type NodeView, valueOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';
 import { failureOf } from '../engine/failure.js';

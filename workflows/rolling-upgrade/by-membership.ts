@@ -1,9 +1,9 @@
 import type { NextReplacement, Pair } from '../../core/kinds/rolling-upgrade/next-replacement.js';
 import { nextReplacement } from '../../core/kinds/rolling-upgrade/next-replacement.js';
 import { switchStepId } from '../../core/kinds/rolling-upgrade/next-step.js';
-import type { UpgradeRunState } from '../../core/kinds/rolling-upgrade/run.js';
 import { compareVersions } from '../../core/plan/version-path.js';
 import type { MembersView } from '../../core/run/activities.js';
+import type { UpgradeRunState } from '../../core/run/state.js';
 import type { Ending } from '../../core/run/status.js';
 import { findNode, type NodeId, valueOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';

@@ -1,12 +1,12 @@
 import { stillAside } from '../../core/aside.js';
-import type { RunState } from '../../core/kinds/registry.js';
 import { nextStep, type NextStep, switchStepId } from '../../core/kinds/rolling-upgrade/next-step.js';
-import type { RunInput, UpgradeRunState } from '../../core/kinds/rolling-upgrade/run.js';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
 import { isByCaller as isInstalledByCaller } from '../../core/plan/input.js';
 import { isPastNoReturn } from '../../core/kinds/rolling-upgrade/undo.js';
 import type { Plan } from '../../core/plan/plan.js';
 import { isOfSeries } from '../../core/plan/version-path.js';
+import type { RunInput } from '../../core/run/input.js';
+import type { RunState, UpgradeRunState } from '../../core/run/state.js';
 import { type Ending, failedWith } from '../../core/run/status.js';
 import type { ClusterView, NodeId } from '../../core/view.js';
 import { actToPlan } from '../engine/activities.js';

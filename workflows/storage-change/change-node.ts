@@ -1,12 +1,9 @@
 import { whyUnreachable } from '../../core/gates/facts.js';
 import { storageGates } from '../../core/gates/of-step.js';
 import type { OpenNode } from '../../core/kinds/storage-change/next-node.js';
-import {
-  changingNode,
-  type OtherStorage,
-  type StorageRunState,
-} from '../../core/kinds/storage-change/run.js';
+import { changingNode, type OtherStorage } from '../../core/kinds/storage-change/run.js';
 import type { WhichStorage } from '../../core/ports/storage.js';
+import type { StorageRunState } from '../../core/run/state.js';
 import type { ClusterView, NodeId, Position } from '../../core/view.js';
 import { act, actLong } from '../engine/activities.js';
 import { Deferred, now } from '../engine/failure.js';

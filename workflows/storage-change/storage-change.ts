@@ -1,12 +1,8 @@
-import type { RunState } from '../../core/kinds/registry.js';
 import { type OpenNode, openNodes } from '../../core/kinds/storage-change/next-node.js';
-import {
-  changingNodes,
-  type StorageInput,
-  type StorageRunState,
-  type StorageViews,
-} from '../../core/kinds/storage-change/run.js';
+import { changingNodes, type StorageViews } from '../../core/kinds/storage-change/run.js';
 import type { Plan } from '../../core/plan/plan.js';
+import type { StorageInput } from '../../core/run/input.js';
+import type { RunState, StorageRunState } from '../../core/run/state.js';
 import { type Ending, failedWith } from '../../core/run/status.js';
 import { type ClusterView, valueOf } from '../../core/view.js';
 import { act, actLong, actToPlan } from '../engine/activities.js';

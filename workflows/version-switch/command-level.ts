@@ -1,9 +1,7 @@
 import { levelSince } from '../../core/gates/levels.js';
 import { commandGates } from '../../core/gates/of-step.js';
-import type { RunState } from '../../core/kinds/registry.js';
-import type { SwitchRunState } from '../../core/kinds/version-switch/run.js';
 import type { NotAfter } from '../../core/run/activities.js';
-import type { SwitchRecord } from '../../core/run/state.js';
+import type { RunState, SwitchRecord, SwitchRunState } from '../../core/run/state.js';
 import { type ClusterView, type GroupId, type GroupView, valueOf } from '../../core/view.js';
 import { act, actPatiently } from '../engine/activities.js';
 import { now, Overtaken } from '../engine/failure.js';

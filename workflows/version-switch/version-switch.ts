@@ -1,9 +1,9 @@
 import { commandedGates } from '../../core/gates/of-step.js';
-import type { RunState } from '../../core/kinds/registry.js';
 import { commandStep } from '../../core/kinds/version-switch/plan.js';
-import type { SwitchInput, SwitchRunState } from '../../core/kinds/version-switch/run.js';
 import { hasSwitched, whyIrreversible } from '../../core/kinds/version-switch/undo.js';
 import type { Plan } from '../../core/plan/plan.js';
+import type { SwitchInput } from '../../core/run/input.js';
+import type { RunState, SwitchRunState } from '../../core/run/state.js';
 import { failedWith } from '../../core/run/status.js';
 import { act, actToPlan } from '../engine/activities.js';
 import { type Answer, approvalFor, attempt } from '../engine/attempt.js';

@@ -1,7 +1,7 @@
 import { workflowTypes } from '../../run/control.js';
+import type { FormationRunState } from '../../run/state.js';
 import { line } from '../../run/view-block.js';
 import { columnsOfAll, type RunKind } from '../kind.js';
-import type { FormationRunState } from './run.js';
 import type { FormationState } from './state.js';
 import { undoOfFormation } from './undo.js';
 

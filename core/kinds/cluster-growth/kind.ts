@@ -1,9 +1,9 @@
 import { workflowTypes } from '../../run/control.js';
+import type { GrowthRunState } from '../../run/state.js';
 import { line } from '../../run/view-block.js';
 import type { ClusterGrowthSpec } from '../../spec.js';
 import { columnsOfAll, type RunKind } from '../kind.js';
 import { restartTable } from '../restart-table.js';
-import type { GrowthRunState } from './run.js';
 
 /** `rebuild pg-2, add pg-4 and pg-5` */
 export const growthWords = ({ rebuild, add }: ClusterGrowthSpec): string =>

@@ -1,8 +1,8 @@
 import type { WantedGrowth } from '../../ports/growth.js';
 import type { ModeRecord } from '../../ports/host.js';
+import type { GrowthRunSpec } from '../../run/specs.js';
 import { type ClusterView, findNode, type NodeId, type Observed, valueOf } from '../../view.js';
 import { isBegun } from './checkpoints.js';
-import type { GrowthRunSpec } from './run.js';
 
 /** What lies on the hosts of the nodes that a growth names. */
 export interface JoinersView {

@@ -1,8 +1,8 @@
 import { workflowTypes } from '../../run/control.js';
+import type { MigrationRunState } from '../../run/state.js';
 import { columnsOfAll, type RunKind } from '../kind.js';
 import { acceptedLoss } from './loss.js';
 import { progressText, underWay } from './progress.js';
-import type { MigrationRunState } from './run.js';
 import { isRetiring, isToDiscard } from './state.js';
 import { meaningOfApproval, undoOfMigration } from './undo.js';
 import { detailsOf, migrationText, sides } from './view.js';

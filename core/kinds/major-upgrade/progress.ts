@@ -1,6 +1,6 @@
+import type { MigrationRunState } from '../../run/state.js';
 import { phaseOf } from '../../run/status.js';
 import { counted } from '../../format.js';
-import type { MigrationRunState } from './run.js';
 import type { MigrationState, Progress } from './state.js';
 
 /** How fast something goes that takes long, and how long it will still take. */

@@ -1,7 +1,7 @@
+import type { MigrationRunState } from '../../run/state.js';
 import { waitsFor } from '../../run/status.js';
 import { duration } from '../../format.js';
 import type { Validation } from './migration.js';
-import type { MigrationRunState } from './run.js';
 import { isRetiring, type MigrationState } from './state.js';
 
 /** What a rollback of a migration would do from here, and what it costs (R-SAGA 6). */

@@ -1,9 +1,9 @@
+import type { MigrationRunState } from '../../run/state.js';
 import { line, type ViewBlock, type ViewLine } from '../../run/view-block.js';
 import type { StorageMigrationSpec } from '../../spec.js';
 import { counted } from '../../format.js';
 import { type Mismatch, receiverOf, senderOf, type Validation } from './migration.js';
 import { progressText } from './progress.js';
-import type { MigrationRunState } from './run.js';
 import { checkedIndexes, type FromStandby, type MigrationState, type SideSwitch } from './state.js';
 import { sideName } from './words.js';
 

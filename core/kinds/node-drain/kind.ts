@@ -1,6 +1,6 @@
 import { workflowTypes } from '../../run/control.js';
+import type { DrainRunState } from '../../run/state.js';
 import { columnsOfAll, type RunKind } from '../kind.js';
-import type { DrainRunState } from './run.js';
 
 export const nodeDrain: RunKind<DrainRunState> = {
   title: 'node drain',

@@ -1,6 +1,6 @@
 import { workflowTypes } from '../../run/control.js';
+import type { UpgradeRunState } from '../../run/state.js';
 import { columnsOfAll, type RunKind } from '../kind.js';
-import type { UpgradeRunState } from './run.js';
 import { undoOfUpgrade } from './undo.js';
 
 export const rollingUpgrade: RunKind<UpgradeRunState> = {

@@ -1,10 +1,11 @@
 import { workflowTypes } from '../../run/control.js';
+import type { StorageRunState } from '../../run/state.js';
 import { waitsFor } from '../../run/status.js';
 import { line } from '../../run/view-block.js';
 import type { WantedStorage } from '../../spec.js';
 import { columnsOfAll, type RunKind } from '../kind.js';
 import { restartTable } from '../restart-table.js';
-import type { OtherStorage, StorageRunState } from './run.js';
+import type { OtherStorage } from './run.js';
 
 /** `storage in /srv/fast with checksums` */
 export const storageWords = ({ engine, directory, checksums }: WantedStorage): string =>

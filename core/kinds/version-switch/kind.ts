@@ -1,6 +1,6 @@
 import { workflowTypes } from '../../run/control.js';
+import type { SwitchRunState } from '../../run/state.js';
 import { columnsOfAll, type RunKind } from '../kind.js';
-import type { SwitchRunState } from './run.js';
 import { undoOfSwitch } from './undo.js';
 
 const levelWords = (level: string): string => `feature level ${level}`;

@@ -1,4 +1,4 @@
-import type { SwitchRunState } from './run.js';
+import type { SwitchRunState } from '../../run/state.js';
 
 /** Whether this run has changed the feature level, or undoes a stage that did: what others did stays. */
 export const hasSwitched = ({ switches, plan, pipeline }: SwitchRunState): boolean =>

@@ -7,7 +7,7 @@ import {
   waitsFor,
 } from '../../../core/index.js';
 import { storageChange } from '../../../core/kinds/storage-change/kind.js';
-import type { StorageRunState } from '../../../core/kinds/storage-change/run.js';
+import type { StorageRunState } from '../../../core/run/state.js';
 import { summarize } from '../../../report/summarize.js';
 import { renderText } from '../../../report/text.js';
 import { storageAt } from '../../fakes/model-disks.js';
