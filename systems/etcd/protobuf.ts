@@ -1,37 +1,31 @@
-interface Field {
-  readonly number: number;
-  readonly value: bigint | Buffer;
+import { createRequire } from 'node:module';
+import type * as Protobuf from 'protobufjs';
+
+/** The fields that rollgate uses from etcd's `rpc.proto`, `etcdserver.proto` and `walpb/record.proto`. */
+const definitions = `
+  syntax = "proto3";
+  message ResponseHeader { int64 revision = 3; }
+  message HashKVRequest { int64 revision = 1; }
+  message HashKVResponse { ResponseHeader header = 1; uint32 hash = 2; int64 compact_revision = 3; }
+  message Record { int64 type = 1; bytes data = 3; }
+  message Metadata { uint64 NodeID = 1; }`;
+
+type MessageName = 'HashKVRequest' | 'HashKVResponse' | 'Record' | 'Metadata';
+
+let root: Protobuf.Root | undefined;
+
+/** Loads the library on first use, because most commands and the write probe never need it. */
+function messageType(name: MessageName): Protobuf.Type {
+  const load = () => createRequire(import.meta.url)('protobufjs') as typeof Protobuf;
+  root ??= load().parse(definitions, { keepCase: true }).root;
+  return root.lookupType(name);
 }
 
-/** The fields of a protobuf message, https://protobuf.dev/programming-guides/encoding/. Numbers and bytes alone occur. */
-export function fields(message: Buffer): readonly Field[] {
-  const found: Field[] = [];
-  let at = 0;
-  const varint = (): bigint => {
-    let value = 0n;
-    for (let shift = 0n; ; shift += 7n) {
-      const byte = message.readUInt8(at++);
-      value |= BigInt(byte & 0x7f) << shift;
-      if (byte < 0x80) return value;
-    }
-  };
-  while (at < message.length) {
-    const tag = Number(varint());
-    const kind = tag & 7;
-    if (kind !== 0 && kind !== 2) throw new Error(`unexpected protobuf wire type ${kind}`);
-    const value = varint();
-    if (kind === 0) found.push({ number: tag >> 3, value });
-    else found.push({ number: tag >> 3, value: message.subarray(at, (at += Number(value))) });
-  }
-  return found;
-}
+export const encodeMessage = (name: MessageName, fields: object): Buffer =>
+  Buffer.from(messageType(name).encode(fields).finish());
 
-/** The field 1 of a message that has no other, as a number. */
-export function numberMessage(value: number): Buffer {
-  const bytes = [8];
-  for (let rest = BigInt(value); ; rest >>= 7n) {
-    const last = rest < 0x80n;
-    bytes.push(Number(rest & 0x7fn) | (last ? 0 : 0x80));
-    if (last) return Buffer.from(bytes);
-  }
+/** Returns 64-bit integers as decimal strings, as etcd's gateway does, so that IDs stay exact. */
+export function decodeMessage(name: MessageName, bytes: Buffer): Record<string, unknown> {
+  const type = messageType(name);
+  return type.toObject(type.decode(bytes), { longs: String });
 }

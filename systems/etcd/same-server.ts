@@ -13,7 +13,7 @@ import type { Answer } from './answer.js';
 import { settingsOf } from './client.js';
 import { DataDirectory } from '../data-directory.js';
 import { logOf } from './process.js';
-import { fields } from './protobuf.js';
+import { decodeMessage } from './protobuf.js';
 
 /**
  * Whether the member that answers is the one whose data the host has; a copy of its data directory is not told from it.
@@ -65,7 +65,7 @@ const walSuffix = '.wal';
 /** A record and its length: more than two small records take. */
 const headBytes = 4096;
 const lengthBytes = 8;
-const metadataRecord = 1n;
+const metadataRecord = '1';
 
 /**
  * Which member the data directory is, as etcd writes ids in its log: from the record at the head of each file of the
@@ -96,11 +96,10 @@ function ownId(head: Buffer): string | undefined {
     const length = head.readBigInt64LE(at);
     const bytes = Number(BigInt.asUintN(56, length));
     const padding = length < 0n ? Number((BigInt.asUintN(64, length) >> 56n) & 7n) : 0;
-    const record = fields(head.subarray(at + lengthBytes, at + lengthBytes + bytes));
-    const data = record.find((f) => f.number === 3)?.value;
-    if (record.find((f) => f.number === 1)?.value === metadataRecord && Buffer.isBuffer(data)) {
-      const id = fields(data).find((f) => f.number === 1)?.value;
-      return typeof id === 'bigint' ? id.toString(16) : undefined;
+    const { type, data } = decodeMessage('Record', head.subarray(at + lengthBytes, at + lengthBytes + bytes));
+    if (type === metadataRecord && Buffer.isBuffer(data)) {
+      const { NodeID } = decodeMessage('Metadata', data);
+      return typeof NodeID === 'string' ? BigInt(NodeID).toString(16) : undefined;
     }
     at += lengthBytes + bytes + padding;
   }

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import type { ClusterSpec, EffectContext, NodeId } from '../../../core/index.js';
 import { encode, type EtcdClient, type RequestOptions } from '../client.js';
-import { fields, numberMessage } from '../protobuf.js';
+import { decodeMessage, encodeMessage } from '../protobuf.js';
 import { EtcdError, grpcCode } from '../refusal.js';
 import type { PrivateMember } from './private-member.js';
 
@@ -52,35 +52,16 @@ export async function readHash(
     said = await client.post(cluster, node, '/v3/maintenance/hashkv', body, HashKv, limits);
   } catch (error) {
     if (!(error instanceof EtcdError) || error.code !== grpcCode.notFound) throw error;
-    said = await hashByGrpc(client, cluster, node, revision, limits);
+    // The gateway serves HashKV only since 3.5.10: https://github.com/etcd-io/etcd/pull/16490
+    const request = encodeMessage('HashKVRequest', { revision });
+    const response = await client.grpc(cluster, node, '/etcdserverpb.Maintenance/HashKV', request, limits);
+    said = HashKv.parse(decodeMessage('HashKVResponse', response));
   }
   const asked = revision === 0 ? said.header.revision : revision;
   return {
     hash: said.hash,
     revision: said.hash_revision ?? asked,
     compactRevision: said.compact_revision,
-  };
-}
-
-/** The gateway has it from 3.5.10 on, https://github.com/etcd-io/etcd/pull/16490 */
-async function hashByGrpc(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  node: NodeId,
-  revision: number,
-  options: RequestOptions,
-): Promise<z.infer<typeof HashKv>> {
-  const method = '/etcdserverpb.Maintenance/HashKV';
-  const answer = fields(await client.grpc(cluster, node, method, numberMessage(revision), options));
-  const number = (of: ReturnType<typeof fields>, field: number): number => {
-    const value = of.find((f) => f.number === field)?.value;
-    return typeof value === 'bigint' ? Number(BigInt.asIntN(64, value)) : 0;
-  };
-  const header = answer.find((f) => f.number === 1)?.value;
-  return {
-    header: { revision: number(Buffer.isBuffer(header) ? fields(header) : [], 3) },
-    hash: number(answer, 2),
-    compact_revision: number(answer, 3),
   };
 }
 
