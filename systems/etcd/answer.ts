@@ -1,7 +1,9 @@
-import type { ClusterSpec, NodeSpec, Observed, RollgateError } from '../../core/index.js';
+import type { NodeSpec, Observed, RollgateError } from '../../core/index.js';
 import { known, messageOf, unknown } from '../../core/index.js';
-import { type EtcdClient, type RequestOptions, settingsOf } from './client.js';
-import { EtcdError, grpcCode, isAuthRefusal } from './refusal.js';
+import { orUnknown } from '../failures.js';
+import { type RequestOptions, settingsOf } from './client.js';
+import type { EtcdConnection, EtcdContext } from './context.js';
+import { isAuthRefusal, isTransient } from './refusal.js';
 import { certificateFault } from './certificates.js';
 import { gatewayFault } from './gateway.js';
 import { ownerKey, range } from './keys.js';
@@ -27,55 +29,45 @@ export interface Answer {
 }
 
 /** Ask every node at once. Nothing asked here enters the raft log: an observation does not move what it observes. */
-export async function ask(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  signal: AbortSignal,
-): Promise<readonly Answer[]> {
+export async function ask(etcd: EtcdContext): Promise<readonly Answer[]> {
   const firstRound: Promise<unknown>[] = [];
   return Promise.all(
-    cluster.nodes.map(async (spec): Promise<Answer> => {
-      const about = inquire(client, cluster, spec, { signal });
+    etcd.cluster.nodes.map(async (spec): Promise<Answer> => {
+      const about = inquire(etcd, spec);
       firstRound.push(about);
       const { failure, ...found } = await about;
       if (!found.first) return { ...found, failure: failure ?? 'no response' };
       await Promise.all(firstRound);
-      try {
-        return { ...found, status: await readStatus(client, cluster, spec.id, { signal }) };
-      } catch (error) {
-        signal.throwIfAborted();
-        return { ...found, failure: messageOf(error) };
-      }
+      const status = await orUnknown(readStatus(etcd, spec.id), etcd.ctx);
+      return status.kind === 'known'
+        ? { ...found, status: status.value }
+        : { ...found, failure: status.reason };
     }),
   );
 }
 
-async function inquire(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  spec: NodeSpec,
-  options: { readonly signal: AbortSignal },
-): Promise<Answer> {
+async function inquire(etcd: EtcdContext, spec: NodeSpec): Promise<Answer> {
   const [first, clusterLevel, quorumRead, members] = await Promise.allSettled([
-    readStatus(client, cluster, spec.id, options),
-    readClusterLevel(client, cluster, spec.id, options),
-    readByQuorum(client, cluster, spec.id, options),
-    readMembers(client, cluster, spec.id, options),
+    readStatus(etcd, spec.id),
+    readClusterLevel(etcd, spec.id),
+    readByQuorum(etcd, spec.id),
+    readMembers(etcd, spec.id),
   ]);
-  options.signal.throwIfAborted();
+  etcd.ctx.signal.throwIfAborted();
   const failures = [first, quorumRead, members].flatMap((a) =>
     a.status === 'rejected' ? [a.reason as unknown] : [],
   );
   const forbidden = failures.find(isAuthRefusal);
   const faultOf = (error: unknown): RollgateError | undefined =>
-    certificateFault(spec.id, error, settingsOf(cluster).tls) ?? gatewayFault(spec.id, error);
+    certificateFault(spec.id, error, settingsOf(etcd.cluster).tls) ?? gatewayFault(spec.id, error);
   const fault = first.status === 'rejected' ? faultOf(first.reason) : undefined;
   return {
     spec,
     ...(first.status === 'fulfilled' ? { first: first.value } : { failure: messageOf(first.reason) }),
     ...(forbidden !== undefined && { forbidden: messageOf(forbidden) }),
     ...(fault && { fault }),
-    clusterLevel: levelOf(clusterLevel),
+    clusterLevel:
+      clusterLevel.status === 'fulfilled' ? clusterLevel.value : unknown(messageOf(clusterLevel.reason)),
     quorumRead: quorumOf(quorumRead),
     members: members.status === 'fulfilled' ? known(members.value) : unknown(messageOf(members.reason)),
   };
@@ -86,29 +78,17 @@ async function inquire(
  * https://etcd.io/docs/v3.6/learning/api_guarantees/.
  */
 export async function readByQuorum(
-  client: EtcdClient,
-  cluster: ClusterSpec,
+  etcd: EtcdConnection,
   node: string,
   options?: RequestOptions,
 ): Promise<void> {
-  await range(client, cluster, node, { key: ownerKey(cluster), keysOnly: true }, options);
-}
-
-function levelOf(result: PromiseSettledResult<string | undefined>): Observed<string> {
-  if (result.status === 'rejected') return unknown(messageOf(result.reason));
-  return result.value === undefined
-    ? unknown('etcd has not determined the cluster version yet')
-    : known(result.value);
+  await range(etcd, node, { key: ownerKey(etcd.cluster), keysOnly: true }, options);
 }
 
 /** A member that says it cannot read does not serve; one that says nothing, or that refuses this user, is not known. */
 function quorumOf(result: PromiseSettledResult<void>): Observed<boolean> {
   if (result.status === 'fulfilled') return known(true);
-  const reason: unknown = result.reason;
-  const cannot =
-    reason instanceof EtcdError &&
-    [grpcCode.unavailable, grpcCode.deadlineExceeded].some((code) => code === reason.code);
-  return cannot ? known(false) : unknown(messageOf(reason));
+  return isTransient(result.reason) ? known(false) : unknown(messageOf(result.reason));
 }
 
 /** The leader of the latest term among those that say they lead; an older one can commit nothing any more. */

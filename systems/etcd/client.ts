@@ -3,6 +3,7 @@ import { Agent, request } from 'undici';
 import { z, type ZodType } from 'zod';
 import type { ClusterSpec, NodeId, SecretResolver } from '../../core/index.js';
 import { messageOf, nodeSpec, RollgateError } from '../../core/index.js';
+import { isUnreachable } from '../failures.js';
 import { callGrpc } from './grpc.js';
 import { createLogins, type Token } from './logins.js';
 import { isAuthRefusal, EtcdError, isStaleLogin, refusal } from './refusal.js';
@@ -186,9 +187,6 @@ const unlessNobodyGivesOne = (token: Token): Token =>
     if (couldNot) return undefined;
     throw error;
   });
-
-const isUnreachable = (error: unknown): boolean =>
-  error instanceof RollgateError && error.code === 'SYSTEM_UNREACHABLE';
 
 /** @throws RollgateError FORMAT_UNKNOWN */
 function parseAnswer<T>(text: string, schema: ZodType<T>, node: NodeId, path: string): T {

@@ -7,10 +7,11 @@ import {
 } from '../../core/index.js';
 import type { FoundCluster, FoundNode, FoundProcess } from '../../core/ports/discovery.js';
 import { NodeName, NodeSpec } from '../../core/spec.js';
-import { createEtcdClient, type EtcdClient, settingsOf } from './client.js';
+import { createEtcdClient, settingsOf } from './client.js';
 import { certificateFault } from './certificates.js';
+import type { EtcdConnection } from './context.js';
 import { gatewayFault } from './gateway.js';
-import { type ListedMember, readMembers } from './member-list.js';
+import { type ListedMember, readMembers, withoutScheme } from './member-list.js';
 import { asRollgateError, isAuthRefusal } from './refusal.js';
 import { readStatus } from './status.js';
 
@@ -42,9 +43,10 @@ export async function discoverEtcd(
     routing: { kind: 'none' },
     settings: { ...own, peers: {} },
   };
+  const etcd = { client, cluster: asked };
   try {
-    const members = await membersAt(client, asked, first.id);
-    const nodes = await Promise.all(members.map((member, i) => nodeOf(client, asked, member, i)));
+    const members = await membersAt(etcd, first.id);
+    const nodes = await Promise.all(members.map((member, i) => nodeOf(etcd, member, i)));
     const peers = nodes.map(({ id }, i) => [id, withoutScheme(members[i]?.peerUrls[0] ?? '')] as const);
     const peerTls = members.some((m) => m.peerUrls.some((u) => u.startsWith('https:')));
     return {
@@ -59,14 +61,10 @@ export async function discoverEtcd(
 }
 
 /** @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED naming the cause where it is known */
-async function membersAt(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  node: string,
-): Promise<readonly ListedMember[]> {
-  const { address } = nodeSpec(cluster, node);
+async function membersAt(etcd: EtcdConnection, node: string): Promise<readonly ListedMember[]> {
+  const { address } = nodeSpec(etcd.cluster, node);
   try {
-    return await readMembers(client, cluster, node);
+    return await readMembers(etcd, node);
   } catch (error) {
     const login =
       'Include the user name in the URL, as in http://root@host:2379, and set the password in ETCD_PASSWORD.';
@@ -78,7 +76,7 @@ async function membersAt(
       );
     }
     throw (
-      certificateFault(address, error, settingsOf(cluster).tls) ??
+      certificateFault(address, error, settingsOf(etcd.cluster).tls) ??
       gatewayFault(address, error) ??
       asRollgateError(
         error,
@@ -99,18 +97,13 @@ const etcdProcess: FoundProcess = {
     'https://github.com/etcd-io/etcd/releases/download/v{version}/etcd-v{version}-linux-{arch}.tar.gz',
 };
 
-async function nodeOf(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  member: ListedMember,
-  index: number,
-): Promise<FoundNode> {
+async function nodeOf(etcd: EtcdConnection, member: ListedMember, index: number): Promise<FoundNode> {
   const decide: string[] = [];
   if (member.role === 'learner') decide.push('this member is a learner: promote or remove it');
   const id = NodeName.safeParse(member.name).success ? member.name : `etcd-${index + 1}`;
   if (id !== member.name)
     decide.push(`the member name "${member.name}" is not a valid node ID, so an ID was generated`);
-  const { address, version, failure } = await findAddress(client, cluster, member);
+  const { address, version, failure } = await findAddress(etcd, member);
   if (failure !== undefined) decide.push(`could not reach this member at its client address: ${failure}`);
   const elsewhere = member.peerUrls.map(withoutScheme).find((peer) => !isLoopback(peer));
   if (version !== undefined && isLoopback(address) && elsewhere !== undefined) {
@@ -124,15 +117,14 @@ async function nodeOf(
 
 /** Where this very member answers: who is asked at a loopback address depends on who asks. */
 async function findAddress(
-  client: EtcdClient,
-  cluster: ClusterSpec,
+  etcd: EtcdConnection,
   member: ListedMember,
 ): Promise<{ readonly address: string; readonly version?: string; readonly failure?: string }> {
-  const places = addressesOf(member, nodeSpec(cluster, 'first').address);
+  const places = addressesOf(member, nodeSpec(etcd.cluster, 'first').address);
   const failures: string[] = [];
   for (const address of places) {
     try {
-      const { memberId, version } = await readStatus(client, cluster, 'first', { address });
+      const { memberId, version } = await readStatus(etcd, 'first', { address });
       if (memberId === member.id) return { address, version };
       failures.push(`${address} belongs to a different member`);
     } catch (error) {
@@ -157,5 +149,3 @@ function addressesOf({ clientUrls, peerUrls }: ListedMember, asked: string): rea
 }
 
 export const isLoopback = (address: string): boolean => /^(localhost|127\.|\[::1\])/.test(address);
-
-export const withoutScheme = (url: string): string => url.replace(/^[a-z]+:\/\//, '').replace(/\/$/, '');

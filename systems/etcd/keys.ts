@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import type { ClusterSpec, NodeId } from '../../core/index.js';
-import { decode, encode, type EtcdClient, type RequestOptions, settingsOf } from './client.js';
+import { decode, encode, type RequestOptions, settingsOf } from './client.js';
+import { type EtcdConnection, post } from './context.js';
 
 const Range = z.looseObject({
   kvs: z.array(z.looseObject({ key: z.string(), value: z.string().default('') })).default([]),
@@ -15,26 +16,13 @@ export interface KeyPage {
 
 /** https://etcd.io/docs/v3.6/dev-guide/api_reference_v3/#message-rangerequest-apietcdserverpbrpcproto */
 export async function range(
-  client: EtcdClient,
-  cluster: ClusterSpec,
+  etcd: EtcdConnection,
   node: NodeId,
-  { key, end, limit, keysOnly, serializable }: KeyRange,
+  { key, end, limit, keysOnly = false, serializable = false }: KeyRange,
   options?: RequestOptions,
 ): Promise<KeyPage> {
-  const said = await client.post(
-    cluster,
-    node,
-    '/v3/kv/range',
-    {
-      key: encode(key),
-      ...(end === undefined ? {} : { range_end: encode(end) }),
-      ...(limit === undefined ? {} : { limit }),
-      keys_only: keysOnly === true,
-      serializable: serializable === true,
-    },
-    Range,
-    options,
-  );
+  const body = { key: encode(key), range_end: end && encode(end), limit, keys_only: keysOnly, serializable };
+  const said = await post(etcd, node, '/v3/kv/range', body, Range, options);
   return { kvs: said.kvs.map((kv) => ({ key: decode(kv.key), value: decode(kv.value) })), more: said.more };
 }
 

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import type { ClusterSpec, Member, NodeId } from '../../core/index.js';
-import { settingsOf, type EtcdClient, type RequestOptions } from './client.js';
+import { settingsOf } from './client.js';
+import { type EtcdConnection, post } from './context.js';
 
 const Members = z.looseObject({
   members: z.array(
@@ -25,24 +26,12 @@ export interface ListedMember extends Member {
  * The member list, asked of one voter and confirmed by a quorum (`linearizable`), so that it is never an old one:
  * https://etcd.io/docs/v3.6/dev-guide/api_reference_v3/#message-memberlistrequest-apietcdserverpbrpcproto
  */
-export async function readMembers(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  node: NodeId,
-  options?: RequestOptions,
-): Promise<readonly ListedMember[]> {
-  const said = await client.post(
-    cluster,
-    node,
-    '/v3/cluster/member/list',
-    { linearizable: true },
-    Members,
-    options,
-  );
-  const { peers } = settingsOf(cluster);
+export async function readMembers(etcd: EtcdConnection, node: NodeId): Promise<readonly ListedMember[]> {
+  const said = await post(etcd, node, '/v3/cluster/member/list', { linearizable: true }, Members);
+  const { peers } = settingsOf(etcd.cluster);
   return said.members.map((m) => ({
     id: m.ID,
-    node: nodeByPeer(cluster, peers, m.peerURLs),
+    node: nodeByPeer(etcd.cluster, peers, m.peerURLs),
     role: m.isLearner ? 'learner' : 'voter',
     started: m.name !== '',
     name: m.name,
@@ -57,6 +46,11 @@ function nodeByPeer(
   peers: Readonly<Record<NodeId, string>>,
   urls: readonly string[],
 ): NodeId | undefined {
-  const addresses = urls.map((url) => url.replace(/^[a-z]+:\/\//, '').replace(/\/$/, ''));
+  const addresses = urls.map(withoutScheme);
   return cluster.nodes.find((n) => addresses.includes(peers[n.id] ?? ''))?.id;
 }
+
+export const withoutScheme = (url: string): string => url.replace(/^[a-z]+:\/\//, '').replace(/\/$/, '');
+
+/** Converts a decimal ID from the gateway to the hexadecimal form that etcd's logs and etcdctl use. */
+export const hex = (id: string): string => BigInt(id).toString(16);

@@ -16,7 +16,8 @@ import {
   valueOf,
 } from '../../core/index.js';
 import { type Answer, ask, lagOf, leaderOf, membersOf } from './answer.js';
-import { type EtcdClient, settingsOf } from './client.js';
+import { settingsOf } from './client.js';
+import type { EtcdOperation } from './context.js';
 import type { ListedMember } from './member-list.js';
 import { obstaclesOf, wrongAddress } from './obstacles.js';
 import { whyNotOnHost } from './same-server.js';
@@ -34,13 +35,10 @@ interface Context {
 }
 
 /** One fresh look at every node, in parallel. A node that does not answer is unknown, never an exception. */
-export async function observe(
-  { client, host }: { readonly client: EtcdClient; readonly host: (node: NodeSpec) => Host },
-  cluster: ClusterSpec,
-  ctx: EffectContext,
-): Promise<ClusterView> {
-  const answers = await ask(client, cluster, ctx.signal);
-  const level = await groupLevel(client, cluster, answers, { signal: ctx.signal });
+export async function observe(etcd: EtcdOperation): Promise<ClusterView> {
+  const { cluster, ctx, host } = etcd;
+  const answers = await ask(etcd);
+  const level = await groupLevel(etcd, answers);
   const context: Context = {
     answers,
     leader: leaderOf(answers),

@@ -1,7 +1,7 @@
 import { type Observed, type Obstacle, valueOf } from '../../core/index.js';
 import { type Answer, leaderOf } from './answer.js';
 import { authRemedy } from './refusal.js';
-import type { ListedMember } from './member-list.js';
+import { hex, type ListedMember } from './member-list.js';
 import { compareSeries } from './status.js';
 
 /** What of an etcd cluster forbids a run, by name; each is explained in client/codes. */
@@ -16,7 +16,7 @@ export function obstaclesOf(
     ...severalGroups(answers),
     ...faults,
     ...tooOld(answers),
-    ...authRefused(answers),
+    ...answers.flatMap(authRefused),
     ...quorum(answers, faults.length > 0),
     ...(members.kind === 'known'
       ? [...memberObstacles(members.value), ...wrongAddresses(answers, members.value)]
@@ -68,19 +68,11 @@ const tooOld = (answers: readonly Answer[]): Obstacle[] =>
       : [],
   );
 
-const authRefused = (answers: readonly Answer[]): Obstacle[] =>
-  answers.flatMap(({ spec, forbidden }) =>
-    forbidden === undefined
-      ? []
-      : [
-          {
-            code: 'AUTH_REFUSED',
-            node: spec.id,
-            message: `${spec.id} denied access: ${forbidden}`,
-            remedy: authRemedy,
-          },
-        ],
-  );
+function authRefused({ spec, forbidden }: Answer): Obstacle[] {
+  if (forbidden === undefined) return [];
+  const message = `${spec.id} denied access: ${forbidden}`;
+  return [{ code: 'AUTH_REFUSED', node: spec.id, message, remedy: authRemedy }];
+}
 
 function quorum(answers: readonly Answer[], isFaulty: boolean): Obstacle[] {
   if (answers.some((a) => a.status?.learner === false && valueOf(a.quorumRead) === true)) return [];
@@ -105,7 +97,7 @@ function memberObstacles(members: readonly ListedMember[]): Obstacle[] {
       found.push({
         code: 'FOREIGN_MEMBER',
         message: `member ${at} is not declared in the cluster file`,
-        remedy: `Add the member to the cluster file, including its peer address in spec.settings.peers, or remove it with "etcdctl member remove ${hexOf(m.id)}".`,
+        remedy: `Add the member to the cluster file, including its peer address in spec.settings.peers, or remove it with "etcdctl member remove ${hex(m.id)}".`,
       });
     }
     if (!m.started) {
@@ -113,14 +105,14 @@ function memberObstacles(members: readonly ListedMember[]): Obstacle[] {
         code: 'UNSTARTED_MEMBER',
         ...node,
         message: `member ${at} was added but has never started${m.role === 'voter' ? ', and it still counts toward the quorum size' : ''}`,
-        remedy: `Start the member, or remove it with "etcdctl member remove ${hexOf(m.id)}".`,
+        remedy: `Start the member, or remove it with "etcdctl member remove ${hex(m.id)}".`,
       });
     } else if (m.role === 'learner') {
       found.push({
         code: 'LEARNER_LEFT_OVER',
         ...node,
         message: `member ${at} is a learner (non-voting member)`,
-        remedy: `Promote the learner with "etcdctl member promote ${hexOf(m.id)}", or remove it with "etcdctl member remove ${hexOf(m.id)}".`,
+        remedy: `Promote the learner with "etcdctl member promote ${hex(m.id)}", or remove it with "etcdctl member remove ${hex(m.id)}".`,
       });
     }
     return found;
@@ -130,17 +122,9 @@ function memberObstacles(members: readonly ListedMember[]): Obstacle[] {
 /** An address that answers as another member would have the wrong node judged, and then stopped. */
 const wrongAddresses = (answers: readonly Answer[], members: readonly ListedMember[]): Obstacle[] =>
   answers.flatMap((a) => {
-    const problem = wrongAddress(a, members);
-    return problem === undefined
-      ? []
-      : [
-          {
-            code: 'WRONG_ADDRESS',
-            node: a.spec.id,
-            message: problem,
-            remedy: `Correct the address of ${a.spec.id} or its entry in spec.settings.peers.`,
-          },
-        ];
+    const message = wrongAddress(a, members);
+    const remedy = `Correct the address of ${a.spec.id} or its entry in spec.settings.peers.`;
+    return message === undefined ? [] : [{ code: 'WRONG_ADDRESS', node: a.spec.id, message, remedy }];
   });
 
 export function wrongAddress(answer: Answer, members: readonly ListedMember[]): string | undefined {
@@ -200,6 +184,3 @@ function alarms(answers: readonly Answer[]): Obstacle[] {
     },
   ];
 }
-
-/** As etcdctl writes ids. */
-const hexOf = (id: string): string => BigInt(id).toString(16);

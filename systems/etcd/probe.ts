@@ -59,7 +59,7 @@ export function createProbe(secrets: SecretResolver): ProbeFacet {
 const pageFrom =
   (client: EtcdClient, cluster: ClusterSpec, key: string, end: string) =>
   (node: NodeId): Promise<KeyPage> =>
-    range(client, cluster, node, { key, end, limit: page, keysOnly: true }, { timeoutMs: 10_000 });
+    range({ client, cluster }, node, { key, end, limit: page, keysOnly: true }, { timeoutMs: 10_000 });
 
 /** A linearizable read is the same from every member: the first that answers will do. */
 async function firstAnswer<T>(cluster: ClusterSpec, read: (node: NodeId) => Promise<T>): Promise<T> {
@@ -131,7 +131,7 @@ function createProbeClient(
       const node = nodeAt(cursor.reading);
       const key = registerKey(cluster, register);
       try {
-        const { kvs } = await range(client, cluster, node, { key }, { timeoutMs });
+        const { kvs } = await range({ client, cluster }, node, { key }, { timeoutMs });
         const [kv] = kvs;
         return kv ? Register.parse(JSON.parse(kv.value)) : undefined;
       } catch (error) {

@@ -1,4 +1,12 @@
-import type { ClusterSpec, EffectContext, Host, HostStatus, NodeSpec } from '../../core/index.js';
+import {
+  type ClusterSpec,
+  type EffectContext,
+  type Host,
+  type HostStatus,
+  type NodeId,
+  type NodeSpec,
+  RollgateError,
+} from '../../core/index.js';
 import { launch } from './launch.js';
 
 /** @throws Error where the machine shows none */
@@ -42,3 +50,10 @@ export async function textOf(
   if (code === 0) return stdout;
   throw new Error(`${[executable, ...args].join(' ')} failed with exit code ${code}: ${stderr.trim()}`);
 }
+
+export const processUnknown = (node: NodeId, reason: string): RollgateError =>
+  new RollgateError(
+    'HOST_UNKNOWN',
+    `${node}: ${reason}`,
+    `Make sure that the worker can inspect the etcd process on the host of ${node}, then retry.`,
+  );

@@ -43,8 +43,10 @@ export function refusal(text: string, status: number): EtcdError {
   }
 }
 
-/** Codes by which a member says that it could not do it now: https://grpc.io/docs/guides/status-codes/ */
-const passing: readonly number[] = [grpcCode.deadlineExceeded, grpcCode.unavailable];
+/** Whether a member responded that it cannot serve the request at the moment. */
+export const isTransient = (error: unknown): boolean =>
+  error instanceof EtcdError &&
+  (error.code === grpcCode.deadlineExceeded || error.code === grpcCode.unavailable);
 
 /** Codes by which a member says that this user may not. */
 const forbidden: readonly number[] = [grpcCode.permissionDenied, grpcCode.unauthenticated];
@@ -52,7 +54,7 @@ const forbidden: readonly number[] = [grpcCode.permissionDenied, grpcCode.unauth
 /** etcd's answers as errors of the catalogue, in etcd's own words; anything else stays what it is. */
 export function asRollgateError(error: unknown, node: NodeId, doing: string, remedy: string): unknown {
   if (!(error instanceof EtcdError)) return error;
-  if (passing.includes(error.code)) {
+  if (isTransient(error)) {
     return new RollgateError(
       'SYSTEM_UNREACHABLE',
       `${node} could not ${doing}: ${error.message}`,

@@ -1,7 +1,8 @@
 import { z } from 'zod';
-import type { ClusterSpec, Obstacle } from '../../core/index.js';
+import type { Obstacle } from '../../core/index.js';
 import { readHash } from './backup/kv-hash.js';
-import { type EtcdClient, settingsOf } from './client.js';
+import { settingsOf } from './client.js';
+import { type EtcdContext, post } from './context.js';
 import { authRemedy, isAuthRefusal } from './refusal.js';
 import { askStatuses, byUsefulness } from './status.js';
 
@@ -14,21 +15,17 @@ const User = z.looseObject({ roles: z.array(z.string()).default([]) });
  * and write its keys. All but the last need the role root, which may do everything:
  * https://etcd.io/docs/v3.6/op-guide/authentication/rbac/. So a call is tried that needs it as well, and changes nothing.
  */
-export async function missingRights(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  signal: AbortSignal,
-): Promise<Obstacle[]> {
-  const [node] = byUsefulness(await askStatuses(client, cluster, signal));
+export async function missingRights(etcd: EtcdContext): Promise<Obstacle[]> {
+  const [node] = byUsefulness(await askStatuses(etcd));
   if (node === undefined) return [];
   try {
-    await readHash(client, cluster, node, laterThanAll, { signal });
+    await readHash(etcd, node, laterThanAll);
     return [];
   } catch (error) {
-    signal.throwIfAborted();
+    etcd.ctx.signal.throwIfAborted();
     // A member that is silent is refused for that.
     if (!isAuthRefusal(error)) return [];
-    const who = await whoAsks(client, cluster, node, signal);
+    const who = await whoAsks(etcd, node);
     if (who === undefined) return [];
     return [
       {
@@ -41,19 +38,14 @@ export async function missingRights(
 }
 
 /** `undefined`: nobody could log in there, and that is refused by its own name. */
-async function whoAsks(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  node: string,
-  signal: AbortSignal,
-): Promise<string | undefined> {
-  const { user } = settingsOf(cluster);
+async function whoAsks(etcd: EtcdContext, node: string): Promise<string | undefined> {
+  const { user } = settingsOf(etcd.cluster);
   if (user === undefined) return 'an unauthenticated client';
   try {
-    const { roles } = await client.post(cluster, node, '/v3/auth/user/get', { name: user }, User, { signal });
+    const { roles } = await post(etcd, node, '/v3/auth/user/get', { name: user }, User);
     return `user ${user} (${roles.length === 0 ? 'no roles' : `roles: ${roles.join(', ')}`})`;
   } catch (error) {
-    signal.throwIfAborted();
+    etcd.ctx.signal.throwIfAborted();
     return isAuthRefusal(error) ? `user ${user} (roles unknown)` : undefined;
   }
 }

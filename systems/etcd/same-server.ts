@@ -12,6 +12,7 @@ import { hostUnreadable } from '../../core/plan/refusals.js';
 import type { Answer } from './answer.js';
 import { settingsOf } from './client.js';
 import { DataDirectory } from '../data-directory.js';
+import { hex } from './member-list.js';
 import { logOf } from './process.js';
 import { decodeMessage } from './protobuf.js';
 
@@ -27,7 +28,7 @@ export async function whyNotOnHost(
   ctx: EffectContext,
 ): Promise<Obstacle | undefined> {
   if (!status) return undefined;
-  const answering = BigInt(status.memberId).toString(16);
+  const answering = hex(status.memberId);
   const answers = `member ${answering} responds at ${spec.address}`;
   try {
     const headIn = (directory: string) =>
@@ -99,7 +100,7 @@ function ownId(head: Buffer): string | undefined {
     const { type, data } = decodeMessage('Record', head.subarray(at + lengthBytes, at + lengthBytes + bytes));
     if (type === metadataRecord && Buffer.isBuffer(data)) {
       const { NodeID } = decodeMessage('Metadata', data);
-      return typeof NodeID === 'string' ? BigInt(NodeID).toString(16) : undefined;
+      return typeof NodeID === 'string' ? hex(NodeID) : undefined;
     }
     at += lengthBytes + bytes + padding;
   }

@@ -1,6 +1,9 @@
 import { z } from 'zod';
-import { type ClusterSpec, messageOf, type NodeId } from '../../core/index.js';
-import type { EtcdClient, RequestOptions } from './client.js';
+import { known, type NodeId, type Observed, unknown } from '../../core/index.js';
+import { orUnknown } from '../failures.js';
+import type { RequestOptions } from './client.js';
+import { type EtcdConnection, type EtcdContext, post } from './context.js';
+import { requireNoAnswer } from './refusal.js';
 
 /** Ids have more digits than a number holds. */
 const Id = z.string().regex(/^\d+$/);
@@ -46,12 +49,11 @@ export interface MemberStatus {
 }
 
 export async function readStatus(
-  client: EtcdClient,
-  cluster: ClusterSpec,
+  etcd: EtcdConnection,
   node: NodeId,
   options?: RequestOptions,
 ): Promise<MemberStatus> {
-  const said = await client.post(cluster, node, '/v3/maintenance/status', {}, Status, options);
+  const said = await post(etcd, node, '/v3/maintenance/status', {}, Status, options);
   const { member_id: memberId, cluster_id: clusterId } = said.header;
   const leaderId = said.leader === '0' ? undefined : said.leader;
   const { downgradeInfo } = said;
@@ -79,17 +81,16 @@ const targetOf = (version: string): string => seriesOf(version) ?? `"${version}"
 const Version = z.looseObject({ etcdcluster: z.string() });
 
 /**
- * The cluster version as this member has it, as a series; `undefined` while none is decided. By `GET /version`, as
- * in https://etcd.io/docs/v3.6/upgrades/upgrade_3_6/.
+ * Reads a member's cluster version as a release series, such as `3.6`.
+ * See https://etcd.io/docs/v3.6/upgrades/upgrade_3_6/.
  */
 export async function readClusterLevel(
-  client: EtcdClient,
-  cluster: ClusterSpec,
+  { client, cluster, ctx }: EtcdContext,
   node: NodeId,
-  options?: RequestOptions,
-): Promise<string | undefined> {
-  const said = Version.parse(JSON.parse(await client.get(cluster, node, '/version', options)));
-  return seriesOf(said.etcdcluster);
+): Promise<Observed<string>> {
+  const response = await client.get(cluster, node, '/version', { signal: ctx.signal });
+  const series = seriesOf(Version.parse(JSON.parse(response)).etcdcluster);
+  return series === undefined ? unknown('etcd has not determined the cluster version yet') : known(series);
 }
 
 /** `3.6.0` → `3.6`; `undefined` for what is no version, such as `not_decided`. */
@@ -115,19 +116,11 @@ export type Statuses = readonly {
 }[];
 
 /** The status of every node at once, and no more: for effects that look often. */
-export async function askStatuses(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  signal: AbortSignal,
-): Promise<Statuses> {
+export async function askStatuses(etcd: EtcdContext): Promise<Statuses> {
   return Promise.all(
-    cluster.nodes.map(async ({ id: node }) => {
-      try {
-        return { node, status: await readStatus(client, cluster, node, { signal }) };
-      } catch (error) {
-        signal.throwIfAborted();
-        return { node, failure: messageOf(error) };
-      }
+    etcd.cluster.nodes.map(async ({ id: node }) => {
+      const status = await orUnknown(readStatus(etcd, node), etcd.ctx);
+      return status.kind === 'known' ? { node, status: status.value } : { node, failure: status.reason };
     }),
   );
 }
@@ -149,4 +142,14 @@ export function byUsefulness(statuses: Statuses): readonly NodeId[] {
   const rank = (s: Statuses[number]): number =>
     s.node === leader ? 0 : s.status?.learner === false ? 1 : s.status ? 2 : 3;
   return [...statuses].sort((a, b) => rank(a) - rank(b)).map((s) => s.node);
+}
+
+/** Returns undefined if the member is unreachable or temporarily unavailable. Throws if it rejects the request. */
+export async function statusIfReachable(etcd: EtcdContext, node: NodeId): Promise<MemberStatus | undefined> {
+  try {
+    return await readStatus(etcd, node);
+  } catch (error) {
+    requireNoAnswer(error, node, 'report its member ID', etcd.ctx.signal);
+    return undefined;
+  }
 }

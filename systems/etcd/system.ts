@@ -3,6 +3,7 @@ import type { VersionRules } from '../../core/plan/plan.js';
 import type { SystemDependencies } from '../../core/ports/data-system.js';
 import { createBackup } from './backup/backup.js';
 import { createEtcdClient } from './client.js';
+import type { EtcdDeps } from './context.js';
 import { createFormation } from './formation/formation.js';
 import { createGrowth } from './growth/growth.js';
 import { launch, startAsReplica } from './launch.js';
@@ -19,25 +20,26 @@ import { createVersionSwitch } from './version-switch.js';
 /** etcd 3.5 to 3.7, over the gRPC gateway that its documentation names. */
 export function createEtcdSystem(deps: SystemDependencies): DataSystem {
   const client = createEtcdClient(deps.secrets);
+  const etcdDeps: EtcdDeps = { client, host: deps.host };
   return {
     name: 'etcd',
     positionUnit,
     versionRules,
-    observe: (cluster, ctx) => observe({ client, host: deps.host }, cluster, ctx),
+    observe: (cluster, ctx) => observe({ ...etcdDeps, cluster, ctx }),
     launch,
     async dependents(cluster, targets, ctx) {
       const [needy, { notes }] = await Promise.all([
-        dependentsOn(client, cluster, targets, ctx),
-        settingsOfNext({ client, host: deps.host }, cluster, targets, ctx),
+        dependentsOn({ client, cluster, ctx }, targets),
+        settingsOfNext({ ...etcdDeps, cluster, ctx }, targets),
       ]);
       return { ...needy, notes: [...needy.notes, ...notes] };
     },
     async rehearse(cluster, { nodes, versions }, ctx) {
       const touched = { ...cluster, nodes: cluster.nodes.filter((n) => nodes.includes(n.id)) };
       const [next, left, rights] = await Promise.all([
-        settingsOfNext({ client, host: deps.host }, touched, versions, ctx),
-        logsOfNext({ client, host: deps.host }, touched, versions, ctx),
-        missingRights(client, cluster, ctx.signal),
+        settingsOfNext({ ...etcdDeps, cluster: touched, ctx }, versions),
+        logsOfNext({ ...etcdDeps, cluster: touched, ctx }, versions),
+        missingRights({ client, cluster, ctx }),
       ]);
       return [...next.obstacles, ...left, ...rights];
     },
@@ -51,10 +53,10 @@ export function createEtcdSystem(deps: SystemDependencies): DataSystem {
     switchover: createTransfer(client),
     probe: createProbe(deps.secrets),
     versionSwitch: createVersionSwitch(client),
-    backup: createBackup({ client, host: deps.host }),
-    membership: createMembership({ client, host: deps.host }),
-    growth: createGrowth({ client, host: deps.host }),
-    formation: createFormation({ client, host: deps.host }),
+    backup: createBackup(etcdDeps),
+    membership: createMembership(etcdDeps),
+    growth: createGrowth(etcdDeps),
+    formation: createFormation(etcdDeps),
   };
 }
 

@@ -1,12 +1,19 @@
 import { z } from 'zod';
-import type { ClusterSpec, EffectContext, NodeId, Promotion, TransferSwitchover } from '../../core/index.js';
+import type { NodeId, Promotion, TransferSwitchover } from '../../core/index.js';
 import { messageOf, RollgateError } from '../../core/index.js';
-import { waitUntil } from '../../util/poll.js';
+import { poll } from '../../util/poll.js';
+import { orUnknown } from '../failures.js';
 import { readByQuorum } from './answer.js';
 import { type EtcdClient, settingsOf } from './client.js';
-import { askStatuses, latestLeader, type Statuses } from './status.js';
+import { type EtcdContext, post } from './context.js';
+import { askStatuses, latestLeader, type MemberStatus, type Statuses } from './status.js';
 
 type TransferOptions = Parameters<TransferSwitchover['transfer']>[2];
+
+interface Transfer extends TransferOptions {
+  readonly from: NodeId;
+  readonly deadline: number;
+}
 
 /** Why the transfer is not confirmed yet. */
 interface Pending {
@@ -24,63 +31,50 @@ export function createTransfer(client: EtcdClient): TransferSwitchover {
   return {
     kind: 'transfer',
     async transfer(cluster, from, options, ctx) {
-      const end = Date.now() + options.timeoutMs;
-      const left = (): number => Math.max(0, end - Date.now());
-      let pending: Pending = { reason: 'no leader was found' };
-      let promotion: Promotion | undefined;
-      await waitUntil(
-        async () => {
-          const statuses = await askStatuses(client, cluster, ctx.signal);
-          const leader = latestLeader(statuses);
-          if (leader === undefined) {
-            pending = { reason: `no leader was found (responding nodes: ${answering(statuses) || 'none'})` };
-            return false;
-          }
-          if (leader.node === from) {
-            pending = await ask(client, cluster, from, leader.status.term, statuses, options, left(), ctx);
-            return false;
-          }
-          refuseOther(leader.node, leader.status.term, from, options);
-          const doubt = await doubtOf(
-            client,
-            cluster,
-            leader.node,
-            leader.status.term,
-            statuses,
-            left(),
-            ctx,
-          );
-          if (doubt !== undefined) {
-            pending = { reason: doubt };
-            return false;
-          }
-          promotion = {
-            group: options.group,
-            node: leader.node,
-            epoch: leader.status.term,
-            at: new Date().toISOString(),
-          };
-          return true;
-        },
-        { timeoutMs: options.timeoutMs, pollMs: options.pollMs },
-        ctx,
-      );
-      if (promotion) return promotion;
-      throw await failure(client, cluster, from, options, pending, ctx);
+      const etcd = { client, cluster, ctx };
+      const transfer: Transfer = { ...options, from, deadline: Date.now() + options.timeoutMs };
+      const result = await poll(() => advance(etcd, transfer), isConfirmed, options, ctx);
+      if (isConfirmed(result)) return result;
+      throw await failure(etcd, transfer, result);
     },
   };
 }
 
-/** One request, if a candidate has every entry; whatever is answered, what came of it is observed. @returns what was seen */
-async function ask(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  from: NodeId,
-  term: number,
-  before: Statuses,
-  { candidates, epoch }: TransferOptions,
-  leftMs: number,
-  ctx: EffectContext,
+const isConfirmed = (result: Promotion | Pending): result is Promotion => !('reason' in result);
+
+/** Requests the transfer while the previous leader still leads. Otherwise, verifies the new leader. */
+async function advance(etcd: EtcdContext, transfer: Transfer): Promise<Promotion | Pending> {
+  const statuses = await askStatuses(etcd);
+  const leader = latestLeader(statuses);
+  if (!leader) return { reason: `no leader was found (responding nodes: ${answering(statuses) || 'none'})` };
+  const { node, status } = leader;
+  const remainingMs = transfer.deadline - Date.now();
+  const timeoutMs = Math.max(100, Math.min(remainingMs, settingsOf(etcd.cluster).requestTimeout));
+  if (node === transfer.from) return requestTransfer(etcd, transfer, status, timeoutMs);
+  refuseOther(node, status.term, transfer.from, transfer);
+  const dissenters = statuses.filter(
+    (s) => s.status && (s.status.leaderId !== status.memberId || s.status.term !== status.term),
+  );
+  if (dissenters.length > 0) {
+    return {
+      reason: `${node} is not recognized as the leader for term ${status.term} by ${answering(dissenters)}`,
+    };
+  }
+  const read = await orUnknown(readByQuorum(etcd, node, { timeoutMs }), etcd.ctx);
+  if (read.kind === 'unknown') {
+    return {
+      reason: `${node} is the leader in term ${status.term} but could not complete a linearizable read: ${read.reason}`,
+    };
+  }
+  return { group: transfer.group, node, epoch: status.term, at: new Date().toISOString() };
+}
+
+/** Sends one request if a candidate has applied every committed entry. The next poll observes the outcome. */
+async function requestTransfer(
+  etcd: EtcdContext,
+  { from, candidates, epoch }: Transfer,
+  { term, committed }: MemberStatus,
+  timeoutMs: number,
 ): Promise<Pending> {
   if (term < epoch)
     return {
@@ -88,10 +82,9 @@ async function ask(
     };
   // The leader's index was read first: a candidate that has applied it now had every entry committed then. What
   // comes in meanwhile raft itself waits for.
-  const committed = before.find((s) => s.node === from)?.status?.committed;
-  const now = await askStatuses(client, cluster, ctx.signal);
+  const now = await askStatuses(etcd);
   const leader = latestLeader(now);
-  if (committed === undefined || leader?.node !== from || leader.status.term !== term) {
+  if (leader?.node !== from || leader.status.term !== term) {
     return { reason: `the leadership status of ${from} changed during the check` };
   }
   const candidate = candidates
@@ -100,15 +93,11 @@ async function ask(
   if (candidate?.status === undefined)
     return { reason: behind(candidates, now, committed), candidatesBehind: true };
   const body = { targetID: candidate.status.memberId };
-  const timeoutMs = Math.max(100, Math.min(leftMs, settingsOf(cluster).requestTimeout));
   try {
-    await client.post(cluster, from, '/v3/maintenance/transfer-leadership', body, z.looseObject({}), {
-      timeoutMs,
-      signal: ctx.signal,
-    });
+    await post(etcd, from, '/v3/maintenance/transfer-leadership', body, z.looseObject({}), { timeoutMs });
     return { reason: `${from} reported that it transferred leadership to ${candidate.node}` };
   } catch (error) {
-    ctx.signal.throwIfAborted();
+    etcd.ctx.signal.throwIfAborted();
     return {
       reason: `the request to transfer leadership from ${from} to ${candidate.node} failed: ${messageOf(error)}`,
     };
@@ -135,43 +124,13 @@ function refuseOther(leader: NodeId, term: number, from: NodeId, options: Transf
   );
 }
 
-/** What speaks against the new leader being the leader of all; `undefined`: nothing. */
-async function doubtOf(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  node: NodeId,
-  term: number,
-  statuses: Statuses,
-  leftMs: number,
-  ctx: EffectContext,
-): Promise<string | undefined> {
-  const leader = statuses.find((s) => s.node === node)?.status;
-  const others = statuses.filter(
-    (s) => s.status && (s.status.leaderId !== leader?.memberId || s.status.term !== term),
-  );
-  if (others.length > 0) {
-    return `${node} is not recognized as the leader for term ${term} by ${others.map((s) => s.node).join(', ')}`;
-  }
-  try {
-    const timeoutMs = Math.max(100, Math.min(leftMs, settingsOf(cluster).requestTimeout));
-    await readByQuorum(client, cluster, node, { timeoutMs, signal: ctx.signal });
-  } catch (error) {
-    ctx.signal.throwIfAborted();
-    return `${node} is the leader in term ${term} but could not complete a linearizable read: ${messageOf(error)}`;
-  }
-  return undefined;
-}
-
 async function failure(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  from: NodeId,
-  options: TransferOptions,
+  etcd: EtcdContext,
+  { from, candidates, timeoutMs }: Transfer,
   { reason, candidatesBehind }: Pending,
-  ctx: EffectContext,
 ): Promise<RollgateError> {
-  const statuses = await askStatuses(client, cluster, ctx.signal);
-  const within = `within ${options.timeoutMs} ms`;
+  const statuses = await askStatuses(etcd);
+  const within = `within ${timeoutMs} ms`;
   if (statuses.every((s) => s.status === undefined)) {
     return new RollgateError(
       'SYSTEM_UNREACHABLE',
@@ -188,7 +147,7 @@ async function failure(
   }
   return new RollgateError(
     'PROMOTION_UNVERIFIED',
-    `could not confirm the leadership transfer from ${from} to ${options.candidates.join(' or ')} ${within}: ${reason}`,
+    `could not confirm the leadership transfer from ${from} to ${candidates.join(' or ')} ${within}: ${reason}`,
     'Check the members with "etcdctl endpoint status --cluster", then retry. If the transfer already succeeded, it is not repeated.',
   );
 }

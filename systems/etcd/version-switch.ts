@@ -1,7 +1,5 @@
 import { z } from 'zod';
 import {
-  type ClusterSpec,
-  type EffectContext,
   type FeatureLevelView,
   known,
   messageOf,
@@ -10,11 +8,14 @@ import {
   RollgateError,
   type SelfRaisingSwitch,
   unknown,
+  valueOf,
 } from '../../core/index.js';
-import { waitUntil } from '../../util/poll.js';
+import { poll, waitUntil } from '../../util/poll.js';
+import { isUnreachable, orUnknown } from '../failures.js';
 import { type Answer, leaderOf } from './answer.js';
-import type { EtcdClient, RequestOptions } from './client.js';
-import { asRollgateError, EtcdError, grpcCode } from './refusal.js';
+import type { EtcdClient } from './client.js';
+import { type EtcdContext, post } from './context.js';
+import { asRollgateError, EtcdError, grpcCode, isTransient } from './refusal.js';
 import {
   askStatuses,
   compareSeries,
@@ -38,7 +39,8 @@ export function createVersionSwitch(client: EtcdClient): SelfRaisingSwitch {
   return {
     kind: 'by-last-node',
     async lower(cluster, to, ctx) {
-      const seen = await lookUntilLed(client, cluster, ctx);
+      const etcd = { client, cluster, ctx };
+      const seen = await lookUntilLed(etcd);
       if (seen.downgrade.kind === 'known') {
         if (seen.downgrade.value === to) return;
         // On that feature level already, and a member of that series keeps it there.
@@ -49,10 +51,10 @@ export function createVersionSwitch(client: EtcdClient): SelfRaisingSwitch {
       const doing = `lower the cluster version to ${to}`;
       for (const action of ['VALIDATE', 'ENABLE']) {
         try {
-          await post(client, cluster, seen.teller, { action, version: `${to}.0` }, ctx);
+          await postDowngrade(etcd, seen.teller, { action, version: `${to}.0` });
         } catch (error) {
           ctx.signal.throwIfAborted();
-          if (isUnsure(error) && (await becomes(client, cluster, to, ctx))) return;
+          if (isUnsure(error) && (await becomes(etcd, to))) return;
           throw asRollgateError(
             error,
             seen.teller,
@@ -61,7 +63,7 @@ export function createVersionSwitch(client: EtcdClient): SelfRaisingSwitch {
           );
         }
       }
-      if (await becomes(client, cluster, to, ctx)) return;
+      if (await becomes(etcd, to)) return;
       throw new RollgateError(
         'SYSTEM_UNREACHABLE',
         `${seen.teller} accepted the request to ${doing}, but no leader confirmed the downgrade within ${verify.timeoutMs} ms`,
@@ -70,11 +72,12 @@ export function createVersionSwitch(client: EtcdClient): SelfRaisingSwitch {
     },
 
     async cancel(cluster, ctx) {
-      const seen = await lookUntilLed(client, cluster, ctx);
+      const etcd = { client, cluster, ctx };
+      const seen = await lookUntilLed(etcd);
       if (seen.downgrade.kind === 'known' && seen.downgrade.value === undefined) return;
       let said = `${seen.teller} accepted the request`;
       try {
-        await post(client, cluster, seen.teller, { action: 'CANCEL' }, ctx);
+        await postDowngrade(etcd, seen.teller, { action: 'CANCEL' });
       } catch (error) {
         ctx.signal.throwIfAborted();
         const done = error instanceof EtcdError && error.message === noDowngrade;
@@ -85,7 +88,7 @@ export function createVersionSwitch(client: EtcdClient): SelfRaisingSwitch {
       }
       // A server of 3.6 answers a cancel that failed like one that did not, and one of 3.5 never answers one that
       // succeeded: what is seen afterwards counts.
-      if (await becomes(client, cluster, undefined, ctx)) return;
+      if (await becomes(etcd, undefined)) return;
       throw new RollgateError(
         'SYSTEM_UNREACHABLE',
         `could not confirm within ${verify.timeoutMs} ms that the downgrade was canceled (${said})`,
@@ -98,9 +101,8 @@ export function createVersionSwitch(client: EtcdClient): SelfRaisingSwitch {
 /** A lost answer, one that may come after the entry was committed, or another attempt of ours that was faster. */
 const isUnsure = (error: unknown): boolean =>
   error instanceof EtcdError
-    ? error.message === downgradeInProgress ||
-      [grpcCode.unavailable, grpcCode.deadlineExceeded, grpcCode.unknown].some((code) => code === error.code)
-    : error instanceof RollgateError && error.code === 'SYSTEM_UNREACHABLE';
+    ? error.message === downgradeInProgress || isTransient(error) || error.code === grpcCode.unknown
+    : isUnreachable(error);
 
 interface Look {
   readonly statuses: Statuses;
@@ -111,47 +113,24 @@ interface Look {
 }
 
 /** `undefined`: no node says that it leads. */
-async function look(client: EtcdClient, cluster: ClusterSpec, ctx: EffectContext): Promise<Look | undefined> {
-  const statuses = await askStatuses(client, cluster, ctx.signal);
+async function look(etcd: EtcdContext): Promise<Look | undefined> {
+  const statuses = await askStatuses(etcd);
   const leader = latestLeader(statuses);
   if (!leader) return undefined;
-  const options = { signal: ctx.signal };
-  const active = await clusterLevelOf(client, cluster, leader.node, ctx);
+  const level = await orUnknown(readClusterLevel(etcd, leader.node), etcd.ctx);
+  const active = level.kind === 'known' ? level.value : level;
   const reporting = [leader, ...statuses].find((s) => s.status?.downgrade && !s.status.learner);
   const all = statuses.flatMap((s) => s.status ?? []);
   return {
     statuses,
     active,
-    downgrade: await readDowngrade(client, cluster, { ...leader, statuses: all, active }, options),
+    downgrade: await readDowngrade(etcd, { ...leader, statuses: all, active }),
     teller: (reporting ?? leader).node,
   };
 }
 
-async function clusterLevelOf(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  node: NodeId,
-  ctx: EffectContext,
-): Promise<Observed<string>> {
-  try {
-    const level = await readClusterLevel(client, cluster, node, { signal: ctx.signal });
-    return level === undefined ? unknown('etcd has not determined the cluster version yet') : known(level);
-  } catch (error) {
-    ctx.signal.throwIfAborted();
-    return unknown(messageOf(error));
-  }
-}
-
-async function lookUntilLed(client: EtcdClient, cluster: ClusterSpec, ctx: EffectContext): Promise<Look> {
-  let seen: Look | undefined;
-  await waitUntil(
-    async () => {
-      seen = await look(client, cluster, ctx);
-      return seen !== undefined;
-    },
-    verify,
-    ctx,
-  );
+async function lookUntilLed(etcd: EtcdContext): Promise<Look> {
+  const seen = await poll(() => look(etcd), Boolean, verify, etcd.ctx);
   if (seen) return seen;
   throw new RollgateError(
     'SYSTEM_UNREACHABLE',
@@ -160,33 +139,17 @@ async function lookUntilLed(client: EtcdClient, cluster: ClusterSpec, ctx: Effec
   );
 }
 
-const becomes = (
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  target: string | undefined,
-  ctx: EffectContext,
-): Promise<boolean> =>
-  waitUntil(
-    async () => {
-      const downgrade = (await look(client, cluster, ctx))?.downgrade;
-      return downgrade?.kind === 'known' && downgrade.value === target;
-    },
-    verify,
-    ctx,
-  );
+function becomes(etcd: EtcdContext, target: string | undefined): Promise<boolean> {
+  const hasTarget = async (): Promise<boolean> => {
+    const downgrade = (await look(etcd))?.downgrade;
+    return downgrade?.kind === 'known' && downgrade.value === target;
+  };
+  return waitUntil(hasTarget, verify, etcd.ctx);
+}
 
-const post = (
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  node: NodeId,
-  body: object,
-  ctx: EffectContext,
-): Promise<unknown> =>
+const postDowngrade = (etcd: EtcdContext, node: NodeId, body: object): Promise<unknown> =>
   // The commit of an entry may take longer than a look does.
-  client.post(cluster, node, downgradePath, body, z.looseObject({}), {
-    signal: ctx.signal,
-    timeoutMs: 10_000,
-  });
+  post(etcd, node, downgradePath, body, z.looseObject({}), { timeoutMs: 10_000 });
 
 /** The first series whose servers report their storage version and whether a downgrade is enabled. */
 const reportingSince = '3.6';
@@ -215,36 +178,25 @@ export function nodeLevel(answer: Answer): Observed<string> {
   );
 }
 
-export async function groupLevel(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  answers: readonly Answer[],
-  options: RequestOptions,
-): Promise<FeatureLevelView> {
+export async function groupLevel(etcd: EtcdContext, answers: readonly Answer[]): Promise<FeatureLevelView> {
   const active = activeLevel(answers);
-  return { active, downgrade: await downgrade(client, cluster, answers, active, options) };
+  return { active, downgrade: await downgrade(etcd, answers, active) };
 }
 
 function activeLevel(answers: readonly Answer[]): Observed<string> {
   const answering = answers.filter((a) => a.status && a.clusterLevel.kind === 'known');
-  const levels = new Set(
-    answering.flatMap((a) => (a.clusterLevel.kind === 'known' ? [a.clusterLevel.value] : [])),
-  );
+  const levels = new Set(answering.map((a) => valueOf(a.clusterLevel)));
   const [level] = levels;
   if (level === undefined) return unknown('no member reports the cluster version');
   if (levels.size === 1) return known(level);
-  const seen = answering.map(
-    (a) => `${a.spec.id}: ${a.clusterLevel.kind === 'known' ? a.clusterLevel.value : ''}`,
-  );
+  const seen = answering.map((a) => `${a.spec.id}: ${valueOf(a.clusterLevel) ?? ''}`);
   return unknown(`the members report different cluster versions (${seen.join(', ')})`);
 }
 
 async function downgrade(
-  client: EtcdClient,
-  cluster: ClusterSpec,
+  etcd: EtcdContext,
   answers: readonly Answer[],
   active: Observed<string>,
-  options: RequestOptions,
 ): Promise<Observed<string | undefined>> {
   const leader = leaderOf(answers);
   if (!leader?.status) return unknown('no leader is responding');
@@ -252,12 +204,7 @@ async function downgrade(
     return unknown(`${leader.spec.id} reports being the leader but could not confirm a quorum`);
   }
   const statuses = answers.flatMap((a) => a.status ?? []);
-  return readDowngrade(
-    client,
-    cluster,
-    { node: leader.spec.id, status: leader.status, statuses, active },
-    options,
-  );
+  return readDowngrade(etcd, { node: leader.spec.id, status: leader.status, statuses, active });
 }
 
 /**
@@ -267,8 +214,7 @@ async function downgrade(
  * can only be the feature level that they are on already: what is left to do is etcd's own clearing up, within seconds.
  */
 async function readDowngrade(
-  client: EtcdClient,
-  cluster: ClusterSpec,
+  etcd: EtcdContext,
   leader: {
     readonly node: NodeId;
     readonly status: MemberStatus;
@@ -276,7 +222,6 @@ async function readDowngrade(
     readonly statuses: readonly MemberStatus[];
     readonly active: Observed<string>;
   },
-  options: RequestOptions,
 ): Promise<Observed<string | undefined>> {
   if (leader.status.downgrade) return known(leader.status.downgrade.target);
   if (leader.active.kind === 'unknown') return leader.active;
@@ -285,10 +230,10 @@ async function readDowngrade(
     return unknown(`cluster version ${leader.active.value} has no previous minor version`);
   try {
     const body = { action: 'VALIDATE', version: `${before}.0` };
-    await client.post(cluster, leader.node, downgradePath, body, z.looseObject({}), options);
+    await post(etcd, leader.node, downgradePath, body, z.looseObject({}));
     return known(undefined);
   } catch (error) {
-    options.signal?.throwIfAborted();
+    etcd.ctx.signal.throwIfAborted();
     if (!(error instanceof EtcdError) || error.message !== downgradeInProgress) {
       return unknown(`could not query the downgrade status on ${leader.node}: ${messageOf(error)}`);
     }

@@ -1,21 +1,18 @@
 import { mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import {
   type Backup,
   type BackupFacet,
   type ClusterSpec,
   type Comparison,
-  type EffectContext,
-  type Host,
   messageOf,
   type NodeId,
-  nodeSpec,
-  type NodeSpec,
   RollgateError,
 } from '../../../core/index.js';
+import { sleep } from '../../../util/poll.js';
 import { keptBackup, publishBackup } from '../../backup-file.js';
-import type { EtcdClient } from '../client.js';
+import { orUnknown } from '../../failures.js';
+import type { EtcdContext, EtcdDeps, EtcdOperation } from '../context.js';
 import { readAsPrimary } from '../membership/change.js';
 import { type MemberStatus, readStatus } from '../status.js';
 import { catchUp, hashText, type KvHash, readHash, readRevision, sameHash } from './kv-hash.js';
@@ -23,57 +20,51 @@ import { fetchSnapshot } from './snapshot-file.js';
 import { missingPrograms } from './missing-programs.js';
 import { type Source, unverified, verifyRestore } from './verify-restore.js';
 
-interface BackupDeps {
-  readonly client: EtcdClient;
-  readonly host: (node: NodeSpec) => Host;
-}
-
 /** A compaction in the middle of a comparison is rare; three in a row are a setting to change. */
 const attempts = 3;
 
 /** Snapshots by `etcdutl`'s format, and hashes of the members' data. */
-export function createBackup(deps: BackupDeps): BackupFacet {
+export function createBackup(deps: EtcdDeps): BackupFacet {
   return {
-    save: save(deps),
-    rehearse: (cluster, versions, ctx) => missingPrograms(deps, cluster, versions, ctx),
-    compare: (cluster, ctx, without = []) => compareVoters(deps.client, cluster, without, ctx),
+    save: (cluster, path, ctx) => save({ ...deps, cluster, ctx }, path),
+    rehearse: (cluster, versions, ctx) => missingPrograms({ ...deps, cluster, ctx }, versions),
+    compare: (cluster, ctx, without = []) => compareVoters({ ...deps, cluster, ctx }, without),
   };
 }
 
-const save =
-  (deps: BackupDeps): BackupFacet['save'] =>
-  async (cluster, path, ctx) => {
-    const kept = await keptBackup(cluster, path, ctx);
-    if (kept !== undefined) return kept;
-    try {
-      return await saveAnew(deps, cluster, path, ctx);
-    } catch (error) {
-      ctx.signal.throwIfAborted();
-      // What may pass by itself is tried again by the caller; everything else means that there is no backup.
-      if (error instanceof RollgateError && (error.retryable || error.code === 'BACKUP_UNVERIFIED'))
-        throw error;
-      throw unverified(path, messageOf(error), error);
-    }
-  };
+async function save(etcd: EtcdOperation, path: string): Promise<Backup> {
+  const { cluster, ctx } = etcd;
+  const kept = await keptBackup(cluster, path, ctx);
+  if (kept !== undefined) return kept;
+  try {
+    return await saveAnew(etcd, path);
+  } catch (error) {
+    ctx.signal.throwIfAborted();
+    // What may pass by itself is tried again by the caller; everything else means that there is no backup.
+    if (error instanceof RollgateError && (error.retryable || error.code === 'BACKUP_UNVERIFIED'))
+      throw error;
+    throw unverified(path, messageOf(error), error);
+  }
+}
 
-async function saveAnew(
-  deps: BackupDeps,
-  cluster: ClusterSpec,
-  path: string,
-  ctx: EffectContext,
-): Promise<Backup> {
+async function saveAnew(etcd: EtcdOperation, path: string): Promise<Backup> {
   const partial = `${path}.partial`;
   await mkdir(dirname(path), { recursive: true });
   let seen = '';
   for (let attempt = 0; attempt < attempts; attempt++) {
-    const source = await chooseSource(deps, cluster, ctx);
+    const source = await chooseSource(etcd);
     // So that it holds everything that was acknowledged before.
-    await catchUp(deps.client, cluster, source.node, ctx);
-    const file = await fetchSnapshot(deps.client, cluster, source.node, partial, ctx);
-    const restore = await verifyRestore(deps, source, { ...file, path: partial }, ctx);
+    await catchUp(etcd, source.node);
+    const file = await fetchSnapshot(etcd, source.node, partial);
+    const restore = await verifyRestore(source, { ...file, path: partial });
     if (restore.kind === 'different') throw unverified(path, restore.seen);
     if (restore.kind === 'same') {
-      return await publishBackup(cluster, partial, { path, ...file, content: restore.content }, ctx);
+      return await publishBackup(
+        etcd.cluster,
+        partial,
+        { path, ...file, content: restore.content },
+        etcd.ctx,
+      );
     }
     seen = restore.seen;
   }
@@ -84,35 +75,27 @@ async function saveAnew(
 }
 
 /** A healthy voter, and a follower where there is one: a snapshot reads everything, which the leader should not. */
-async function chooseSource(
-  { client }: BackupDeps,
-  cluster: ClusterSpec,
-  ctx: EffectContext,
-): Promise<Source> {
-  const { members } = await readAsPrimary(client, cluster, ctx);
+async function chooseSource(etcd: EtcdOperation): Promise<Source> {
+  const { members } = await readAsPrimary(etcd);
   const healthy: { node: string; status: MemberStatus }[] = [];
   const seen: string[] = [];
   for (const { node, role } of members) {
     if (role !== 'voter' || node === undefined) continue;
-    try {
-      const status = await readStatus(client, cluster, node, { signal: ctx.signal });
-      if (status.errors.length === 0) healthy.push({ node, status });
-      else seen.push(`${node}: ${status.errors.join(', ')}`);
-    } catch (error) {
-      ctx.signal.throwIfAborted();
-      seen.push(messageOf(error));
-    }
+    const status = await orUnknown(readStatus(etcd, node), etcd.ctx);
+    if (status.kind === 'unknown') seen.push(status.reason);
+    else if (status.value.errors.length === 0) healthy.push({ node, status: status.value });
+    else seen.push(`${node}: ${status.value.errors.join(', ')}`);
   }
   const best = healthy.find(({ status }) => !status.leads) ?? healthy[0];
   if (best === undefined) {
     throw new RollgateError(
       'BACKUP_UNVERIFIED',
-      `cluster ${cluster.name} has no healthy voting member to take a snapshot from: ${seen.join('; ') || 'no voting member is declared in the cluster file'}`,
+      `cluster ${etcd.cluster.name} has no healthy voting member to take a snapshot from: ${seen.join('; ') || 'no voting member is declared in the cluster file'}`,
       'Make sure that the members are running and resolve any alarms (etcdctl alarm list), then retry.',
     );
   }
   const { node, status } = best;
-  return { cluster, node, spec: nodeSpec(cluster, node), version: status.version };
+  return { ...etcd, node, version: status.version };
 }
 
 const comparisons = 6;
@@ -124,17 +107,15 @@ const required = 'the same data hash on every voting member, at the same revisio
  * compaction came between two answers, they are asked again; what remains so is inconclusive, as every error is.
  */
 async function compareVoters(
-  client: EtcdClient,
-  cluster: ClusterSpec,
+  etcd: EtcdContext,
   without: Readonly<ClusterSpec['nodes']>,
-  ctx: EffectContext,
 ): Promise<Comparison> {
   let last = inconclusive('no member was queried');
   let held: Comparison | undefined;
   for (let attempt = 0; attempt < comparisons; attempt++) {
-    if (attempt > 0) await delay(pauseMs, undefined, { signal: ctx.signal });
-    last = await compareOnce(client, cluster, without, attempt % 2 === 0 ? 'lowest' : 'current', ctx);
-    ctx.heartbeat({ comparing: last.observed });
+    if (attempt > 0) await sleep(pauseMs, etcd.ctx.signal);
+    last = await compareOnce(etcd, without, attempt % 2 === 0 ? 'lowest' : 'current');
+    etcd.ctx.heartbeat({ comparing: last.observed });
     if (last.verdict === 'pass' || (last.verdict === 'hold' && held !== undefined)) return last;
     if (last.verdict === 'hold') held = last;
   }
@@ -146,28 +127,23 @@ async function compareVoters(
  *   so an idle cluster can be compared whose members answer differently at a revision, see {@link readHash}
  */
 async function compareOnce(
-  client: EtcdClient,
-  cluster: ClusterSpec,
+  etcd: EtcdContext,
   without: Readonly<ClusterSpec['nodes']>,
   at: 'lowest' | 'current',
-  ctx: EffectContext,
 ): Promise<Comparison> {
-  const options = { signal: ctx.signal };
+  const { cluster, ctx } = etcd;
   try {
-    const { members } = await readAsPrimary(
-      client,
-      { ...cluster, nodes: [...cluster.nodes, ...without] },
-      ctx,
-    );
+    const wholeCluster = { ...cluster, nodes: [...cluster.nodes, ...without] };
+    const { members } = await readAsPrimary({ ...etcd, cluster: wholeCluster });
     const voters = members.filter((m) => m.role === 'voter' && !without.some((n) => n.id === m.node));
     const nodes = voters.flatMap((m): NodeId[] => (m.node === undefined ? [] : [m.node]));
     if (nodes.length < voters.length) {
       const names = voters.filter((m) => m.node === undefined).map((m) => m.name || m.id);
       return inconclusive(`cannot query members that are not in the cluster file (${names.join(', ')})`);
     }
-    const revisions = await all(nodes, (node) => readRevision(client, cluster, node, options));
+    const revisions = await all(nodes, (node) => readRevision(etcd, node));
     const revision = at === 'lowest' ? Math.min(...revisions.map((r) => r.value)) : 0;
-    const hashes = await all(nodes, (node) => readHash(client, cluster, node, revision, options));
+    const hashes = await all(nodes, (node) => readHash(etcd, node, revision));
     return judge(hashes);
   } catch (error) {
     ctx.signal.throwIfAborted();

@@ -1,6 +1,7 @@
 import { z } from 'zod';
-import type { ClusterSpec, EffectContext, NodeId } from '../../../core/index.js';
-import { encode, type EtcdClient, type RequestOptions } from '../client.js';
+import type { NodeId } from '../../../core/index.js';
+import { encode } from '../client.js';
+import { type EtcdContext, post } from '../context.js';
 import { decodeMessage, encodeMessage } from '../protobuf.js';
 import { EtcdError, grpcCode } from '../refusal.js';
 import type { PrivateMember } from './private-member.js';
@@ -38,18 +39,13 @@ const hashMs = 60_000;
  * @param revision 0: the current one
  * @throws EtcdError also when the revision is compacted, or later than what the member has
  */
-export async function readHash(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  node: NodeId,
-  revision: number,
-  options: RequestOptions = {},
-): Promise<KvHash> {
+export async function readHash(etcd: EtcdContext, node: NodeId, revision: number): Promise<KvHash> {
+  const { client, cluster, ctx } = etcd;
   const body = revision === 0 ? {} : { revision: String(revision) };
-  const limits = { timeoutMs: hashMs, ...options };
+  const limits = { timeoutMs: hashMs, signal: ctx.signal };
   let said: z.infer<typeof HashKv>;
   try {
-    said = await client.post(cluster, node, '/v3/maintenance/hashkv', body, HashKv, limits);
+    said = await post(etcd, node, '/v3/maintenance/hashkv', body, HashKv, limits);
   } catch (error) {
     if (!(error instanceof EtcdError) || error.code !== grpcCode.notFound) throw error;
     // The gateway serves HashKV only since 3.5.10: https://github.com/etcd-io/etcd/pull/16490
@@ -88,13 +84,8 @@ export function sameHash(a: KvHash, b: KvHash): boolean | undefined {
 const Header = z.looseObject({ header: z.looseObject({ revision: Revision }) });
 
 /** The revision that this member has applied. */
-export async function readRevision(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  node: NodeId,
-  options?: RequestOptions,
-): Promise<number> {
-  const said = await client.post(cluster, node, '/v3/maintenance/status', {}, Header, options);
+export async function readRevision(etcd: EtcdContext, node: NodeId): Promise<number> {
+  const said = await post(etcd, node, '/v3/maintenance/status', {}, Header);
   return said.header.revision;
 }
 
@@ -106,39 +97,21 @@ const everyKey = { key: encode('\0'), range_end: encode('\0') };
 const readMs = 60_000;
 
 /** How many keys there are at a revision; 0: now. A linearizable read, so it needs a quorum. */
-export async function countKeys(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  node: NodeId,
-  revision: number,
-  ctx: EffectContext,
-): Promise<number> {
+export async function countKeys(etcd: EtcdContext, node: NodeId, revision: number): Promise<number> {
   const body = { ...everyKey, count_only: true, revision: String(revision) };
-  const options = { signal: ctx.signal, timeoutMs: readMs };
-  return (await client.post(cluster, node, '/v3/kv/range', body, Range, options)).count;
+  return (await post(etcd, node, '/v3/kv/range', body, Range, { timeoutMs: readMs })).count;
 }
 
 /** Returns when this member has applied every write that was acknowledged before the call. */
-export async function catchUp(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  node: NodeId,
-  ctx: EffectContext,
-): Promise<void> {
+export async function catchUp(etcd: EtcdContext, node: NodeId): Promise<void> {
   const body = { key: encode('\0'), count_only: true };
-  await client.post(cluster, node, '/v3/kv/range', body, Range, { signal: ctx.signal, timeoutMs: readMs });
+  await post(etcd, node, '/v3/kv/range', body, Range, { timeoutMs: readMs });
 }
 
 /** Compact a copy of ours as far as the original is, so that the two can be compared. */
-export async function compactCopy(
-  client: EtcdClient,
-  { cluster, node }: PrivateMember,
-  revision: number,
-  ctx: EffectContext,
-): Promise<void> {
+export async function compactCopy(copy: PrivateMember, revision: number): Promise<void> {
   const body = { revision: String(revision), physical: true };
-  const options = { signal: ctx.signal, timeoutMs: readMs };
-  await client.post(cluster, node, '/v3/kv/compaction', body, z.unknown(), options);
+  await post(copy, copy.node, '/v3/kv/compaction', body, z.unknown(), { timeoutMs: readMs });
 }
 
 /**
@@ -146,15 +119,12 @@ export async function compactCopy(
  * older hash, which it noted when it was compacted, see {@link readHash}, is asked for its current one instead.
  */
 export async function hashAt(
-  client: EtcdClient,
-  cluster: ClusterSpec,
+  etcd: EtcdContext,
   node: NodeId,
   at: { revision: number; compactRevision: number },
-  ctx: EffectContext,
 ): Promise<KvHash> {
-  const options = { signal: ctx.signal };
-  const said = await readHash(client, cluster, node, at.revision, options);
+  const said = await readHash(etcd, node, at.revision);
   if (said.compactRevision >= at.compactRevision) return said;
-  const now = await readHash(client, cluster, node, 0, options);
+  const now = await readHash(etcd, node, 0);
   return now.revision === at.revision ? now : said;
 }

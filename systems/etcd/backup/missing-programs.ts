@@ -2,14 +2,8 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { asObstacle } from '../../../core/as-obstacle.js';
-import {
-  type ClusterSpec,
-  type EffectContext,
-  type Host,
-  type NodeSpec,
-  type Obstacle,
-} from '../../../core/index.js';
-import type { EtcdClient } from '../client.js';
+import type { Obstacle } from '../../../core/index.js';
+import type { EtcdOperation } from '../context.js';
 import { askStatuses, seriesOf } from '../status.js';
 import { programNames } from './verify-restore.js';
 
@@ -18,14 +12,13 @@ import { programNames } from './verify-restore.js';
  * changes. Those in a declared directory are looked at with it; others must be on the worker.
  */
 export async function missingPrograms(
-  { client, host }: { readonly client: EtcdClient; readonly host: (node: NodeSpec) => Host },
-  cluster: ClusterSpec,
+  etcd: EtcdOperation,
   targets: readonly string[],
-  ctx: EffectContext,
 ): Promise<readonly Obstacle[]> {
+  const { cluster, ctx, host } = etcd;
   const node = cluster.nodes.find((n) => host(n).startsAsBefore);
   if (!node) return [];
-  const running = (await askStatuses(client, cluster, ctx.signal)).flatMap((s) => s.status?.version ?? []);
+  const running = (await askStatuses(etcd)).flatMap((s) => s.status?.version ?? []);
   const later = targets.filter((target) => running.some((version) => seriesOf(version) !== seriesOf(target)));
   const found: Obstacle[] = [];
   for (const version of new Set([...running, ...later])) {

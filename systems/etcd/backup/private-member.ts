@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { constants } from 'node:fs';
 import { copyFile, open, stat } from 'node:fs/promises';
 import { type AddressInfo, createServer } from 'node:net';
@@ -10,20 +11,22 @@ import {
   type LaunchSpec,
   messageOf,
   type NodeSpec,
+  type Observed,
   RollgateError,
+  valueOf,
 } from '../../../core/index.js';
 import { DataDirectory } from '../../data-directory.js';
-import { waitUntil } from '../../../util/poll.js';
-import { type EtcdClient, settingsOf } from '../client.js';
+import { poll } from '../../../util/poll.js';
+import { orUnknown } from '../../failures.js';
+import { settingsOf } from '../client.js';
+import type { EtcdContext } from '../context.js';
 
 /** A member that runs on a copy of ours for a moment; the client of {@link EtcdClient} reaches it as any other. */
-export interface PrivateMember {
-  readonly cluster: ClusterSpec;
+export interface PrivateMember extends EtcdContext {
   readonly node: string;
 }
 
-interface PrivateDeps {
-  readonly client: EtcdClient;
+interface PrivateDeps extends EtcdContext {
   readonly host: Host;
 }
 
@@ -53,18 +56,17 @@ const isolated = { HTTP_PROXY: nowhere, HTTPS_PROXY: nowhere, NO_PROXY: '' };
  */
 export async function withPrivateMember<T>(
   deps: PrivateDeps,
-  cluster: ClusterSpec,
   scratch: NodeSpec,
   options: { version: string; name: string },
-  ctx: EffectContext,
   use: (member: PrivateMember) => Promise<T>,
 ): Promise<T> {
+  const { cluster, ctx } = deps;
   const artifact = cluster.artifacts[options.version];
   if (artifact?.path === undefined) throw artifactAbsent(cluster, options.version);
   await stopPrivateMember(deps.host, scratch, ctx);
   try {
-    const member = await start(deps.host, cluster, scratch, options, artifact, ctx);
-    await untilHealthy(deps, member, scratch, ctx);
+    const member = { ...deps, node: scratch.id, cluster: await start(deps, scratch, options, artifact) };
+    await untilHealthy(member, scratch);
     return await use(member);
   } finally {
     // Also when the effect is cancelled: nothing else would ever stop it.
@@ -83,14 +85,13 @@ export const artifactAbsent = (cluster: ClusterSpec, version: string): RollgateE
     `Add ${version} to spec.artifacts of ${cluster.name}, with the path of a directory that contains etcd and etcdutl.`,
   );
 
+/** Starts the member and returns the single-node cluster through which the client reaches it. */
 async function start(
-  host: Host,
-  cluster: ClusterSpec,
+  { host, cluster, ctx }: PrivateDeps,
   scratch: NodeSpec,
   { version, name }: { version: string; name: string },
   artifact: DirectoryArtifact,
-  ctx: EffectContext,
-): Promise<PrivateMember> {
+): Promise<ClusterSpec> {
   const { args } = settingsOf(cluster);
   for (let attempt = 1; ; attempt++) {
     const [client = 0, peer = 0] = await freePorts(2);
@@ -104,14 +105,11 @@ async function start(
       continue;
     }
     return {
-      node: scratch.id,
-      cluster: {
-        ...cluster,
-        // Tokens of etcd's authentication are kept by this name, and one of the original is none here.
-        name: `${cluster.name}-private-${client}`,
-        settings: { ...cluster.settings, tls: undefined },
-        nodes: [{ ...scratch, address: `127.0.0.1:${client}` }],
-      },
+      ...cluster,
+      // Tokens of etcd's authentication are kept by this name, and one of the original is none here.
+      name: `${cluster.name}-private-${client}`,
+      settings: { ...cluster.settings, tls: undefined },
+      nodes: [{ ...scratch, address: `127.0.0.1:${client}` }],
     };
   }
 }
@@ -142,35 +140,20 @@ function launchOf(
   };
 }
 
-async function untilHealthy(
-  { client, host }: PrivateDeps,
-  { cluster, node }: PrivateMember,
-  scratch: NodeSpec,
-  ctx: EffectContext,
-): Promise<void> {
-  let said = '';
-  const healthy = await waitUntil(
-    async () => {
-      const launch = launchOf(scratch, { name: node, client: 0, peer: 0 }, []);
-      const status = await host.status(scratch, launch, ctx);
-      if (status.kind === 'stopped') throw ended(scratch);
-      try {
-        // A full disk quota forbids writes, not reads.
-        said = await client.get(cluster, node, '/health?exclude=NOSPACE', { signal: ctx.signal });
-        return said.includes('"true"');
-      } catch (error) {
-        ctx.signal.throwIfAborted();
-        said = messageOf(error);
-        return false;
-      }
-    },
-    { timeoutMs: healthyMs, pollMs },
-    ctx,
-  );
-  if (healthy) return;
+async function untilHealthy({ client, host, cluster, ctx }: PrivateDeps, scratch: NodeSpec): Promise<void> {
+  const readHealth = async (): Promise<Observed<string>> => {
+    const launch = launchOf(scratch, { name: scratch.id, client: 0, peer: 0 }, []);
+    const status = await host.status(scratch, launch, ctx);
+    if (status.kind === 'stopped') throw ended(scratch);
+    // An exceeded quota blocks only writes.
+    return orUnknown(client.get(cluster, scratch.id, '/health?exclude=NOSPACE', { signal: ctx.signal }), ctx);
+  };
+  const isHealthy = (health: Observed<string>): boolean => valueOf(health)?.includes('"true"') === true;
+  const health = await poll(readHealth, isHealthy, { timeoutMs: healthyMs, pollMs }, ctx);
+  if (isHealthy(health)) return;
   throw new RollgateError(
     'HOST_START_FAILED',
-    `the temporary etcd instance that verifies the copied data in ${DataDirectory.parse(scratch.host) ?? scratch.id} did not become healthy within ${healthyMs / 1000} s: ${said}`,
+    `the temporary etcd instance that verifies the copied data in ${DataDirectory.parse(scratch.host) ?? scratch.id} did not become healthy within ${healthyMs / 1000} s: ${health.kind === 'known' ? health.value : health.reason}`,
     'Check the temporary etcd log (../log/node.log, relative to the copied data directory).',
   );
 }
@@ -186,15 +169,8 @@ const ended = (scratch: NodeSpec): RollgateError =>
 async function freePorts(count: number): Promise<readonly number[]> {
   const servers = Array.from({ length: count }, () => createServer());
   try {
-    return await Promise.all(
-      servers.map(
-        (server) =>
-          new Promise<number>((resolve, reject) => {
-            server.once('error', reject);
-            server.listen(0, '127.0.0.1', () => resolve((server.address() as AddressInfo).port));
-          }),
-      ),
-    );
+    await Promise.all(servers.map((server) => once(server.listen(0, '127.0.0.1'), 'listening')));
+    return servers.map((server) => (server.address() as AddressInfo).port);
   } finally {
     await Promise.all(servers.map((server) => new Promise((done) => server.close(done))));
   }

@@ -4,7 +4,7 @@ import { open, rm, stat } from 'node:fs/promises';
 import { z } from 'zod';
 import type { ClusterSpec, EffectContext, Host, NodeId, NodeSpec } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
-import type { EtcdClient } from '../client.js';
+import type { EtcdContext } from '../context.js';
 import { artifactAbsent } from './private-member.js';
 
 /** Of the SHA-256 that follows the data. */
@@ -28,11 +28,9 @@ export interface SnapshotFile {
  * @throws Error when what came is not a whole snapshot; nothing is left at `path` then
  */
 export async function fetchSnapshot(
-  client: EtcdClient,
-  cluster: ClusterSpec,
+  { client, cluster, ctx }: EtcdContext,
   node: NodeId,
   path: string,
-  ctx: EffectContext,
 ): Promise<SnapshotFile> {
   await rm(path, { force: true });
   // It holds everything that the cluster does.

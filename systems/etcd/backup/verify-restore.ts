@@ -1,24 +1,22 @@
 import { join } from 'node:path';
-import type { ClusterSpec, EffectContext, Host, NodeId, NodeSpec } from '../../../core/index.js';
+import { type EffectContext, type NodeId, nodeSpec } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
-import type { EtcdClient } from '../client.js';
+import type { EtcdOperation } from '../context.js';
 import { EtcdError, grpcCode } from '../refusal.js';
-import { compactCopy, countKeys, hashAt, hashText, type KvHash, readHash, sameHash } from './kv-hash.js';
+import { compactCopy, countKeys, hashAt, hashText, readHash, sameHash } from './kv-hash.js';
 import type { PrivateMember } from './private-member.js';
 import { placeFile, scratchDirectory, stopPrivateMember, withPrivateMember } from './private-member.js';
 import type { Etcdutl, SnapshotFile } from './snapshot-file.js';
 import { dbStatus, restoreSnapshot, toolTimeoutMs } from './snapshot-file.js';
 
 /** Where a snapshot was taken. */
-export interface Source {
-  readonly cluster: ClusterSpec;
+export interface Source extends EtcdOperation {
   readonly node: NodeId;
-  readonly spec: NodeSpec;
   readonly version: string;
 }
 
 type Restore =
-  | { readonly kind: 'same'; readonly content: string; readonly hash: KvHash }
+  | { readonly kind: 'same'; readonly content: string }
   | { readonly kind: 'different'; readonly seen: string }
   /** The original has been compacted since, so that nothing can be compared; a new snapshot can. */
   | { readonly kind: 'inconclusive'; readonly seen: string };
@@ -34,12 +32,11 @@ const nobody = { name: 'restored', peerUrl: 'http://127.0.0.1:2380', token: 'rol
  * @throws SYSTEM_REFUSED with the words of etcdutl, HOST_START_FAILED, HOST_UNKNOWN
  */
 export async function verifyRestore(
-  { client, host: hostOf }: { readonly client: EtcdClient; readonly host: (node: NodeSpec) => Host },
   source: Source,
   snapshot: SnapshotFile & { readonly path: string },
-  ctx: EffectContext,
 ): Promise<Restore> {
-  const { spec, version } = source;
+  const { client, host: hostOf, version, ctx } = source;
+  const spec = nodeSpec(source.cluster, source.node);
   const origin = hostOf(spec);
   const scratch = origin.scratchNode(spec, 'restored');
   const files = origin.scratchNode(spec, 'restored-from');
@@ -67,38 +64,32 @@ export async function verifyRestore(
       return { kind: 'different', seen };
     }
     const options = { version, name: nobody.name };
-    return await withPrivateMember({ client, host }, cluster, scratch, options, ctx, (member) =>
-      compare(client, source, member, saved.revision, ctx),
+    return await withPrivateMember({ client, host, cluster, ctx }, scratch, options, (member) =>
+      compare(source, member, saved.revision),
     );
   } finally {
     await clear({ ...ctx, signal: AbortSignal.timeout(120_000) });
   }
 }
 
-async function compare(
-  client: EtcdClient,
-  source: Source,
-  copy: PrivateMember,
-  lastRevision: number,
-  ctx: EffectContext,
-): Promise<Restore> {
+async function compare(source: Source, copy: PrivateMember, lastRevision: number): Promise<Restore> {
   try {
-    const first = await readHash(client, copy.cluster, copy.node, 0, { signal: ctx.signal });
+    const first = await readHash(copy, copy.node, 0);
     // The last key of the file gives the revision, and not the running copy, whose leases may end. Nothing was ever
     // written at revision 1; a compaction may have removed the deletion that was last.
     const revision = Math.max(1, lastRevision, first.compactRevision);
     const { compactRevision } = first;
-    const live = await hashAt(client, source.cluster, source.node, { revision, compactRevision }, ctx);
-    const keys = await countKeys(client, copy.cluster, copy.node, revision, ctx);
+    const live = await hashAt(source, source.node, { revision, compactRevision });
+    const keys = await countKeys(copy, copy.node, revision);
     if (live.compactRevision > compactRevision) {
-      await compactCopy(client, copy, live.compactRevision, ctx);
+      await compactCopy(copy, live.compactRevision);
     }
     const at = { revision, compactRevision: live.compactRevision };
-    const own = await hashAt(client, copy.cluster, copy.node, at, ctx);
+    const own = await hashAt(copy, copy.node, at);
     const seen = `${source.node} has ${hashText(live)}, but the restored snapshot has ${hashText(own)}`;
     switch (sameHash(live, own)) {
       case true:
-        return { kind: 'same', content: `revision ${revision}, ${keys} keys`, hash: own };
+        return { kind: 'same', content: `revision ${revision}, ${keys} keys` };
       case false:
         return { kind: 'different', seen };
       case undefined:

@@ -1,15 +1,15 @@
-import type { EffectContext, FormationFacet, NodeSpec } from '../../../core/index.js';
+import type { FormationFacet, NodeSpec } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
 import { stopPrivateMember } from '../backup/private-member.js';
 import { dbStatus, toolTimeoutMs } from '../backup/snapshot-file.js';
 import { settingsOf } from '../client.js';
+import type { EtcdDeps } from '../context.js';
 import { launch, peerUrl } from '../launch.js';
 import { inspectStandalone } from './inspect.js';
 import {
   filesDirectory,
   finalizing,
   forgetMilestone,
-  type FormationDeps,
   hasData,
   missing,
   type Places,
@@ -27,7 +27,7 @@ import { databaseOf, readStored } from './stored.js';
  * From a standalone etcd to the first member of a cluster, by snapshot and restore:
  * https://etcd.io/docs/v3.6/op-guide/recovery/. The worker must be on the host of the seed.
  */
-export function createFormation(deps: FormationDeps): FormationFacet {
+export function createFormation(deps: EtcdDeps): FormationFacet {
   return {
     inspect: inspectStandalone(deps),
     snapshot: takeSnapshot(deps),
@@ -43,39 +43,37 @@ export function createFormation(deps: FormationDeps): FormationFacet {
  * While the seed is at its scratch place, the node's place holds the standalone or nothing.
  */
 const finalizeSeed =
-  (deps: FormationDeps): FormationFacet['finalize'] =>
+  (deps: EtcdDeps): FormationFacet['finalize'] =>
   async (cluster, seed, version, ctx) => {
-    const places = placesOf(deps, cluster, seed);
+    const places = placesOf({ ...deps, cluster, ctx }, seed);
     const { host, node } = places;
-    const files = await filesDirectory(places, ctx);
+    const files = await filesDirectory(places);
     if (files === undefined) throw missing(places, 'the snapshot');
     const { suffix, kept } =
-      (await readMilestone(files, finalizing)) ?? (await begin(deps, places, files, version, ctx));
+      (await readMilestone(files, finalizing)) ?? (await begin(places, files, version));
 
     const isInScratch = await hasData(host, places.seed, ctx);
     const isInPlace = await hasData(host, node, ctx);
     if (isInScratch && isInPlace) await host.moveDataAside(node, suffix, launch(cluster, seed), ctx);
     if (isInScratch || !isInPlace) await host.adoptData(places.seed, node, ctx);
-    await requireSeed(places, ctx);
+    await requireSeed(places);
     return { kept };
   };
 
 /** Everything is looked at once more before anything of the standalone's is touched. */
 async function begin(
-  deps: FormationDeps,
   places: Places,
   files: string,
   version: string,
-  ctx: EffectContext,
 ): Promise<{ suffix: string; kept: string }> {
-  const { cluster, host, node } = places;
+  const { cluster, host, node, ctx } = places;
   const snapshot = await readMilestone(files, snapshotTaken);
   const restored = await readMilestone(files, seedRestored);
   const seedFacts = await host.dataFacts(places.seed, ctx);
   if (snapshot === undefined || restored?.sha256 !== snapshot.sha256 || seedFacts === undefined) {
     throw missing(places, 'the restored data for the first member');
   }
-  await requireStopped(deps.client, places, ctx);
+  await requireStopped(places);
   const standalone = await host.dataFacts(node, ctx);
   if (standalone === undefined) throw missing(places, "the standalone node's data");
   if ((await fingerprint(standalone.path)) !== snapshot.fingerprint) {
@@ -93,7 +91,7 @@ async function begin(
   return record;
 }
 
-async function requireSeed({ cluster, host, node }: Places, ctx: EffectContext): Promise<void> {
+async function requireSeed({ cluster, host, node, ctx }: Places): Promise<void> {
   const path = (await host.dataFacts(node, ctx))?.path ?? '';
   const stored = await readStored(path);
   const [member] = stored.members;
@@ -108,11 +106,11 @@ async function requireSeed({ cluster, host, node }: Places, ctx: EffectContext):
 
 /** A formation that was finalized is left as it is; one that was on its way to it is taken back. */
 const discardSeed =
-  (deps: FormationDeps): FormationFacet['discard'] =>
+  (deps: EtcdDeps): FormationFacet['discard'] =>
   async (cluster, seed, ctx) => {
-    const places = placesOf(deps, cluster, seed);
+    const places = placesOf({ ...deps, cluster, ctx }, seed);
     const { host, node } = places;
-    const files = await filesDirectory(places, ctx);
+    const files = await filesDirectory(places);
     const record = await readMilestone(files, finalizing);
     if (files !== undefined && record !== undefined) {
       const isInPlace = await hasData(host, node, ctx);

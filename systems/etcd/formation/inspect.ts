@@ -1,13 +1,13 @@
-import type { EffectContext, FormationFacet, Observed, StandaloneView } from '../../../core/index.js';
+import type { FormationFacet, NodeId, Observed, StandaloneView } from '../../../core/index.js';
 import { known, messageOf, unknown } from '../../../core/index.js';
 import { countKeys, readHash, readRevision } from '../backup/kv-hash.js';
-import { type PrivateMember, stopPrivateMember, withPrivateMember } from '../backup/private-member.js';
+import { stopPrivateMember, withPrivateMember } from '../backup/private-member.js';
 import { dbStatus, toolTimeoutMs } from '../backup/snapshot-file.js';
-import type { EtcdClient } from '../client.js';
+import type { EtcdContext, EtcdDeps } from '../context.js';
 import { launch } from '../launch.js';
 import { readMembers } from '../member-list.js';
 import { compareSeries, readClusterLevel, readStatus, seriesOf } from '../status.js';
-import { type FormationDeps, type Places, placesOf } from './places.js';
+import { type Places, placesOf } from './places.js';
 import { answers, bytesForCopy } from './snapshot.js';
 import { databaseOf, readStored, type Stored } from './stored.js';
 
@@ -18,15 +18,15 @@ type Content = Pick<StandaloneView, 'series' | 'members' | 'coherent' | 'content
  * log can be read as well. The original is opened for reading only.
  */
 export const inspectStandalone =
-  (deps: FormationDeps): FormationFacet['inspect'] =>
+  (deps: EtcdDeps): FormationFacet['inspect'] =>
   async (cluster, seed, ctx) => {
-    const places = placesOf(deps, cluster, seed);
+    const places = placesOf({ ...deps, cluster, ctx }, seed);
     const { host, node } = places;
     const record = await host.readMode(node, ctx);
     const facts = await host.dataFacts(node, ctx);
     const mode = record?.mode ?? 'standalone';
-    const running = await isRunning(deps.client, places, ctx);
-    const content = await contentOf(deps, places, running, facts, ctx);
+    const running = await isRunning(places);
+    const content = await contentOf(places, running, facts);
     const absent = unknown('the data directory does not exist');
     return {
       mode,
@@ -37,33 +37,26 @@ export const inspectStandalone =
     };
   };
 
-async function isRunning(
-  client: EtcdClient,
-  { cluster, node, host }: Places,
-  ctx: EffectContext,
-): Promise<Observed<boolean>> {
+async function isRunning(places: Places): Promise<Observed<boolean>> {
+  const { cluster, node, host, ctx } = places;
   const status = await host.status(node, launch(cluster, node.id), ctx);
-  if (status.kind === 'running' || (await answers(client, cluster, node.id, ctx))) return known(true);
+  if (status.kind === 'running' || (await answers(places, node.id))) return known(true);
   return status.kind === 'unknown' ? unknown(status.reason) : known(false);
 }
 
 async function contentOf(
-  deps: FormationDeps,
   places: Places,
   running: Observed<boolean>,
   facts: Facts | undefined,
-  ctx: EffectContext,
 ): Promise<Content> {
   if (running.kind === 'unknown')
     return nothing(`could not determine whether the node is running: ${running.reason}`);
   try {
-    if (running.value) {
-      return await asked(deps.client, { cluster: places.cluster, node: places.node.id }, ctx);
-    }
+    if (running.value) return await asked(places, places.node.id);
     if (facts === undefined || facts.empty) return nothing('the data directory is missing or empty');
-    return await read(deps, places, facts, ctx);
+    return await read(places, facts);
   } catch (error) {
-    ctx.signal.throwIfAborted();
+    places.ctx.signal.throwIfAborted();
     return nothing(messageOf(error));
   }
 }
@@ -83,28 +76,23 @@ const nothing = (reason: string): Content => ({
 });
 
 /** What a running member says, which reads all its data for the hash. */
-async function asked(
-  client: EtcdClient,
-  { cluster, node }: PrivateMember,
-  ctx: EffectContext,
-): Promise<Content> {
-  const options = { signal: ctx.signal };
-  const { errors } = await readStatus(client, cluster, node, options);
-  const series = await readClusterLevel(client, cluster, node, options);
-  const members = await readMembers(client, cluster, node, options);
-  const revision = await readRevision(client, cluster, node, options);
-  const keys = await countKeys(client, cluster, node, 0, ctx);
-  await readHash(client, cluster, node, 0, options);
+async function asked(etcd: EtcdContext, node: NodeId): Promise<Content> {
+  const { errors } = await readStatus(etcd, node);
+  const series = await readClusterLevel(etcd, node);
+  const members = await readMembers(etcd, node);
+  const revision = await readRevision(etcd, node);
+  const keys = await countKeys(etcd, node, 0);
+  await readHash(etcd, node, 0);
   return {
-    series: series === undefined ? unknown('etcd has not determined the cluster version yet') : known(series),
+    series,
     members: known(members.map((m) => m.name || m.id)),
     coherent: errors.length === 0 ? known(true) : unknown(errors.join(', ')),
     content: known(`revision ${revision}, ${keys} keys`),
   };
 }
 
-async function read(deps: FormationDeps, places: Places, facts: Facts, ctx: EffectContext): Promise<Content> {
-  const { cluster, host, node } = places;
+async function read(places: Places, facts: Facts): Promise<Content> {
+  const { cluster, host, node, ctx } = places;
   const stored = await readStored(facts.path);
   const version = readableBy(Object.keys(cluster.artifacts), stored.series, await host.installed(node, ctx));
   const files: Content = {
@@ -127,10 +115,9 @@ async function read(deps: FormationDeps, places: Places, facts: Facts, ctx: Effe
     await dbStatus(tool, databaseOf(facts.path), toolTimeoutMs(facts.bytes), ctx);
     await stopPrivateMember(host, places.inspected, ctx);
     await host.copyData(node, places.inspected, launch(cluster, node.id), ctx);
-    const starting = { client: deps.client, host };
     const options = { version, name: node.id };
-    const found = await withPrivateMember(starting, cluster, places.inspected, options, ctx, (member) =>
-      asked(deps.client, member, ctx),
+    const found = await withPrivateMember(places, places.inspected, options, (member) =>
+      asked(member, member.node),
     );
     return { ...files, coherent: found.coherent, content: found.content };
   } catch (error) {

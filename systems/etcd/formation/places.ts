@@ -1,20 +1,15 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import type { ClusterSpec, EffectContext, Host, NodeId, NodeSpec } from '../../../core/index.js';
+import type { EffectContext, Host, NodeId, NodeSpec } from '../../../core/index.js';
 import { nodeSpec, RollgateError } from '../../../core/index.js';
 import { readJson, writeJson } from '../../backup-file.js';
-import { type EtcdClient, settingsOf } from '../client.js';
+import { settingsOf } from '../client.js';
+import type { EtcdContext, EtcdOperation } from '../context.js';
 import { requireLogInside } from '../membership/start-member.js';
 
-export interface FormationDeps {
-  readonly client: EtcdClient;
-  readonly host: (node: NodeSpec) => Host;
-}
-
 /** The node that becomes the seed, and the scratch nodes where it is made. */
-export interface Places {
-  readonly cluster: ClusterSpec;
+export interface Places extends EtcdContext {
   readonly node: NodeSpec;
   readonly host: Host;
   /** A copy of the standalone, to take the snapshot from. */
@@ -30,13 +25,13 @@ export interface Places {
 }
 
 /** @throws SYSTEM_REFUSED where the log is kept apart from the data */
-export function placesOf(deps: FormationDeps, cluster: ClusterSpec, seed: NodeId): Places {
-  requireLogInside(settingsOf(cluster));
-  const node = nodeSpec(cluster, seed);
-  const host = deps.host(node);
+export function placesOf(etcd: EtcdOperation, seed: NodeId): Places {
+  requireLogInside(settingsOf(etcd.cluster));
+  const node = nodeSpec(etcd.cluster, seed);
+  const host = etcd.host(node);
   const scratch = (name: string) => host.scratchNode(node, name);
   return {
-    cluster,
+    ...etcd,
     node,
     host,
     copy: scratch('formation-copy'),
@@ -93,8 +88,8 @@ export const forgetMilestone = (directory: string, of: { name: string }): Promis
   rm(recordPath(directory, of), { force: true });
 
 /** The directory of our records, if there is one. */
-export const filesDirectory = async (places: Places, ctx: EffectContext): Promise<string | undefined> =>
-  (await places.host.dataFacts(places.files, ctx))?.path;
+export const filesDirectory = async (places: Places): Promise<string | undefined> =>
+  (await places.host.dataFacts(places.files, places.ctx))?.path;
 
 /** Whether a node has data. */
 export async function hasData(host: Host, node: NodeSpec, ctx: EffectContext): Promise<boolean> {

@@ -1,18 +1,18 @@
 import { join } from 'node:path';
-import { type EffectContext, type FormationFacet, messageOf, RollgateError } from '../../../core/index.js';
+import { type FormationFacet, messageOf, RollgateError } from '../../../core/index.js';
 import { digestFile } from '../../backup-file.js';
 import { countKeys, hashAt, hashText, type KvHash, parseHash, sameHash } from '../backup/kv-hash.js';
 import type { PrivateMember } from '../backup/private-member.js';
 import { scratchDirectory, stopPrivateMember, withPrivateMember } from '../backup/private-member.js';
 import { restoreSnapshot, toolTimeoutMs } from '../backup/snapshot-file.js';
-import { type EtcdClient, settingsOf } from '../client.js';
+import { settingsOf } from '../client.js';
+import type { EtcdDeps } from '../context.js';
 import { launch, peerUrl } from '../launch.js';
 import { readMembers } from '../member-list.js';
 import {
   filesDirectory,
   finalizing,
   forgetMilestone,
-  type FormationDeps,
   hasData,
   missing,
   placesOf,
@@ -22,11 +22,11 @@ import {
 } from './places.js';
 
 export const restoreSeed =
-  (deps: FormationDeps): FormationFacet['restore'] =>
+  (deps: EtcdDeps): FormationFacet['restore'] =>
   async (cluster, seed, { version, snapshot, token }, ctx) => {
-    const places = placesOf(deps, cluster, seed);
+    const places = placesOf({ ...deps, cluster, ctx }, seed);
     const { host } = places;
-    const files = await filesDirectory(places, ctx);
+    const files = await filesDirectory(places);
     if (files === undefined) throw missing(places, 'the snapshot');
     const url = peerUrl(settingsOf(cluster), seed);
     const wanted = { sha256: snapshot.sha256, version, token, peerUrl: url };
@@ -56,11 +56,11 @@ export const restoreSeed =
  * that was cut off has changed nothing of it.
  */
 export const verifySeed =
-  (deps: FormationDeps): FormationFacet['verify'] =>
+  (deps: EtcdDeps): FormationFacet['verify'] =>
   async (cluster, seed, { version, snapshot }, ctx) => {
     const url = peerUrl(settingsOf(cluster), seed);
     const required = `${snapshot.hash}; ${seed} (${url}) as the only member; a successful linearizable read`;
-    const places = placesOf(deps, cluster, seed);
+    const places = placesOf({ ...deps, cluster, ctx }, seed);
     const { host } = places;
     const expected = parseHash(snapshot.hash);
     if (expected === undefined || !(await hasData(host, places.seed, ctx))) {
@@ -73,14 +73,8 @@ export const verifySeed =
     try {
       await stopPrivateMember(host, places.look, ctx);
       await host.copyData(places.seed, places.look, launch(cluster, seed), ctx);
-      const options = { version, name: seed };
-      const found = await withPrivateMember(
-        { client: deps.client, host },
-        cluster,
-        places.look,
-        options,
-        ctx,
-        (member) => look(deps.client, member, expected, ctx),
+      const found = await withPrivateMember(places, places.look, { version, name: seed }, (member) =>
+        look(member, expected),
       );
       await host.removeScratch(places.look, ctx);
       const same = sameHash(found.hash, expected);
@@ -96,15 +90,12 @@ export const verifySeed =
   };
 
 async function look(
-  client: EtcdClient,
   member: PrivateMember,
-  { revision, compactRevision }: KvHash,
-  ctx: EffectContext,
+  at: KvHash,
 ): Promise<{ hash: KvHash; members: string; keys: number }> {
-  const { cluster, node } = member;
-  const hash = await hashAt(client, cluster, node, { revision, compactRevision }, ctx);
-  const keys = await countKeys(client, cluster, node, revision, ctx);
-  const members = await readMembers(client, cluster, node, { signal: ctx.signal });
+  const hash = await hashAt(member, member.node, at);
+  const keys = await countKeys(member, member.node, at.revision);
+  const members = await readMembers(member, member.node);
   const text = members.map((m) => `${m.name} (${m.peerUrls.join(', ')})`).join('; ');
   return { hash, members: text, keys };
 }

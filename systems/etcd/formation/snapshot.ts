@@ -1,32 +1,25 @@
 import { createHash } from 'node:crypto';
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import {
-  type ClusterSpec,
-  type EffectContext,
-  type FormationFacet,
-  type NodeId,
-  RollgateError,
-  type SeedSnapshot,
-} from '../../../core/index.js';
+import { type FormationFacet, type NodeId, RollgateError, type SeedSnapshot } from '../../../core/index.js';
 import { digestFile, publish } from '../../backup-file.js';
+import { isUnreachable } from '../../failures.js';
 import { countKeys, hashText, readHash } from '../backup/kv-hash.js';
 import {
   giveAway,
-  type PrivateMember,
   scratchDirectory,
   stopPrivateMember,
   withPrivateMember,
 } from '../backup/private-member.js';
 import { dbStatus, fetchSnapshot, toolTimeoutMs } from '../backup/snapshot-file.js';
-import type { EtcdClient } from '../client.js';
+import type { EtcdContext, EtcdDeps } from '../context.js';
 import { launch } from '../launch.js';
+import { processUnknown } from '../process.js';
 import { readStatus } from '../status.js';
 import {
   filesDirectory,
   finalizing,
   forgetMilestone,
-  type FormationDeps,
   type Places,
   placesOf,
   readMilestone,
@@ -41,15 +34,15 @@ import { databaseOf, requireAlone } from './stored.js';
  * So an etcd is started on a copy, reads the log, and is asked for the snapshot.
  */
 export const takeSnapshot =
-  (deps: FormationDeps): FormationFacet['snapshot'] =>
+  (deps: EtcdDeps): FormationFacet['snapshot'] =>
   async (cluster, seed, version, ctx) => {
-    const places = placesOf(deps, cluster, seed);
-    const kept = await keptSnapshot(places, ctx);
+    const places = placesOf({ ...deps, cluster, ctx }, seed);
+    const kept = await keptSnapshot(places);
     if (kept !== undefined) return kept;
 
-    await requireStopped(deps.client, places, ctx);
+    await requireStopped(places);
     const { host, node } = places;
-    const dataDir = await requireRoom(places, ctx);
+    const dataDir = await requireRoom(places);
     await requireAlone(seed, dataDir);
     // Waits for the lock of a running etcd, and fails on a damaged file before anything is copied.
     const bytes = (await host.dataFacts(node, ctx))?.bytes ?? 0;
@@ -59,13 +52,8 @@ export const takeSnapshot =
     await stopPrivateMember(host, places.copy, ctx);
     await host.copyData(node, places.copy, launch(cluster, seed), ctx);
     const files = await scratchDirectory(host, places.files, ctx);
-    const snapshot = await withPrivateMember(
-      { client: deps.client, host },
-      cluster,
-      places.copy,
-      { version, name: seed },
-      ctx,
-      (member) => fetch(deps, member, files, ctx),
+    const snapshot = await withPrivateMember(places, places.copy, { version, name: seed }, (member) =>
+      fetch(member, member.node, files),
     );
     await host.removeScratch(places.copy, ctx);
     await forgetMilestone(files, seedRestored);
@@ -73,17 +61,12 @@ export const takeSnapshot =
     return snapshot;
   };
 
-async function fetch(
-  { client }: FormationDeps,
-  { cluster, node }: PrivateMember,
-  files: string,
-  ctx: EffectContext,
-): Promise<SeedSnapshot> {
+async function fetch(etcd: EtcdContext, node: NodeId, files: string): Promise<SeedSnapshot> {
   const path = join(files, 'snapshot.db');
   const partial = `${path}.partial`;
-  const hash = await readHash(client, cluster, node, 0, { signal: ctx.signal });
-  const keys = await countKeys(client, cluster, node, hash.revision, ctx);
-  const file = await fetchSnapshot(client, cluster, node, partial, ctx);
+  const hash = await readHash(etcd, node, 0);
+  const keys = await countKeys(etcd, node, hash.revision);
+  const file = await fetchSnapshot(etcd, node, partial);
   // etcdutl reads it as the node's user.
   await giveAway(partial, files);
   await publish(partial, path);
@@ -91,8 +74,9 @@ async function fetch(
 }
 
 /** One that was taken of the data as they are now, or before they were moved aside. */
-async function keptSnapshot(places: Places, ctx: EffectContext): Promise<SeedSnapshot | undefined> {
-  const files = await filesDirectory(places, ctx);
+async function keptSnapshot(places: Places): Promise<SeedSnapshot | undefined> {
+  const { ctx } = places;
+  const files = await filesDirectory(places);
   const record = await readMilestone(files, snapshotTaken);
   if (record === undefined || (await digestFile(record.path, ctx)) !== record.sha256) return undefined;
   const { path, sha256, bytes, content, hash } = record;
@@ -124,8 +108,8 @@ const logBytes = 128 * 1024 * 1024;
 export const bytesForCopy = (dataBytes: number): number => dataBytes + logBytes;
 
 /** @returns where the standalone's data is. @throws SYSTEM_REFUSED when there is none, or no room for a copy */
-async function requireRoom(places: Places, ctx: EffectContext): Promise<string> {
-  const { host, node } = places;
+async function requireRoom(places: Places): Promise<string> {
+  const { host, node, ctx } = places;
   const facts = await host.dataFacts(node, ctx);
   if (facts === undefined || facts.empty) {
     throw new RollgateError(
@@ -143,19 +127,14 @@ async function requireRoom(places: Places, ctx: EffectContext): Promise<string> 
 }
 
 /** Whether an etcd answers at the address of a node, whoever started it. */
-export async function answers(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  node: NodeId,
-  ctx: EffectContext,
-): Promise<boolean> {
+export async function answers(etcd: EtcdContext, node: NodeId): Promise<boolean> {
   try {
-    await readStatus(client, cluster, node, { signal: ctx.signal });
+    await readStatus(etcd, node);
     return true;
   } catch (error) {
-    ctx.signal.throwIfAborted();
+    etcd.ctx.signal.throwIfAborted();
     // A refusal is an answer as well.
-    return !(error instanceof RollgateError && error.code === 'SYSTEM_UNREACHABLE');
+    return !isUnreachable(error);
   }
 }
 
@@ -164,20 +143,14 @@ export async function answers(
  * here, and by the lock on its database when that is read.
  * @throws SYSTEM_REFUSED, HOST_UNKNOWN
  */
-export async function requireStopped(client: EtcdClient, places: Places, ctx: EffectContext): Promise<void> {
-  const { cluster, node, host } = places;
+export async function requireStopped(places: Places): Promise<void> {
+  const { cluster, node, host, ctx } = places;
   const status = await host.status(node, launch(cluster, node.id), ctx);
-  if (status.kind === 'unknown') {
-    throw new RollgateError(
-      'HOST_UNKNOWN',
-      `${node.id}: ${status.reason}`,
-      `Make sure that the worker can inspect the etcd process on the host of ${node.id}, then retry.`,
-    );
-  }
+  if (status.kind === 'unknown') throw processUnknown(node.id, status.reason);
   const seen =
     status.kind === 'running'
       ? `${node.id} is still running as process ${status.pid}`
-      : (await answers(client, cluster, node.id, ctx))
+      : (await answers(places, node.id))
         ? `etcd is still responding at ${node.address}, the address of ${node.id}`
         : undefined;
   if (seen === undefined) return;

@@ -68,31 +68,21 @@ const StoredMember = z.looseObject({
  * https://etcd.io/docs/v3.6/learning/persistent-storage-files/. None of etcd's programs reads it without starting a
  * member, and a copy of a member of a cluster must not be started: it would speak for the original.
  */
-const readStoredMembership = (path: string): Promise<StoredMembership> =>
-  readDatabase(path, async (database) => {
-    const stored = await database.bucket('members');
-    if (stored === undefined)
-      throw new Error('the database file has no "members" bucket, so no etcd member has used it');
-    const cluster = await database.bucket('cluster');
-    return {
-      members: [...stored].map(([id, value]) => {
-        const member = StoredMember.parse(JSON.parse(value.toString('utf8')));
-        // The key, because the id in the value has more digits than a number holds.
-        return { id, name: member.name, peerUrls: member.peerURLs };
-      }),
-      series: seriesOf(cluster?.get('clusterVersion')?.toString('utf8') ?? ''),
-    };
-  });
-
-/**
- * The parts of bbolt's file format that are needed to read one small bucket, without a lock and without a change:
- * https://github.com/etcd-io/bbolt/blob/main/internal/common/page.go. Only for the file of a stopped etcd.
- */
-interface Database {
-  /** The value of every key of a bucket at the top; `undefined`: there is no such bucket. */
-  bucket(name: string): Promise<ReadonlyMap<string, Buffer> | undefined>;
+async function readStoredMembership(path: string): Promise<StoredMembership> {
+  const [stored, cluster] = await readBuckets(path, ['members', 'cluster']);
+  if (stored === undefined)
+    throw new Error('the database file has no "members" bucket, so no etcd member has used it');
+  return {
+    members: [...stored].map(([id, value]) => {
+      const member = StoredMember.parse(JSON.parse(value.toString('utf8')));
+      // The key, because the id in the value has more digits than a number holds.
+      return { id, name: member.name, peerUrls: member.peerURLs };
+    }),
+    series: seriesOf(cluster?.get('clusterVersion')?.toString('utf8') ?? ''),
+  };
 }
 
+// The bbolt file format is defined in https://github.com/etcd-io/bbolt/blob/main/internal/common/page.go.
 const magic = 0xed0cdaed;
 const formatVersion = 2;
 const headerBytes = 16;
@@ -119,24 +109,29 @@ interface Entry {
 }
 
 /** Read a database file. @throws Error when it is none, or is damaged where it was looked at */
-async function readDatabase<T>(path: string, use: (database: Database) => Promise<T>): Promise<T> {
+type Bucket = ReadonlyMap<string, Buffer>;
+
+/**
+ * Reads small top-level buckets. The file is not locked, so etcd must be stopped.
+ * @throws Error if the file is not a bbolt database, or if a page that is read is corrupt.
+ */
+async function readBuckets(path: string, names: readonly string[]): Promise<(Bucket | undefined)[]> {
   const file = await open(path, 'r');
   try {
     const meta = await readMeta(file);
-    return await use({
-      async bucket(name) {
-        for await (const entry of entries(file, meta, meta.root, 0)) {
-          if (entry.bucket && entry.key.toString() === name) return contents(file, meta, entry.value);
-        }
-        return undefined;
-      },
-    });
+    const buckets = new Map<string, Bucket>();
+    for await (const { bucket, key, value } of entries(file, meta, meta.root, 0)) {
+      if (bucket && names.includes(key.toString()))
+        buckets.set(key.toString(), await contents(file, meta, value));
+      if (buckets.size === names.length) break;
+    }
+    return names.map((name) => buckets.get(name));
   } finally {
     await file.close();
   }
 }
 
-async function contents(file: FileHandle, meta: Meta, value: Buffer): Promise<ReadonlyMap<string, Buffer>> {
+async function contents(file: FileHandle, meta: Meta, value: Buffer): Promise<Bucket> {
   const found = new Map<string, Buffer>();
   const root = value.readBigUInt64LE(0);
   // A small bucket has its only page in its own entry.

@@ -1,6 +1,5 @@
 import { z } from 'zod';
 import {
-  type ClusterSpec,
   type EffectContext,
   type Host,
   messageOf,
@@ -14,34 +13,32 @@ import {
 import type { GrowthProspect, WantedGrowth } from '../../../core/ports/growth.js';
 import { withOnly } from '../../../core/with-only.js';
 import { settingsOf } from '../client.js';
-import { isLoopback, withoutScheme } from '../discover.js';
+import { type EtcdOperation, post } from '../context.js';
+import { isLoopback } from '../discover.js';
 import { peerUrl } from '../launch.js';
-import { hex, memberOf, type MembershipDeps, type PrimaryView, readAsPrimary } from '../membership/change.js';
+import { hex, withoutScheme } from '../member-list.js';
+import { memberOf, type PrimaryView, readAsPrimary } from '../membership/change.js';
 import { requireLogInside } from '../membership/start-member.js';
 import { textOf } from '../process.js';
 import { unitObstacles } from './unit-obstacles.js';
 
-interface Look extends MembershipDeps {
-  readonly cluster: ClusterSpec;
+interface Look extends EtcdOperation {
   readonly wanted: WantedGrowth;
   readonly list: PrimaryView;
-  readonly ctx: EffectContext;
 }
 
 /** What would keep a node from joining. Rights, and the restart of the members, are tried for every plan. */
 export async function inspectGrowth(
-  deps: MembershipDeps,
-  cluster: ClusterSpec,
+  etcd: EtcdOperation,
   wanted: WantedGrowth,
-  ctx: EffectContext,
 ): Promise<Pick<GrowthProspect, 'obstacles' | 'effects'>> {
-  const known = withOnly(cluster, [...wanted.members, ...wanted.rebuild, ...wanted.begun]);
-  const list = await readAsPrimary(deps.client, known, ctx);
-  const look = { ...deps, cluster, wanted, list, ctx };
+  const known = withOnly(etcd.cluster, [...wanted.members, ...wanted.rebuild, ...wanted.begun]);
+  const list = await readAsPrimary({ ...etcd, cluster: known });
+  const look = { ...etcd, wanted, list };
   const joiners = [...wanted.rebuild, ...wanted.add];
   const found = await Promise.all(joiners.map((node) => joinerObstacles(look, node)));
   const fill = ['adds the node to the cluster as a learner (non-voting member)'];
-  if (cluster.nodes.some((node) => deps.host(node).startsAsBefore)) {
+  if (etcd.cluster.nodes.some((node) => etcd.host(node).startsAsBefore)) {
     fill.push(
       "runs etcd outside systemd, with the unit's settings, to copy the cluster's data; the node's systemd unit cannot start during this initial sync",
     );
@@ -159,17 +156,13 @@ const Sized = z.looseObject({ dbSize: z.coerce.number() });
 const logBytes = 128_000_000;
 
 /** What is set aside stays on the same disk. */
-async function diskObstacles(
-  { client, host, cluster, wanted, list, ctx }: Look,
-  node: NodeId,
-): Promise<Obstacle[]> {
+async function diskObstacles(look: Look, node: NodeId): Promise<Obstacle[]> {
+  const { host, cluster, wanted, list, ctx } = look;
   if (wanted.begun.includes(node)) return [];
   const spec = nodeSpec(cluster, node);
   const facts = await host(spec).dataFacts(spec, ctx);
   const free = facts?.freeBytes ?? (host(spec).startsAsBefore && (await freeBeside(host(spec), spec, ctx)));
-  const { dbSize } = await client.post(cluster, list.leader, '/v3/maintenance/status', {}, Sized, {
-    signal: ctx.signal,
-  });
+  const { dbSize } = await post(look, list.leader, '/v3/maintenance/status', {}, Sized);
   if (free === undefined || free >= dbSize + logBytes) return [];
   const message = `${node} has ${free} bytes of free disk space, but the database and WAL require ${dbSize + logBytes} bytes`;
   return [{ code: 'DISK_TOO_SMALL', node, message, remedy: `Free up disk space on the host of ${node}.` }];

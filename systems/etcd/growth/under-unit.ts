@@ -1,15 +1,10 @@
-import {
-  type ClusterSpec,
-  type EffectContext,
-  messageOf,
-  type NodeId,
-  nodeSpec,
-  RollgateError,
-} from '../../../core/index.js';
+import { messageOf, type NodeId, nodeSpec, RollgateError } from '../../../core/index.js';
 import { waitUntil } from '../../../util/poll.js';
 import { settingsOf } from '../client.js';
+import type { EtcdOperation } from '../context.js';
 import { launch, peerUrl } from '../launch.js';
-import { hex, memberOf, type MembershipDeps, readAsPrimary } from '../membership/change.js';
+import { hex } from '../member-list.js';
+import { memberOf, readAsPrimary } from '../membership/change.js';
 import { addLearner } from '../membership/membership.js';
 import { unlist } from '../membership/remove-member.js';
 import { initialCluster, joinOf, notAMember, recordJoin } from '../membership/start-member.js';
@@ -28,49 +23,47 @@ const barText =
 const stopLimits = { timeoutMs: 60_000, pollMs: 100 };
 
 /** A node that its own unit starts, with settings that are not ours to change. */
-interface UnitNode extends MembershipDeps {
-  readonly cluster: ClusterSpec;
+interface UnitNode extends EtcdOperation {
   readonly node: NodeId;
 }
 
-function placeOf({ host, cluster, node }: UnitNode, ctx: EffectContext) {
+function placeOf({ host, cluster, node, ctx }: UnitNode) {
   const spec = nodeSpec(cluster, node);
-  return { spec, host: host(spec), first: firstStartOn(host(spec), spec, ctx) };
+  return { spec, ctx, host: host(spec), first: firstStartOn(host(spec), spec, ctx) };
 }
 
-const listed = async ({ client, cluster, node }: UnitNode, ctx: EffectContext) =>
-  memberOf(await readAsPrimary(client, cluster, ctx), node);
+const listed = async (unit: UnitNode) => memberOf(await readAsPrimary(unit), unit.node);
 
-async function putBar(unit: UnitNode, ctx: EffectContext): Promise<void> {
-  const { host, spec } = placeOf(unit, ctx);
+async function putBar(unit: UnitNode): Promise<void> {
+  const { host, spec, ctx } = placeOf(unit);
   await host.makeDataDirectory(spec, ctx);
   await host.writeFile(spec, bar, barText, ctx);
 }
 
 /** The bar comes first: of a member that has lost its data, only its entry in the list keeps the unit from founding a cluster. */
-export async function leave(unit: UnitNode, ctx: EffectContext): Promise<void> {
-  const { host, spec, first } = placeOf(unit, ctx);
-  await putBar(unit, ctx);
+export async function leave(unit: UnitNode): Promise<void> {
+  const { host, spec, first, ctx } = placeOf(unit);
+  await putBar(unit);
   try {
-    await unlist(unit, unit.cluster, unit.node, ctx);
+    await unlist(unit, unit.node);
   } catch (error) {
     // A voter that stays has to be able to start again.
-    if ((await listed(unit, ctx))?.role === 'voter') await host.removeFile(spec, bar, ctx);
+    if ((await listed(unit))?.role === 'voter') await host.removeFile(spec, bar, ctx);
     throw error;
   }
   await first.dropAll();
 }
 
 /** Make it a learner with whole data, stopped and barred. @throws HOST_START_FAILED */
-export async function join(unit: UnitNode, ctx: EffectContext): Promise<void> {
-  const { host, spec, first } = placeOf(unit, ctx);
-  const member = await listed(unit, ctx);
+export async function join(unit: UnitNode): Promise<void> {
+  const { host, spec, first, ctx } = placeOf(unit);
+  const member = await listed(unit);
   if (member?.role === 'voter') return;
   if (member && (await joinOf(host, spec, ctx)) === member.id) return first.place(member.id);
   const goesOn = member !== undefined && (await first.look(member.id)).state === 'works';
-  const id = goesOn ? member.id : await beginAnew(unit, ctx);
+  const id = goesOn ? member.id : await beginAnew(unit);
   try {
-    await untilWhole(unit, id, ctx);
+    await untilWhole(unit, id);
   } catch (error) {
     // The next attempt has to read the settings anew.
     if (error instanceof RollgateError && error.code === 'HOST_START_FAILED') await first.dropAll();
@@ -81,14 +74,14 @@ export async function join(unit: UnitNode, ctx: EffectContext): Promise<void> {
 }
 
 /** As another member than before: the leader remembers how much of the log the former one had. @returns its id */
-async function beginAnew(unit: UnitNode, ctx: EffectContext): Promise<string> {
-  const { client, cluster, node } = unit;
-  const { host, spec, first } = placeOf(unit, ctx);
+async function beginAnew(unit: UnitNode): Promise<string> {
+  const { cluster, node } = unit;
+  const { host, spec, first, ctx } = placeOf(unit);
   const start = await unitStartOf(host, spec, ctx);
-  await leave(unit, ctx);
+  await leave(unit);
   await host.stop(spec, launch(cluster, node), stopLimits, ctx);
-  await addLearner(unit)(cluster, node, ctx);
-  const view = await readAsPrimary(client, cluster, ctx);
+  await addLearner(unit, node);
+  const view = await readAsPrimary(unit);
   const member = memberOf(view, node);
   if (member === undefined) throw notAMember(node);
   // Its unit may have run before the bar was there.
@@ -102,9 +95,9 @@ async function beginAnew(unit: UnitNode, ctx: EffectContext): Promise<string> {
  * A member answers clients only when it has applied the entry by which it has told its name, and so all before that: `ReadyNotify` in
  * https://github.com/etcd-io/etcd/blob/main/server/embed/serve.go.
  */
-async function untilWhole(unit: UnitNode, id: string, ctx: EffectContext): Promise<void> {
-  const { client, cluster, node } = unit;
-  const { first } = placeOf(unit, ctx);
+async function untilWhole(unit: UnitNode, id: string): Promise<void> {
+  const { node } = unit;
+  const { first, ctx } = placeOf(unit);
   let answer = 'a different member responds at its address';
   let namedAt: number | undefined;
   const isWhole = async (): Promise<boolean> => {
@@ -117,28 +110,28 @@ async function untilWhole(unit: UnitNode, id: string, ctx: EffectContext): Promi
       );
     if (state === 'ended') throw failed('etcd exited');
     try {
-      const { memberId, applied } = await readStatus(client, cluster, node, { signal: ctx.signal });
-      if (memberId === id && applied > 0 && (await listed(unit, ctx))?.started === true) return true;
+      const { memberId, applied } = await readStatus(unit, node);
+      if (memberId === id && applied > 0 && (await listed(unit))?.started === true) return true;
     } catch (error) {
       ctx.signal.throwIfAborted();
       answer = messageOf(error);
     }
     if (state === 'idle') throw failed(`no data was received for ${idleSeconds} s (${answer})`);
-    if ((await listed(unit, ctx))?.started === true) namedAt ??= Date.now();
+    if ((await listed(unit))?.started === true) namedAt ??= Date.now();
     if (namedAt !== undefined && Date.now() - namedAt > answersWithinMs)
       throw failed(`the member joined the cluster but is not responding (${answer})`);
     return false;
   };
-  await waitUntil(isWhole, { timeoutMs: Infinity, pollMs: 300 }, ctx);
+  await waitUntil(isWhole, { pollMs: 300 }, ctx);
 }
 
 /** One that follows a busy cluster is never idle, also where the worker does not reach it. */
 const answersWithinMs = 1_800_000;
 
 /** Let its unit start. @throws SYSTEM_REFUSED when its data is not whole */
-export async function liftBar(unit: UnitNode, ctx: EffectContext): Promise<void> {
-  const { host, spec, first } = placeOf(unit, ctx);
-  const member = await listed(unit, ctx);
+export async function liftBar(unit: UnitNode): Promise<void> {
+  const { host, spec, first, ctx } = placeOf(unit);
+  const member = await listed(unit);
   if (member === undefined) throw notAMember(unit.node);
   if (member.role === 'voter') return;
   if ((await joinOf(host, spec, ctx)) !== member.id) {

@@ -1,11 +1,13 @@
-import { setTimeout as delay } from 'node:timers/promises';
 import { z } from 'zod';
-import type { ClusterSpec, EffectContext, Host, NodeId, NodeSpec } from '../../../core/index.js';
+import type { NodeId } from '../../../core/index.js';
 import { messageOf, RollgateError } from '../../../core/index.js';
-import { type EtcdClient, settingsOf } from '../client.js';
-import { type ListedMember, readMembers } from '../member-list.js';
-import { asRollgateError, authRemedy, EtcdError, grpcCode, isAuthRefusal } from '../refusal.js';
-import { readStatus } from '../status.js';
+import { sleep } from '../../../util/poll.js';
+import { isUnreachable } from '../../failures.js';
+import { settingsOf } from '../client.js';
+import { type EtcdContext, type EtcdOperation, post } from '../context.js';
+import { hex, type ListedMember, readMembers } from '../member-list.js';
+import { asRollgateError, authRemedy, EtcdError, isAuthRefusal, isTransient } from '../refusal.js';
+import { askStatuses } from '../status.js';
 import { claimHosts } from '../../claim-hosts.js';
 
 /** How long refusals that pass by themselves are waited for: etcd wants 5 s of health before a change. */
@@ -39,21 +41,16 @@ const passing =
  * of the same peer address, the same removal and the same promotion when it applies them.
  * @throws SYSTEM_REFUSED with etcd's words, SYSTEM_UNREACHABLE, EFFECT_OVERTAKEN, and what `request` throws
  */
-export async function changeMembers(
-  deps: MembershipDeps,
-  cluster: ClusterSpec,
-  change: Change,
-  ctx: EffectContext,
-): Promise<PrimaryView> {
-  const { client } = deps;
+export async function changeMembers(etcd: EtcdOperation, change: Change): Promise<PrimaryView> {
+  const { ctx } = etcd;
   const end = Date.now() + patienceMs;
   let last: unknown;
   for (;;) {
     try {
-      const view = await readAsPrimary(client, cluster, ctx);
+      const view = await readAsPrimary(etcd);
       if (change.done(view)) return view;
       if (last !== undefined && Date.now() >= end) throw refused(change, last);
-      await ask(deps, cluster, view, change, ctx);
+      await ask(etcd, view, change);
       last = undefined;
     } catch (error) {
       ctx.signal.throwIfAborted();
@@ -63,42 +60,32 @@ export async function changeMembers(
     }
     ctx.heartbeat({ doing: change.what, last: last instanceof Error ? last.message : undefined });
     // A change that was acknowledged is looked for at once.
-    if (last !== undefined) await delay(pauseMs, undefined, { signal: ctx.signal });
+    if (last !== undefined) await sleep(pauseMs, ctx.signal);
     else if (Date.now() >= end)
       last = new Error('etcd acknowledged the change, but the member list does not reflect it');
   }
 }
 
-async function ask(
-  { client, host }: MembershipDeps,
-  cluster: ClusterSpec,
-  view: PrimaryView,
-  change: Change,
-  ctx: EffectContext,
-): Promise<void> {
+async function ask(etcd: EtcdOperation, view: PrimaryView, change: Change): Promise<void> {
+  const { cluster, ctx, host } = etcd;
   const { path, body } = change.request(view);
   const timeoutMs = Math.max(changeMs, settingsOf(cluster).requestTimeout);
   await claimHosts(host, cluster, ctx);
   // Any member forwards it; the leader is asked because the others judge the health of the cluster by their own links.
-  await client.post(cluster, view.leader, path, body, z.unknown(), { signal: ctx.signal, timeoutMs });
+  await post(etcd, view.leader, path, body, z.unknown(), { timeoutMs });
 }
-
-const isUnreachable = (error: unknown): boolean =>
-  error instanceof RollgateError && error.code === 'SYSTEM_UNREACHABLE';
 
 function isFinal(change: Change, error: unknown): boolean {
   if (!(error instanceof EtcdError)) return false;
   if (change.final?.test(error.message) === true || isAuthRefusal(error)) return true;
-  const passes = [grpcCode.unavailable, grpcCode.deadlineExceeded].some((code) => code === error.code);
-  return !passes && !passing.test(error.message);
+  return !isTransient(error) && !passing.test(error.message);
 }
 
 function refused(change: Change, error: unknown): unknown {
   if (isUnreachable(error)) return error;
-  const said = error instanceof Error ? error.message : String(error);
   return new RollgateError(
     'SYSTEM_REFUSED',
-    `could not ${change.what}: ${said}`,
+    `could not ${change.what}: ${messageOf(error)}`,
     isAuthRefusal(error) ? authRemedy : change.remedy,
     { cause: error },
   );
@@ -116,23 +103,15 @@ export interface PrimaryView {
  * a node that is to join may hold a cluster of its own.
  * @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED
  */
-export async function readAsPrimary(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  ctx: EffectContext,
-): Promise<PrimaryView> {
-  const options = { signal: ctx.signal };
-  const asked = cluster.nodes.map(async ({ id }) => ({
-    id,
-    status: await readStatus(client, cluster, id, options),
-  }));
-  const settled = await Promise.allSettled(asked);
-  const answers = settled.flatMap((a) => (a.status === 'fulfilled' ? [a.value] : []));
+export async function readAsPrimary(etcd: EtcdContext): Promise<PrimaryView> {
+  const { cluster, ctx } = etcd;
+  const statuses = await askStatuses(etcd);
+  const answers = statuses.flatMap(({ node, status }) => (status ? [{ id: node, status }] : []));
   ctx.signal.throwIfAborted();
   const leaders = answers.filter((a) => a.status.leads).sort((a, b) => b.status.term - a.status.term);
   const leader = leaders[0];
   if (leader === undefined) {
-    const errors = settled.flatMap((a) => (a.status === 'rejected' ? [`; ${messageOf(a.reason)}`] : []));
+    const errors = statuses.flatMap(({ failure }) => (failure === undefined ? [] : [`; ${failure}`]));
     throw new RollgateError(
       'SYSTEM_UNREACHABLE',
       `no leader found in cluster ${cluster.name} (${answers.length} of ${cluster.nodes.length} nodes responded)${errors.join('')}`,
@@ -149,7 +128,7 @@ export async function readAsPrimary(
     );
   }
   try {
-    return { leader: leader.id, clusterId, members: await readMembers(client, cluster, leader.id, options) };
+    return { leader: leader.id, clusterId, members: await readMembers(etcd, leader.id) };
   } catch (error) {
     ctx.signal.throwIfAborted();
     throw asRollgateError(
@@ -163,11 +142,3 @@ export async function readAsPrimary(
 
 export const memberOf = (view: PrimaryView, node: NodeId): ListedMember | undefined =>
   view.members.find((m) => m.node === node);
-
-/** As etcd writes ids in its log and tools; its gateway writes them in decimal. */
-export const hex = (id: string): string => BigInt(id).toString(16);
-
-export interface MembershipDeps {
-  readonly client: EtcdClient;
-  readonly host: (node: NodeSpec) => Host;
-}

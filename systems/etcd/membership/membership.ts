@@ -1,7 +1,8 @@
-import { type MembershipFacet, nodeSpec, RollgateError } from '../../../core/index.js';
+import { type MembershipFacet, type NodeId, nodeSpec, RollgateError } from '../../../core/index.js';
 import { settingsOf } from '../client.js';
+import type { EtcdDeps, EtcdOperation } from '../context.js';
 import { peerUrl } from '../launch.js';
-import { changeMembers, memberOf, type MembershipDeps, readAsPrimary } from './change.js';
+import { changeMembers, memberOf, readAsPrimary } from './change.js';
 import { removeMember } from './remove-member.js';
 import { hasOwnUnit, promoteLearner, startMember } from './start-member.js';
 
@@ -9,10 +10,10 @@ import { hasOwnUnit, promoteLearner, startMember } from './start-member.js';
  * etcd's own membership calls, https://etcd.io/docs/v3.6/op-guide/runtime-configuration/: one change at a time, a new
  * member as a learner first (https://etcd.io/docs/v3.6/learning/design-learner/).
  */
-export function createMembership(deps: MembershipDeps): MembershipFacet {
+export function createMembership(deps: EtcdDeps): MembershipFacet {
   return {
     async members(cluster, ctx) {
-      const { members } = await readAsPrimary(deps.client, cluster, ctx);
+      const { members } = await readAsPrimary({ ...deps, cluster, ctx });
       return members.map(({ id, node, role, started }) => ({ id, node, role, started }));
     },
     obstacles(cluster, nodes) {
@@ -21,34 +22,27 @@ export function createMembership(deps: MembershipDeps): MembershipFacet {
       const { message, remedy } = hasOwnUnit(withUnit);
       return [{ code: 'STRATEGY_UNSUPPORTED', message, remedy }];
     },
-    addLearner: addLearner(deps),
-    startMember: startMember(deps),
-    promoteLearner: promoteLearner(deps),
-    removeMember: removeMember(deps),
+    addLearner: (cluster, node, ctx) => addLearner({ ...deps, cluster, ctx }, node),
+    startMember: (cluster, node, ctx) => startMember({ ...deps, cluster, ctx }, node),
+    promoteLearner: (cluster, node, ctx) => promoteLearner({ ...deps, cluster, ctx }, node),
+    removeMember: (cluster, node, options, ctx) => removeMember({ ...deps, cluster, ctx }, node, options),
   };
 }
 
-export const addLearner =
-  (deps: MembershipDeps): MembershipFacet['addLearner'] =>
-  async (cluster, node, ctx) => {
-    const url = peerUrl(settingsOf(cluster), node);
-    const view = await changeMembers(
-      deps,
-      cluster,
-      {
-        what: `add ${node} (${url}) as a learner`,
-        remedy:
-          'Make sure that every member has been running for at least 5 seconds and that the cluster has no other learner, then retry.',
-        done: (now) => memberOf(now, node) !== undefined,
-        request: () => ({ path: '/v3/cluster/member/add', body: { peerURLs: [url], isLearner: true } }),
-      },
-      ctx,
-    );
-    const same = view.members.filter((m) => m.node === node);
-    if (same.length === 1) return;
-    throw new RollgateError(
-      'SYSTEM_REFUSED',
-      `${same.length} entries in the member list have the peer address of ${node}`,
-      'Remove the unstarted member with etcdctl member remove, then retry.',
-    );
-  };
+export async function addLearner(etcd: EtcdOperation, node: NodeId): Promise<void> {
+  const url = peerUrl(settingsOf(etcd.cluster), node);
+  const view = await changeMembers(etcd, {
+    what: `add ${node} (${url}) as a learner`,
+    remedy:
+      'Make sure that every member has been running for at least 5 seconds and that the cluster has no other learner, then retry.',
+    done: (now) => memberOf(now, node) !== undefined,
+    request: () => ({ path: '/v3/cluster/member/add', body: { peerURLs: [url], isLearner: true } }),
+  });
+  const same = view.members.filter((m) => m.node === node);
+  if (same.length === 1) return;
+  throw new RollgateError(
+    'SYSTEM_REFUSED',
+    `${same.length} entries in the member list have the peer address of ${node}`,
+    'Remove the unstarted member with etcdctl member remove, then retry.',
+  );
+}

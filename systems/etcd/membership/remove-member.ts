@@ -1,65 +1,53 @@
-import type { ClusterSpec, EffectContext, HostStatus, MembershipFacet, NodeId } from '../../../core/index.js';
+import type { MembershipFacet, NodeId } from '../../../core/index.js';
 import { nodeSpec, RollgateError } from '../../../core/index.js';
 import { waitUntil } from '../../../util/poll.js';
-import type { EtcdClient } from '../client.js';
-import { requireNoAnswer } from '../refusal.js';
+import type { EtcdContext, EtcdOperation } from '../context.js';
+import { hex } from '../member-list.js';
 import { launch } from '../launch.js';
-import { type MemberStatus, readStatus } from '../status.js';
-import { changeMembers, hex, memberOf, type MembershipDeps, type PrimaryView } from './change.js';
+import { statusIfReachable } from '../status.js';
+import { changeMembers, memberOf, type PrimaryView } from './change.js';
 import { joinOf } from './start-member.js';
 
 /**
  * A removed member ends its process by itself once it hears of its removal, and refuses to start on its data from
  * then on; its data stays where it is. One that does not hear of it is stopped.
  */
-export const removeMember =
-  (deps: MembershipDeps): MembershipFacet['removeMember'] =>
-  async (cluster, node, options, ctx) => {
-    const { client, host } = deps;
-    const view = await unlist(deps, cluster, node, ctx);
-    const spec = nodeSpec(cluster, node);
-    const at = host(spec);
-    const how = launch(cluster, node);
-    let status: HostStatus = { kind: 'unknown', reason: 'the host has not been checked yet' };
-    const ended = async () => {
-      status = await at.status(spec, how, ctx);
-      return status.kind === 'stopped';
-    };
-    if (!(await waitUntil(ended, options, ctx))) await at.stop(spec, how, options, ctx);
-    await requireNotListed(client, cluster, node, view, ctx);
-    // One that never had a vote has confirmed nothing: what it received is in nobody's way when it is added again.
-    const madeFor = await joinOf(at, spec, ctx);
-    if (madeFor !== undefined) await at.moveDataAside(spec, `left-${ctx.runId}-${hex(madeFor)}`, how, ctx);
-  };
+export async function removeMember(
+  etcd: EtcdOperation,
+  node: NodeId,
+  options: Parameters<MembershipFacet['removeMember']>[2],
+): Promise<void> {
+  const { cluster, ctx, host } = etcd;
+  const view = await unlist(etcd, node);
+  const spec = nodeSpec(cluster, node);
+  const at = host(spec);
+  const how = launch(cluster, node);
+  const ended = async () => (await at.status(spec, how, ctx)).kind === 'stopped';
+  if (!(await waitUntil(ended, options, ctx))) await at.stop(spec, how, options, ctx);
+  await requireNotListed(etcd, node, view);
+  // One that never had a vote has confirmed nothing: what it received is in nobody's way when it is added again.
+  const madeFor = await joinOf(at, spec, ctx);
+  if (madeFor !== undefined) await at.moveDataAside(spec, `left-${ctx.runId}-${hex(madeFor)}`, how, ctx);
+}
 
 /** Take it out of the list, and leave its process and data alone. @throws NOT_PRIMARY, SYSTEM_REFUSED */
-export async function unlist(
-  deps: MembershipDeps,
-  cluster: ClusterSpec,
-  node: NodeId,
-  ctx: EffectContext,
-): Promise<PrimaryView> {
-  const view = await changeMembers(
-    deps,
-    cluster,
-    {
-      what: `remove ${node} from the member list`,
-      remedy:
-        'Make sure that the other members have been running for at least 5 seconds. etcd rejects a removal that could cause a loss of quorum.',
-      done(now) {
-        if (memberOf(now, node) === undefined) return true;
-        if (now.leader === node) throw itLeads(node);
-        return false;
-      },
-      request: (now) => ({
-        path: '/v3/cluster/member/remove',
-        body: { ID: memberOf(now, node)?.id ?? '' },
-      }),
+export async function unlist(etcd: EtcdOperation, node: NodeId): Promise<PrimaryView> {
+  const view = await changeMembers(etcd, {
+    what: `remove ${node} from the member list`,
+    remedy:
+      'Make sure that the other members have been running for at least 5 seconds. etcd rejects a removal that could cause a loss of quorum.',
+    done(now) {
+      if (memberOf(now, node) === undefined) return true;
+      if (now.leader === node) throw itLeads(node);
+      return false;
     },
-    ctx,
-  );
+    request: (now) => ({
+      path: '/v3/cluster/member/remove',
+      body: { ID: memberOf(now, node)?.id ?? '' },
+    }),
+  });
 
-  await requireNotListed(deps.client, cluster, node, view, ctx);
+  await requireNotListed(etcd, node, view);
   return view;
 }
 
@@ -67,19 +55,8 @@ export async function unlist(
  * What answers at the address of a removed member, whoever started it, must not be in the list: a wrong peer address
  * in the settings must not make us stop a member that is.
  */
-async function requireNotListed(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  node: NodeId,
-  view: PrimaryView,
-  ctx: EffectContext,
-): Promise<void> {
-  let answer: MemberStatus | undefined;
-  try {
-    answer = await readStatus(client, cluster, node, { signal: ctx.signal });
-  } catch (error) {
-    requireNoAnswer(error, node, 'report its member ID', ctx.signal);
-  }
+async function requireNotListed(etcd: EtcdContext, node: NodeId, view: PrimaryView): Promise<void> {
+  const answer = await statusIfReachable(etcd, node);
   const listed = view.members.find((m) => m.id === answer?.memberId || m.name === node);
   if (listed === undefined) return;
   throw new RollgateError(

@@ -1,55 +1,48 @@
 import {
-  type ClusterSpec,
   type EffectContext,
   type Host,
   type LaunchSpec,
-  type MembershipFacet,
-  messageOf,
   type NodeId,
   nodeSpec,
   type NodeSpec,
+  type Observed,
   RollgateError,
 } from '../../../core/index.js';
-import { waitUntil } from '../../../util/poll.js';
-import { type EtcdClient, settingsOf } from '../client.js';
-import { requireNoAnswer } from '../refusal.js';
+import { poll } from '../../../util/poll.js';
+import { orUnknown } from '../../failures.js';
+import { settingsOf } from '../client.js';
+import type { EtcdContext, EtcdOperation } from '../context.js';
+import { processUnknown } from '../process.js';
 import { launch, peerUrl } from '../launch.js';
-import type { ListedMember } from '../member-list.js';
+import { hex, type ListedMember } from '../member-list.js';
 import type { EtcdSettings } from '../settings.js';
-import { type MemberStatus, readStatus } from '../status.js';
-import { changeMembers, hex, memberOf, type MembershipDeps, readAsPrimary } from './change.js';
+import { type MemberStatus, readStatus, statusIfReachable } from '../status.js';
+import { changeMembers, memberOf, readAsPrimary } from './change.js';
 
-export const startMember =
-  (deps: MembershipDeps): MembershipFacet['startMember'] =>
-  async (cluster, node, ctx) => {
-    const settings = settingsOf(cluster);
-    requireLogInside(settings);
-    const view = await readAsPrimary(deps.client, cluster, ctx);
-    const member = memberOf(view, node);
-    if (member === undefined) throw notAMember(node);
+export async function startMember(etcd: EtcdOperation, node: NodeId): Promise<void> {
+  const { cluster, ctx } = etcd;
+  const settings = settingsOf(cluster);
+  requireLogInside(settings);
+  const view = await readAsPrimary(etcd);
+  const member = memberOf(view, node);
+  if (member === undefined) throw notAMember(node);
 
-    const spec = nodeSpec(cluster, node);
-    const host = deps.host(spec);
-    const ordinary = launch(cluster, node);
-    const status = await host.status(spec, ordinary, ctx);
-    if (status.kind === 'unknown') {
-      throw new RollgateError(
-        'HOST_UNKNOWN',
-        `${node}: ${status.reason}`,
-        `Make sure that the worker can inspect the etcd process on the host of ${node}, then retry.`,
-      );
-    }
-    if (status.kind === 'running') return requireSame(deps.client, cluster, node, member, ctx);
+  const spec = nodeSpec(cluster, node);
+  const host = etcd.host(spec);
+  const ordinary = launch(cluster, node);
+  const status = await host.status(spec, ordinary, ctx);
+  if (status.kind === 'unknown') throw processUnknown(node, status.reason);
+  if (status.kind === 'running') return requireSame(etcd, node, member);
 
-    if (member.started) {
-      await requireItsData(host, spec, member, ctx);
-      return host.start(spec, ordinary, ctx);
-    }
-    if (host.startsAsBefore) throw hasOwnUnit([node]);
-    await makeRoom(host, spec, member, ordinary, ctx);
-    const peers = initialCluster(view.members, member, node, peerUrl(settings, node));
-    await host.start(spec, joining(ordinary, peers), ctx);
-  };
+  if (member.started) {
+    await requireItsData(host, spec, member, ctx);
+    return host.start(spec, ordinary, ctx);
+  }
+  if (host.startsAsBefore) throw hasOwnUnit([node]);
+  await makeRoom(host, spec, member, ordinary, ctx);
+  const peers = initialCluster(view.members, member, node, peerUrl(settings, node));
+  await host.start(spec, joining(ordinary, peers), ctx);
+}
 
 /** On an empty directory it would do what its own settings say, such as found a cluster. */
 export const hasOwnUnit = (nodes: readonly NodeId[]): RollgateError =>
@@ -60,22 +53,10 @@ export const hasOwnUnit = (nodes: readonly NodeId[]): RollgateError =>
   );
 
 /** One that runs is left alone; one that answers as somebody else is not the member. */
-async function requireSame(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  node: NodeId,
-  member: ListedMember,
-  ctx: EffectContext,
-): Promise<void> {
-  let status: MemberStatus;
-  try {
-    status = await readStatus(client, cluster, node, { signal: ctx.signal });
-  } catch (error) {
-    // It may be starting: whether it becomes healthy is for the gates to see.
-    requireNoAnswer(error, node, 'report its member ID', ctx.signal);
-    return;
-  }
-  if (status.memberId === member.id) return;
+async function requireSame(etcd: EtcdContext, node: NodeId, member: ListedMember): Promise<void> {
+  const status = await statusIfReachable(etcd, node);
+  // An unreachable member may still be starting. The gates check that it becomes healthy.
+  if (status === undefined || status.memberId === member.id) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
     `${node} is running as member ${hex(status.memberId)} of cluster ${hex(status.clusterId)}, but should be member ${hex(member.id)}`,
@@ -197,48 +178,37 @@ const knownWithinMs = 15_000;
  * etcd's own gate passes at 90 % of the leader's index, so the caller measures the distance first; a learner that
  * etcd finds too far behind is refused at once.
  */
-export const promoteLearner =
-  (deps: MembershipDeps): MembershipFacet['promoteLearner'] =>
-  async (cluster, node, ctx) => {
-    const { client, host } = deps;
-    let id = '';
-    await changeMembers(
-      deps,
-      cluster,
-      {
-        what: `promote ${node} to a voting member`,
-        remedy: `Make sure that ${node} is running and has caught up with the leader, then retry.`,
-        done(view) {
-          const member = memberOf(view, node);
-          if (member === undefined) throw notAMember(node);
-          id = member.id;
-          return member.role === 'voter';
-        },
-        request: () => ({ path: '/v3/cluster/member/promote', body: { ID: id } }),
-        final: /in sync with leader/,
-      },
-      ctx,
-    );
+export async function promoteLearner(etcd: EtcdOperation, node: NodeId): Promise<void> {
+  const { cluster, ctx, host } = etcd;
+  let id = '';
+  await changeMembers(etcd, {
+    what: `promote ${node} to a voting member`,
+    remedy: `Make sure that ${node} is running and has caught up with the leader, then retry.`,
+    done(view) {
+      const member = memberOf(view, node);
+      if (member === undefined) throw notAMember(node);
+      id = member.id;
+      return member.role === 'voter';
+    },
+    request: () => ({ path: '/v3/cluster/member/promote', body: { ID: id } }),
+    final: /in sync with leader/,
+  });
 
-    let said = '';
-    const knows = async () => {
-      try {
-        const status = await readStatus(client, cluster, node, { signal: ctx.signal });
-        said = `the node identifies itself as ${status.learner ? 'learner' : 'voting member'} ${hex(status.memberId)}`;
-        return status.memberId === id && !status.learner;
-      } catch (error) {
-        ctx.signal.throwIfAborted();
-        said = messageOf(error);
-        return false;
-      }
-    };
-    if (!(await waitUntil(knows, { timeoutMs: knownWithinMs, pollMs: 100 }, ctx))) {
-      throw new RollgateError(
-        'SYSTEM_UNREACHABLE',
-        `the member list shows ${node} (member ${hex(id)}) as a voting member, but ${node} did not confirm the promotion: ${said}`,
-        `Make sure that ${node} is running and reachable from the worker and the other members, then retry.`,
-      );
-    }
-    const spec = nodeSpec(cluster, node);
-    await forgetJoin(host(spec), spec, ctx);
-  };
+  const isVoter = (status: Observed<MemberStatus>): boolean =>
+    status.kind === 'known' && status.value.memberId === id && !status.value.learner;
+  const limits = { timeoutMs: knownWithinMs, pollMs: 100 };
+  const status = await poll(() => orUnknown(readStatus(etcd, node), ctx), isVoter, limits, ctx);
+  if (!isVoter(status)) {
+    const reason =
+      status.kind === 'unknown'
+        ? status.reason
+        : `the node identifies itself as ${status.value.learner ? 'learner' : 'voting member'} ${hex(status.value.memberId)}`;
+    throw new RollgateError(
+      'SYSTEM_UNREACHABLE',
+      `the member list shows ${node} (member ${hex(id)}) as a voting member, but ${node} did not confirm the promotion: ${reason}`,
+      `Make sure that ${node} is running and reachable from the worker and the other members, then retry.`,
+    );
+  }
+  const spec = nodeSpec(cluster, node);
+  await forgetJoin(host(spec), spec, ctx);
+}

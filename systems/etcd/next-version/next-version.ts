@@ -8,50 +8,40 @@ import type {
 } from '../../../core/index.js';
 import { messageOf } from '../../../core/index.js';
 import { program } from '../../../shell/load-script.js';
-import type { EtcdClient } from '../client.js';
+import type { EtcdOperation } from '../context.js';
 import { askStatuses, compareSeries, seriesOf } from '../status.js';
 import { type Given, isOn, nextStartOf, type Start, variableOf } from './given.js';
 import { type Program, settingsRefused } from './settings-refused.js';
 import { v2LeftOver } from './v2-left-over.js';
 
-interface Dependencies {
-  readonly client: EtcdClient;
-  readonly host: (node: NodeSpec) => Host;
-}
-
-const running = async ({ client }: Dependencies, cluster: ClusterSpec, ctx: EffectContext) =>
-  new Map((await askStatuses(client, cluster, ctx.signal)).map((s) => [s.node, s.status?.version]));
+const running = async (etcd: EtcdOperation) =>
+  new Map((await askStatuses(etcd)).map((s) => [s.node, s.status?.version]));
 
 /**
  * Whether each member would come back to its cluster, and start on these versions, with what it is given: tried beside it, and
  * nothing is changed.
  */
-export async function settingsOfNext(
-  deps: Dependencies,
-  cluster: ClusterSpec,
-  targets: readonly string[],
-  ctx: EffectContext,
-): Promise<Dependents> {
-  const versions = await running(deps, cluster, ctx);
+export async function settingsOfNext(etcd: EtcdOperation, targets: readonly string[]): Promise<Dependents> {
+  const { cluster, ctx } = etcd;
+  const versions = await running(etcd);
   const found = await Promise.all(
-    cluster.nodes.map((node) => ofNode(deps.host(node), cluster, node, versions.get(node.id), targets, ctx)),
+    cluster.nodes.map((node) => ofNode(etcd.host(node), cluster, node, versions.get(node.id), targets, ctx)),
   );
   return { notes: found.flatMap((f) => f.notes), obstacles: found.flatMap((f) => f.obstacles) };
 }
 
 /** Whether 3.6 could read the log of each member, which may have entries of the v2 API. */
 export async function logsOfNext(
-  deps: Dependencies,
-  cluster: ClusterSpec,
+  etcd: EtcdOperation,
   targets: readonly string[],
-  ctx: EffectContext,
 ): Promise<readonly Obstacle[]> {
+  const { cluster, ctx } = etcd;
   if (!targets.some((target) => compareSeries(target, '3.6') >= 0)) return [];
-  const versions = await running(deps, cluster, ctx);
+  const versions = await running(etcd);
   const found = cluster.nodes.map(async (node) => {
     const version = versions.get(node.id);
     return version !== undefined && seriesOf(version) === '3.5'
-      ? v2LeftOver(deps.host(node), cluster, node, version, ctx)
+      ? v2LeftOver(etcd.host(node), cluster, node, version, ctx)
       : [];
   });
   return (await Promise.all(found)).flat();

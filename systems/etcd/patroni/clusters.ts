@@ -1,7 +1,8 @@
-import { z, type ZodType } from 'zod';
-import type { ClusterSpec, NodeId } from '../../../core/index.js';
-import { decode, type EtcdClient } from '../client.js';
+import { z } from 'zod';
+import type { NodeId } from '../../../core/index.js';
+import { decode } from '../client.js';
 import { jsonIn } from '../../../util/json.js';
+import { type EtcdContext, post } from '../context.js';
 import { range } from '../keys.js';
 
 /** A PostgreSQL cluster whose leader lock is a key of this etcd. */
@@ -37,23 +38,19 @@ const longestTtl = 3600;
  * @throws Error when they cannot be known
  */
 export async function readPatroniClusters(
-  client: EtcdClient,
-  cluster: ClusterSpec,
+  etcd: EtcdContext,
   node: NodeId,
-  signal: AbortSignal,
 ): Promise<readonly PatroniCluster[]> {
-  const ask = <T>(path: string, body: object, schema: ZodType<T>): Promise<T> =>
-    client.post(cluster, node, path, body, schema, { signal });
   const valueOf = async (key: string): Promise<string | undefined> =>
-    (await range(client, cluster, node, { key, serializable: true }, { signal })).kvs[0]?.value;
+    (await range(etcd, node, { key, serializable: true })).kvs[0]?.value;
 
-  const { leases } = await ask('/v3/lease/leases', {}, Leases);
+  const { leases } = await post(etcd, node, '/v3/lease/leases', {}, Leases);
   if (leases.length > mostLeases)
     throw new Error(`the cluster has ${leases.length} leases, and rollgate inspects at most ${mostLeases}`);
   const keys = await someAtOnce(leases, async ({ ID }) => {
-    const { grantedTTL } = await ask('/v3/lease/timetolive', { ID }, Lease);
+    const { grantedTTL } = await post(etcd, node, '/v3/lease/timetolive', { ID }, Lease);
     return grantedTTL < longestTtl
-      ? (await ask('/v3/lease/timetolive', { ID, keys: true }, Lease)).keys.map(decode)
+      ? (await post(etcd, node, '/v3/lease/timetolive', { ID, keys: true }, Lease)).keys.map(decode)
       : [];
   });
   const members = await someAtOnce(keys.flat(), async (key) => {

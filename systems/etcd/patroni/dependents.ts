@@ -1,54 +1,38 @@
 import { z } from 'zod';
-import type { ClusterSpec, Dependents, EffectContext, NodeId, Obstacle } from '../../../core/index.js';
+import { type Dependents, type NodeId, type Observed, type Obstacle, unknown } from '../../../core/index.js';
 import { messageOf, RollgateError } from '../../../core/index.js';
 import { compareVersions } from '../../../core/plan/version-path.js';
-import { type EtcdClient, settingsOf } from '../client.js';
+import { orUnknown } from '../../failures.js';
+import { settingsOf } from '../client.js';
+import type { EtcdContext } from '../context.js';
 import { EtcdError } from '../refusal.js';
 import { askStatuses, byUsefulness, compareSeries, seriesOf } from '../status.js';
 import { clearV2 } from '../next-version/v2-left-over.js';
 import { type PatroniCluster, readPatroniClusters } from './clusters.js';
 
 /** The PostgreSQL clusters that would lose their primary with this etcd, or with the version that it is to run. */
-export async function dependentsOn(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  targets: readonly string[],
-  ctx: EffectContext,
-): Promise<Dependents> {
-  const [v2, found] = await Promise.all([
-    v2Keys(client, cluster, ctx.signal),
-    patroniClusters(client, cluster, ctx.signal),
-  ]);
+export async function dependentsOn(etcd: EtcdContext, targets: readonly string[]): Promise<Dependents> {
+  const [v2, found] = await Promise.all([v2Keys(etcd), patroniClusters(etcd)]);
   const old = judgeV2(v2, targets);
-  if (typeof found === 'string') {
-    const unknown = `could not determine whether Patroni uses this etcd cluster as its DCS: ${found}`;
-    return { notes: [unknown, ...old.notes], obstacles: old.obstacles };
+  if (found.kind === 'unknown') {
+    const note = `could not determine whether Patroni uses this etcd cluster as its DCS: ${found.reason}`;
+    return { notes: [note, ...old.notes], obstacles: old.obstacles };
   }
-  const hasLogin = settingsOf(cluster).user !== undefined;
+  const hasLogin = settingsOf(etcd.cluster).user !== undefined;
   return {
-    notes: [...lockNotes(found), ...old.notes],
+    notes: [...lockNotes(found.value), ...old.notes],
     obstacles: [
-      ...found.flatMap(leaderless),
-      ...(hasLogin ? found.flatMap((each) => lockedOut(each, targets)) : []),
+      ...found.value.flatMap(leaderless),
+      ...(hasLogin ? found.value.flatMap((each) => lockedOut(each, targets)) : []),
       ...old.obstacles,
     ],
   };
 }
 
-/** Or why they are not known. */
-async function patroniClusters(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  signal: AbortSignal,
-): Promise<readonly PatroniCluster[] | string> {
-  const [node] = byUsefulness(await askStatuses(client, cluster, signal));
-  if (node === undefined) return 'the cluster file declares no nodes';
-  try {
-    return await readPatroniClusters(client, cluster, node, signal);
-  } catch (error) {
-    signal.throwIfAborted();
-    return messageOf(error);
-  }
+async function patroniClusters(etcd: EtcdContext): Promise<Observed<readonly PatroniCluster[]>> {
+  const [node] = byUsefulness(await askStatuses(etcd));
+  if (node === undefined) return unknown('the cluster file declares no nodes');
+  return orUnknown(readPatroniClusters(etcd, node), etcd.ctx);
 }
 
 /** Whether a version has what came with these releases, one of each series that got it; later series have it all. */
@@ -106,17 +90,17 @@ const V2 = z.looseObject({
 });
 
 /** The first level of what the v2 API holds, or why that is not known; `undefined`: no member serves that API. */
-async function v2Keys(
-  client: EtcdClient,
-  cluster: ClusterSpec,
-  signal: AbortSignal,
-): Promise<readonly string[] | string | undefined> {
+async function v2Keys({
+  client,
+  cluster,
+  ctx,
+}: EtcdContext): Promise<readonly string[] | string | undefined> {
   const ask = async (node: NodeId): Promise<readonly string[] | string | undefined> => {
     try {
-      const said: unknown = JSON.parse(await client.get(cluster, node, '/v2/keys/', { signal }));
+      const said: unknown = JSON.parse(await client.get(cluster, node, '/v2/keys/', { signal: ctx.signal }));
       return V2.parse(said).node.nodes.map((n) => n.key);
     } catch (error) {
-      signal.throwIfAborted();
+      ctx.signal.throwIfAborted();
       const isAbsent = error instanceof EtcdError && error.message.startsWith('HTTP 404');
       // A member that is silent is refused for that.
       return isAbsent || error instanceof RollgateError ? undefined : messageOf(error);

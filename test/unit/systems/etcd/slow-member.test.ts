@@ -16,7 +16,7 @@ test('the error for a member that does not answer in time names the timeout and 
   const client = createEtcdClient(createSecretResolver());
   onTestFinished(() => client.close());
   const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };
-  await expect(readAsPrimary(client, cluster, ctx)).rejects.toMatchObject({
+  await expect(readAsPrimary({ client, cluster, ctx })).rejects.toMatchObject({
     code: 'SYSTEM_UNREACHABLE',
     message: expect.stringMatching(/e1.*timeout/i) as unknown,
     remedy: expect.stringContaining('requestTimeout') as unknown,
