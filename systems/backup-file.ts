@@ -4,6 +4,8 @@ import { open, readFile, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { z } from 'zod';
 import { type Backup, type ClusterSpec, type EffectContext, RollgateError } from '../core/index.js';
+import { errorCode, ifExists } from '../util/errors.js';
+import { jsonIn } from '../util/json.js';
 
 /**
  * A backup that an earlier call of this run has made: a file has its name only once it is whole and has been looked at, and
@@ -56,19 +58,8 @@ const BackupRecord = z.strictObject({
 
 /** @returns `undefined` when there is none, or none that can be understood */
 export async function readJson<T>(path: string, schema: z.ZodType<T>): Promise<T | undefined> {
-  let text: string;
-  try {
-    text = await readFile(path, 'utf8');
-  } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
-    throw error;
-  }
-  try {
-    return schema.safeParse(JSON.parse(text)).data;
-  } catch (error) {
-    if (error instanceof SyntaxError) return undefined;
-    throw error;
-  }
+  const text = await ifExists(readFile(path, 'utf8'));
+  return text === undefined ? undefined : schema.safeParse(jsonIn(text)).data;
 }
 
 /** Atomic and flushed. */
@@ -95,7 +86,7 @@ export async function digestFile(path: string, ctx: EffectContext): Promise<stri
       ctx.heartbeat({ checking: path });
     }
   } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
+    if (errorCode(error) === 'ENOENT') return undefined;
     throw error;
   }
   return hash.digest('hex');
@@ -104,10 +95,16 @@ export async function digestFile(path: string, ctx: EffectContext): Promise<stri
 /** Give a finished file its name, so that it is there as a whole or not at all. */
 export async function publish(partial: string, path: string): Promise<void> {
   await rename(partial, path);
-  const directory = await open(dirname(path), 'r');
+  await flush(dirname(path));
+}
+
+/** Flushes a file or directory to disk and returns its size. */
+export async function flush(path: string): Promise<number> {
+  const file = await open(path, 'r');
   try {
-    await directory.sync();
+    await file.sync();
+    return (await file.stat()).size;
   } finally {
-    await directory.close();
+    await file.close();
   }
 }

@@ -1,3 +1,4 @@
+import { plural } from '../core/format.js';
 import {
   type ClusterSpec,
   type ClusterView,
@@ -88,7 +89,7 @@ function whyNeeded(seen: Seen, node: NodeId): string | undefined {
   const needed = Math.floor(others.length / 2) + 1;
   const serving = others.filter((m) => serves(seen, m.node)).length;
   if (serving >= needed) return undefined;
-  return `without ${node}, quorum would require ${needed} of ${others.length} voting members, but ${serving} ${serving === 1 ? 'is' : 'are'} serving requests`;
+  return `without ${node}, quorum would require ${needed} of ${others.length} voting members, but ${serving} ${plural(serving, 'is', 'are')} serving requests`;
 }
 
 const bringBack = 'First restart or rebuild the other voting members that are down.';
@@ -196,7 +197,7 @@ function tooFew({ nodes }: ClusterSpec): Obstacle[] {
   return [
     {
       code: 'TOO_FEW_MEMBERS',
-      message: `the cluster would have only ${nodes.length} voting ${nodes.length === 1 ? 'member' : 'members'}, so restarting any member would block writes`,
+      message: `the cluster would have only ${nodes.length} voting ${plural(nodes.length, 'member')}, so restarting any member would block writes`,
       remedy: `Declare at least ${fewestVoters} nodes in the cluster file, and add the new nodes in a single run.`,
     },
   ];

@@ -1,4 +1,5 @@
 import { type NodeId, RollgateError } from '../../core/index.js';
+import { errorCode } from '../../util/errors.js';
 import { chain } from './gateway.js';
 import type { EtcdSettings } from './settings.js';
 
@@ -13,7 +14,7 @@ export function certificateFault(
   error: unknown,
   tls: EtcdSettings['tls'],
 ): RollgateError | undefined {
-  const codes = chain(error).map((e) => ('code' in e ? String(e.code) : ''));
+  const codes = chain(error).map((e) => errorCode(e) ?? '');
   const fault = (seen: string, remedy: string): RollgateError =>
     new RollgateError('SYSTEM_UNREACHABLE', `${node} ${seen}`, remedy, { cause: error });
   if (codes.some((code) => untrusted.test(code))) {

@@ -1,4 +1,5 @@
 import { type NodeId, RollgateError } from '../../core/index.js';
+import { errorCode } from '../../util/errors.js';
 import { EtcdError } from './refusal.js';
 
 /**
@@ -27,7 +28,7 @@ export function gatewayFault(node: NodeId, error: unknown): RollgateError | unde
       'With --client-cert-auth, the gateway authenticates with the certificate in --cert-file. Reissue that certificate with the clientAuth extended key usage, or provide a separate one with --client-cert-file and --client-key-file.',
     );
   }
-  if (chain(error).some((e) => noHttp.test(`${'code' in e ? String(e.code) : ''} ${e.message}`))) {
+  if (chain(error).some((e) => noHttp.test(`${errorCode(e) ?? ''} ${e.message}`))) {
     return fault(
       'serves only gRPC, not HTTP, at the configured address',
       'If etcd runs with --listen-client-http-urls, use that address in the cluster file and with rollgate discover.',

@@ -10,6 +10,7 @@ import {
   type SecretResolver,
   type WriteOutcome,
 } from '../../core/index.js';
+import { errorCode } from '../../util/errors.js';
 import { createEtcdClient, encode, type EtcdClient, settingsOf } from './client.js';
 import { EtcdError } from './refusal.js';
 import { after, endOf, type KeyPage, range } from './keys.js';
@@ -193,13 +194,7 @@ function wasNeverSent(error: unknown): boolean {
   if (error instanceof RollgateError) return error.code === 'SYSTEM_UNREACHABLE' && wasNeverSent(error.cause);
   // One error for each address of the host.
   if (error instanceof AggregateError) return error.errors.length > 0 && error.errors.every(wasNeverSent);
-  if (!(error instanceof Error) || !('code' in error)) return false;
-  if (error.code === 'UND_ERR_CONNECT_TIMEOUT') return true;
-  return (
-    'syscall' in error &&
-    typeof error.syscall === 'string' &&
-    connecting.has(error.syscall) &&
-    typeof error.code === 'string' &&
-    connectCodes.has(error.code)
-  );
+  const code = errorCode(error) ?? '';
+  if (code === 'UND_ERR_CONNECT_TIMEOUT') return true;
+  return connectCodes.has(code) && connecting.has((error as NodeJS.ErrnoException).syscall ?? '');
 }

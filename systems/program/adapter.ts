@@ -1,6 +1,7 @@
 import type { z } from 'zod';
 import type { ClusterSpec, EffectContext, Host, NodeId, NodeSpec, SecretResolver } from '../../core/index.js';
 import { nodeSpec, RollgateError } from '../../core/index.js';
+import { jsonIn } from '../../util/json.js';
 import { type ProgramCall, runProgram, type Said } from './run-program.js';
 import type { Answer, Arguments, Question, Verb } from './protocol.js';
 import { answers, Doubt, protocolVersion, Refusal } from './protocol.js';
@@ -73,10 +74,8 @@ export async function askAdapter<V extends Verb>(
     const limit = timeoutMs === undefined ? 'settings.answerWithin' : 'the timeout';
     onSlow?.(`adapter call "${verb}" for ${node} took ${tookMs} ms (${limit} is ${withinMs} ms)`);
   }
-  let answer: unknown;
-  try {
-    answer = JSON.parse(said.output);
-  } catch {
+  const answer = jsonIn(said.output);
+  if (answer === undefined) {
     throw unknown(`expected one JSON object, but the adapter printed ${shown(secrets.redact(said.output))}`);
   }
   const refusal = Refusal.safeParse(answer);
@@ -96,6 +95,22 @@ export async function askAdapter<V extends Verb>(
     `the response is not valid for adapter protocol ${protocolVersion} (${issues.slice(0, 3).join('; ')})`,
   );
 }
+
+/** The cluster and the activity on whose behalf the adapter is called. */
+export interface AdapterContext extends AdapterDependencies {
+  readonly cluster: ClusterSpec;
+  readonly ctx: EffectContext;
+}
+
+/** Calls {@link askAdapter} with the context's cluster and cancellation signal. */
+export const callAdapter = <V extends Verb>(
+  adapter: AdapterContext,
+  node: NodeId,
+  verb: V,
+  args: Arguments[V],
+  limits?: Omit<Limits, 'signal'>,
+): Promise<Answer<V>> =>
+  askAdapter(adapter, adapter.cluster, node, verb, args, { ...limits, signal: adapter.ctx.signal });
 
 const toldOf = ({ id, address, group }: NodeSpec) => ({ id, address, group });
 

@@ -1,6 +1,6 @@
-import type { ClusterSpec, EffectContext, NodeId } from '../../core/index.js';
+import type { NodeId } from '../../core/index.js';
 import { claimHosts } from '../claim-hosts.js';
-import { type AdapterDependencies, askAdapter } from './adapter.js';
+import { type AdapterContext, callAdapter } from './adapter.js';
 import type { Arguments } from './protocol.js';
 
 type Changing = 'transfer' | 'attach' | 'drain' | 'rejoin' | 'raise' | 'lower' | 'add' | 'promote' | 'remove';
@@ -10,13 +10,12 @@ type Changing = 'transfer' | 'attach' | 'drain' | 'rejoin' | 'raise' | 'lower' |
  * @throws what {@link claimHosts} and {@link askAdapter} throw
  */
 export async function askForChange<V extends Changing>(
-  deps: AdapterDependencies,
-  cluster: ClusterSpec,
+  adapter: AdapterContext,
   node: NodeId,
   verb: V,
   args: Arguments[V],
-  { ctx, timeoutMs }: { readonly ctx: EffectContext; readonly timeoutMs: number },
+  timeoutMs: number,
 ): Promise<void> {
-  await claimHosts(deps.host, cluster, ctx);
-  await askAdapter(deps, cluster, node, verb, args, { signal: ctx.signal, timeoutMs, endsAlone: true });
+  await claimHosts(adapter.host, adapter.cluster, adapter.ctx);
+  await callAdapter(adapter, node, verb, args, { timeoutMs, endsAlone: true });
 }

@@ -17,9 +17,7 @@ export const createAttach =
     if (!found) return [];
     const to = { to: found.primary, at: nodeSpec(cluster, found.primary).address };
     const asked = await Promise.allSettled(
-      found.nodes.map((node) =>
-        askForChange(deps, cluster, node, 'attach', to, { ctx, timeoutMs: attachMs }),
-      ),
+      found.nodes.map((node) => askForChange({ ...deps, cluster, ctx }, node, 'attach', to, attachMs)),
     );
     for (const one of asked) if (one.status === 'rejected') throw one.reason;
     return found.nodes.map((node) => ({
@@ -39,14 +37,8 @@ export const createKeepUpstream =
     const follows = seen?.nodes.find((n) => n.id === node)?.upstream;
     const to = follows && valueOf(follows);
     if (to === undefined || seen?.primaries.join() !== to) return;
-    await askForChange(
-      deps,
-      cluster,
-      node,
-      'attach',
-      { to, at: nodeSpec(cluster, to).address },
-      { ctx, timeoutMs: attachMs },
-    );
+    const upstream = { to, at: nodeSpec(cluster, to).address };
+    await askForChange({ ...deps, cluster, ctx }, node, 'attach', upstream, attachMs);
   };
 
 /**

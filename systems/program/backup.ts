@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { mkdir, open, readdir, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type {
   Backup,
@@ -11,8 +11,9 @@ import type {
   NodeId,
 } from '../../core/index.js';
 import { groupsIn, RollgateError, valueOf } from '../../core/index.js';
-import { digestFile, keptBackup, publishBackup } from '../backup-file.js';
-import { type AdapterDependencies, askAdapter } from './adapter.js';
+import { ifExists } from '../../util/errors.js';
+import { digestFile, flush, keptBackup, publishBackup } from '../backup-file.js';
+import { type AdapterDependencies, callAdapter } from './adapter.js';
 import type { Look } from './observe.js';
 
 /** Everything is read and written; the activity itself may take 15 minutes. */
@@ -25,18 +26,12 @@ const saveMs = 14 * 60_000;
 export const createSave =
   (deps: AdapterDependencies, look: Look): BackupFacet['save'] =>
   async (cluster, path, ctx) => {
+    const adapter = { ...deps, cluster, ctx };
     const save = (group: GroupId, to: string): Promise<Backup> =>
       once(cluster, to, ctx, async (partial) => {
         const { node, end } = sourceIn((await look(cluster, ctx, group)).groups[0], group);
-        const limits = { signal: ctx.signal, timeoutMs: saveMs };
-        const { applied, content } = await askAdapter(
-          deps,
-          cluster,
-          node,
-          'backup',
-          { path: partial },
-          limits,
-        );
+        const limits = { timeoutMs: saveMs };
+        const { applied, content } = await callAdapter(adapter, node, 'backup', { path: partial }, limits);
         if (end !== undefined && (applied ?? -1) < end) {
           const last = applied === undefined ? 'an unreported log entry' : `log entry ${applied}`;
           throw unusable(
@@ -73,7 +68,7 @@ async function once(
   const partial = `${path}.${randomUUID()}.partial`;
   try {
     const content = await write(partial);
-    const bytes = await flush(partial);
+    const bytes = await ifExists(flush(partial));
     const sha256 = bytes === undefined ? undefined : await digestFile(partial, ctx);
     if (bytes === undefined || sha256 === undefined) throw unusable(`file ${partial} does not exist`);
     if (bytes === 0) throw unusable(`file ${partial} is empty`);
@@ -107,22 +102,6 @@ async function clear(path: string): Promise<void> {
     (name) => name.startsWith(`${basename(path)}.`) && name.endsWith('.partial'),
   );
   for (const name of left) await rm(join(dirname(path), name), { force: true });
-}
-
-/** @returns its size; `undefined`: there is no such file */
-async function flush(path: string): Promise<number | undefined> {
-  try {
-    const file = await open(path, 'r');
-    try {
-      await file.sync();
-      return (await file.stat()).size;
-    } finally {
-      await file.close();
-    }
-  } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
-    throw error;
-  }
 }
 
 const unusable = (seen: string): RollgateError =>

@@ -1,15 +1,17 @@
 import {
   type BackupFacet,
-  type ClusterSpec,
-  type ClusterView,
   type Comparison,
   type EffectContext,
   type GroupView,
   messageOf,
   type NodeId,
+  type Observed,
+  valueOf,
 } from '../../core/index.js';
-import { waitUntil } from '../../util/poll.js';
-import { type AdapterDependencies, askAdapter } from './adapter.js';
+import { poll } from '../../util/poll.js';
+import { orUnknown } from '../failures.js';
+import { type AdapterContext, type AdapterDependencies, callAdapter } from './adapter.js';
+import type { Look } from './observe.js';
 import type { Answer } from './protocol.js';
 
 /** A node that has got its data from another one since the entry was chosen knows no digest of it: then another is chosen. */
@@ -26,15 +28,13 @@ const required = 'the same data digest on every node at the same log entry';
  * one. Whatever is not said is unknown.
  */
 export const createCompare =
-  (
-    deps: AdapterDependencies,
-    observe: (cluster: ClusterSpec, ctx: EffectContext) => Promise<ClusterView>,
-  ): BackupFacet['compare'] =>
+  (deps: AdapterDependencies, observe: Look): BackupFacet['compare'] =>
   async (cluster, ctx) => {
+    const adapter = { ...deps, cluster, ctx };
     let last: Comparison | undefined;
     for (let attempt = 0; attempt < attempts && last?.verdict !== 'hold'; attempt++) {
       const { groups } = await observe(cluster, ctx);
-      const found = await Promise.all(groups.map((group) => compareGroup(deps, cluster, group, ctx)));
+      const found = await Promise.all(groups.map((group) => compareGroup(adapter, group)));
       last = found.find((c) => c.verdict === 'hold') ?? found.find((c) => c.verdict === 'unknown');
       if (!last) return equal(found.map((c) => c.observed).join('; '), found.map((c) => c.digest).join(' '));
     }
@@ -42,21 +42,19 @@ export const createCompare =
   };
 
 async function compareGroup(
-  deps: AdapterDependencies,
-  cluster: ClusterSpec,
+  adapter: AdapterContext,
   { id, primaries, nodes }: GroupView,
-  ctx: EffectContext,
 ): Promise<Comparison> {
   const [primary, ...others] = primaries;
   if (primary === undefined || others.length > 0)
     return inconclusive(`group ${id} does not have exactly one primary`);
   const ask = (node: NodeId, args: { at?: number }): Promise<Answer<'compare'>> =>
-    askAdapter(deps, cluster, node, 'compare', args, { signal: ctx.signal, timeoutMs: digestMs });
+    callAdapter(adapter, node, 'compare', args, { timeoutMs: digestMs });
   try {
     const chosen = await ask(primary, {});
     const replicas = nodes.filter((n) => n.id !== primary).map((n) => n.id);
     const digests = await Promise.all(
-      replicas.map(async (node) => ({ node, digest: await digestAt(ask, node, chosen.at, ctx) })),
+      replicas.map(async (node) => ({ node, digest: await digestAt(ask, node, chosen.at, adapter.ctx) })),
     );
     const said = [{ node: primary, digest: chosen.digest }, ...digests];
     const at = `at entry ${chosen.at}`;
@@ -65,7 +63,7 @@ async function compareGroup(
     const seen = said.map((s) => `${s.node} ${s.digest}`).join(', ');
     return { verdict: 'hold', observed: `${at}: ${seen}`, required };
   } catch (error) {
-    ctx.signal.throwIfAborted();
+    adapter.ctx.signal.throwIfAborted();
     return inconclusive(messageOf(error));
   }
 }
@@ -77,25 +75,14 @@ async function digestAt(
   at: number,
   ctx: EffectContext,
 ): Promise<string> {
-  let digest: string | undefined;
-  let failure: unknown;
-  const isSaid = async (): Promise<boolean> => {
-    try {
-      const said = await ask(node, { at });
-      if (said.at === at) digest = said.digest;
-      else
-        failure = new Error(
-          `${node} returned a digest for log entry ${said.at} instead of the requested entry ${at}`,
-        );
-    } catch (error) {
-      ctx.signal.throwIfAborted();
-      failure = error;
-    }
-    return digest !== undefined;
-  };
-  await waitUntil(isSaid, { timeoutMs: patienceMs, pollMs: 100 }, ctx);
-  if (digest !== undefined) return digest;
-  throw failure;
+  const isAtEntry = (answer: Observed<Answer<'compare'>>): boolean => valueOf(answer)?.at === at;
+  const limits = { timeoutMs: patienceMs, pollMs: 100 };
+  const answer = await poll(() => orUnknown(ask(node, { at }), ctx), isAtEntry, limits, ctx);
+  if (answer.kind === 'unknown') throw new Error(answer.reason);
+  if (isAtEntry(answer)) return answer.value.digest;
+  throw new Error(
+    `${node} returned a digest for log entry ${answer.value.at} instead of the requested entry ${at}`,
+  );
 }
 
 const equal = (observed: string, digest: string): Comparison => ({

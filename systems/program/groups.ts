@@ -1,5 +1,6 @@
 import type { ClusterSpec, EffectContext, GroupId, NodeId } from '../../core/index.js';
-import { groupsIn, RollgateError } from '../../core/index.js';
+import { groupsIn } from '../../core/index.js';
+import { isUnreachable } from '../failures.js';
 import { settingsOf } from './adapter.js';
 
 export const nodesIn = (cluster: ClusterSpec, group: GroupId): NodeId[] =>
@@ -27,8 +28,7 @@ export async function onAny<T>(
       return await act(id);
     } catch (error) {
       signal.throwIfAborted();
-      const isUnknown = failure instanceof RollgateError && failure.code === 'SYSTEM_UNREACHABLE';
-      if (!isUnknown) failure = error;
+      if (!isUnreachable(failure)) failure = error;
     }
   }
   throw failure;

@@ -1,7 +1,6 @@
 import {
   type ClusterSpec,
   type DataSystem,
-  type EffectContext,
   groupsIn,
   type MembershipFacet,
   type NodeId,
@@ -15,7 +14,7 @@ import type { GrowthFacet } from '../../core/ports/growth.js';
 import { withOnly } from '../../core/with-only.js';
 import { growthByMembership } from '../growth-by-membership.js';
 import { waitUntil } from '../../util/poll.js';
-import { type AdapterDependencies, askAdapter } from './adapter.js';
+import { type AdapterContext, type AdapterDependencies, callAdapter } from './adapter.js';
 import type { Describe } from './describe.js';
 import { nodesIn } from './groups.js';
 import { launch } from './launch.js';
@@ -90,14 +89,15 @@ function ofOneGroup(deps: Dependencies): GrowthFacet {
       return { ...prospect, obstacles: [obstacle] };
     },
     async start(cluster, joining, ctx) {
+      const adapter = { ...deps, cluster, ctx };
       const spec = nodeSpec(cluster, joining.node);
       // An attempt before this one may have started it, and beside a second primary the members are not known.
-      await follows(deps, cluster, spec.id, ctx);
-      const isEarlyVoter = await votesBeforePromotion(deps, cluster, spec.id, ctx);
+      await follows(adapter, spec.id);
+      const isEarlyVoter = await votesBeforePromotion(adapter, spec.id);
       // Start it in either case: the quorum may depend on it now.
       await growth.start(cluster, joining, ctx);
       const isSettled = async (): Promise<boolean> =>
-        (await follows(deps, cluster, spec.id, ctx)) ||
+        (await follows(adapter, spec.id)) ||
         (await deps.host(spec).status(spec, launch(cluster, spec.id), ctx)).kind === 'stopped';
       await waitUntil(isSettled, limits, ctx);
       if (!isEarlyVoter) return;
@@ -111,16 +111,12 @@ function ofOneGroup(deps: Dependencies): GrowthFacet {
 }
 
 /** A growth records a later checkpoint than `filled` before it promotes a node. */
-async function votesBeforePromotion(
-  deps: Dependencies,
-  cluster: ClusterSpec,
-  node: NodeId,
-  ctx: EffectContext,
-): Promise<boolean> {
-  const members = await deps.membership.members(cluster, ctx);
+async function votesBeforePromotion(adapter: AdapterContext & Dependencies, node: NodeId): Promise<boolean> {
+  const { cluster, ctx } = adapter;
+  const members = await adapter.membership.members(cluster, ctx);
   if (!members.some((member) => member.node === node && member.role === 'voter')) return false;
   const spec = nodeSpec(cluster, node);
-  return (await deps.host(spec).readMode(spec, ctx))?.checkpoint === 'filled';
+  return (await adapter.host(spec).readMode(spec, ctx))?.checkpoint === 'filled';
 }
 
 /**
@@ -128,25 +124,24 @@ async function votesBeforePromotion(
  * acknowledged to a client would be lost.
  * @throws SYSTEM_REFUSED
  */
-async function follows(
-  deps: Dependencies,
-  cluster: ClusterSpec,
-  node: NodeId,
-  ctx: EffectContext,
-): Promise<boolean> {
-  const said = await askAdapter(deps, cluster, node, 'observe', {}, ctx).catch((error: unknown) => {
+async function follows(adapter: AdapterContext & Dependencies, node: NodeId): Promise<boolean> {
+  const { cluster, ctx } = adapter;
+  const said = await callAdapter(adapter, node, 'observe', {}).catch((error: unknown) => {
     if (error instanceof RollgateError) return undefined;
     throw error;
   });
   if (!said || said.role === 'none') return false;
-  const members = await deps.observe({ ...cluster, nodes: cluster.nodes.filter((n) => n.id !== node) }, ctx);
+  const members = await adapter.observe(
+    { ...cluster, nodes: cluster.nodes.filter((n) => n.id !== node) },
+    ctx,
+  );
   const [identity] = nodesOf(members).flatMap((n) => valueOf(n.identity) ?? []);
   if (identity === undefined) return false;
   // Where a cluster is known by a name from a file, the new one has that too.
   const leadsAlone = said.role === 'primary' && said.voters?.length === 1;
   if (said.cluster === identity && !leadsAlone) return true;
   const spec = nodeSpec(cluster, node);
-  await deps.host(spec).stop(spec, launch(cluster, node), limits, ctx);
+  await adapter.host(spec).stop(spec, launch(cluster, node), limits, ctx);
   throw new RollgateError(
     'SYSTEM_REFUSED',
     `${node} was stopped because it became a ${said.role} in a separate cluster (${said.cluster}) instead of joining cluster ${identity}`,

@@ -13,3 +13,10 @@ export function launch(cluster: ClusterSpec, node: NodeId): LaunchSpec {
   }
   return { executable: process, args: [], env: {}, stopSignal };
 }
+
+export const serviceUnknown = (node: NodeId, reason: string): RollgateError =>
+  new RollgateError(
+    'HOST_UNKNOWN',
+    `${node}: ${reason}`,
+    "Check the service on the node's host, then retry.",
+  );

@@ -1,7 +1,9 @@
+import { counted } from '../../core/format.js';
 import type { ClusterSpec, EffectContext, LeadershipFacet, NodeId } from '../../core/index.js';
 import { messageOf, RollgateError } from '../../core/index.js';
 import { waitUntil } from '../../util/poll.js';
-import { type AdapterDependencies, askAdapter } from './adapter.js';
+import { orUnknown } from '../failures.js';
+import { type AdapterDependencies, callAdapter } from './adapter.js';
 import { askForChange } from './ask-for-change.js';
 import type { Describe } from './describe.js';
 
@@ -14,15 +16,9 @@ export function createLeadership(deps: AdapterDependencies, describe: Describe):
     (await describe(cluster, ctx)).verbs.includes(verb);
   /** @returns why not, where the node does not say it */
   const leads = async (cluster: ClusterSpec, node: NodeId, ctx: EffectContext): Promise<number | string> => {
-    try {
-      return (
-        (await askAdapter(deps, cluster, node, 'observe', {}, ctx)).leads ??
-        'the adapter does not report "leads"'
-      );
-    } catch (error) {
-      ctx.signal.throwIfAborted();
-      return messageOf(error);
-    }
+    const state = await orUnknown(callAdapter({ ...deps, cluster, ctx }, node, 'observe', {}), ctx);
+    if (state.kind === 'unknown') return state.reason;
+    return state.value.leads ?? 'the adapter does not report "leads"';
   };
   return {
     async handOver(cluster, node, timeoutMs, ctx) {
@@ -34,9 +30,9 @@ export function createLeadership(deps: AdapterDependencies, describe: Describe):
       let said = '';
       // Also of a node that leads nothing now: it shall not be elected until it stops.
       const isFree = async (): Promise<boolean> => {
-        const limits = { ctx, timeoutMs: Math.max(1000, end - performance.now()) };
+        const remainingMs = Math.max(1000, end - performance.now());
         try {
-          await askForChange(deps, cluster, node, 'drain', {}, limits);
+          await askForChange({ ...deps, cluster, ctx }, node, 'drain', {}, remainingMs);
         } catch (error) {
           ctx.signal.throwIfAborted();
           if (error instanceof RollgateError && error.code === 'EFFECT_OVERTAKEN') throw error;
@@ -50,7 +46,7 @@ export function createLeadership(deps: AdapterDependencies, describe: Describe):
       const left =
         typeof seen === 'string'
           ? `the number of groups that the node still leads is unknown (${String(seen)})`
-          : `the node still leads ${seen} ${seen === 1 ? 'group' : 'groups'}`;
+          : `the node still leads ${counted(seen, 'group')}`;
       throw new RollgateError(
         'GATE_HELD',
         `${node} did not transfer leadership of all its Raft groups or partitions within ${timeoutMs} ms: ${left}${said}`,
@@ -60,7 +56,7 @@ export function createLeadership(deps: AdapterDependencies, describe: Describe):
 
     async allow(cluster, node, ctx) {
       if (await offers(cluster, 'rejoin', ctx))
-        await askForChange(deps, cluster, node, 'rejoin', {}, { ctx, timeoutMs: rejoinMs });
+        await askForChange({ ...deps, cluster, ctx }, node, 'rejoin', {}, rejoinMs);
     },
   };
 }

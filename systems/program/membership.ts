@@ -1,6 +1,5 @@
 import {
   type ClusterSpec,
-  type ClusterView,
   type EffectContext,
   type Member,
   type MembershipFacet,
@@ -11,9 +10,10 @@ import {
   RollgateError,
 } from '../../core/index.js';
 import { waitUntil } from '../../util/poll.js';
-import { type AdapterDependencies, askAdapter } from './adapter.js';
+import { type AdapterDependencies, callAdapter } from './adapter.js';
 import { askForChange } from './ask-for-change.js';
-import { launch } from './launch.js';
+import { launch, serviceUnknown } from './launch.js';
+import type { Look } from './observe.js';
 
 /** How long a change may take until the primary shows it, ms. */
 const changeMs = 30_000;
@@ -30,16 +30,13 @@ interface Listed {
  * The adapter asks for a change, and what has come of it is read from the list of the primary. Nodes are started and stopped
  * by their own services: one that is to join has to be ready, with an empty data directory.
  */
-export function createMembership(
-  deps: AdapterDependencies,
-  observe: (cluster: ClusterSpec, ctx: EffectContext) => Promise<ClusterView>,
-): MembershipFacet {
+export function createMembership(deps: AdapterDependencies, observe: Look): MembershipFacet {
   /** @throws SYSTEM_UNREACHABLE */
   const list = async (cluster: ClusterSpec, ctx: EffectContext): Promise<Listed> => {
     const [primary, ...others] = (await observe(cluster, ctx)).groups.flatMap((g) => g.primaries);
     if (primary === undefined || others.length > 0)
       throw notListed('the cluster does not have exactly one primary');
-    const said = await askAdapter(deps, cluster, primary, 'observe', {}, ctx);
+    const said = await callAdapter({ ...deps, cluster, ctx }, primary, 'observe', {});
     const { members, voters = [] } = said;
     if (said.role !== 'primary' || !members)
       throw notListed(`${primary} did not report "members" or is no longer the primary`);
@@ -70,7 +67,7 @@ export function createMembership(
         if (isDone(find(listed), listed)) return true;
         const { id, address } = nodeSpec(cluster, node);
         const change = { member: id, at: address };
-        await askForChange(deps, cluster, listed.primary, verb, change, { ctx, timeoutMs: changeMs });
+        await askForChange({ ...deps, cluster, ctx }, listed.primary, verb, change, changeMs);
         const after = await list(cluster, ctx);
         return isDone(find(after), after);
       } catch (error) {
@@ -104,13 +101,7 @@ export function createMembership(
       const spec = nodeSpec(cluster, node);
       const how = launch(cluster, node);
       const status = await deps.host(spec).status(spec, how, ctx);
-      if (status.kind === 'unknown') {
-        throw new RollgateError(
-          'HOST_UNKNOWN',
-          `${node}: ${status.reason}`,
-          "Check the service on the node's host, then retry.",
-        );
-      }
+      if (status.kind === 'unknown') throw serviceUnknown(node, status.reason);
       if (status.kind === 'stopped') await deps.host(spec).start(spec, how, ctx);
     },
     promoteLearner: (cluster, node, ctx) =>

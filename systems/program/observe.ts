@@ -1,3 +1,4 @@
+import { plural } from '../../core/format.js';
 import {
   type ClusterSpec,
   type ClusterView,
@@ -16,13 +17,13 @@ import {
   unknown,
   valueOf,
 } from '../../core/index.js';
-import { type AdapterDependencies, askAdapter, settingsOf } from './adapter.js';
+import { callAdapter, settingsOf } from './adapter.js';
 import type { Description } from './describe.js';
 import {
   durabilityObstacles,
   groupObstacles,
-  type KnownProcesses,
   leadObstacles,
+  type ObserveContext,
   obstaclesOf,
   type Seen,
   voterObstacles,
@@ -34,20 +35,15 @@ type Said = Answer<'observe'>;
 /** A look at the nodes of one group, or of all. */
 export type Look = (cluster: ClusterSpec, ctx: EffectContext, only?: GroupId) => Promise<ClusterView>;
 
-type Dependencies = AdapterDependencies & { readonly known: KnownProcesses };
-
 /** One fresh look at every node, or at those of one group, in parallel. */
 export async function observe(
-  deps: Dependencies,
-  cluster: ClusterSpec,
+  adapter: ObserveContext,
   description: Description,
-  ctx: EffectContext,
   only?: GroupId,
 ): Promise<ClusterView> {
+  const { cluster } = adapter;
   const groups = await Promise.all(
-    (only === undefined ? groupsIn(cluster) : [only]).map((id) =>
-      observeGroup(deps, cluster, description, id, ctx),
-    ),
+    (only === undefined ? groupsIn(cluster) : [only]).map((id) => observeGroup(adapter, description, id)),
   );
   return {
     cluster: cluster.name,
@@ -64,20 +60,19 @@ const distinct = (all: readonly Obstacle[]): Obstacle[] =>
   all.filter((o, i) => all.findIndex((first) => first.code === o.code && first.message === o.message) === i);
 
 async function observeGroup(
-  deps: Dependencies,
-  cluster: ClusterSpec,
+  adapter: ObserveContext,
   description: Description,
   id: GroupId,
-  ctx: EffectContext,
 ): Promise<{ view: GroupView; obstacles: Obstacle[] }> {
+  const { cluster, ctx } = adapter;
   const look = async (spec: NodeSpec): Promise<Seen> => {
     let slow: string | undefined;
     const onSlow = (what: string): void => {
       slow = what;
-      deps.onSlow?.(what);
+      adapter.onSlow?.(what);
     };
     try {
-      const said = await askAdapter({ ...deps, onSlow }, cluster, spec.id, 'observe', {}, ctx);
+      const said = await callAdapter({ ...adapter, onSlow }, spec.id, 'observe', {});
       return { spec, said, failure: '', slow };
     } catch (error) {
       ctx.signal.throwIfAborted();
@@ -94,7 +89,7 @@ async function observeGroup(
     said?.inSync === undefined && said?.applied !== undefined && end !== undefined && said.applied < end;
   const seen = ofOneCluster(await Promise.all(first.map(async (s) => (seemsBehind(s) ? look(s.spec) : s))));
   const context = { cluster, description, end };
-  const obstacles = await Promise.all(seen.map((s) => obstaclesOf(deps, cluster, s, ctx)));
+  const obstacles = await Promise.all(seen.map((s) => obstaclesOf(adapter, s)));
   return {
     view: groupView(id, seen, context),
     obstacles: [
@@ -258,6 +253,6 @@ function stopSafety(id: string, seen: readonly Seen[], context: Context): StopSa
   });
   return {
     verdict: left.length >= quorum ? 'pass' : 'hold',
-    evidence: `a quorum requires ${quorum} of ${voters.length} voters; without ${id}, ${left.length} ${left.length === 1 ? 'is' : 'are'} healthy and in sync${left.length === 0 ? '' : ` (${left.join(', ')})`}`,
+    evidence: `a quorum requires ${quorum} of ${voters.length} voters; without ${id}, ${left.length} ${plural(left.length, 'is', 'are')} healthy and in sync${left.length === 0 ? '' : ` (${left.join(', ')})`}`,
   };
 }

@@ -1,6 +1,6 @@
-import type { ClusterSpec, EffectContext, HostStatus, NodeSpec, Obstacle } from '../../core/index.js';
+import type { ClusterSpec, HostStatus, NodeSpec, Obstacle } from '../../core/index.js';
 import { messageOf, otherServerAt, wrongGroup } from '../../core/index.js';
-import type { AdapterDependencies } from './adapter.js';
+import type { AdapterContext } from './adapter.js';
 import type { Description } from './describe.js';
 import { launch } from './launch.js';
 import type { Answer } from './protocol.js';
@@ -20,12 +20,12 @@ export interface Seen {
  */
 export type KnownProcesses = Map<string, number>;
 
+export type ObserveContext = AdapterContext & { readonly known: KnownProcesses };
+
 /** What the system says, and whether what answers is what the host would stop. */
 export async function obstaclesOf(
-  { host, known: processes }: AdapterDependencies & { readonly known: KnownProcesses },
-  cluster: ClusterSpec,
+  { host, known: processes, cluster, ctx }: ObserveContext,
   { spec, said }: Seen,
-  ctx: EffectContext,
 ): Promise<Obstacle[]> {
   if (!said) return [];
   const own = said.obstacles.map((o) => ({ ...o, node: spec.id }));

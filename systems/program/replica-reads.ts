@@ -1,21 +1,13 @@
-import {
-  type ClusterSpec,
-  type EffectContext,
-  type NodeId,
-  type NodeSpec,
-  type Obstacle,
-  RollgateError,
-} from '../../core/index.js';
-import { type AdapterDependencies, askAdapter } from './adapter.js';
+import { type NodeId, type NodeSpec, type Obstacle, RollgateError } from '../../core/index.js';
+import { type AdapterContext, callAdapter } from './adapter.js';
 import { ownKeys } from './groups.js';
 
 /** Canaries are read on replicas, so a healthy replica must serve reads. Other checks report unhealthy nodes. */
 export async function replicaReadObstacles(
-  deps: AdapterDependencies,
-  cluster: ClusterSpec,
+  adapter: AdapterContext,
   nodes: readonly NodeId[],
-  ctx: EffectContext,
 ): Promise<Obstacle[]> {
+  const { cluster, ctx } = adapter;
   const asResult = (error: unknown): RollgateError => {
     ctx.signal.throwIfAborted();
     if (error instanceof RollgateError) return error;
@@ -23,9 +15,9 @@ export async function replicaReadObstacles(
   };
   const check = async ({ id, group }: NodeSpec): Promise<Obstacle[]> => {
     const args = { prefix: `${ownKeys(cluster, group)}canary`, stale: true };
-    const read = (): Promise<unknown> => askAdapter(deps, cluster, id, 'read', args, ctx).catch(asResult);
+    const read = (): Promise<unknown> => callAdapter(adapter, id, 'read', args).catch(asResult);
     if (!((await read()) instanceof RollgateError)) return [];
-    const state = await askAdapter(deps, cluster, id, 'observe', {}, ctx).catch(asResult);
+    const state = await callAdapter(adapter, id, 'observe', {}).catch(asResult);
     if (
       state instanceof RollgateError ||
       state.role !== 'replica' ||

@@ -1,30 +1,21 @@
-import type { ClusterSpec, EffectContext, NodeId, ScratchFacet } from '../../core/index.js';
+import type { NodeId, ScratchFacet } from '../../core/index.js';
 import { groupsIn, messageOf, nodeSpec } from '../../core/index.js';
 import { waitUntil } from '../../util/poll.js';
-import { type AdapterDependencies, askAdapter } from './adapter.js';
-import type { Description } from './describe.js';
+import { type AdapterDependencies, callAdapter } from './adapter.js';
+import type { Describe } from './describe.js';
 import { nodesIn, onAny, ownKeys } from './groups.js';
 
 /** Keys below `keyPrefix`. Where the adapter cannot erase them they stay. */
-export const createScratch = (
-  deps: AdapterDependencies,
-  describe: (cluster: ClusterSpec, ctx: EffectContext) => Promise<Description>,
-): ScratchFacet => ({
+export const createScratch = (deps: AdapterDependencies, describe: Describe): ScratchFacet => ({
   // A key needs nothing that has to be made before.
   create: () => Promise.resolve(),
 
   async drop(cluster, ctx) {
     if (!(await describe(cluster, ctx)).verbs.includes('erase')) return;
+    const adapter = { ...deps, cluster, ctx };
     const erase = (group: string) =>
       onAny(nodesIn(cluster, group), ctx, (node) =>
-        askAdapter(
-          deps,
-          cluster,
-          node,
-          'erase',
-          { prefix: ownKeys(cluster, group) },
-          { ...ctx, timeoutMs: 30_000 },
-        ),
+        callAdapter(adapter, node, 'erase', { prefix: ownKeys(cluster, group) }, { timeoutMs: 30_000 }),
       );
     // A group that is dark does not keep the others from it.
     const erased = await Promise.allSettled(groupsIn(cluster).map(erase));
@@ -38,14 +29,15 @@ export const createScratch = (
   },
 
   async prove(cluster, { token, from, on, timeoutMs, pollMs }, ctx) {
+    const adapter = { ...deps, cluster, ctx };
     const began = performance.now();
     const key = `${ownKeys(cluster, nodeSpec(cluster, from).group)}canary`;
     const value = token.replaceAll(/[^A-Za-z0-9._/:-]/g, '-');
-    await askAdapter(deps, cluster, from, 'write', { entries: [[key, value]] }, ctx);
+    await callAdapter(adapter, from, 'write', { entries: [[key, value]] });
     const errors = new Map<NodeId, string>();
     const shows = async (node: NodeId): Promise<boolean> => {
       try {
-        const { entries } = await askAdapter(deps, cluster, node, 'read', { prefix: key, stale: true }, ctx);
+        const { entries } = await callAdapter(adapter, node, 'read', { prefix: key, stale: true });
         errors.delete(node);
         return entries.some(([found, content]) => found === key && content === value);
       } catch (error) {

@@ -1,7 +1,14 @@
-import type { ClusterSpec, EffectContext, NodeId, Obstacle } from '../../core/index.js';
+import type { ClusterSpec, NodeId, Obstacle } from '../../core/index.js';
 import { messageOf, nodeSpec } from '../../core/index.js';
 import { closeAfterExit } from '../../shell/last-output.js';
-import { type AdapterDependencies, askAdapter, resolved, settingsOf } from './adapter.js';
+import { orUnknown } from '../failures.js';
+import {
+  type AdapterContext,
+  type AdapterDependencies,
+  callAdapter,
+  resolved,
+  settingsOf,
+} from './adapter.js';
 import type { Describe } from './describe.js';
 import { ownKeys } from './groups.js';
 import { sessionVerb } from './protocol.js';
@@ -33,26 +40,19 @@ export function createSession({ secrets }: AdapterDependencies, cluster: Cluster
 
 /** A read that a process of its own answers, and a session does not: the probe would never write. What fails both ways is the node's. */
 export async function rehearseSession(
-  deps: AdapterDependencies,
+  adapter: AdapterContext,
   describe: Describe,
-  cluster: ClusterSpec,
   node: NodeId | undefined,
-  ctx: EffectContext,
 ): Promise<Obstacle[]> {
+  const { cluster, ctx } = adapter;
   if (node === undefined || !(await describe(cluster, ctx)).verbs.includes(sessionVerb)) return [];
   const args = { prefix: `${ownKeys(cluster, nodeSpec(cluster, node).group)}canary`, stale: true };
   const failure = async (by?: Session): Promise<string | undefined> => {
-    try {
-      await askAdapter(deps, cluster, node, 'read', args, { signal: ctx.signal, by: by?.ask });
-      return undefined;
-    } catch (error) {
-      ctx.signal.throwIfAborted();
-      return messageOf(error);
-    } finally {
-      by?.end();
-    }
+    const read = callAdapter(adapter, node, 'read', args, { by: by?.ask }).finally(() => by?.end());
+    const result = await orUnknown(read, ctx);
+    return result.kind === 'unknown' ? result.reason : undefined;
   };
-  const inSession = () => failure(createSession(deps, cluster));
+  const inSession = () => failure(createSession(adapter, cluster));
   // Twice: the machine may have stood still for the first.
   const why =
     (await inSession()) !== undefined && (await failure()) === undefined ? await inSession() : undefined;

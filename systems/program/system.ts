@@ -24,7 +24,7 @@ export function createProgramSystem(deps: SystemDependencies): DataSystem {
   const describe = createDescriptions(deps);
   const known: KnownProcesses = new Map();
   const look: Look = async (cluster, ctx, only) =>
-    observe({ ...deps, known }, cluster, await describe(cluster, ctx), ctx, only);
+    observe({ ...deps, known, cluster, ctx }, await describe(cluster, ctx), only);
   const membership = createMembership(deps, look);
   return {
     name: 'program',
@@ -39,9 +39,9 @@ export function createProgramSystem(deps: SystemDependencies): DataSystem {
     attach: createAttach(deps, describe, look),
     keepUpstream: createKeepUpstream(deps, describe, look),
     rehearse: async (cluster, { nodes }, ctx) => [
-      ...(await rehearseSession(deps, describe, cluster, nodes[0], ctx)),
+      ...(await rehearseSession({ ...deps, cluster, ctx }, describe, nodes[0])),
       // Not before the step for a single node, which may be the rollback of a version that serves no reads.
-      ...(nodes.length > 1 ? await replicaReadObstacles(deps, cluster, nodes, ctx) : []),
+      ...(nodes.length > 1 ? await replicaReadObstacles({ ...deps, cluster, ctx }, nodes) : []),
     ],
     leadership: createLeadership(deps, describe),
     scratch: createScratch(deps, describe),

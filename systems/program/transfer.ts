@@ -1,6 +1,6 @@
 import type { GroupView, NodeId, NodeView, Promotion, TransferSwitchover } from '../../core/index.js';
 import { messageOf, RollgateError, valueOf } from '../../core/index.js';
-import { waitUntil } from '../../util/poll.js';
+import { poll } from '../../util/poll.js';
 import type { AdapterDependencies } from './adapter.js';
 import { askForChange } from './ask-for-change.js';
 import type { Look } from './observe.js';
@@ -16,11 +16,10 @@ export const createTransfer = (deps: AdapterDependencies, look: Look): TransferS
     let seen = 'no primary was found';
     let said: string | undefined;
     let hasFailed = false;
-    let promotion: Promotion | undefined;
     const ask = async (to: NodeId): Promise<void> => {
       const timeoutMs = Math.max(100, end - performance.now());
       try {
-        await askForChange(deps, cluster, from, 'transfer', { to }, { ctx, timeoutMs });
+        await askForChange({ ...deps, cluster, ctx }, from, 'transfer', { to }, timeoutMs);
         hasFailed = false;
         seen = `the adapter reported a successful transfer to ${to}, but ${from} is still the primary`;
       } catch (error) {
@@ -31,16 +30,16 @@ export const createTransfer = (deps: AdapterDependencies, look: Look): TransferS
         if (said === undefined || timeoutMs >= fairMs) said = messageOf(error);
       }
     };
-    const isDone = async (): Promise<boolean> => {
+    const advance = async (): Promise<Promotion | undefined> => {
       const [found] = (await look(cluster, ctx, group)).groups;
-      if (!found) return false;
+      if (!found) return undefined;
       const [node, ...others] = found.primaries;
       const now = valueOf(found.epoch);
       if (node === undefined || others.length > 0 || now === undefined) {
         const heir = halfWayTo(found, from, candidates);
         if (heir !== undefined) await ask(heir);
         seen = withoutPrimary(found);
-        return false;
+        return undefined;
       }
       if (node !== from) {
         if (now <= epoch || !candidates.includes(node)) {
@@ -50,22 +49,15 @@ export const createTransfer = (deps: AdapterDependencies, look: Look): TransferS
             'The run checks the cluster again and continues with the current primary.',
           );
         }
-        promotion = {
-          group,
-          node,
-          epoch: now,
-          at: new Date().toISOString(),
-          ...(hasFailed && { warning: said }),
-        };
-        return true;
+        return { group, node, epoch: now, at: new Date().toISOString(), ...(hasFailed && { warning: said }) };
       }
       const to = heirIn(found, candidates);
       if (to === undefined)
         seen = `no promotion candidate (${candidates.join(', ')}) has caught up with ${from}${silences(found)}`;
       else await ask(to);
-      return false;
+      return undefined;
     };
-    await waitUntil(isDone, { timeoutMs, pollMs }, ctx);
+    const promotion = await poll(advance, Boolean, { timeoutMs, pollMs }, ctx);
     if (promotion) return promotion;
     throw new RollgateError(
       'PROMOTION_UNVERIFIED',

@@ -3,6 +3,7 @@ import { constants } from 'node:fs';
 import { copyFile, open, stat } from 'node:fs/promises';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
+import { duration } from '../../../core/format.js';
 import {
   type ClusterSpec,
   type DirectoryArtifact,
@@ -153,7 +154,7 @@ async function untilHealthy({ client, host, cluster, ctx }: PrivateDeps, scratch
   if (isHealthy(health)) return;
   throw new RollgateError(
     'HOST_START_FAILED',
-    `the temporary etcd instance that verifies the copied data in ${DataDirectory.parse(scratch.host) ?? scratch.id} did not become healthy within ${healthyMs / 1000} s: ${health.kind === 'known' ? health.value : health.reason}`,
+    `the temporary etcd instance that verifies the copied data in ${DataDirectory.parse(scratch.host) ?? scratch.id} did not become healthy within ${duration(healthyMs)}: ${health.kind === 'known' ? health.value : health.reason}`,
     'Check the temporary etcd log (../log/node.log, relative to the copied data directory).',
   );
 }

@@ -1,3 +1,4 @@
+import { plural } from '../../../core/format.js';
 import {
   type EffectContext,
   type Host,
@@ -48,7 +49,7 @@ export async function startMember(etcd: EtcdOperation, node: NodeId): Promise<vo
 export const hasOwnUnit = (nodes: readonly NodeId[]): RollgateError =>
   new RollgateError(
     'SPEC_INVALID',
-    `upgrading etcd by replacing members requires hosts of kind "local" for both old and new members (so that rollgate starts etcd itself), but ${nodes.join(', ')} ${nodes.length === 1 ? 'is' : 'are'} started by a service manager`,
+    `upgrading etcd by replacing members requires hosts of kind "local" for both old and new members (so that rollgate starts etcd itself), but ${nodes.join(', ')} ${plural(nodes.length, 'is', 'are')} started by a service manager`,
     'Set strategy to in-place. To add members, use "rollgate grow".',
   );
 

@@ -1,13 +1,7 @@
-import {
-  type ClusterSpec,
-  type EffectContext,
-  type NodeId,
-  type Position,
-  RollgateError,
-} from '../../../core/index.js';
+import { type NodeId, type Position, RollgateError } from '../../../core/index.js';
 import type { StorageComparison } from '../../../core/ports/storage.js';
 import { waitUntil } from '../../../util/poll.js';
-import { type AdapterDependencies, askAdapter, settingsOf } from '../adapter.js';
+import { type AdapterContext, callAdapter, settingsOf } from '../adapter.js';
 import { inWords, serves, storagesOf } from './storages.js';
 
 /** How long an adapter that gives no digest is asked again, ms. */
@@ -20,13 +14,12 @@ export const entry = (offset: number): Position => ({ offset, text: `entry ${off
  * @param at `undefined`: the serving storage chooses one, which must not be older than what the node has applied by now
  */
 export async function compareStorages(
-  deps: AdapterDependencies,
-  cluster: ClusterSpec,
+  adapter: AdapterContext,
   node: NodeId,
   at: number | undefined,
-  ctx: EffectContext,
 ): Promise<StorageComparison> {
-  const least = at ?? (await askAdapter(deps, cluster, node, 'observe', {}, ctx)).applied;
+  const { cluster, ctx } = adapter;
+  const least = at ?? (await callAdapter(adapter, node, 'observe', {})).applied;
   if (least === undefined) {
     throw new RollgateError(
       'SYSTEM_REFUSED',
@@ -39,7 +32,7 @@ export async function compareStorages(
     observed: `inconclusive: ${why}`,
     position: entry(least),
   });
-  const storages = await storagesOf(deps, cluster, node, ctx);
+  const storages = await storagesOf(adapter, node);
   const serving = storages.find(serves)?.engine;
   const other = storages.find((s) => s.state === 'fed' || (s.state === 'made' && at !== undefined))?.engine;
   if (serving === undefined || other === undefined)
@@ -47,9 +40,9 @@ export async function compareStorages(
       `the comparison requires an active storage engine (state "serving") and a second engine that ${at === undefined ? 'receives every write (state "fed")' : 'has finished its import (state "made")'}, but ${node} has ${inWords(storages)}`,
     );
 
-  const limits = { signal: ctx.signal, timeoutMs: settingsOf(cluster).storageWithin };
+  const limits = { timeoutMs: settingsOf(cluster).storageWithin };
   const digest = (engine: string, of: number | undefined) =>
-    askAdapter(deps, cluster, node, 'digest', { engine, ...(of !== undefined && { at: of }) }, limits);
+    callAdapter(adapter, node, 'digest', { engine, ...(of !== undefined && { at: of }) }, limits);
   const compare = async (): Promise<StorageComparison> => {
     const first = await digest(serving, at);
     if (at === undefined ? first.at < least : first.at !== at)

@@ -1,8 +1,8 @@
-import { type ClusterSpec, type EffectContext, nodeSpec, RollgateError } from '../../../core/index.js';
+import { nodeSpec, RollgateError } from '../../../core/index.js';
 import type { ChangingNode, StorageFacet, WhichStorage } from '../../../core/ports/storage.js';
-import { type AdapterDependencies, askAdapter, settingsOf } from '../adapter.js';
+import { type AdapterContext, type AdapterDependencies, callAdapter, settingsOf } from '../adapter.js';
 import type { Describe } from '../describe.js';
-import { launch } from '../launch.js';
+import { launch, serviceUnknown } from '../launch.js';
 import type { Answer, Arguments } from '../protocol.js';
 import { compareStorages, entry } from './compare.js';
 import { inspect } from './inspect.js';
@@ -11,19 +11,20 @@ import { inWords, serves, type Storage, storagesOf } from './storages.js';
 /** The adapter takes each step, and what has come of it is read from the states of the node's storages. */
 export function createStorage(deps: AdapterDependencies, describe: Describe): StorageFacet {
   return {
-    inspect: async (cluster, nodes, ctx) => inspect(deps, cluster, await describe(cluster, ctx), nodes, ctx),
-    wire: async (cluster, node, ctx) => (await askAdapter(deps, cluster, node, 'wire', {}, ctx)).wire,
-    compare: (cluster, { node }, at, ctx) => compareStorages(deps, cluster, node, at?.offset, ctx),
+    inspect: async (cluster, nodes, ctx) =>
+      inspect({ ...deps, cluster, ctx }, await describe(cluster, ctx), nodes),
+    wire: async (cluster, node, ctx) => (await callAdapter({ ...deps, cluster, ctx }, node, 'wire', {})).wire,
+    compare: (cluster, { node }, at, ctx) => compareStorages({ ...deps, cluster, ctx }, node, at?.offset),
 
     async another(cluster, node, ctx) {
       const { storage } = await describe(cluster, ctx);
-      const serving = storage && (await storagesOf(deps, cluster, node, ctx)).find(serves);
+      const serving = storage && (await storagesOf({ ...deps, cluster, ctx }, node)).find(serves);
       const engine = storage?.engines.find((name) => name !== serving?.engine);
       return engine === undefined ? undefined : { engine };
     },
 
     async look(cluster, of, ctx) {
-      const all = await storagesOf(deps, cluster, of.node, ctx);
+      const all = await storagesOf({ ...deps, cluster, ctx }, of.node);
       const serving = all.find(serves);
       return {
         serves: serving ? whichIs(serving, of) : 'neither',
@@ -37,7 +38,7 @@ export function createStorage(deps: AdapterDependencies, describe: Describe): St
     },
 
     async export(cluster, of, ctx) {
-      const { find, refusal, change } = await openNode(deps, cluster, of, ctx);
+      const { find, refusal, change } = await openNode({ ...deps, cluster, ctx }, of);
       const { engine } = of.to;
       if (engine === undefined || (find('new')?.state ?? 'partial') !== 'partial')
         throw refusal(
@@ -48,7 +49,7 @@ export function createStorage(deps: AdapterDependencies, describe: Describe): St
     },
 
     async make(cluster, of, at, ctx) {
-      const { find, refusal, change } = await openNode(deps, cluster, of, ctx);
+      const { find, refusal, change } = await openNode({ ...deps, cluster, ctx }, of);
       const storage = find('new');
       if (!storage) throw refusal('no exported data is available to import into the new storage engine');
       if (storage.state === 'partial')
@@ -56,7 +57,7 @@ export function createStorage(deps: AdapterDependencies, describe: Describe): St
     },
 
     async feed(cluster, of, ctx) {
-      const { all, refusal, change } = await openNode(deps, cluster, of, ctx);
+      const { all, refusal, change } = await openNode({ ...deps, cluster, ctx }, of);
       const other = all.find((s) => !serves(s));
       if (!other || other.state === 'partial')
         throw refusal('dual writes require a second storage engine with a complete copy of the data');
@@ -64,7 +65,7 @@ export function createStorage(deps: AdapterDependencies, describe: Describe): St
     },
 
     async cutOver(cluster, of, use, ctx) {
-      const { find, refusal, change } = await openNode(deps, cluster, of, ctx);
+      const { find, refusal, change } = await openNode({ ...deps, cluster, ctx }, of);
       const storage = find(use);
       if (storage?.state === 'serving') return;
       if (storage?.state !== 'fed')
@@ -74,12 +75,7 @@ export function createStorage(deps: AdapterDependencies, describe: Describe): St
       const needed = (await describe(cluster, ctx)).storage?.cutover ?? 'stopped';
       const spec = nodeSpec(cluster, of.node);
       const status = await deps.host(spec).status(spec, launch(cluster, of.node), ctx);
-      if (status.kind === 'unknown')
-        throw new RollgateError(
-          'HOST_UNKNOWN',
-          `${of.node}: ${status.reason}`,
-          "Check the service on the node's host, then retry.",
-        );
+      if (status.kind === 'unknown') throw serviceUnknown(of.node, status.reason);
       // A node that does not come up on the new storage must find back: an adapter that needs it running is asked all the same.
       if (needed === 'stopped' && status.kind === 'running')
         throw refusal('the node is running but must be stopped for the cutover');
@@ -87,7 +83,7 @@ export function createStorage(deps: AdapterDependencies, describe: Describe): St
     },
 
     async drop(cluster, of, which, ctx) {
-      const { all, find, refusal, change } = await openNode(deps, cluster, of, ctx);
+      const { all, find, refusal, change } = await openNode({ ...deps, cluster, ctx }, of);
       const storage = find(which);
       if (!storage) return;
       if (serves(storage) || !all.some(serves))
@@ -101,14 +97,10 @@ const whichIs = ({ engine }: Storage, { to }: ChangingNode): WhichStorage =>
   engine === to.engine ? 'new' : 'old';
 
 /** The storages of a node as they are now, for one effect. @throws SYSTEM_REFUSED when it is not known which is the old one */
-async function openNode(
-  deps: AdapterDependencies,
-  cluster: ClusterSpec,
-  of: ChangingNode,
-  ctx: EffectContext,
-) {
+async function openNode(adapter: AdapterContext, of: ChangingNode) {
+  const { cluster, ctx } = adapter;
   const { node } = of;
-  const all = await storagesOf(deps, cluster, node, ctx);
+  const all = await storagesOf(adapter, node);
   const refusal = (why: string, seen = all): RollgateError =>
     new RollgateError(
       'SYSTEM_REFUSED',
@@ -124,10 +116,10 @@ async function openNode(
     leaves: Storage['state'] | 'gone',
   ): Promise<Answer<V>> {
     const spec = nodeSpec(cluster, node);
-    await deps.host(spec).claim(spec, ctx);
-    const limits = { signal: ctx.signal, timeoutMs: settingsOf(cluster).storageWithin, endsAlone: true };
-    const answer = await askAdapter(deps, cluster, node, verb, args, limits);
-    const after = await storagesOf(deps, cluster, node, ctx);
+    await adapter.host(spec).claim(spec, ctx);
+    const limits = { timeoutMs: settingsOf(cluster).storageWithin, endsAlone: true };
+    const answer = await callAdapter(adapter, node, verb, args, limits);
+    const after = await storagesOf(adapter, node);
     if ((after.find((s) => s.engine === args.engine)?.state ?? 'gone') === leaves) return answer;
     throw refusal(
       `expected ${args.engine} to be ${leaves === 'gone' ? 'deleted' : `in state "${leaves}"`} after "${verb}"`,

@@ -1,6 +1,6 @@
-import { type ClusterSpec, type EffectContext, type Obstacle, RollgateError } from '../../../core/index.js';
+import { type Obstacle, RollgateError } from '../../../core/index.js';
 import type { ChangingNode, StorageProspect } from '../../../core/ports/storage.js';
-import { type AdapterDependencies, askAdapter } from '../adapter.js';
+import { type AdapterContext, callAdapter } from '../adapter.js';
 import type { Description } from '../describe.js';
 import type { Verb } from '../protocol.js';
 import { inWords, storagesOf } from './storages.js';
@@ -18,15 +18,13 @@ const steps = {
 } as const satisfies Partial<Record<Verb, string>>;
 
 export async function inspect(
-  deps: AdapterDependencies,
-  cluster: ClusterSpec,
+  adapter: AdapterContext,
   description: Description,
   nodes: readonly ChangingNode[],
-  ctx: EffectContext,
 ): Promise<StorageProspect> {
   const obstacles = [...lacking(description), ...notOffered(description, nodes)];
   if (obstacles.length === 0)
-    obstacles.push(...(await Promise.all(nodes.map((of) => tryNode(deps, cluster, of, ctx)))).flat());
+    obstacles.push(...(await Promise.all(nodes.map((of) => tryNode(adapter, of)))).flat());
   return {
     obstacles,
     cures: [],
@@ -75,15 +73,10 @@ function notOffered({ system, storage }: Description, nodes: readonly ChangingNo
 }
 
 /** An adapter may know more than the release that this node runs. */
-async function tryNode(
-  deps: AdapterDependencies,
-  cluster: ClusterSpec,
-  { node, to }: ChangingNode,
-  ctx: EffectContext,
-): Promise<Obstacle[]> {
+async function tryNode(adapter: AdapterContext, { node, to }: ChangingNode): Promise<Obstacle[]> {
   try {
-    const storages = await storagesOf(deps, cluster, node, ctx);
-    await askAdapter(deps, cluster, node, 'wire', {}, ctx);
+    const storages = await storagesOf(adapter, node);
+    await callAdapter(adapter, node, 'wire', {});
     if (storages.filter((s) => s.engine !== to.engine).length < 2) return [];
     const message = `an earlier storage change on ${node} is unfinished; current engines: ${inWords(storages)}`;
     return [
@@ -93,7 +86,7 @@ async function tryNode(
       },
     ];
   } catch (error) {
-    ctx.signal.throwIfAborted();
+    adapter.ctx.signal.throwIfAborted();
     if (!(error instanceof RollgateError)) throw error;
     return [{ code: 'NODE_STATE_UNKNOWN', node, message: error.message, remedy: error.remedy }];
   }

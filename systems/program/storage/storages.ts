@@ -1,5 +1,5 @@
-import type { ClusterSpec, EffectContext, NodeId } from '../../../core/index.js';
-import { type AdapterDependencies, askAdapter } from '../adapter.js';
+import type { NodeId } from '../../../core/index.js';
+import { type AdapterContext, callAdapter } from '../adapter.js';
 import type { Answer } from '../protocol.js';
 
 /** A storage of an own service is known by the name of its engine. */
@@ -9,13 +9,8 @@ export interface Storage {
 }
 
 /** @throws what {@link askAdapter} throws */
-export async function storagesOf(
-  deps: AdapterDependencies,
-  cluster: ClusterSpec,
-  node: NodeId,
-  ctx: EffectContext,
-): Promise<Storage[]> {
-  const { storages } = await askAdapter(deps, cluster, node, 'storages', {}, ctx);
+export async function storagesOf(adapter: AdapterContext, node: NodeId): Promise<Storage[]> {
+  const { storages } = await callAdapter(adapter, node, 'storages', {});
   return Object.entries(storages).map(([engine, state]) => ({ engine, state }));
 }
 
