@@ -55,7 +55,8 @@ const postgresLayers = {
   server: [],
   upgrade: ['server'],
   major: ['server'],
-  standby: ['server', 'upgrade', 'growth', 'major'],
+  clone: ['server', 'upgrade'],
+  standby: ['server', 'upgrade', 'clone', 'growth', 'major'],
 };
 
 /** Converts a table of allowed imports below `root` into zones for `import-x/no-restricted-paths`. */

@@ -1,27 +1,21 @@
 import { relative, resolve } from 'node:path';
 import { type ClusterSpec, listed, type NextStart, type Obstacle } from '../../../core/index.js';
 import { program } from '../../../shell/load-script.js';
+import { failing, isBelow, linesOf, type Machine, outputOf, realPath, textOf } from '../clone/machine.js';
+import { entriesOf, type Member } from '../clone/members.js';
+import { hotStandbyLimits, type Settings, settingsText, waitsForStandbys } from '../clone/settings.js';
 import { endpointOf } from '../server/conninfo.js';
 import { scalar } from '../server/query.js';
 import { settingsOf } from '../server/sessions.js';
 import { settingBelow } from '../server/system-setting.js';
-import { autoConf, readSetting, writeSetting } from '../upgrade/auto-conf.js';
+import { autoConf, readSetting } from '../upgrade/auto-conf.js';
 import { recoveryTargets } from '../upgrade/replica.js';
 import { addressOf, type HostRules, isLoopback } from './host-rules.js';
-import { failing, isBelow, linesOf, type Machine, outputOf, realPath, textOf } from './machine.js';
-import { entriesOf, type Member, type Settings } from './members.js';
 
 const atRest = program(import.meta.url, './settings.sh');
 
 /** Any node may be the primary of any other: https://www.postgresql.org/docs/17/hot-standby.html#HOT-STANDBY-ADMIN */
-const alike = [
-  'max_connections',
-  'max_worker_processes',
-  'max_wal_senders',
-  'max_prepared_transactions',
-  'max_locks_per_transaction',
-  'wal_level',
-];
+const alike = [...hotStandbyLimits, 'wal_level'];
 const tlsFiles = ['ssl_cert_file', 'ssl_key_file', 'ssl_ca_file'];
 const asked = [
   ...alike,
@@ -66,12 +60,18 @@ export const fileOn = async (member: Member, path: string): Promise<string> =>
   )) ?? '';
 
 /** A postgresql.conf that the command of a service names: https://manpages.debian.org/bookworm/postgresql-common/pg_ctlcluster.1.en.html */
-export function fileNamedBy(next: NextStart | undefined): string | undefined {
+function fileNamedBy(next: NextStart | undefined): string | undefined {
   const command = next?.command.join(' ') ?? '';
   const [, version, name = ''] = /pg_ctlcluster\b.*? (\d+)[-/ ](\S+) start/.exec(command) ?? [];
   return version === undefined
     ? /config[-_]file=([^\s"']+)/.exec(command)?.[1]
     : `/etc/postgresql/${version}/${name}/postgresql.conf`;
+}
+
+/** Returns the service's postgresql.conf if it is outside the data directory, where a base backup does not replace it. */
+export function externalConfigFile({ dataDir }: Machine, next: NextStart | undefined): string | undefined {
+  const file = fileNamedBy(next);
+  return file === undefined || isBelow(dataDir, file) ? undefined : file;
 }
 
 /** @throws SYSTEM_REFUSED when its files cannot be read */
@@ -83,8 +83,7 @@ export async function configurationOf(
   const { config_file: theirs = '', data_directory: theirData = '' } = primary.settings;
   const [inside, ownAuto] = [`${own}/postgresql.conf`, `${own}/${autoConf}`];
   const absent = await failing(machine, '[ -e "$each" ]', [inside, ownAuto]);
-  const named = fileNamedBy(next);
-  const outside = named !== undefined && !isBelow(machine.dataDir, named) ? named : undefined;
+  const outside = externalConfigFile(machine, next);
   const likeTheirs = isBelow(theirData, theirs) ? undefined : theirs;
   const file = outside ?? (absent.includes(inside) ? likeTheirs : inside);
   const isCopied = file === undefined || absent.includes(ownAuto);
@@ -102,7 +101,7 @@ export async function configurationOf(
   return {
     file,
     settings: { ...settings, ...Object.fromEntries(changes) },
-    autoConf: changes.reduce((changed, [name, value]) => writeSetting(changed, name, value), text),
+    autoConf: settingsText(Object.fromEntries(changes), text),
   };
 }
 
@@ -193,12 +192,9 @@ export async function configurationObstacles(
 ): Promise<Obstacle[]> {
   const { id } = machine;
   const { file, settings } = configuration;
-  const refusal = (message: string, remedy: string): Obstacle => ({
-    code: 'PG_JOINER_SETTINGS',
-    node: id,
-    message,
-    remedy,
-  });
+  const obstacles: Obstacle[] = [];
+  const add = (message: string, remedy: string): void =>
+    void obstacles.push({ code: 'PG_JOINER_SETTINGS', node: id, message, remedy });
   const wanted = Object.entries(await wantedSettings(cluster, machine, primary, settings, found.next)).filter(
     ([name, value]) => settings[name] !== value && !primary.onCommandLine.includes(name),
   );
@@ -217,40 +213,27 @@ export async function configurationObstacles(
     file === undefined
       ? `the configuration of ${primary.node} (which the base backup copies)`
       : `${file} on ${id}`;
-  return [
-    ...(wanted.length === 0
-      ? []
-      : [
-          refusal(
-            `${id} would start with settings that are unsuitable for a replica of ${primary.node}: ${wanted.map(([name]) => `${name} = '${settings[name] ?? ''}'`).join(', ')}`,
-            `In ${place}, set ${wanted.map(([name, value]) => `${name} = '${value}'`).join(', ')}.`,
-          ),
-        ]),
-    ...(unread.length === 0
-      ? []
-      : [
-          refusal(
-            `${id} cannot start without ${listed(unread)}, which a base backup does not include`,
-            `Copy the missing files to the host of ${id}, and make them readable by the PostgreSQL system user.`,
-          ),
-        ]),
-    ...(elsewhere === undefined
-      ? []
-      : [
-          refusal(
-            `${id} would start with the data directory ${elsewhere}, but the cluster file specifies ${machine.dataDir}`,
-            `Make the paths match by correcting one of these: host.dataDir in the cluster file, the service definition on ${id}, or data_directory in ${place}.`,
-          ),
-        ]),
-    ...(found.next?.command.length === 0
-      ? [
-          refusal(
-            `the systemd unit of ${id} does not exist or has no start command`,
-            `Correct host.service for ${id} in the cluster file.`,
-          ),
-        ]
-      : []),
-  ];
+  if (wanted.length > 0)
+    add(
+      `${id} would start with settings that are unsuitable for a replica of ${primary.node}: ${wanted.map(([name]) => `${name} = '${settings[name] ?? ''}'`).join(', ')}`,
+      `In ${place}, set ${wanted.map(([name, value]) => `${name} = '${value}'`).join(', ')}.`,
+    );
+  if (unread.length > 0)
+    add(
+      `${id} cannot start without ${listed(unread)}, which a base backup does not include`,
+      `Copy the missing files to the host of ${id}, and make them readable by the PostgreSQL system user.`,
+    );
+  if (elsewhere !== undefined)
+    add(
+      `${id} would start with the data directory ${elsewhere}, but the cluster file specifies ${machine.dataDir}`,
+      `Make the paths match by correcting one of these: host.dataDir in the cluster file, the service definition on ${id}, or data_directory in ${place}.`,
+    );
+  if (found.next?.command.length === 0)
+    add(
+      `the systemd unit of ${id} does not exist or has no start command`,
+      `Correct host.service for ${id} in the cluster file.`,
+    );
+  return obstacles;
 }
 
 async function wantedSettings(
@@ -272,7 +255,6 @@ async function wantedSettings(
     primary.settings['port'] === String(theirs.port) && (await listens(primary.settings, theirs.host));
   const hasMore = (name: string): boolean =>
     spec.promote === 'never' && Number(settings[name]) > Number(primary.settings[name]);
-  const waits = (on: Settings): boolean => !['off', 'local'].includes(on['synchronous_commit'] ?? '');
   const slots = cluster.nodes.length - 1;
   return {
     ...Object.fromEntries(
@@ -284,7 +266,7 @@ async function wantedSettings(
     ...(isDirect && next?.env['PGPORT'] !== String(port) && { port: String(port) }),
     ...(isDirect && !(await listens(settings, host)) && { listen_addresses: `localhost,${host}` }),
     ...(settingsOf(cluster).tls && { ssl: 'on' }),
-    ...(waits(primary.settings) && !waits(settings) && { synchronous_commit: 'on' }),
+    ...(waitsForStandbys(primary.settings) && !waitsForStandbys(settings) && { synchronous_commit: 'on' }),
     ...(Number(settings['max_replication_slots']) < slots && { max_replication_slots: String(slots) }),
   };
 }

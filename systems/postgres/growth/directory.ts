@@ -1,7 +1,17 @@
 import type { LaunchSpec } from '../../../core/index.js';
 import { program } from '../../../shell/load-script.js';
-import { runJob, type Script } from '../server/job.js';
-import { failedOn, linesOf, type Machine, outputOf, realPath } from './machine.js';
+import {
+  changeHost,
+  type CloneJob,
+  failedOn,
+  linesOf,
+  type Machine,
+  outputOf,
+  realPath,
+  runCloneJob,
+} from '../clone/machine.js';
+import type { Tablespace } from '../clone/members.js';
+import type { Place } from '../clone/prerequisites.js';
 
 const work = program(import.meta.url, './work.sh');
 const look = program(import.meta.url, './look.sh');
@@ -10,27 +20,6 @@ const inPlace = program(import.meta.url, './put-in-place.sh');
 const keepOwn = program(import.meta.url, './keep-own.sh');
 const backupsEnd = program(import.meta.url, './end-backups.sh');
 const linksAside = program(import.meta.url, './links-aside.sh');
-
-/** A tablespace outside of the data directory of the primary. */
-export interface Tablespace {
-  /** `pg_tblspc/<oid>` */
-  readonly link: string;
-  readonly location: string;
-}
-
-/** A directory of a node that is filled beside its place, and then renamed. */
-export interface Place {
-  /** What leads there from the data directory; `.`: it is that itself. */
-  readonly link: string;
-  readonly path: string;
-  /** The node has had it before. */
-  readonly isOwn: boolean;
-  /** `unwritable`: the directory above it, `mounted`, or `free` to be renamed. */
-  readonly how: string;
-  readonly entries: number;
-  readonly device: string;
-  readonly freeBytes: number;
-}
 
 export interface Disks {
   /** Where the configuration files lie now that the node has had in its data directory. */
@@ -57,13 +46,12 @@ export async function lookAtDisks(machine: Machine, tablespaces: readonly Tables
 }
 
 /** Whatever works on the copy is a job in one place, so that it ends what worked on it before. */
-async function onCopy(machine: Machine, what: string, { script, args, env = {} }: Script): Promise<void> {
-  const { id, host, spec, dataDir, ctx } = machine;
-  await host.claim(spec, ctx);
-  const making = { script: `${work}\nmkdir -p -m 700 "$work" && printf %s "$work/job"`, args: [dataDir] };
-  const directory = await outputOf(machine, `create a working directory next to ${dataDir}`, making);
-  const ended = await runJob(host, spec, { directory, script, args: [dataDir, ...args], env }, ctx);
-  if (ended.code !== 0) throw failedOn(id, what, ended);
+async function onCopy(machine: Machine, what: string, job: CloneJob): Promise<void> {
+  const { id, dataDir } = machine;
+  const create = { script: `${work}\nmkdir -p -m 700 "$work" && printf %s "$work/job"`, args: [dataDir] };
+  const directory = await changeHost(machine, `create a working directory next to ${dataDir}`, create);
+  const result = await runCloneJob(machine, directory, job);
+  if (result.code !== 0) throw failedOn(id, what, result);
 }
 
 interface Backup {
@@ -88,7 +76,7 @@ export function makeCopy(
     return `--tablespace-mapping=${[from, to].map((path) => path.replaceAll('=', '\\=')).join('=')}`;
   });
   const args = [bin, ...staged.map((s) => s.to), '--', ...options, ...mappings];
-  return onCopy(machine, 'take a base backup', { script: copy, args, env });
+  return onCopy(machine, 'take a base backup', { script: copy, args, env, isIdentifiedByArgs: true });
 }
 
 export const discardCopy = (machine: Machine): Promise<void> =>
@@ -96,8 +84,7 @@ export const discardCopy = (machine: Machine): Promise<void> =>
 
 /** @param autoConf may hold a password */
 export async function putInPlace(machine: Machine, autoConf: string): Promise<void> {
-  await machine.host.claim(machine.spec, machine.ctx);
-  await outputOf(machine, 'move the base backup into place', {
+  await changeHost(machine, 'move the base backup into place', {
     script: inPlace,
     args: [machine.dataDir],
     input: autoConf,
@@ -106,8 +93,7 @@ export async function putInPlace(machine: Machine, autoConf: string): Promise<vo
 
 /** Remove the little that is left beside the data directory once there is no copy. */
 export async function endWork(machine: Machine): Promise<void> {
-  await machine.host.claim(machine.spec, machine.ctx);
-  await outputOf(machine, 'remove the working directory', {
+  await changeHost(machine, 'remove the working directory', {
     script: `${work}\nrm -rf "$work"`,
     args: [machine.dataDir],
   });
@@ -118,8 +104,7 @@ export const keepConfiguration = (machine: Machine): Promise<void> =>
 
 /** A Patroni that is stopped during its copy may leave the process behind that streams the log, and that never ends. */
 export async function endBackups(machine: Machine): Promise<void> {
-  await machine.host.claim(machine.spec, machine.ctx);
-  await outputOf(machine, 'stop the base backup', { script: backupsEnd, args: [machine.dataDir] });
+  await changeHost(machine, 'stop the base backup', { script: backupsEnd, args: [machine.dataDir] });
 }
 
 /** Set the data of a stopped node aside, on all its disks. @returns where it is, if there was any */

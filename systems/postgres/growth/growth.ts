@@ -1,22 +1,21 @@
 import { type ClusterSpec, type EffectContext, nodeSpec, RollgateError } from '../../../core/index.js';
 import type { GrowthFacet, Joining } from '../../../core/ports/growth.js';
 import { waitUntil } from '../../../util/poll.js';
+import { backupCommand } from '../clone/base-backup.js';
+import { failing, type Machine, machineOf } from '../clone/machine.js';
+import { askMembers, askPrimary, type Member, streamingFrom, without } from '../clone/members.js';
+import { acceptsAnyStandby, settingsText } from '../clone/settings.js';
+import { dropSlot, reserveSlot } from '../clone/slot.js';
 import { formatConninfo } from '../server/conninfo.js';
 import { primaryOf } from '../server/primary.js';
-import { writeSetting } from '../upgrade/auto-conf.js';
-import { ensureSlot, slotOf } from '../upgrade/carry-slots.js';
+import { slotOf } from '../upgrade/carry-slots.js';
 import { repoint, standbySignal } from '../upgrade/replica.js';
 import { answersAs } from '../upgrade/switchover/resume.js';
 import { beforeOf } from './before.js';
 import { discardCopy, endWork, keepConfiguration, makeCopy, putInPlace, setAside } from './directory.js';
-import { inspect } from './inspect.js';
+import { inspect, noProspect } from './inspect.js';
 import { type GrowthDependencies, lookAtJoiner } from './joiner.js';
-import { connectionFor } from './login.js';
-import { failing, type Machine, machineOf } from './machine.js';
-import { askMembers, askPrimary, type Member, type Members, streamingFrom, without } from './members.js';
-import { noProspect } from './needs.js';
 import { admitToRule, canBeKept, ruleOf, ruleWithout, withdrawFromRule } from './rule.js';
-import { dropSlot, keepsLog, rateOption } from './slots.js';
 
 /** Replicas by a base backup: https://www.postgresql.org/docs/17/warm-standby.html#STANDBY-SERVER-SETUP */
 export function createGrowth(deps: GrowthDependencies): GrowthFacet {
@@ -51,15 +50,7 @@ export function createGrowth(deps: GrowthDependencies): GrowthFacet {
 
     async fill(cluster, joining, ctx) {
       const machine = joinerOf(deps, cluster, joining.node, ctx);
-      if (!(await isFilled(machine))) {
-        await copyPrimary(
-          deps,
-          cluster,
-          joining,
-          machine,
-          await askMembers(sessions, without(cluster, joining.node)),
-        );
-      }
+      if (!(await isFilled(machine))) await copyPrimary(deps, cluster, joining, machine);
       await endWork(machine);
     },
 
@@ -143,33 +134,26 @@ async function isFilled(machine: Machine): Promise<boolean> {
 }
 
 async function copyPrimary(
-  { secrets }: GrowthDependencies,
+  { secrets, sessions }: GrowthDependencies,
   cluster: ClusterSpec,
   joining: Joining,
   machine: Machine,
-  members: Members,
 ): Promise<void> {
+  const members = await askMembers(sessions, without(cluster, joining.node));
   const { primary } = members;
   const { id, ctx } = machine;
   const joiner = await lookAtJoiner(secrets, cluster, machine, members);
   if ('code' in joiner) throw new RollgateError('SYSTEM_REFUSED', joiner.message, joiner.remedy);
   const slot = slotFor(joining);
-  if (!(await keepsLog(primary, slot))) {
-    // A copy from before could not go on from where it ends.
+  await reserveSlot(primary, slot, async () => {
+    // Without the slot's WAL, an earlier base backup could never catch up.
     await discardCopy(machine);
     await dropSlot(primary, slot, id, ctx);
-    await primary.on((client) => ensureSlot(client, slot));
-  }
-  const { options: connection, env } = connectionFor(joiner.login, primary);
-  const options = [
-    `--dbname=${formatConninfo(connection)}`,
-    // A backup that streams by a slot counts as a standby for `*`, and confirms nothing before a file of the log is full:
-    // ReceiveXlogStream in src/bin/pg_basebackup/receivelog.c
-    ...(ruleOf(primary)?.names.includes('*')
-      ? ['--wal-method=fetch']
-      : ['--wal-method=stream', `--slot=${slot}`]),
-    ...rateOption(joining.maxRate),
-  ];
+  });
+  // A backup that streams through a slot matches `*` as a synchronous standby, but acknowledges only complete WAL
+  // segments. See ReceiveXlogStream in src/bin/pg_basebackup/receivelog.c.
+  const streamingSlot = acceptsAnyStandby(primary.settings) ? undefined : slot;
+  const { options, env } = backupCommand(joiner.login, primary, streamingSlot, joining.maxRate);
   try {
     await makeCopy(machine, { ...joiner, options, env, tablespaces: primary.tablespaces });
   } catch (error) {
@@ -178,10 +162,6 @@ async function copyPrimary(
       await dropSlot(primary, slot, id, ctx);
     throw error;
   }
-  const following = writeSetting(
-    joiner.configuration.autoConf,
-    'primary_conninfo',
-    formatConninfo(joiner.conninfo),
-  );
-  await putInPlace(machine, writeSetting(following, 'primary_slot_name', slot));
+  const following = { primary_conninfo: formatConninfo(joiner.conninfo), primary_slot_name: slot };
+  await putInPlace(machine, settingsText(following, joiner.configuration.autoConf));
 }

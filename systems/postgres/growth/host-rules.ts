@@ -3,7 +3,7 @@ import { BlockList, isIP } from 'node:net';
 import { type ClusterSpec, listed, type NodeSpec, type Obstacle } from '../../../core/index.js';
 import { endpointOf } from '../server/conninfo.js';
 import { settingsOf } from '../server/sessions.js';
-import type { Member } from './members.js';
+import type { Member } from '../clone/members.js';
 import { clientRules } from '../upgrade/preflight/client-rules.js';
 
 /** Somebody who logs in by TCP. */

@@ -1,5 +1,18 @@
 import { type ClusterSpec, type EffectContext, nodeSpec, type Obstacle } from '../../../core/index.js';
 import type { GrowthProspect, WantedGrowth } from '../../../core/ports/growth.js';
+import { loginObstacles } from '../clone/login.js';
+import { type Machine, machineOf, outputOf } from '../clone/machine.js';
+import { askMembers, type Member, type Members, streamingFrom, without } from '../clone/members.js';
+import {
+  obstacleOf,
+  placeObstacles,
+  requireOutlasting,
+  sizesOf,
+  softwareObstacles,
+  sourceObstacles,
+} from '../clone/prerequisites.js';
+import { acceptsAnyStandby, waitsForStandbys } from '../clone/settings.js';
+import { backupName } from '../clone/slot.js';
 import { counted } from '../server/standby-names.js';
 import { slotOf } from '../upgrade/carry-slots.js';
 import { firstUpstream } from '../upgrade/upstream.js';
@@ -8,18 +21,6 @@ import { configurationObstacles, hostRulesOf } from './configuration.js';
 import { lookAtDisks } from './directory.js';
 import { hostRuleObstacles } from './host-rules.js';
 import { type GrowthDependencies, type Joiner, lookAtJoiner } from './joiner.js';
-import { loginObstacles } from './login.js';
-import { type Machine, machineOf, outputOf } from './machine.js';
-import { askMembers, type Members, streamingFrom, without } from './members.js';
-import {
-  obstacleOf,
-  causedByJoiners,
-  placeObstacles,
-  requireOutlasting,
-  sizesOf,
-  softwareObstacles,
-  sourceObstacles,
-} from './needs.js';
 import { canBeKept, confirming, ruleOf, rulesOf } from './rule.js';
 
 export async function inspect(
@@ -79,15 +80,8 @@ export async function inspect(
     notes.push(
       'replication remains asynchronous, because a single synchronous standby would block commits whenever it is down',
     );
-  if (rule?.names.includes('*'))
-    notes.push(
-      `${primary.node} retains all WAL written during each base backup. rollgate does not stream WAL during the backup, because the * in synchronous_standby_names would make pg_basebackup count as a synchronous standby`,
-    );
-  for (const id of wanted.rebuild) {
-    if (rule && counted(rule, [id]).length === 0)
-      notes.push(`${id} is not listed in synchronous_standby_names and will not be added to that setting`);
-  }
-  const waits = !['off', 'local'].includes(primary.settings['synchronous_commit'] ?? '');
+  notes.push(...synchronousStandbyNotes(primary, wanted));
+  const waits = waitsForStandbys(primary.settings);
   return {
     obstacles: [...(await sourceObstacles(primary, source, wanted, slots)), ...obstacles],
     cures: [...causedByJoiners(primary, wanted), ...(becomesSynchronous && waits ? ['PG_ASYNCHRONOUS'] : [])],
@@ -109,6 +103,20 @@ export async function inspect(
     },
     before: noteBefore({ added: [...wanted.add], becomesSynchronous, rules: await rulesOf(members), slots }),
   };
+}
+
+function synchronousStandbyNotes(primary: Member, wanted: WantedGrowth): string[] {
+  const rule = ruleOf(primary);
+  const notes: string[] = [];
+  if (acceptsAnyStandby(primary.settings))
+    notes.push(
+      `${primary.node} retains all WAL written during each base backup. rollgate does not stream WAL during the backup, because the * in synchronous_standby_names would make pg_basebackup count as a synchronous standby`,
+    );
+  for (const id of wanted.rebuild) {
+    if (rule && counted(rule, [id]).length === 0)
+      notes.push(`${id} is not listed in synchronous_standby_names and will not be added to that setting`);
+  }
+  return notes;
 }
 
 async function joinerObstacles(
@@ -141,32 +149,48 @@ function rebuildObstacles(
   { primary, replicas }: Members,
   { rebuild }: WantedGrowth,
 ): Obstacle[] {
-  return rebuild.flatMap((id, at) => {
+  const obstacles: Obstacle[] = [];
+  for (const [at, id] of rebuild.entries()) {
     const left = new Set([
       ...streamingFrom(primary),
       ...rebuild.slice(0, at).map((one) => one.toLowerCase()),
     ]);
     left.delete(id.toLowerCase());
-    const followers = replicas.filter(
-      (r) => firstUpstream(cluster, r.spec, r.settings['primary_conninfo'] ?? '') === id,
-    );
-    return [
-      ...(canBeKept(ruleOf(primary), [...left])
-        ? []
-        : [
-            {
-              code: 'COMMITS_WOULD_WAIT',
-              node: primary.node,
-              message: `commits would block while ${id} is rebuilt, because synchronous_standby_names is "${primary.settings['synchronous_standby_names'] ?? ''}" (other streaming replicas: ${[...left].join(', ') || 'none'})`,
-              remedy: `Add another replica first, or require fewer standbys in synchronous_standby_names on ${primary.node} until ${id} is rebuilt.`,
-            },
-          ]),
-      ...followers.map(({ node }) => ({
+    if (!canBeKept(ruleOf(primary), [...left]))
+      obstacles.push({
+        code: 'COMMITS_WOULD_WAIT',
+        node: primary.node,
+        message: `commits would block while ${id} is rebuilt, because synchronous_standby_names is "${primary.settings['synchronous_standby_names'] ?? ''}" (other streaming replicas: ${[...left].join(', ') || 'none'})`,
+        remedy: `Add another replica first, or require fewer standbys in synchronous_standby_names on ${primary.node} until ${id} is rebuilt.`,
+      });
+    for (const { node, spec, settings } of replicas) {
+      if (firstUpstream(cluster, spec, settings['primary_conninfo'] ?? '') !== id) continue;
+      obstacles.push({
         code: 'PG_GROWTH_SOURCE',
         node,
         message: `${node} streams from ${id}, and rebuilding ${id} would remove WAL that ${node} may need`,
         remedy: `Point ${node} at ${primary.node} first, or rebuild ${node} as well.`,
-      })),
-    ];
-  });
+      });
+    }
+  }
+  return obstacles;
+}
+
+export const noProspect = (error: unknown): GrowthProspect => ({
+  obstacles: [obstacleOf(error)],
+  cures: [],
+  notes: [],
+  before: {},
+  joinsAs: 'replica',
+  effects: { fill: [], admit: [] },
+});
+
+/** Obstacles of an observation of the members that are caused by the nodes that join, and do not name them. */
+export function causedByJoiners(primary: Member, { members, rebuild, begun }: WantedGrowth): string[] {
+  const known = [...members, ...rebuild, ...begun, backupName].map((id) => id.toLowerCase());
+  const hasStranger = primary.senders.some((s) => s.applies && !known.includes(s.name));
+  return [
+    ...(hasStranger ? [] : ['PG_REPLICA_LEFT_OUT']),
+    ...(begun.length > 0 ? ['PG_BACKUP_IN_PROGRESS'] : []),
+  ];
 }

@@ -1,16 +1,15 @@
 import { dirname, relative, resolve } from 'node:path';
 import type { ClusterSpec, NextStart, Obstacle, SecretResolver } from '../../../core/index.js';
+import { configuredLogin, type Login } from '../clone/login.js';
+import { isBelow, type Machine } from '../clone/machine.js';
+import type { Members } from '../clone/members.js';
+import { findPrograms, usualPlaces } from '../clone/prerequisites.js';
 import { type Conninfo, parseConninfo, redirect } from '../server/conninfo.js';
 import { settingsOf } from '../server/sessions.js';
 import { fileOptions } from '../upgrade/preflight/psql.js';
 import type { ReplicaDependencies } from '../upgrade/replica.js';
 import { type Configuration, configurationOf } from './configuration.js';
 import { type Disks, lookAtDisks } from './directory.js';
-import type { Login } from './login.js';
-import { isBelow, type Machine } from './machine.js';
-import type { Members } from './members.js';
-import { findPrograms, usualPlaces } from './needs.js';
-import { tlsOptionsFor } from './tls.js';
 
 export interface GrowthDependencies extends ReplicaDependencies {
   readonly secrets: SecretResolver;
@@ -84,15 +83,10 @@ async function loginOf(
   }
   const settings = settingsOf(cluster);
   const { user, password } = settings.replication ?? settings;
-  const options = {
-    user,
-    ...(password !== undefined && { password: await secrets.resolve(password) }),
-    ...(await tlsOptionsFor(machine, settings)),
-  };
   const role = settings.replication
     ? user
     : `${user}, the role that rollgate uses (set settings.replication to use a different role)`;
   const kept =
     password === undefined ? '' : '. The password will be stored in postgresql.auto.conf on the nodes';
-  return { whose: `as ${role}${kept}`, options: new Map(Object.entries(options)) };
+  return { whose: `as ${role}${kept}`, options: await configuredLogin(secrets, machine, settings) };
 }

@@ -1,6 +1,7 @@
 # Make a whole copy the data directory, by one rename. Its postgresql.auto.conf comes on the input.
 . ./work.sh
 [ -e "$work/whole" ] && cd "$work/copy" || { echo "$work does not contain a complete base backup" >&2; exit 1; }
+# A base backup that an older release took still contains the first two files.
 rm -f backup_manifest recovery.signal rollgate.resume rollgate-old rollgate-new || exit
 # A directory that it includes must not bring settings of the primary along.
 [ ! -e "$work/own/postgresql.conf" ] || configuration -path './*/*.conf' -exec rm {} + || exit

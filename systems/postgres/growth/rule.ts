@@ -2,7 +2,7 @@ import { type EffectContext, RollgateError } from '../../../core/index.js';
 import { counted, parseStandbyNames, type StandbyRule } from '../server/standby-names.js';
 import { writeSettings, writtenSetting } from '../server/system-setting.js';
 import type { Before } from './before.js';
-import { type Member, type Members, streamingFrom } from './members.js';
+import { type Member, type Members, streamingFrom } from '../clone/members.js';
 
 const setting = 'synchronous_standby_names';
 

@@ -2,7 +2,7 @@ import type { GrowthFacet } from '../../../core/ports/growth.js';
 import { primaryOf } from '../server/primary.js';
 import { limitSlots, removeSlotLimit, removeSlotLimits, slotLimitNote } from '../server/slot-limit.js';
 import type { GrowthDependencies } from './joiner.js';
-import { without } from './members.js';
+import { without } from '../clone/members.js';
 
 /** Limit the WAL that the primary retains for a joining node, until that node is admitted or withdrawn. */
 export const withSlotLimit = (

@@ -6,7 +6,7 @@ data=$(readlink -m "$1") && shift && cd / || exit
 work=$data.rollgate-growth
 # Somebody may have given the node data by hand since its configuration was kept.
 if [ -d "$work/own" ] && [ ! -e "$data/PG_VERSION" ]; then own=$work/own; else own=$data; fi
-. ./own-files.sh
+. ../clone/config-files.sh
 discard() {
   rm -f "$work/whole" && touch "$work/staged" && flush "$work" && xargs -0 rm -rf "$work/copy" <"$work/staged" && rm "$work/staged"
 }

@@ -1,23 +1,16 @@
-import { setTimeout as delay } from 'node:timers/promises';
 import { type ClusterSpec, type EffectContext, type Obstacle, RollgateError } from '../../../core/index.js';
 import type { GrowthFacet, GrowthProspect, WantedGrowth } from '../../../core/ports/growth.js';
-import { waitUntil } from '../../../util/poll.js';
+import { sleep, waitUntil } from '../../../util/poll.js';
+import type { Machine } from '../clone/machine.js';
+import { askMembers, askPrimary, type Member, streamingFrom, without } from '../clone/members.js';
+import { obstacleOf, placeObstacles, sizesOf, sourceObstacles } from '../clone/prerequisites.js';
+import { dropSlot } from '../clone/slot.js';
 import { beforeOf, noteBefore } from '../growth/before.js';
 import { endBackups, lookAtDisks, setAside } from '../growth/directory.js';
 import { isNeeded, joinerOf, primaryBeside } from '../growth/growth.js';
+import { causedByJoiners, noProspect } from '../growth/inspect.js';
 import type { GrowthDependencies } from '../growth/joiner.js';
-import type { Machine } from '../growth/machine.js';
-import { askMembers, askPrimary, type Member, streamingFrom, without } from '../growth/members.js';
-import {
-  obstacleOf,
-  causedByJoiners,
-  noProspect,
-  placeObstacles,
-  sizesOf,
-  sourceObstacles,
-} from '../growth/needs.js';
-import { dropSlot } from '../growth/slots.js';
-import { isUnreachable } from '../server/primary.js';
+import { ifUnreachable } from '../server/unreachable.js';
 import { ensureSlot, slotOf } from '../upgrade/carry-slots.js';
 import type { PatroniClient } from './client.js';
 import { joinerObstacles } from './joiner.js';
@@ -141,13 +134,7 @@ async function untilLeaderHas(
 
 /** `undefined`: no Patroni answers there. */
 const stateOf = (client: PatroniClient, cluster: ClusterSpec, node: string): Promise<string | undefined> =>
-  client.get(cluster, node, '/patroni', NodeStatus).then(
-    (status) => status.state,
-    (error: unknown) => {
-      if (isUnreachable(error)) return undefined;
-      throw error;
-    },
-  );
+  client.get(cluster, node, '/patroni', NodeStatus).then((status) => status.state, ifUnreachable(undefined));
 
 /** Patroni begins a copy that fails again and again, with pauses: a minute of these, or of silence, is the end. */
 async function untilCopied(
@@ -161,7 +148,7 @@ async function untilCopied(
       idle++;
     }
     ctx.heartbeat({ node: id, waitingFor: 'Patroni to create the replica' });
-    await delay(1000, undefined, { signal: ctx.signal });
+    await sleep(1000, ctx.signal);
   }
   return false;
 }

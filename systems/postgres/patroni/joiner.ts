@@ -1,15 +1,24 @@
 import { parseDocument } from 'yaml';
 import { z } from 'zod';
 import type { ClusterSpec, NextStart, Obstacle } from '../../../core/index.js';
+import { loginObstacles } from '../clone/login.js';
+import {
+  isBelow,
+  type Machine,
+  machineOf,
+  outputOf,
+  realPath,
+  runOn,
+  textOf,
+  wordsOf,
+} from '../clone/machine.js';
+import type { Member, Members } from '../clone/members.js';
+import { findPrograms, softwareObstacles } from '../clone/prerequisites.js';
 import { fileOn } from '../growth/configuration.js';
 import { hostRuleObstacles } from '../growth/host-rules.js';
 import type { GrowthDependencies } from '../growth/joiner.js';
-import { loginObstacles } from '../growth/login.js';
-import { isBelow, type Machine, machineOf, outputOf, realPath, textOf, wordsOf } from '../growth/machine.js';
-import type { Member, Members } from '../growth/members.js';
-import { findPrograms, softwareObstacles } from '../growth/needs.js';
 import type { Conninfo } from '../server/conninfo.js';
-import { runScript, type Script } from '../server/job.js';
+import type { Script } from '../server/job.js';
 import { settingsOf } from '../server/sessions.js';
 
 /** One file, or those of a directory, of which later ones count: https://patroni.readthedocs.io/en/latest/patroni_configuration.html */
@@ -36,6 +45,19 @@ export const ctl = ({ program, file, env }: Given, ...words: readonly string[]):
   args: [program, ...(file === undefined ? [] : ['-c', file]), ...words],
   env,
 });
+
+/** Runs `patronictl list`. A failure includes only the last line of the error, because the others may quote passwords. */
+export async function listMembers(machine: Machine, given: Given) {
+  const { code, stdout, stderr } = await runOn(machine, ctl(given, 'list', '--extended'));
+  const reason = wordsOf(stderr.trim().split('\n').at(-1) ?? '') || 'no output';
+  return { stdout, failure: code === 0 ? undefined : `patronictl list failed: ${reason}` };
+}
+
+/** Returns the directories in which Patroni searches for the PostgreSQL binaries. */
+export function binDirectories(given: Given): string[] {
+  const configured = given.word('postgresql.bin_dir');
+  return configured ? [configured] : (given.env['PATH'] ?? '').split(':');
+}
 
 export async function givenTo(machine: Machine, { command, env }: NextStart): Promise<Given | undefined> {
   const at = command.findIndex((word) => /(^|\/)patroni$/.test(word));
@@ -89,26 +111,17 @@ export async function joinerObstacles(
   if (!given) return [untried('no patroni command was found in the service definition')];
   const wrong = await strangeness(cluster, machine, given, joined);
   const remedy = `Correct ${given.file ?? 'the Patroni environment variables'} on ${id}, or correct the cluster file.`;
+  const message = `the Patroni configuration on ${id} does not match this cluster: ${wrong.join('; ')}`;
   const found =
     wrong.length > 0
-      ? [
-          {
-            code: 'PATRONI_JOINER',
-            node: id,
-            remedy,
-            message: `the Patroni configuration on ${id} does not match this cluster: ${wrong.join('; ')}`,
-          },
-        ]
+      ? [{ code: 'PATRONI_JOINER', node: id, remedy, message }]
       : await serverObstacles(deps, cluster, machine, given, joined);
   if (next.unread.length === 0) return found;
-  return [
-    untried(
-      [
-        `could not read ${next.unread.map((u) => u.path).join(', ')}`,
-        ...found.map((o) => `based on the configuration files that could be read, ${o.message}`),
-      ].join('; '),
-    ),
+  const reasons = [
+    `could not read ${next.unread.map((u) => u.path).join(', ')}`,
+    ...found.map((o) => `based on the configuration files that could be read, ${o.message}`),
   ];
+  return [untried(reasons.join('; '))];
 }
 
 /** In what its Patroni is not the member that the cluster file names. */
@@ -131,16 +144,13 @@ export async function misfits(
       await realPath(machine, dataDir),
     ],
     ['postgresql.connect_address', address?.replace(/^[^:]+$/, '$&:5432'), spec.address],
-    ...(id in addresses
-      ? []
-      : [
-          [
-            'the port in restapi.listen',
-            given.word('restapi.listen')?.split(':').at(-1),
-            String(port),
-          ] as const,
-        ]),
   ];
+  if (!(id in addresses))
+    compared.push([
+      'the port in restapi.listen',
+      given.word('restapi.listen')?.split(':').at(-1),
+      String(port),
+    ]);
   return compared.flatMap(([name, seen, needed]) =>
     seen === needed ? [] : [`${name} is ${seen ?? 'not set'} (expected ${needed})`],
   );
@@ -152,13 +162,10 @@ async function strangeness(
   given: Given,
   { scope, primary }: Joined,
 ): Promise<string[]> {
-  const { host, spec, ctx } = machine;
   const wrong = await misfits(cluster, machine, given, scope);
   if (wrong.length > 0) return wrong;
-  const { code, stdout, stderr } = await runScript(host, spec, ctl(given, 'list', '--extended'), ctx);
-  // Lines before the last may quote the file.
-  if (code !== 0)
-    return [`patronictl list failed: ${wordsOf(stderr.trim().split('\n').at(-1) ?? '') || 'no output'}`];
+  const { stdout, failure } = await listMembers(machine, given);
+  if (failure !== undefined) return [failure];
   // The heading has the system identifier that the store knows for the scope.
   if (stdout.includes(`${primary.identity})`) && stdout.includes(` ${primary.node} `)) return [];
   return [
@@ -195,8 +202,7 @@ async function serverObstacles(
   given: Given,
   { primary, replicas, shared }: Joined,
 ): Promise<Obstacle[]> {
-  const binDir = given.word('postgresql.bin_dir');
-  const bin = await findPrograms(machine, primary, binDir ? [binDir] : (given.env['PATH'] ?? '').split(':'));
+  const bin = await findPrograms(machine, primary, binDirectories(given));
   if (typeof bin !== 'string') return [bin];
   const conninfo = replicationLogin(given);
   const replicator = conninfo.get('user') ?? '';

@@ -1,15 +1,22 @@
 import { z } from 'zod';
 import { type ClusterSpec, type Obstacle, RollgateError } from '../../../core/index.js';
-import { type Machine, outputOf, wordsOf } from '../growth/machine.js';
-import type { Member } from '../growth/members.js';
-import { runScript } from '../server/job.js';
+import { type Machine, outputOf } from '../clone/machine.js';
+import type { Member } from '../clone/members.js';
 import { columnOf } from '../server/query.js';
 import { isManaged, type Sessions, settingsOf } from '../server/sessions.js';
 import { ownSettingObstacles } from '../standby/machine-needs.js';
 import type { Manager } from '../standby/site.js';
 import type { PatroniClient } from './client.js';
 import { ignoreSlots } from './ignore-slots.js';
-import { ctl, type Given, givenTo, misfits, replicationLogin } from './joiner.js';
+import {
+  binDirectories,
+  ctl,
+  type Given,
+  givenTo,
+  listMembers,
+  misfits,
+  replicationLogin,
+} from './joiner.js';
 import { inItsWords, sideObstacles, synchronous } from './migration.js';
 import { isOn, isStrict, isSynchronous, SharedSettings } from './status.js';
 
@@ -24,14 +31,13 @@ export function patroniAsManager(deps: {
   return {
     async given(machine) {
       const given = await requireGiven(machine);
-      const binDir = given.word('postgresql.bin_dir');
       const key = 'postgresql.pg_hba';
       const rules = z
         .array(z.string())
         .safeParse(given.value(key) ?? given.value(`bootstrap.dcs.${key}`)).data;
       const configDir = given.word('postgresql.config_dir');
       return {
-        places: binDir ? [binDir] : (given.env['PATH'] ?? '').split(':'),
+        places: binDirectories(given),
         conninfo: replicationLogin(given),
         hostRules: rules?.join('\n'),
         hasFilesElsewhere: configDir !== undefined && configDir !== given.word('postgresql.data_dir'),
@@ -108,7 +114,7 @@ async function nodeObstacles(
   given: Given,
   scope: string,
 ): Promise<Obstacle[]> {
-  const { id, host, spec, ctx } = machine;
+  const { id } = machine;
   const place = `${given.file ?? 'the Patroni environment variables'} on ${id}`;
   const { data: shared = { pause: false }, error } = FirstSettings.safeParse(
     given.value('bootstrap.dcs') ?? {},
@@ -140,10 +146,8 @@ async function nodeObstacles(
       : []),
   ];
   if (wrong.length === 0) {
-    const { code, stdout, stderr } = await runScript(host, spec, ctl(given, 'list', '--extended'), ctx);
-    // Lines before the last may quote the file.
-    if (code !== 0)
-      wrong.push(`patronictl list failed: ${wordsOf(stderr.trim().split('\n').at(-1) ?? '') || 'no output'}`);
+    const { stdout, failure } = await listMembers(machine, given);
+    if (failure !== undefined) wrong.push(failure);
     else if (!stdout.includes('(uninitialized)'))
       wrong.push(
         `scope ${scope} already exists in the DCS (the target cluster needs an unused scope, and Patroni must be stopped on all target nodes)`,
@@ -151,17 +155,9 @@ async function nodeObstacles(
   }
   const parameters = { ...ofAll, ...Parameters.parse(given.value('postgresql.parameters')) };
   const message = `Patroni on ${id} cannot create ${destination.name} from a copy of the source cluster: ${wrong.join('; ')}`;
+  const remedy = `Correct ${place}, or correct the cluster file.`;
   return [
-    ...(wrong.length > 0
-      ? [
-          {
-            code: 'PATRONI_JOINER',
-            node: id,
-            message,
-            remedy: `Correct ${place}, or correct the cluster file.`,
-          },
-        ]
-      : []),
+    ...(wrong.length > 0 ? [{ code: 'PATRONI_JOINER', node: id, message, remedy }] : []),
     ...(await bootObstacles(machine)),
     ...synchronous(destination, shared).map((o) => ({
       ...o,

@@ -1,6 +1,6 @@
 # A script that outlasts whoever has begun it. `$1` begin, look or end, `$2` the directory of the job, `$3` what tells it from
 # other jobs there; for begin then the script and its arguments. Its processes hold `alive`.
-# Prints `runs`, `other`, `none`, or the exit code and then the output.
+# Prints `runs`, `none`, `other` followed by the command line of the other job, or the exit code followed by the output.
 . ../../../shell/lasts.sh
 verb=$1 job=$2 which=$3; shift 3
 [ "$verb" = begin ] || [ -d "$job" ] || { echo none; exit; }
@@ -17,7 +17,7 @@ if [ "$verb" = end ]; then
   if runs; then echo "could not terminate a process that holds the lock $job/alive" >&2; exit 1; fi
   forget && echo none
 elif runs; then
-  if is_it; then echo runs; else echo other; fi
+  if is_it; then echo runs; else echo other; cat "/proc/$(cat "$job/pid")/cmdline" || true; fi
 elif is_it && [ -s "$job/code" ]; then
   cat "$job/code" "$job/out"; tail -c 8000 "$job/err" >&2
 elif [ "$verb" = look ]; then

@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto';
-import { setTimeout as delay } from 'node:timers/promises';
 import {
   type EffectContext,
   type Host,
@@ -8,6 +7,7 @@ import {
   RollgateError,
 } from '../../../core/index.js';
 import { program } from '../../../shell/load-script.js';
+import { poll } from '../../../util/poll.js';
 
 const control = program(import.meta.url, './job.sh');
 
@@ -19,6 +19,12 @@ export interface Script {
   readonly env?: Readonly<Record<string, string>>;
 }
 
+/** A script that the worker waits for in the foreground. */
+export interface ShortScript extends Script {
+  readonly input?: string;
+  readonly timeoutMs?: number;
+}
+
 /**
  * A script that may take days. It works in `/`, and may be run again after it has ended or was cut off. A server that it starts
  * in a session of its own, as pg_ctl does, is not ended with it and must not get its lock: `8>&-`.
@@ -26,23 +32,22 @@ export interface Script {
 export interface Job extends Script {
   /** Absolute, and for nothing else: it is there as long as the job, in a directory that is. One job runs there at a time. */
   readonly directory: string;
+  /**
+   * The arguments alone distinguish this job from all others in its directory. If the same run has started it with
+   * another release's script, it is awaited instead of restarted. Keep the arguments of such a job stable.
+   */
+  readonly isIdentifiedByArgs?: boolean;
 }
 
-type Ended = Awaited<ReturnType<Host['runTool']>>;
+export type ScriptResult = Awaited<ReturnType<Host['runTool']>>;
 
 /** Run a short script to its end. @throws HOST_UNKNOWN */
 export const runScript = (
   host: Host,
   node: NodeSpec,
-  {
-    script,
-    args,
-    env = {},
-    input = '',
-    timeoutMs = 40_000,
-  }: Script & { readonly input?: string; readonly timeoutMs?: number },
+  { script, args, env = {}, input = '', timeoutMs = 40_000 }: ShortScript,
   ctx: EffectContext,
-): Promise<Ended> =>
+): Promise<ScriptResult> =>
   host.runTool(
     node,
     { artifact: '/bin', executable: 'sh', args: ['-c', script, 'rollgate', ...args], env, input, timeoutMs },
@@ -50,29 +55,44 @@ export const runScript = (
   );
 
 /**
- * Run a job to its end. It outlasts the worker: the next attempt of the run waits for it, or takes what has come of it. One with
- * another script or other arguments, or of another run, is ended first. It is ended when the run cancels the effect.
+ * Runs a job to completion. The job survives the worker, and the next attempt waits for it or collects its result.
+ * Canceling the activity terminates it.
+ *
+ * A job's ID is a hash of the run ID, the script and the arguments. A running job with another ID is terminated first,
+ * and the result of a finished one is discarded. A worker upgrade that changes the script therefore has the same effect
+ * as a crash of the job, from which every script must be able to resume. See {@link Job.isIdentifiedByArgs}.
  * @returns its exit code, its output, and the end of its errors
  * @throws EFFECT_OVERTAKEN; HOST_UNKNOWN, also when it has vanished, as with a restart of the machine
  */
-export async function runJob(host: Host, node: NodeSpec, job: Job, ctx: EffectContext): Promise<Ended> {
+export async function runJob(
+  host: Host,
+  node: NodeSpec,
+  job: Job,
+  ctx: EffectContext,
+): Promise<ScriptResult> {
   const { directory, script, args, env } = job;
-  const which = createHash('sha256')
-    .update(JSON.stringify([ctx.runId, script, args]))
-    .digest('hex');
-  const begin = () => ask(host, node, ['begin', directory, which, script, ...args], ctx, env);
+  const idOf = (text: string): string =>
+    createHash('sha256')
+      .update(JSON.stringify([ctx.runId, text, args]))
+      .digest('hex');
+  const begin = () => ask(host, node, ['begin', directory, idOf(script), script, ...args], ctx, env);
+  const awaitResult = (text: string) =>
+    poll(
+      () => ask(host, node, ['look', directory, idOf(text)], ctx),
+      ({ state }) => state !== 'runs',
+      { pollMs: 2000, soon: true, details: () => ({ node: node.id, job: directory }) },
+      ctx,
+    );
   try {
     await host.claim(node, ctx);
     let seen = await begin();
-    if (seen.state === 'other') {
+    // The hash of the other job's script matches its ID only if the run and the arguments are the same.
+    if (seen.state === 'other' && job.isIdentifiedByArgs) seen = await awaitResult(scriptOf(seen.stdout));
+    if (seen.state === 'other' || seen.state === 'none') {
       await endJob(host, node, directory, ctx);
       seen = await begin();
     }
-    for (let pauseMs = 50; seen.state === 'runs'; pauseMs = Math.min(2000, pauseMs * 1.3)) {
-      ctx.heartbeat({ node: node.id, job: directory });
-      await delay(pauseMs, undefined, { signal: ctx.signal });
-      seen = await ask(host, node, ['look', directory, which], ctx);
-    }
+    if (seen.state === 'runs') seen = await awaitResult(script);
     await endJob(host, node, directory, ctx);
     if (/^\d+$/.test(seen.state))
       return { code: Number(seen.state), stdout: seen.stdout, stderr: seen.stderr };
@@ -88,6 +108,9 @@ export async function runJob(host: Host, node: NodeSpec, job: Job, ctx: EffectCo
     throw error;
   }
 }
+
+/** In every release, the command line of a job is `sh -c WRAPPER rollgate DIRECTORY SCRIPT ARGUMENT...`. */
+const scriptOf = (commandLine: string): string => commandLine.split('\0')[5] ?? '';
 
 /** End whichever job runs there, with its processes, and forget it. Idempotent. @throws EFFECT_OVERTAKEN, HOST_UNKNOWN */
 export async function endJob(

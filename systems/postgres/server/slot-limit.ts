@@ -1,11 +1,17 @@
 import type { ClientBase } from 'pg';
-import type { ClusterSpec, EffectContext, Host, NodeSpec } from '../../../core/index.js';
-import { nodeSpec } from '../../../core/index.js';
+import {
+  type ClusterSpec,
+  type EffectContext,
+  type Host,
+  nodeSpec,
+  type NodeSpec,
+} from '../../../core/index.js';
 import { shadowName } from './objects.js';
-import { isUnreachable, type Server } from './primary.js';
+import type { Server } from './primary.js';
 import { finds, scalar } from './query.js';
 import type { Sessions } from './sessions.js';
 import { writtenSetting } from './system-setting.js';
+import { ifUnreachable } from './unreachable.js';
 
 /*
  * A slot that waits for its reader retains WAL for as long as a run is blocked. `max_slot_wal_keep_size` bounds that
@@ -62,8 +68,6 @@ export async function removeSlotLimit(client: ClientBase): Promise<void> {
 /** Revert {@link limitSlots} on every running node. A node that is down must not prevent a rollback. */
 export async function removeSlotLimits(sessions: Sessions, cluster: ClusterSpec): Promise<void> {
   for (const { id } of cluster.nodes) {
-    await sessions.on(cluster, id, removeSlotLimit).catch((error: unknown) => {
-      if (!isUnreachable(error)) throw error;
-    });
+    await sessions.on(cluster, id, removeSlotLimit).catch(ifUnreachable(undefined));
   }
 }

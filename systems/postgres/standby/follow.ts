@@ -1,15 +1,16 @@
 import { type Pair, RollgateError } from '../../../core/index.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
 import { program } from '../../../shell/load-script.js';
-import { connectionFor } from '../growth/login.js';
-import type { Machine } from '../growth/machine.js';
-import { askPrimary, type Member } from '../growth/members.js';
-import { rateOption } from '../growth/slots.js';
+import { backupCommand } from '../clone/base-backup.js';
+import { connectionFor } from '../clone/login.js';
+import type { Machine } from '../clone/machine.js';
+import { askPrimary, type Member } from '../clone/members.js';
+import { inheritedSettings, settingsText } from '../clone/settings.js';
 import { formatConninfo } from '../server/conninfo.js';
 import { primaryIfThere } from '../server/primary.js';
 import { scalar } from '../server/query.js';
 import { settingsOf } from '../server/sessions.js';
-import { newDataOf, settingsText } from './new-data.js';
+import { newDataOf } from './new-data.js';
 import { machinesOf, type Site, siteOf, type StandbyDependencies } from './site.js';
 import { dropSlots, keepLog, slotFor } from './slots.js';
 import { wipe } from './wipe.js';
@@ -45,17 +46,12 @@ export const createFollow =
     await wipe(
       deps,
       pair,
-      spent.map((n) => n.site.machine),
+      spent.map((n) => n.machine),
     );
     const first = firstChoice(sites.map((s) => s.machine));
-    const chosen = hasFailed && left.length > 0 ? left : noted.filter((n) => first.includes(n.site.machine));
-    const idle = noted.filter((n) => !chosen.includes(n));
-    await dropSlots(
-      deps,
-      source,
-      idle.map((n) => slotFor(destination, n.site.machine.id)),
-      ctx,
-    );
+    const chosen = hasFailed && left.length > 0 ? left : noted.filter((n) => first.includes(n.machine));
+    const idleSlots = noted.filter((n) => !chosen.includes(n)).map((n) => slotFor(destination, n.machine.id));
+    await dropSlots(deps, source, idleSlots, ctx);
 
     // Each goes on by itself: none is given up because the other has failed.
     const ended = await Promise.allSettled(
@@ -63,12 +59,10 @@ export const createFollow =
     );
     for (const end of ended) if (end.status === 'rejected') throw end.reason;
     for (const { site } of chosen)
-      await onCopy(
-        site.machine,
-        `complete the pg_upgrade check for ${site.version}`,
-        check,
-        await newDataOf(primary, site),
-      );
+      await onCopy(site.machine, `complete the pg_upgrade check for ${site.version}`, {
+        script: check,
+        ...(await newDataOf(primary, site)),
+      });
     return chosen.map(({ site }) => site.machine.id);
   };
 
@@ -81,18 +75,17 @@ async function makeStandby(
 ): Promise<void> {
   const { machine, login } = site;
   const slot = slotFor(pair.destination, machine.id);
-  const { options, env } = connectionFor(login, primary);
-  const args = [
-    `--dbname=${formatConninfo(options)}`,
-    '--wal-method=stream',
-    `--slot=${slot}`,
-    ...rateOption(maxRate),
-  ];
+  const { options, env } = backupCommand(login, primary, slot, maxRate);
   const isOfBefore = (await notesOf(machine)).copied !== undefined;
   const life = await lifeOf(deps, pair);
   try {
     await keepLog(deps, pair, primary, machine);
-    await onCopy(machine, 'take a base backup', copy, { args, env });
+    await onCopy(machine, 'take a base backup', {
+      script: copy,
+      args: options,
+      env,
+      isIdentifiedByArgs: true,
+    });
     await catchUp(deps, pair, site, 'goes on');
   } catch (error) {
     const { code } = error as Partial<RollgateError>;
@@ -119,16 +112,6 @@ async function lifeOf({ sessions }: StandbyDependencies, { source }: Pair): Prom
   return primary.on((client) => scalar<string>(client, since, [primary.node]));
 }
 
-/** A standby needs these as high as its primary has them: https://www.postgresql.org/docs/18/hot-standby.html#HOT-STANDBY-ADMIN */
-const alike = [
-  'max_connections',
-  'max_worker_processes',
-  'max_wal_senders',
-  'max_prepared_transactions',
-  'max_locks_per_transaction',
-  'max_wal_size',
-];
-
 /**
  * Let the standby of a machine replay everything that the source has written by now. It runs with a configuration of ours: nothing
  * of the source's may listen, archive, subscribe or run jobs there.
@@ -146,7 +129,7 @@ export async function catchUp(
   const { options, env } = connectionFor(login, primary);
   const { PGPASSWORD: password = '', ...rest } = env;
   const settings = settingsText({
-    ...Object.fromEntries(alike.map((name) => [name, primary.settings[name]])),
+    ...inheritedSettings(primary.settings, 'max_wal_size'),
     primary_conninfo: formatConninfo(new Map([...options, ['application_name', slot]])),
     primary_slot_name: slot,
     max_logical_replication_workers: '0',
@@ -164,7 +147,8 @@ export async function catchUp(
     await client.query('COMMIT');
     return before ?? '';
   });
-  await onCopy(machine, `stream WAL from ${primary.node}`, follow, {
+  await onCopy(machine, `stream WAL from ${primary.node}`, {
+    script: follow,
     args: [position, then === 'stops' ? 'stop' : ''],
     env: {
       ...rest,

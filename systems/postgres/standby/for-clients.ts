@@ -1,7 +1,7 @@
 import { type ClusterSpec, listed, type NodeSpec, type Obstacle } from '../../../core/index.js';
 import { settingsAtRest } from '../growth/configuration.js';
 import { type HostRules, letsIn, linesFor, rulesIn, workerAt } from '../growth/host-rules.js';
-import type { Member } from '../growth/members.js';
+import type { Member } from '../clone/members.js';
 import { differingRules, differingSettings, noticedSettings } from '../major/obstacles/configuration.js';
 import { rowsOf } from '../major/obstacles/look.js';
 import { probeTurnedAway } from '../major/obstacles/probe.js';

@@ -1,9 +1,16 @@
-import type { EffectContext, MigrationView, Obstacle, Pair } from '../../../core/index.js';
-import { listed, messageOf } from '../../../core/index.js';
+import {
+  type EffectContext,
+  listed,
+  messageOf,
+  type MigrationView,
+  type Obstacle,
+  type Pair,
+} from '../../../core/index.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
-import { machineOf } from '../growth/machine.js';
-import { askPrimary, type Member } from '../growth/members.js';
-import { obstacleOf, sourceObstacles } from '../growth/needs.js';
+import { machineOf } from '../clone/machine.js';
+import { askPrimary, type Member } from '../clone/members.js';
+import { obstacleOf, sourceObstacles } from '../clone/prerequisites.js';
+import { unmetMinimums } from '../clone/settings.js';
 import { ruleOf } from '../growth/rule.js';
 import { residueOf } from '../major/closing-down.js';
 import { shortestWritePauseMs } from '../major/cutover/fence-time.js';
@@ -209,8 +216,7 @@ async function asOriginal(
     max_wal_senders: senders.length + 2 * standbys + 1,
     max_replication_slots: slots.length + standbys + 2,
   };
-  for (const [name, least] of Object.entries(needed)) {
-    if (Number(settings[name]) >= least) continue;
+  for (const [name, least] of unmetMinimums(settings, needed)) {
     found.push({
       code: 'PG_NO_ROOM',
       node,

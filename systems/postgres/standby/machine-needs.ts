@@ -1,4 +1,15 @@
 import { listed, type Obstacle, type Pair } from '../../../core/index.js';
+import { loginObstacles } from '../clone/login.js';
+import { failing, isBelow, linesOf, machineOf, outputOf, runOn, wordsOf } from '../clone/machine.js';
+import type { Member } from '../clone/members.js';
+import {
+  obstacleOf,
+  placeObstacles,
+  requireOutlasting,
+  sizesOf,
+  softwareObstacles,
+} from '../clone/prerequisites.js';
+import type { Settings } from '../clone/settings.js';
 import {
   configurationObstacles,
   configurationOf,
@@ -7,19 +18,8 @@ import {
 } from '../growth/configuration.js';
 import { lookAtDisks } from '../growth/directory.js';
 import { hostRuleObstacles, type HostRules } from '../growth/host-rules.js';
-import { loginObstacles } from '../growth/login.js';
-import { failing, isBelow, linesOf, machineOf, outputOf, wordsOf } from '../growth/machine.js';
-import type { Member, Settings } from '../growth/members.js';
-import {
-  obstacleOf,
-  placeObstacles,
-  requireOutlasting,
-  sizesOf,
-  softwareObstacles,
-} from '../growth/needs.js';
 import { subscriptionConninfo } from '../major/stream/subscription.js';
 import { formatConninfo, parseConninfo } from '../server/conninfo.js';
-import { runScript } from '../server/job.js';
 import { columnOf, finds } from '../server/query.js';
 import { settingsOf } from '../server/sessions.js';
 import { noticedRules, noticedSettingsAtRest, probeObstacles } from './for-clients.js';
@@ -114,18 +114,17 @@ async function subscriberObstacles(
   primary: Member,
   { machine, later }: Site,
 ): Promise<Obstacle[]> {
-  const { id, host, spec, ctx } = machine;
   const options = new Map(parseConninfo(await subscriptionConninfo(sessions, primary.cluster, primary.node)));
   const env = { PGPASSWORD: options.get('password') ?? '' };
   options.delete('password');
   const args = [`${later}/psql`, '-XwAt', '-c', 'SELECT', '-d', formatConninfo(options)];
-  const { code, stderr } = await runScript(host, spec, { script: '"$@"', args, env }, ctx);
+  const { code, stderr } = await runOn(machine, { script: '"$@"', args, env });
   if (code === 0) return [];
   return [
     {
       code: 'REPLICATION_LOGIN',
       node: primary.node,
-      message: `${id} could not connect to ${primary.node} as ${options.get('user') ?? ''} for logical replication: ${wordsOf(stderr)}`,
+      message: `${machine.id} could not connect to ${primary.node} as ${options.get('user') ?? ''} for logical replication: ${wordsOf(stderr)}`,
       remedy: `In pg_hba.conf on every node, allow ${options.get('user') ?? ''} to connect to database ${options.get('dbname') ?? ''} from every host of both clusters. If you use settings.tls, the TLS files must exist at the same paths on these hosts.`,
     },
   ];

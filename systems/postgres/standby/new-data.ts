@@ -1,8 +1,8 @@
 import { listed, RollgateError } from '../../../core/index.js';
+import type { Member } from '../clone/members.js';
+import { settingsText } from '../clone/settings.js';
 import { adapted, fileOn } from '../growth/configuration.js';
-import type { Member } from '../growth/members.js';
 import { endpointOf } from '../server/conninfo.js';
-import { writeSetting } from '../upgrade/auto-conf.js';
 import type { Site } from './site.js';
 
 /** What initdb has made the source with, as far as pg_upgrade wants both alike. */
@@ -30,12 +30,6 @@ export async function originOf(primary: Member): Promise<Origin> {
     'Recreate template0, which pg_upgrade requires.',
   );
 }
-
-export const settingsText = (settings: Readonly<Record<string, string | undefined>>): string =>
-  Object.entries(settings).reduce(
-    (text, [name, value]) => (value === undefined ? text : writeSetting(text, name, value)),
-    '',
-  );
 
 /** Settings of the source that are about its place, its standbys and its archive, into which the destination must not write. */
 const ofSource = [

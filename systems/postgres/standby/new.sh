@@ -6,12 +6,12 @@ owner=$1; shift
 places_of() { echo "PG_$("$1/postgres" --version | sed 's/[^0-9]*//; s/[^0-9].*//')_*"; }
 # `$UPGRADING` are the settings of its server while it is ours.
 initialise() {
-  halt "$new" QUIT; rm -rf "$new" && clear_places "$(places_of "$later")" || exit
+  stop_server "$new" QUIT; rm -rf "$new" && clear_places "$(places_of "$later")" || exit
   "$later/initdb" --pgdata "$new" --username "$owner" --auth trust --no-sync "$@" >/dev/null || exit
   printf '%s\n' "$UPGRADING" >"$new/postgresql.auto.conf"
 }
 upgrade() {
-  (cd "$work" && "$later/pg_upgrade" -b "$former" -B "$later" -d "$old" -D "$new" -U "$owner" -s "$socket" -p 5432 -P 5433 --link "$@" >upgrade.log 2>&1 8>&-) && return
+  (cd "$work" && "$later/pg_upgrade" -b "$former" -B "$later" -d "$old" -D "$new" -U "$owner" -s "$socket" -p 5432 -P 5433 --link "$@" >upgrade.log 2>&1 7<"$work" 8>&-) && return
   # It names files with what it has found.
   { grep -v -e ' ok$' -e '^$' -e '^--' "$work/upgrade.log" | tail -n 12; find "$new" -path '*/pg_upgrade_output.d/*' \( -name '*.txt' -exec head -n 10 {} + -o -name '*dump_*.log' -exec grep -h -m 1 ERROR: {} + \); } >&2
   fail "(see $work/upgrade.log)"

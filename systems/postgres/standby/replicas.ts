@@ -1,18 +1,18 @@
 import { type ClusterSpec, listed, RollgateError } from '../../../core/index.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
 import { waitUntil } from '../../../util/poll.js';
+import type { Machine } from '../clone/machine.js';
+import { acceptsConnections, askPrimary, without } from '../clone/members.js';
 import { noteBefore } from '../growth/before.js';
-import type { Machine } from '../growth/machine.js';
-import { askPrimary, without } from '../growth/members.js';
 import { ruleOf } from '../growth/rule.js';
-import { isUnreachable } from '../server/primary.js';
+import { serverOf } from '../server/primary.js';
 import { isManaged } from '../server/sessions.js';
 import { limitSlots, removeSlotLimits } from '../server/slot-limit.js';
 import { machinesOf, type StandbyDependencies } from './site.js';
 import { endStandbySlots } from './slots.js';
 import { install } from './upgrade.js';
 import { wipe } from './wipe.js';
-import { notesOf, unmark } from './work.js';
+import { notesOf, notesOfAll, unmark } from './work.js';
 
 /** They are made as a growth makes them, one after the other. */
 export const createAddReplicas =
@@ -21,9 +21,7 @@ export const createAddReplicas =
     const { growth, sessions } = deps;
     const { destination } = pair;
     const machines = machinesOf(deps, destination, ctx);
-    const noted = await Promise.all(
-      machines.map(async (machine) => ({ machine, ...(await notesOf(machine)) })),
-    );
+    const noted = await notesOfAll(machines);
     const joining = noted.filter((n) => n.promoted === undefined);
     await wipe(
       deps,
@@ -75,18 +73,13 @@ async function untilItAnswers(
   cluster: ClusterSpec,
   { id, host, spec, ctx }: Machine,
 ): Promise<void> {
-  const ask = () => sessions.on(cluster, id, (client) => client.query('SELECT'));
-  const isThrough = (): Promise<boolean> =>
-    ask().then(
-      () => true,
-      async (error: unknown) => {
-        if (!isUnreachable(error)) throw error;
-        return (await host.status(spec, launch(cluster, id), ctx)).kind !== 'running';
-      },
-    );
+  const server = serverOf(sessions, cluster, id);
+  const isThrough = async (): Promise<boolean> =>
+    (await acceptsConnections(server)) ||
+    (await host.status(spec, launch(cluster, id), ctx)).kind !== 'running';
   // After that the call is repeated, and goes on here.
   await waitUntil(isThrough, { timeoutMs: 600_000, pollMs: 200 }, ctx);
-  await ask();
+  await server.on((client) => client.query('SELECT'));
 }
 
 /** Commits have waited for the source until now, which a rule of their own would not have allowed. */
@@ -96,7 +89,7 @@ export const createAccept =
     const { destination } = pair;
     await deps.migration.accept(pair, options, ctx);
     const machines = machinesOf(deps, destination, ctx);
-    const notes = await Promise.all(machines.map((machine) => notesOf(machine)));
+    const notes = await notesOfAll(machines);
     if (notes.every((n) => n.whole === 'synchronous')) {
       const before = noteBefore({ added: [], becomesSynchronous: true });
       for (const { id } of machines) await deps.growth.admit(destination, { node: id, before }, ctx);

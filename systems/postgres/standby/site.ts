@@ -1,16 +1,22 @@
 import { dirname } from 'node:path';
-import type { ClusterSpec, EffectContext, MigrationFacet, Obstacle, Pair } from '../../../core/index.js';
-import { listed, RollgateError } from '../../../core/index.js';
+import {
+  type ClusterSpec,
+  type EffectContext,
+  listed,
+  type MigrationFacet,
+  type Obstacle,
+  type Pair,
+  RollgateError,
+} from '../../../core/index.js';
 import { compareVersions } from '../../../core/plan/version-path.js';
 import type { GrowthFacet } from '../../../core/ports/growth.js';
-import { fileNamedBy } from '../growth/configuration.js';
+import { configuredLogin, type Login } from '../clone/login.js';
+import type { Machine } from '../clone/machine.js';
+import type { Member } from '../clone/members.js';
+import { programsIn, usualPlaces } from '../clone/prerequisites.js';
+import { externalConfigFile } from '../growth/configuration.js';
 import { joinerOf } from '../growth/growth.js';
 import type { GrowthDependencies } from '../growth/joiner.js';
-import type { Login } from '../growth/login.js';
-import { isBelow, type Machine } from '../growth/machine.js';
-import type { Member } from '../growth/members.js';
-import { programsIn, usualPlaces } from '../growth/needs.js';
-import { tlsOptionsFor } from '../growth/tls.js';
 import type { Conninfo } from '../server/conninfo.js';
 import { isManaged, settingsOf } from '../server/sessions.js';
 
@@ -84,7 +90,7 @@ export async function lookAtSite(
   primary: Member,
   machine: Machine,
 ): Promise<Site | Obstacle> {
-  const { id, host, spec, dataDir, ctx } = machine;
+  const { id, host, spec, ctx } = machine;
   const lacking = (what: string, remedy: string): Obstacle => ({
     code: 'PG_JOINER_SOFTWARE',
     node: id,
@@ -123,15 +129,8 @@ export async function lookAtSite(
       `Install the server and client packages for PostgreSQL ${from} and ${to} on ${id}, each with the extensions that ${source.name} uses.${managed ? ` Set Patroni's bin_dir to the PostgreSQL ${to} binaries.` : ''} PostgreSQL ${from} does not need a data directory or a service.`,
     );
   }
-  const settings = settingsOf(destination);
-  const { user, password } = settings.replication ?? settings;
-  const own = {
-    user,
-    ...(password !== undefined && { password: await secrets.resolve(password) }),
-    ...(await tlsOptionsFor(machine, { ...settings, tls: settingsOf(source).tls })),
-  };
-  const conninfo = managed?.conninfo ?? new Map(Object.entries(own));
-  const named = managed ? undefined : fileNamedBy(next);
+  const settings = { ...settingsOf(destination), tls: settingsOf(source).tls };
+  const conninfo = managed?.conninfo ?? (await configuredLogin(secrets, machine, settings));
   return {
     machine,
     version,
@@ -139,7 +138,7 @@ export async function lookAtSite(
     later,
     managed,
     login: { bin: former, conninfo, env: next?.env ?? {} },
-    ownFile: named !== undefined && !isBelow(dataDir, named) ? named : undefined,
+    ownFile: managed ? undefined : externalConfigFile(machine, next),
   };
 }
 

@@ -1,12 +1,12 @@
 import type { ClusterSpec, EffectContext, NodeId, Pair } from '../../../core/index.js';
-import type { Machine } from '../growth/machine.js';
-import { keepsLog } from '../growth/slots.js';
+import type { Machine } from '../clone/machine.js';
+import { reserveSlot } from '../clone/slot.js';
 import { roomForWal } from '../major/obstacles/server.js';
 import { boundKeptWal } from '../major/stream/kept-wal.js';
 import { dropSlot } from '../major/stream/publication.js';
-import { isUnreachable, type Server, serverOf } from '../server/primary.js';
+import { type Server, serverOf } from '../server/primary.js';
 import { isManaged } from '../server/sessions.js';
-import { ensureSlot } from '../upgrade/carry-slots.js';
+import { ifUnreachable } from '../server/unreachable.js';
 import type { StandbyDependencies } from './site.js';
 
 /** The physical slot on the source of a node of the destination, and the application_name of its standby. */
@@ -24,10 +24,7 @@ export async function keepLog(
   { id, ctx }: Machine,
 ): Promise<void> {
   const slot = slotFor(destination, id);
-  if (!(await keepsLog(primary, slot))) {
-    await dropSlots(deps, primary.cluster, [slot], ctx);
-    await primary.on((client) => ensureSlot(client, slot));
-  }
+  await reserveSlot(primary, slot, () => dropSlots(deps, primary.cluster, [slot], ctx));
   const most = await roomForWal(deps.host)(primary, ctx);
   await boundKeptWal(primary, standbyName(destination, id), most);
 }
@@ -47,9 +44,7 @@ export async function dropSlots(
       .on(async (client) => {
         for (const name of names) await dropSlot(client, name, ctx);
       })
-      .catch((error: unknown) => {
-        if (!isUnreachable(error)) throw error;
-      });
+      .catch(ifUnreachable(undefined));
   }
 }
 

@@ -1,5 +1,5 @@
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
-import { backupName } from '../growth/slots.js';
+import { backupName } from '../clone/slot.js';
 import { createDdlGuard } from '../major/ddl-guard.js';
 import { longSession } from '../major/long-session.js';
 import { ourSlots } from '../server/objects.js';

@@ -6,8 +6,8 @@ import type { StandbyStart } from '../../../core/ports/standby-start.js';
 import { program } from '../../../shell/load-script.js';
 import { waitUntil } from '../../../util/poll.js';
 import { joinerOf } from '../growth/growth.js';
-import { linesOf, type Machine } from '../growth/machine.js';
-import { askPrimary, type Member } from '../growth/members.js';
+import { linesOf, type Machine } from '../clone/machine.js';
+import { askPrimary, type Member } from '../clone/members.js';
 import { dropFacts, makeBookkeeping, readFact, writeFact } from '../major/bookkeeping.js';
 import { standbyRoles } from '../major/cutover/clients.js';
 import { chooseFenceMethod, fenceIdleDatabase, fenceStatement } from '../major/cutover/database-fence.js';
@@ -58,7 +58,8 @@ export const createPromote =
     const others = await withLook(deps.sessions, 'source', source, (look) =>
       usedDatabases(deps.sessions, look),
     );
-    await onCopy(machine, `promote the standby at LSN ${position.text}`, promote, {
+    await onCopy(machine, `promote the standby at LSN ${position.text}`, {
+      script: promote,
       args: [position.text],
       env: { FORGET: forgetting(settingsOf(source).database, others) },
     });
@@ -129,7 +130,8 @@ export const createUpgrade =
     const stay = await staying(primary, pair, site.login.conninfo.get('user'));
     const others = `pg_roles WHERE rolcanlogin AND rolname NOT IN (${stay.map(escapeLiteral).join(', ')})`;
     const method = await primary.on((client) => chooseFenceMethod(client, pair.destination));
-    const said = await onCopy(site.machine, `upgrade the standby to ${site.version}`, upgrade, {
+    const said = await onCopy(site.machine, `upgrade the standby to ${site.version}`, {
+      script: upgrade,
       args,
       env: {
         ...env,

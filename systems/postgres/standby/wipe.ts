@@ -1,8 +1,8 @@
 import { type EffectContext, listed, type Pair, RollgateError } from '../../../core/index.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
 import { program } from '../../../shell/load-script.js';
+import type { Machine } from '../clone/machine.js';
 import { discardCopy, endBackups, endWork } from '../growth/directory.js';
-import type { Machine } from '../growth/machine.js';
 import { hasBookkeeping } from '../major/bookkeeping.js';
 import { readResidue } from '../major/closing-down.js';
 import { requireDiscardable } from '../major/cutover/fence-audit.js';
@@ -12,7 +12,7 @@ import { isUnreachable, primaryIfThere, primaryOf } from '../server/primary.js';
 import { isManaged } from '../server/sessions.js';
 import { machinesOf, type StandbyDependencies } from './site.js';
 import { endStandbySlots } from './slots.js';
-import { markOf, type Notes, notesOf, onCopy, unmark } from './work.js';
+import { markOf, notesOf, notesOfAll, onCopy, unmark } from './work.js';
 
 const script = program(import.meta.url, './wipe.sh');
 
@@ -28,9 +28,7 @@ export async function wipe(
   machines: readonly Machine[],
 ): Promise<void> {
   const { destination } = pair;
-  const noted = await Promise.all(
-    machines.map(async (machine) => ({ machine, ...(await notesOf(machine)) })),
-  );
+  const noted = await notesOfAll(machines);
   for (const { machine, data, mark } of noted) {
     if (data !== 'others' && mark === markOf(pair)) continue;
     throw new RollgateError(
@@ -57,15 +55,13 @@ export async function wipe(
   if (last?.identity !== undefined && isManaged(destination))
     await deps.manager.forget(last.machine, last.identity);
   for (const { machine } of noted)
-    await onCopy(machine, 'remove the copied data', script, { args: [markOf(pair)] });
+    await onCopy(machine, 'remove the copied data', { script, args: [markOf(pair)] });
 }
 
 /** The machines that this migration has marked, and the first error of those that could not be asked. */
 async function marked(pair: Pair, machines: readonly Machine[]) {
-  const seen = await Promise.allSettled(
-    machines.map(async (machine) => ({ machine, ...(await notesOf(machine)) })),
-  );
-  const found: (Notes & { machine: Machine })[] = seen.flatMap((one) =>
+  const seen = await Promise.allSettled(machines.map((machine) => notesOf(machine)));
+  const found = seen.flatMap((one) =>
     one.status === 'fulfilled' && one.value.mark === markOf(pair) ? [one.value] : [],
   );
   return { found, failure: seen.find((one) => one.status === 'rejected') };

@@ -1,14 +1,24 @@
 import { type Pair, RollgateError } from '../../../core/index.js';
 import { program } from '../../../shell/load-script.js';
-import { failedOn, linesOf, type Machine, outputOf, wordsOf } from '../growth/machine.js';
-import { runJob } from '../server/job.js';
+import {
+  changeHost,
+  type CloneJob,
+  failedOn,
+  linesOf,
+  type Machine,
+  outputOf,
+  realPath,
+  runCloneJob,
+  wordsOf,
+} from '../clone/machine.js';
 
 const work = program(import.meta.url, './work.sh');
 const look = program(import.meta.url, './look.sh');
 const claim = program(import.meta.url, './claim.sh');
 
 /** What a machine of the destination has noted beside its data directory. */
-export interface Notes {
+interface Notes {
+  readonly machine: Machine;
   /** Whose the data in that directory is. */
   readonly data: 'none' | 'ours' | 'others';
   /** The migration that has found the machine without data. */
@@ -43,8 +53,11 @@ export async function notesOf(
     args: [machine.dataDir, ...note],
   });
   const entries = linesOf(said).map((line) => /^(\S+) (.*)$/.exec(line)?.slice(1) ?? []);
-  return Object.fromEntries(entries) as Notes;
+  return { ...Object.fromEntries(entries), machine } as Notes;
 }
+
+export const notesOfAll = (machines: readonly Machine[]): Promise<Notes[]> =>
+  Promise.all(machines.map((machine) => notesOf(machine)));
 
 interface Claim {
   readonly former: string;
@@ -56,20 +69,18 @@ interface Claim {
 /** @throws SYSTEM_REFUSED when it has data, or the mark of another migration */
 export async function markMachine(machine: Machine, pair: Pair, claimed: Claim): Promise<void> {
   const { former, later, user, places } = claimed;
-  await machine.host.claim(machine.spec, machine.ctx);
   const args = [machine.dataDir, markOf(pair), former, later, user, ...places];
-  await outputOf(machine, 'reserve the data directory for the upgrade', { script: claim, args });
+  await changeHost(machine, 'reserve the data directory for the upgrade', { script: claim, args });
 }
 
 /** Whatever is on the machine then is not ours any more. */
 export async function unmark(machine: Machine): Promise<void> {
-  await machine.host.claim(machine.spec, machine.ctx);
   // The mark goes last, so that what is cut off is found again.
   const script = `${work}\n[ ! -d "$work" ] || { find "$work" -mindepth 1 -maxdepth 1 ! -name mark -exec rm -rf {} + && rm -rf "$work"; }`;
-  await outputOf(machine, "remove the upgrade's working directory", { script, args: [machine.dataDir] });
+  await changeHost(machine, "remove the upgrade's working directory", { script, args: [machine.dataDir] });
 }
 
-/** The exit codes of `gives_up` in server.sh. */
+/** The exit codes of `fail_with_log` in server.sh. */
 const [mayPass, spent] = [75, 76];
 
 /**
@@ -77,16 +88,9 @@ const [mayPass, spent] = [75, 76];
  * @returns its output
  * @throws MIGRATION_RESTART when the copy is of no more use; SYSTEM_UNREACHABLE when another try may do; SYSTEM_REFUSED
  */
-export async function onCopy(
-  machine: Machine,
-  what: string,
-  script: string,
-  { args = [], env = {} }: { args?: readonly string[]; env?: Readonly<Record<string, string>> } = {},
-): Promise<string> {
-  const { id, host, spec, dataDir, ctx } = machine;
-  const asking = { script: `${work}\nprintf %s "$work/job"`, args: [dataDir] };
-  const directory = await outputOf(machine, `resolve the path ${dataDir}`, asking);
-  const ended = await runJob(host, spec, { directory, script, args: [dataDir, ...args], env }, ctx);
+export async function onCopy(machine: Machine, what: string, job: CloneJob): Promise<string> {
+  const { id, dataDir } = machine;
+  const ended = await runCloneJob(machine, `${await realPath(machine, dataDir)}.rollgate-major/job`, job);
   if (ended.code === 0) return ended.stdout;
   const seen = `could not ${what} on ${id}: ${wordsOf(ended.stderr)}`;
   if (ended.code === spent)

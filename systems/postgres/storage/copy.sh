@@ -1,9 +1,11 @@
 # The base backup of the node, into the new place. `$2` the connection, `$3` the slot.
 . ./places.sh
+. ../clone/base-backup.sh
 [ -n "$pivot" ] && ! is_cut_over || fail 'no new storage is being prepared'
-[ -z "$(noted copied)" ] || exit 0
+[ -z "$(read_state copied)" ] || exit 0
+[ -x "$bin/pg_verifybackup" ] || fail "$bin/pg_verifybackup is not installed"
 find "$other/" -mindepth 1 -delete && cd "$data" || exit
-PGPASSFILE=$state/password "$bin/pg_basebackup" -w -d "$1" -D "$other/" -X stream -S "$2" -c fast || exit
-"$bin/pg_verifybackup" -q "$other/" && rm "$other/backup_manifest" || exit
-touch "$other/standby.signal" "$other/rollgate-new" && flush "$other/" || exit
-note copied yes
+export PGPASSFILE="$work/password"
+base_backup "$bin" "$other/" --dbname="$1" --wal-method=stream --slot="$2"
+touch "$other/rollgate-new" && flush "$other/" || exit
+write_state copied yes

@@ -3,8 +3,8 @@ import { type ClusterSpec, type EffectContext, nodeSpec, RollgateError } from '.
 import type { StorageView } from '../../../core/ports/storage.js';
 import type { WantedStorage } from '../../../core/spec.js';
 import { program } from '../../../shell/load-script.js';
-import { DataDirectory } from '../../data-directory.js';
-import { runJob, runScript } from '../server/job.js';
+import { machineOf, runCloneJob, runOn } from '../clone/machine.js';
+import type { ScriptResult, ShortScript } from '../server/job.js';
 import { serverOf } from '../server/primary.js';
 import { settingsOf } from '../server/sessions.js';
 import type { ReplicaDependencies } from '../upgrade/replica.js';
@@ -27,7 +27,7 @@ const scripts = {
   forget: program(import.meta.url, './forget.sh'),
 };
 type Name = keyof typeof scripts;
-type More = Omit<Parameters<typeof runScript>[2], 'script' | 'args'>;
+type More = Omit<ShortScript, 'script' | 'args'>;
 
 /** One node during one effect: its server, and the scripts of this folder on its machine. Each gets the data directory first. */
 export type Site = ReturnType<typeof siteOf>;
@@ -35,11 +35,12 @@ export type Site = ReturnType<typeof siteOf>;
 export function siteOf(deps: StorageDependencies, cluster: ClusterSpec, node: string, ctx: EffectContext) {
   const spec = nodeSpec(cluster, node);
   const host = deps.host(spec);
-  const data = resolve(DataDirectory.parse(spec.host) ?? '');
+  const machine = machineOf(host, spec, ctx);
+  const data = resolve(machine.dataDir);
   const { user, database } = settingsOf(cluster);
   const attempt = (name: Name, args: readonly string[], more: More = {}) =>
-    runScript(host, spec, { script: scripts[name], args: [data, ...args], ...more }, ctx);
-  const linesOf = (name: Name, { code, stdout, stderr }: Awaited<ReturnType<typeof attempt>>): string[] => {
+    runOn(machine, { script: scripts[name], args: [data, ...args], ...more });
+  const linesOf = (name: Name, { code, stdout, stderr }: ScriptResult): string[] => {
     if (code === 0) return stdout.split('\n').slice(0, -1);
     throw new RollgateError(
       'SYSTEM_REFUSED',
@@ -64,13 +65,12 @@ export function siteOf(deps: StorageDependencies, cluster: ClusterSpec, node: st
     /** A change that takes as long as there is data. */
     async job(name: Name, args: readonly string[]) {
       ctx.heartbeat({ node, kind: name });
-      const job = {
-        script: scripts[name],
-        args: [data, ...args],
-        directory: `${data}.rollgate-storage-job`,
-        env: { PGUSER: user, PGDATABASE: database },
-      };
-      return linesOf(name, await runJob(host, spec, job, ctx));
+      const env = { PGUSER: user, PGDATABASE: database };
+      const job = { script: scripts[name], args, env, isIdentifiedByArgs: name === 'copy' };
+      return linesOf(
+        name,
+        await runCloneJob({ ...machine, dataDir: data }, `${data}.rollgate-storage-job`, job),
+      );
     },
   };
 }

@@ -4,10 +4,10 @@
 is_cut_over && serves=new || serves=old
 place=$(readlink -m "$other")
 [ "$serves" != "$1" ] && [ "$place" != "$real" ] || fail "cannot remove the $1 storage because the node is using it"
-rm -f "$state/made" "$state/copied" "$state/run" && touch "$data/rollgate-$serves" && flush "$state" "$data/" || exit
-stop_shadow QUIT
+rm -f "$work/made" "$work/copied" "$work/run" && touch "$data/rollgate-$serves" && flush "$work" "$data/" || exit
+stop_server "$other" QUIT
 # Without its control file nobody can start what is left.
 [ ! -d "$place" ] || { rm -f "$place/global/pg_control" && find "$place" -xdev -mindepth 1 -delete; } || exit
 # A directory that was given to us stays, and so does one that is not ours to remove.
-[ ! -d "$place" ] || [ "$place" = "$(readlink -m "$(noted found)/")" ] || rmdir "$place" || [ -L "$other" ] || exit
+[ ! -d "$place" ] || [ "$place" = "$(readlink -m "$(read_state found)/")" ] || rmdir "$place" || [ -L "$other" ] || exit
 rm -f "$other"

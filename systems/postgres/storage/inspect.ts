@@ -3,14 +3,15 @@ import { asObstacle } from '../../../core/as-obstacle.js';
 import type { ClusterSpec, EffectContext, Obstacle } from '../../../core/index.js';
 import type { ChangingNode, StorageProspect } from '../../../core/ports/storage.js';
 import type { WantedStorage } from '../../../core/spec.js';
+import { acceptsAnyStandby, unmetMinimums } from '../clone/settings.js';
 import { endpointOf } from '../server/conninfo.js';
-import { slotLimitNote } from '../server/slot-limit.js';
 import { shadowName } from '../server/objects.js';
 import { invalidAuthorization, scalar, sqlState } from '../server/query.js';
 import { causeMessageOf, isManaged } from '../server/sessions.js';
+import { slotLimitNote } from '../server/slot-limit.js';
 import { directoryOf, readDisks, type Site, siteOf, type StorageDependencies, wantedOf } from './disks.js';
 import { groupsOf, withReaders } from './read-node.js';
-import { countsAnybody, factsOf, logIn, type ServerFacts } from './shadow.js';
+import { factsOf, logIn, type ServerFacts } from './shadow.js';
 
 const notes = [
   slotLimitNote,
@@ -43,15 +44,13 @@ export async function inspect(
       ...(await ofDisks(site, to, facts)),
       ...(await ofSettings(site, facts)),
       ...(await ofLogIn(site, facts, at)),
-      ...(isStrict || countsAnybody(facts) ? [rests(node)] : []),
+      ...(isStrict || acceptsAnyStandby(facts.settings) ? [rests(node)] : []),
     ];
   };
-  const found = nodes.map(async (of) =>
-    (await ofNode(of).catch((error: unknown) => [asObstacle(error)])).map((obstacle) => ({
-      ...obstacle,
-      node: of.node,
-    })),
-  );
+  const found = nodes.map(async (of) => {
+    const ofThisNode = await ofNode(of).catch((error: unknown) => [asObstacle(error)]);
+    return ofThisNode.map((obstacle) => ({ ...obstacle, node: of.node }));
+  });
   const obstacles = (await Promise.all(found)).flat();
   return { obstacles, cures: [...cures], notes, stopsNode: true };
 }
@@ -187,38 +186,30 @@ async function ofSettings({ node, on }: Site, { settings }: ServerFacts): Promis
     // One for the files of the base backup, one for its log.
     max_wal_senders: 2 + (await used('pg_stat_replication WHERE application_name')),
   };
-  const wrong = (name: string, why: string, remedy: string): Obstacle[] => [
-    {
-      code: 'PG_STORAGE_SETTINGS',
-      message: `${name} is ${settings[name] ?? ''} on ${node}, but ${why}`,
-      remedy,
-    },
-  ];
-  return [
-    ...Object.entries(needed).flatMap(([name, least]) =>
-      Number(settings[name]) >= least
-        ? []
-        : wrong(
-            name,
-            `the storage change requires at least ${least}`,
-            `Raise ${name} and restart each node, starting with the replicas.`,
-          ),
-    ),
-    ...(settings['full_page_writes'] === 'on'
-      ? []
-      : wrong(
-          'full_page_writes',
-          'a base backup of a replica requires it to be on',
-          'Set full_page_writes = on and reload the configuration on all nodes.',
-        )),
-    ...(settings['recovery_min_apply_delay'] === '0'
-      ? []
-      : wrong(
-          'recovery_min_apply_delay',
-          'a storage change does not support delayed replicas',
-          'Set recovery_min_apply_delay to 0 for the duration of the storage change, or exclude the node.',
-        )),
-  ];
+  const obstacles: Obstacle[] = [];
+  const add = (name: string, why: string, remedy: string): void => {
+    const message = `${name} is ${settings[name] ?? ''} on ${node}, but ${why}`;
+    obstacles.push({ code: 'PG_STORAGE_SETTINGS', message, remedy });
+  };
+  for (const [name, least] of unmetMinimums(settings, needed))
+    add(
+      name,
+      `the storage change requires at least ${least}`,
+      `Raise ${name} and restart each node, starting with the replicas.`,
+    );
+  if (settings['full_page_writes'] !== 'on')
+    add(
+      'full_page_writes',
+      'a base backup of a replica requires it to be on',
+      'Set full_page_writes = on and reload the configuration on all nodes.',
+    );
+  if (settings['recovery_min_apply_delay'] !== '0')
+    add(
+      'recovery_min_apply_delay',
+      'a storage change does not support delayed replicas',
+      'Set recovery_min_apply_delay to 0 for the duration of the storage change, or exclude the node.',
+    );
+  return obstacles;
 }
 
 async function ofLogIn(site: Site, facts: ServerFacts, at: (node: string) => Site): Promise<Obstacle[]> {

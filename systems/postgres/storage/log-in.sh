@@ -12,7 +12,7 @@ password=${PGPASSWORD:-$(given PGPASSWORD)}; unset PGPASSWORD
 number=0
 for connection; do
   if "$bin/psql" -XwAt -d "$connection dbname=replication replication=true" -c IDENTIFY_SYSTEM | grep -q "^$identity|"; then
-    [ "$keep" != keep ] || mv "$PGPASSFILE" "$state/password" || exit
+    [ "$keep" != keep ] || mv "$PGPASSFILE" "$work/password" || exit
     echo "$number"; exit
   fi
   number=$((number + 1))

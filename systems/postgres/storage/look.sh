@@ -4,5 +4,5 @@ echo "$real"
 # A storage that is broken says nothing, and can still be left.
 checksums_of "$data" || echo
 is_there "$1" && echo there || echo elsewhere
-if is_cut_over; then echo cut-over; elif [ -d "$state" ]; then echo begun; else echo none; fi
-printf '%s\n' "$(noted wanted)" "$(noted run)" "$(noted position)" "$(noted made)"
+if is_cut_over; then echo cut-over; elif [ -d "$work" ]; then echo begun; else echo none; fi
+printf '%s\n' "$(read_state wanted)" "$(read_state run)" "$(read_state position)" "$(read_state made)"

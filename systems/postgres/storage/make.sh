@@ -2,9 +2,9 @@
 . ./shadow.sh
 position=$1 checksums=$2; shift 2
 ! is_cut_over || fail 'the node is already using the new storage'
-[ -z "$(noted made)" ] || exit 0
-start_shadow "$@"; stand_at "$position"; stop_shadow
+[ -z "$(read_state made)" ] || exit 0
+start_shadow "$@"; await_exact_lsn "$position"; stop_server "$other"
 # It changes the control file last, and can be run again: https://www.postgresql.org/docs/17/app-pgchecksums.html
 [ "$checksums" = 1 ] && mode=--enable || mode=--disable
 [ -z "$checksums" ] || [ "$(checksums_of "$other")" = "$checksums" ] || "$bin/pg_checksums" "$mode" -D "$other/" || exit
-note made yes
+write_state made yes

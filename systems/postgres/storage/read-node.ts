@@ -1,7 +1,6 @@
-import { setTimeout as delay } from 'node:timers/promises';
 import type { ClientBase } from 'pg';
 import type { Position } from '../../../core/index.js';
-import { waitUntil } from '../../../util/poll.js';
+import { sleep, waitUntil } from '../../../util/poll.js';
 import { parseLsn } from '../server/primary.js';
 import { columnOf, finds, majorVersion, scalar, sqlState } from '../server/query.js';
 import { applicationName, isManaged, keepalives, ofEffect, type OwnSession } from '../server/sessions.js';
@@ -106,7 +105,7 @@ async function readSomewhere(site: Site, control: ClientBase, least: Position): 
         return { kind: 'unread', position, why: error.message };
     }
     await resume(control);
-    await delay(300, undefined, { signal: ctx.signal });
+    await sleep(300, ctx.signal);
   }
 }
 
@@ -116,7 +115,7 @@ async function pause({ ctx }: Site, client: ClientBase): Promise<Position> {
     await client.query('SELECT pg_wal_replay_pause()');
     if (tells) return finds(client, "SELECT WHERE pg_get_wal_replay_pause_state() = 'paused'");
     const before = await replayed(client);
-    await delay(200);
+    await sleep(200);
     return (await replayed(client)).text === before.text;
   };
   if (await waitUntil(isPaused, { timeoutMs: 10_000, pollMs: 5 }, ctx)) return replayed(client);
@@ -183,7 +182,7 @@ async function askToKeepRows({ ctx }: Site, client: ClientBase): Promise<void> {
   await client.query(`ALTER SYSTEM SET ${feedback} = '${value}'`);
   await client.query('SELECT pg_reload_conf()');
   // What the upstream has cleaned up before it has heard of that is still on its way.
-  await delay(1000, undefined, { signal: ctx.signal });
+  await sleep(1000, ctx.signal);
 }
 
 /** Undo what a reading does to the node, also one that was cut off. */

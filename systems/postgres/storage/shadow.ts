@@ -1,7 +1,7 @@
 import { type Position, RollgateError } from '../../../core/index.js';
+import { inheritedSettings, type Settings } from '../clone/settings.js';
 import { endpointOf, formatConninfo, parseConninfo, targetsOf } from '../server/conninfo.js';
 import { shadowName } from '../server/objects.js';
-import { parseStandbyNames } from '../server/standby-names.js';
 import type { Site } from './disks.js';
 
 /*
@@ -10,8 +10,7 @@ import type { Site } from './disks.js';
  */
 
 export interface ServerFacts {
-  /** They may hold a password: never log or return them. */
-  readonly settings: Readonly<Record<string, string>>;
+  readonly settings: Settings;
   readonly identity: string;
   readonly isReplica: boolean;
   readonly replayed: string | null;
@@ -27,10 +26,6 @@ export const factsOf = (site: Site): Promise<ServerFacts> =>
     if (!rows[0]) throw new Error('the status query returned no rows');
     return rows[0];
   });
-
-/** Whether as the primary it would take any replica's word for a commit. */
-export const countsAnybody = ({ settings }: ServerFacts): boolean =>
-  parseStandbyNames(settings['synchronous_standby_names'] ?? '')?.names.includes('*') === true;
 
 /**
  * A connection for replication from the node's machine to the node, without a password in it: as the node logs in on its upstream,
@@ -75,7 +70,6 @@ const emptied = [
   'recovery_target_name',
   'recovery_target_time',
   'recovery_target_xid',
-  'listen_addresses',
   'unix_socket_group',
   'synchronous_standby_names',
   'promote_trigger_file',
@@ -94,17 +88,6 @@ const turnedOff = [
   'ignore_checksum_failure',
   'zero_damaged_pages',
 ];
-/** A replica needs as much as its upstream, whose command line may have them. */
-const asTheNode = [
-  'max_connections',
-  'max_worker_processes',
-  'max_wal_senders',
-  'max_prepared_transactions',
-  'max_locks_per_transaction',
-  'max_replication_slots',
-  'wal_level',
-  'track_commit_timestamp',
-];
 
 interface Course {
   readonly connection: string;
@@ -118,9 +101,8 @@ export function shadowSettings({ settings }: ServerFacts, { connection, timeline
   const all = {
     ...Object.fromEntries(emptied.map((name) => [name, ''])),
     ...Object.fromEntries(turnedOff.map((name) => [name, 'off'])),
-    ...Object.fromEntries(asTheNode.map((name) => [name, settings[name] ?? ''])),
-    port: '5432',
-    unix_socket_directories: '.',
+    // The node may have these on its command line instead of in the configuration file.
+    ...inheritedSettings(settings, 'max_replication_slots', 'wal_level', 'track_commit_timestamp'),
     unix_socket_permissions: '0700',
     hot_standby: 'on',
     cluster_name: shadowName,

@@ -1,9 +1,12 @@
 import { type ClusterSpec, type Position, RollgateError } from '../../../core/index.js';
 import type { StorageFacet, WhichStorage } from '../../../core/ports/storage.js';
 import type { WantedStorage } from '../../../core/spec.js';
-import { waitUntil } from '../../../util/poll.js';
+import { poll, waitUntil } from '../../../util/poll.js';
+import { acceptsConnections } from '../clone/members.js';
+import { acceptsAnyStandby } from '../clone/settings.js';
+import { dropSlot, retainsWal } from '../clone/slot.js';
 import { shadowName } from '../server/objects.js';
-import { isUnreachable, parseLsn } from '../server/primary.js';
+import { parseLsn } from '../server/primary.js';
 import { finds, scalar } from '../server/query.js';
 import { limitSlots, removeSlotLimit } from '../server/slot-limit.js';
 import { ensureSlot } from '../upgrade/carry-slots.js';
@@ -18,7 +21,7 @@ import {
 } from './disks.js';
 import { inspect } from './inspect.js';
 import { letGo, readNode } from './read-node.js';
-import { countsAnybody, factsOf, logIn, type ServerFacts, shadowSettings } from './shadow.js';
+import { factsOf, logIn, type ServerFacts, shadowSettings } from './shadow.js';
 import { compareSums, keepSums } from './sums.js';
 import { wire } from './wire.js';
 
@@ -31,7 +34,7 @@ export function createStorage(
   isStrict: (cluster: ClusterSpec) => Promise<boolean>,
 ): StorageFacet {
   const wouldCount = async ({ cluster }: Site, facts: ServerFacts): Promise<boolean> =>
-    countsAnybody(facts) || isStrict(cluster);
+    acceptsAnyStandby(facts.settings) || isStrict(cluster);
   const shadowOf = async (site: Site, until?: Position): Promise<string[]> => {
     const facts = await replicaFacts(site);
     // A promotion begins a new timeline, so a shadow that stays on this one never confirms a commit of its node.
@@ -42,8 +45,7 @@ export function createStorage(
     const shadow = await shadowOf(site);
     await retainWal(deps, site);
     await site.job('feed', [(await factsOf(site)).replayed ?? '', ...shadow]);
-    if (await waitUntil(() => site.on((client) => finds(client, `${slot} AND active`)), soon, site.ctx))
-      return;
+    if (await waitUntil(() => site.on((client) => finds(client, activeSlot)), soon, site.ctx)) return;
     throw new RollgateError(
       'SYSTEM_REFUSED',
       `the temporary standby on the inactive storage of ${site.node} is not streaming`,
@@ -77,7 +79,7 @@ export function createStorage(
       // A run that takes over may find a node leading that was cut over. Its slot keeps the log, and a way back moves the primary first.
       const { isCutOver } = await readDisks(site, to);
       if (isCutOver && !(await factsOf(await answering(site))).isReplica) {
-        if (await site.on((client) => finds(client, `${slot} AND wal_status <> 'lost'`))) return;
+        if (await retainsWal(site, shadowName)) return;
         throw new RollgateError(
           'SYSTEM_REFUSED',
           `${node} no longer retains the WAL needed to bring its old storage up to date, because replication slot ${shadowName} was dropped or invalidated`,
@@ -108,7 +110,7 @@ export function createStorage(
   };
 }
 
-const slot = `SELECT FROM pg_replication_slots WHERE slot_name = '${shadowName}'`;
+const activeSlot = `SELECT FROM pg_replication_slots WHERE slot_name = '${shadowName}' AND active`;
 const soon = { timeoutMs: 60_000, pollMs: 100 };
 
 const inUse = (node: string, which: WhichStorage): RollgateError =>
@@ -120,14 +122,7 @@ const inUse = (node: string, which: WhichStorage): RollgateError =>
 
 /** A node that has just been started lets nobody in before it has replayed its log. Whoever asks next says why it does not. */
 async function answering(site: Site): Promise<Site> {
-  const answers = (): Promise<boolean> =>
-    site
-      .on((client) => finds(client, 'SELECT'))
-      .catch((error: unknown) => {
-        if (isUnreachable(error)) return false;
-        throw error;
-      });
-  await waitUntil(answers, soon, site.ctx);
+  await waitUntil(() => acceptsConnections(site), soon, site.ctx);
   return site;
 }
 
@@ -142,15 +137,9 @@ async function replicaFacts(site: Site): Promise<ServerFacts> {
 }
 
 async function timelineOf(site: Site): Promise<string> {
-  const received = () =>
-    site.on((client) =>
-      scalar<string>(
-        client,
-        "SELECT received_tli::text FROM pg_stat_wal_receiver WHERE status = 'streaming'",
-      ),
-    );
-  await waitUntil(async () => (await received()) !== undefined, soon, site.ctx);
-  return (await received()) ?? 'current';
+  const statement = "SELECT received_tli::text FROM pg_stat_wal_receiver WHERE status = 'streaming'";
+  const received = () => site.on((client) => scalar<string>(client, statement));
+  return (await poll(received, (timeline) => timeline !== undefined, soon, site.ctx)) ?? 'current';
 }
 
 async function connectionOf(site: Site, facts: ServerFacts): Promise<string> {
@@ -159,6 +148,7 @@ async function connectionOf(site: Site, facts: ServerFacts): Promise<string> {
   throw connection;
 }
 
+/** Unlike `reserveSlot`, this keeps an invalidated slot, which shows that the inactive storage cannot catch up. */
 async function retainWal({ host }: StorageDependencies, site: Site): Promise<void> {
   await site.on((client) => ensureSlot(client, shadowName));
   await limitSlots(host, site, site.ctx);
@@ -201,12 +191,8 @@ async function takeSums(site: Site): Promise<{ readonly position: Position; read
 async function drop(site: Site, which: WhichStorage): Promise<void> {
   await site.job('drop', [which]);
   await answering(site);
-  await site.on(async (client) => {
-    if (which === 'new') await letGo(site, client);
-    // Its sender ends a moment after its reader.
-    await waitUntil(async () => !(await finds(client, `${slot} AND active`)), soon, site.ctx);
-    if (await finds(client, slot)) await client.query('SELECT pg_drop_replication_slot($1)', [shadowName]);
-    await removeSlotLimit(client);
-  });
+  if (which === 'new') await site.on((client) => letGo(site, client));
+  await dropSlot(site, shadowName, shadowName, site.ctx);
+  await site.on(removeSlotLimit);
   await site.change('forget', []);
 }

@@ -1,4 +1,5 @@
 import { type ClientBase, escapeLiteral } from 'pg';
+import { formatBytes } from '../../../../core/format.js';
 import type { Direction, EffectContext } from '../../../../core/index.js';
 import { lookSlot, streamName } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
@@ -101,8 +102,6 @@ export async function droppedFor(client: ClientBase, direction: Direction): Prom
   const dropped = await readFact<Dropped>(client, droppedFact(direction));
   return (
     dropped &&
-    `rollgate dropped slot ${streamName(direction)} at ${dropped.at} to protect the disk, because it retained ${mebibytes(dropped.kept)} of WAL and the limit is ${mebibytes(dropped.most)}`
+    `rollgate dropped slot ${streamName(direction)} at ${dropped.at} to protect the disk, because it retained ${formatBytes(dropped.kept)} of WAL and the limit is ${formatBytes(dropped.most)}`
   );
 }
-
-const mebibytes = (bytes: number): string => `${(bytes / 1024 ** 2).toFixed(0)} MiB`;

@@ -18,7 +18,7 @@ import { type ClusterSpec, nodeSpec } from '../../../../core/index.js';
 import type { GrowthFacet, WantedGrowth } from '../../../../core/ports/growth.js';
 import { loseLog } from '../../../../lab/postgres/lose-log.js';
 import { layoutOf } from '../../../../hosts/local/layout.js';
-import { without } from '../../../../systems/postgres/growth/members.js';
+import { without } from '../../../../systems/postgres/clone/members.js';
 import { codesOf, type Real, realCluster, until } from './fixture.js';
 
 let real: Real;

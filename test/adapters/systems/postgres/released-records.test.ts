@@ -5,7 +5,7 @@ import { nodeSpec } from '../../../../core/index.js';
 import { createSampleCluster } from '../../../../lab/postgres/cluster.js';
 import type { SampleCluster } from '../../../../lab/postgres/sample-cluster.js';
 import { createLocalHost } from '../../../../hosts/local/host.js';
-import { machineOf } from '../../../../systems/postgres/growth/machine.js';
+import { machineOf } from '../../../../systems/postgres/clone/machine.js';
 import { readSideState } from '../../../../systems/postgres/major/cutover/side-state.js';
 import { createSessions } from '../../../../systems/postgres/server/sessions.js';
 import { notesOf } from '../../../../systems/postgres/standby/work.js';

@@ -16,9 +16,9 @@ import {
   putInPlace,
   setAside,
 } from '../../../../systems/postgres/growth/directory.js';
-import { type Machine, machineOf } from '../../../../systems/postgres/growth/machine.js';
-import type { Member } from '../../../../systems/postgres/growth/members.js';
-import { placeObstacles } from '../../../../systems/postgres/growth/needs.js';
+import { type Machine, machineOf } from '../../../../systems/postgres/clone/machine.js';
+import type { Member } from '../../../../systems/postgres/clone/members.js';
+import { placeObstacles } from '../../../../systems/postgres/clone/prerequisites.js';
 import { createDesk, type Desk } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 
@@ -118,7 +118,7 @@ it('R-FORM-5: a place without room, without a directory above it, or that is a m
       .join();
   };
   expect(await refusals(1)).toBe('');
-  expect(await refusals(2 ** 52)).toContain('MiB of free disk space');
+  expect(await refusals(2 ** 52)).toMatch(/[MGT]iB of free disk space/);
   expect(await refusals(1, at('no/disk'))).toContain(`write permission on ${at('no')}`);
   desk.stand('mountpoint');
   expect(await refusals(1)).toContain('is a mount point');

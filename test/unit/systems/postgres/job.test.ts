@@ -76,6 +76,18 @@ describe.each(['local', 'installed'])('R-SAGA-1: a job on a host of kind %s', (k
     expect(await lives()).toBe(false);
   });
 
+  it.each([
+    ['continues after an edit to its script', 'r', [], 3],
+    ['is replaced if the arguments differ', 'r', ['more'], 0],
+    ['is replaced by another run', 'other', [], 0],
+  ])('that is identified by its arguments %s', async (_, runId, more, code) => {
+    await leave('WORKER_SHUTDOWN');
+    const edited = { ...job, script: 'true', args: [...job.args, ...more], isIdentifiedByArgs: true };
+    const next = { ...attempt(2), runId, heartbeat: () => void desk.write('go', '') };
+    expect(await runJob(host, node, edited, next)).toMatchObject({ code });
+    expect(await lives()).toBe(false);
+  });
+
   it('that is killed has not ended well', async () => {
     await expect(runJob(host, node, { ...job, script: 'kill -9 0' }, attempt(1))).rejects.toThrow(
       'without an exit code',

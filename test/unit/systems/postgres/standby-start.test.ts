@@ -120,6 +120,12 @@ describe.runIf(process.platform === 'linux')('R-MIG-8: the scripts of a start fr
     expect(readdirSync(at('data'))).toEqual(['global', 'theirs']);
   });
 
+  it('do not record a base backup that fails verification', () => {
+    desk.stand('pg_verifybackup', 'echo checksum mismatch >&2; exit 1');
+    expect([claim(), run('copy')]).toEqual(['', 'failed with 1: checksum mismatch\n']);
+    expect(run('look')).not.toContain('copied');
+  });
+
   it('tell a copy that may follow later from one that never will', () => {
     expect([claim(), run('copy'), run('copy')]).toEqual(['', '', '']);
     expect(desk.calls('pg_basebackup')).toHaveLength(1);

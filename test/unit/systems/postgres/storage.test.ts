@@ -60,7 +60,7 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the scripts of a change o
     for (const name of ['sync', 'pg_verifybackup']) desk.stand(name);
     desk.stand('pg_controldata', 'cat "$1/global/pg_control"');
     desk.stand('pg_waldump', 'tail -c +17 "$1"');
-    desk.stand('pg_basebackup', 'cp -a "$desk/data/." "$5" && touch "$5/backup_manifest"');
+    desk.stand('pg_basebackup', 'cp -a "$desk/data/." "$2" && touch "$2/backup_manifest"');
     desk.stand('pg_checksums', `sed -i 's/version: 0/version: 1/' "$3/global/pg_control"`);
     const server = `process.on('SIGINT', () => { fs.rmSync('postmaster.pid'); process.exit(); });
       fs.writeFileSync('postmaster.pid', String(process.pid)); setTimeout(() => {}, 30000)`;
@@ -72,7 +72,7 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the scripts of a change o
       'psql',
       `case $* in
          *host=good*) grep -qxF '*:*:*:me:secret' "$PGPASSFILE" && echo '42|1' ;;
-         *pg_is_in_recovery*) [ -s postmaster.pid ] && echo 't|t|0/5' ;;
+         *pg_is_in_recovery*) [ -s "$desk/new/postmaster.pid" ] && echo 't|t|0/5' ;;
          *databases) echo one ;;
          *one) cat "$desk/sums" ;;
        esac`,
@@ -113,6 +113,18 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the scripts of a change o
     expect(run('rest')).toBe('0/4\n');
     desk.stand('postgres', 'echo "FATAL:  no memory"');
     expect(run('feed', '0/5')).toMatch(/exited: FATAL: {2}no memory/);
+  });
+
+  it.each([
+    ['leaves recovery', 't|f|0/4', /unexpectedly left recovery/],
+    ['stalls', 'f|t|0/4', /no progress toward LSN 0\/5 .* 0\/4/],
+  ])('fail if the temporary standby %s', (_, row, error) => {
+    made();
+    desk.stand('psql', `until [ -s "$desk/new/postmaster.pid" ]; do sleep 0.05; done; echo '${row}'`);
+    // Each call advances the clock by 100 seconds.
+    desk.stand('date', 'echo "$(grep -c ^date "$desk/calls")00"');
+    expect(run('feed', '0/5')).toMatch(error);
+    expect(run('rest')).toBe('0/4\n');
   });
 
   it('cut over only with the whole log, and take nothing damaged back', () => {

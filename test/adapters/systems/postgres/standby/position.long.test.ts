@@ -87,7 +87,7 @@ describe('R-MIG-8: a standby leaves the source exactly at the position of the sl
       message: expect.stringContaining('was promoted at LSN') as string,
     });
     // No backup could be taken any more.
-    const without = stage.altered({ '"$former/pg_basebackup"': 'false' });
+    const without = stage.altered({ '"$bindir/pg_basebackup"': 'false' });
     expect(await without.follow(pair, {}, ctx)).toEqual(['new-2']);
     expect(readdirSync(stage.workOf('new-1'))).not.toContain('old');
     expect(await stage.ask('pg-1', 'SELECT slot_name FROM pg_replication_slots')).toEqual([

@@ -257,7 +257,7 @@ describe('R-MIG-5: a sender whose other side stays behind', () => {
     const { lag } = await two.stream.stream(two.pair, 'back', two.ctx);
     expect(lag).toMatchObject({
       kind: 'unknown',
-      reason: expect.stringMatching(/\d+ MiB of WAL .* 1 MiB/) as string,
+      reason: expect.stringMatching(/\d+ MiB of WAL .* 1\.0 MiB/) as string,
     });
     await two.stream.stopStream(two.pair, 'back', two.ctx);
   });

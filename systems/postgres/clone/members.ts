@@ -1,10 +1,16 @@
-import { type ClusterSpec, type NodeSpec, nodeSpec, RollgateError } from '../../../core/index.js';
+import { type ClusterSpec, nodeSpec, type NodeSpec, RollgateError } from '../../../core/index.js';
 import { primaryOf, type Server, serverOf } from '../server/primary.js';
+import { finds } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
-import type { Tablespace } from './directory.js';
+import { ifUnreachable } from '../server/unreachable.js';
+import type { Settings } from './settings.js';
 
-/** Settings by name. They may hold a password: never log or return them. */
-export type Settings = Readonly<Record<string, string>>;
+/** A tablespace outside of the data directory of the primary. */
+export interface Tablespace {
+  /** `pg_tblspc/<oid>` */
+  readonly link: string;
+  readonly location: string;
+}
 
 /** A node that serves, and what it says of itself. */
 export interface Member extends Server {
@@ -87,3 +93,7 @@ export const streamingFrom = ({ senders }: Member): string[] =>
 /** The entries of a setting that is a list. */
 export const entriesOf = (value = ''): string[] =>
   value.split(',').flatMap((entry) => entry.trim().replaceAll('"', '') || []);
+
+/** A server that has just started rejects connections until it has replayed enough WAL to be consistent. */
+export const acceptsConnections = (server: Server): Promise<boolean> =>
+  server.on((client) => finds(client, 'SELECT')).catch(ifUnreachable(false));

@@ -1,6 +1,6 @@
 import { type EffectContext, type Host, type NodeSpec, RollgateError } from '../../../core/index.js';
 import { DataDirectory } from '../../data-directory.js';
-import { runScript } from '../server/job.js';
+import { type Job, runJob, runScript, type ScriptResult, type ShortScript } from '../server/job.js';
 
 /** The machine of one node, for the time of one effect. */
 export interface Machine {
@@ -27,21 +27,32 @@ export const wordsOf = (stderr: string): string =>
     .slice(-1000);
 
 /** The output of a script that has to end well. @param what it is for, after "could not". @throws SYSTEM_REFUSED */
-export async function outputOf(
-  { id, host, spec, ctx }: Machine,
-  what: string,
-  script: Parameters<typeof runScript>[2],
-): Promise<string> {
-  const { code, stdout, stderr } = await runScript(host, spec, script, ctx);
-  if (code === 0) return stdout;
-  throw failedOn(id, what, { code, stderr });
+export async function outputOf(machine: Machine, what: string, script: ShortScript): Promise<string> {
+  const result = await runOn(machine, script);
+  if (result.code === 0) return result.stdout;
+  throw failedOn(machine.id, what, result);
 }
 
-export const failedOn = (
-  id: string,
-  what: string,
-  { code, stderr }: { readonly code: number; readonly stderr: string },
-): RollgateError =>
+/** Like {@link outputOf}, but first checks the fencing token, so that a superseded attempt changes nothing. */
+export async function changeHost(machine: Machine, what: string, script: ShortScript): Promise<string> {
+  await machine.host.claim(machine.spec, machine.ctx);
+  return outputOf(machine, what, script);
+}
+
+/** Runs a script whose exit code the caller interprets. */
+export const runOn = ({ host, spec, ctx }: Machine, script: ShortScript): Promise<ScriptResult> =>
+  runScript(host, spec, script, ctx);
+
+export type CloneJob = Omit<Job, 'directory'>;
+
+/** Runs a background job, whose script receives the data directory as its first argument. */
+export const runCloneJob = (
+  { host, spec, dataDir, ctx }: Machine,
+  directory: string,
+  job: CloneJob,
+): Promise<ScriptResult> => runJob(host, spec, { ...job, directory, args: [dataDir, ...job.args] }, ctx);
+
+export const failedOn = (id: string, what: string, { code, stderr }: ScriptResult): RollgateError =>
   new RollgateError(
     'SYSTEM_REFUSED',
     `could not ${what} on ${id}: ${wordsOf(stderr) || `exit code ${code}`}`,

@@ -1,14 +1,15 @@
 import { dirname, relative, resolve } from 'node:path';
 import { asObstacle } from '../../../core/as-obstacle.js';
+import { formatBytes } from '../../../core/format.js';
 import { listed, type Obstacle } from '../../../core/index.js';
-import type { GrowthProspect, WantedGrowth } from '../../../core/ports/growth.js';
+import type { WantedGrowth } from '../../../core/ports/growth.js';
 import { lasts } from '../../../shell/watchdog.js';
 import { sqlState } from '../server/query.js';
 import { isManaged } from '../server/sessions.js';
-import type { Place } from './directory.js';
 import { failing, isBelow, linesOf, type Machine, outputOf } from './machine.js';
-import { entriesOf, type Member, type Settings } from './members.js';
-import { backupName } from './slots.js';
+import { entriesOf, type Member } from './members.js';
+import { type Settings, unmetMinimums } from './settings.js';
+import { backupName } from './slot.js';
 
 /* What a base backup needs of the primary and of the machine that takes it, whoever begins it. */
 
@@ -23,15 +24,6 @@ export function obstacleOf(error: unknown, node?: string): Obstacle {
   }
   return asObstacle(error, node);
 }
-
-export const noProspect = (error: unknown): GrowthProspect => ({
-  obstacles: [obstacleOf(error)],
-  cures: [],
-  notes: [],
-  before: {},
-  joinsAs: 'replica',
-  effects: { fill: [], admit: [] },
-});
 
 /** @param slots of the nodes that join, by node */
 export async function sourceObstacles(
@@ -58,8 +50,7 @@ export async function sourceObstacles(
       new Set([...primary.slots.map((s) => s.name), ...Object.values(slots)]).size +
       (isManaged(primary.cluster) ? 1 : 0),
   };
-  for (const [name, least] of Object.entries(needed)) {
-    if (Number(settings[name]) >= least) continue;
+  for (const [name, least] of unmetMinimums(settings, needed)) {
     add(
       `${name} on ${node} is ${settings[name] ?? ''}, but creating the replicas requires at least ${least}`,
       `Raise ${name} and restart each node, starting with the replicas.`,
@@ -92,6 +83,20 @@ export async function sourceObstacles(
   return found;
 }
 
+/** A directory of a node that is filled beside its place, and then renamed. */
+export interface Place {
+  /** What leads there from the data directory; `.`: it is that itself. */
+  readonly link: string;
+  readonly path: string;
+  /** The node has had it before. */
+  readonly isOwn: boolean;
+  /** `unwritable`: the directory above it, `mounted`, or `free` to be renamed. */
+  readonly how: string;
+  readonly entries: number;
+  readonly device: string;
+  readonly freeBytes: number;
+}
+
 /** Bytes that the primary has behind each link of {@link Place}. */
 export async function sizesOf(primary: Member): Promise<ReadonlyMap<string, number>> {
   const statement = `
@@ -103,8 +108,6 @@ export async function sizesOf(primary: Member): Promise<ReadonlyMap<string, numb
   });
   return new Map(rows.map(({ link, bytes }) => [link, bytes]));
 }
-
-const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`;
 
 /** @param sizes `undefined`: a run has begun to fill these places */
 export function placeObstacles(
@@ -150,7 +153,7 @@ export function placeObstacles(
     const needed = 1.1 * there.reduce((sum, [, bytes]) => sum + bytes, 0);
     if (freeBytes >= needed) return [];
     return refusal(
-      `${path} on ${id} has ${mebibytes(freeBytes)} of free disk space, but the base backup needs ${mebibytes(needed)}`,
+      `${path} on ${id} has ${formatBytes(freeBytes)} of free disk space, but the base backup needs ${formatBytes(needed)}`,
       'Free up disk space. A rebuilt node keeps its previous data next to the new copy unless you remove that data first.',
     );
   });
@@ -258,15 +261,5 @@ export async function softwareObstacles(
       message: `the C library differs between ${id} (${own}) and ${primary.node} (${theirs}), so indexes on text columns could return wrong results on ${id}`,
       remedy: `Use a host with the same operating system release as ${primary.node}.`,
     },
-  ];
-}
-
-/** Obstacles of an observation of the members that are caused by the nodes that join, and do not name them. */
-export function causedByJoiners(primary: Member, { members, rebuild, begun }: WantedGrowth): string[] {
-  const known = [...members, ...rebuild, ...begun, backupName].map((id) => id.toLowerCase());
-  const hasStranger = primary.senders.some((s) => s.applies && !known.includes(s.name));
-  return [
-    ...(hasStranger ? [] : ['PG_REPLICA_LEFT_OUT']),
-    ...(begun.length > 0 ? ['PG_BACKUP_IN_PROGRESS'] : []),
   ];
 }

@@ -1,11 +1,12 @@
-import type { Obstacle } from '../../../core/index.js';
+import { resolve } from 'node:path';
+import type { Obstacle, SecretResolver } from '../../../core/index.js';
 import { type Conninfo, endpointOf, formatConninfo, withTargets } from '../server/conninfo.js';
-import { runScript } from '../server/job.js';
 import type { Sessions } from '../server/sessions.js';
+import type { PostgresSettings } from '../settings.js';
 import { remedyOf } from '../upgrade/preflight/remedy.js';
-import { type Machine, wordsOf } from './machine.js';
+import { failing, type Machine, runOn, wordsOf } from './machine.js';
 import type { Member } from './members.js';
-import { backupName } from './slots.js';
+import { backupName } from './slot.js';
 
 /** How programs on the machine of a node that joins log in for replication. */
 export interface Login {
@@ -38,22 +39,17 @@ export function connectionFor({ conninfo, env }: Login, to: Member) {
 /** Log in from the machine of a node that joins, on each member that it may have to follow. */
 export async function loginObstacles(
   sessions: Sessions,
-  { id, host, spec, ctx }: Machine,
+  machine: Machine,
   login: Login,
   members: readonly Member[],
 ): Promise<Obstacle[]> {
+  const { id } = machine;
   const found: Obstacle[] = [];
   for (const member of members) {
     const { options, env } = connectionFor(login, member);
-    const args = [
-      `${login.bin}/psql`,
-      '-XwAt',
-      '-c',
-      'IDENTIFY_SYSTEM',
-      '-d',
-      `${formatConninfo(options)} dbname=replication replication=true`,
-    ];
-    const { code, stdout, stderr } = await runScript(host, spec, { script: '"$@"', args, env }, ctx);
+    const conninfo = `${formatConninfo(options)} dbname=replication replication=true`;
+    const args = [`${login.bin}/psql`, '-XwAt', '-c', 'IDENTIFY_SYSTEM', '-d', conninfo];
+    const { code, stdout, stderr } = await runOn(machine, { script: '"$@"', args, env });
     if (code === 0 && stdout.startsWith(`${member.identity}|`)) continue;
     const failure =
       code === 0
@@ -68,4 +64,39 @@ export async function loginObstacles(
     });
   }
   return found;
+}
+
+/** The trust stores of Debian, Red Hat and SUSE. libpq supports `sslrootcert=system` only from version 16. */
+const trustStores = [
+  '/etc/ssl/certs/ca-certificates.crt',
+  '/etc/pki/tls/certs/ca-bundle.crt',
+  '/etc/ssl/ca-bundle.pem',
+];
+
+/**
+ * The libpq options with which a host verifies a server as strictly as the worker does. The worker's client
+ * certificate identifies `settings.user`, and is not passed on.
+ */
+async function tlsOptionsFor(
+  machine: Machine,
+  { tls, replication }: Pick<PostgresSettings, 'tls' | 'replication'>,
+): Promise<Readonly<Record<string, string>>> {
+  const verifyWith = (sslrootcert: string) => ({ sslmode: 'verify-full', sslrootcert });
+  if (replication?.sslrootcert !== undefined) return verifyWith(replication.sslrootcert);
+  if (!tls) return {};
+  if (!tls.rejectUnauthorized) return { sslmode: 'require' };
+  if (tls.ca !== undefined) return verifyWith(resolve(tls.ca));
+  const missing = await failing(machine, '[ -r "$each" ]', trustStores);
+  return verifyWith(trustStores.find((path) => !missing.includes(path)) ?? 'system');
+}
+
+/** Builds the replication login from the cluster file: `settings.replication`, or else rollgate's own role. */
+export async function configuredLogin(
+  secrets: SecretResolver,
+  machine: Machine,
+  settings: PostgresSettings,
+): Promise<Conninfo> {
+  const { user, password } = settings.replication ?? settings;
+  const secret = password === undefined ? {} : { password: await secrets.resolve(password) };
+  return new Map(Object.entries({ user, ...secret, ...(await tlsOptionsFor(machine, settings)) }));
 }

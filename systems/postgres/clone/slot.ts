@@ -2,18 +2,30 @@ import { type EffectContext, RollgateError } from '../../../core/index.js';
 import { waitUntil } from '../../../util/poll.js';
 import type { Server } from '../server/primary.js';
 import { finds } from '../server/query.js';
+import { ensureSlot } from '../upgrade/carry-slots.js';
+
+/*
+ * A slot whose reader has stopped must not fill the upstream's disk, even if no worker is running. Growth and storage
+ * changes set `max_slot_wal_keep_size` (server/slot-limit.ts), which also works on a standby. A major upgrade cannot use
+ * that setting, because it could invalidate the logical slot for which commits are waiting. The standby start therefore
+ * uses the upgrade's watchdog, which drops only its own slot (major/stream/kept-wal.ts).
+ */
 
 /** The application_name of a base backup. Under that of its node it would count as a standby that confirms commits. */
 export const backupName = 'pg_basebackup';
 
-/** Of a base backup, which takes from 32 kB to 1 GB a second. @param maxRate bytes a second */
-export const rateOption = (maxRate: number | undefined): string[] =>
-  maxRate === undefined ? [] : [`--max-rate=${Math.min(2 ** 20, Math.max(32, Math.floor(maxRate / 1024)))}k`];
-
 const slot = "pg_replication_slots WHERE slot_name = $1 AND slot_type = 'physical'";
 
-export const keepsLog = (server: Server, name: string): Promise<boolean> =>
+/** Whether the slot exists and has not been invalidated. */
+export const retainsWal = (server: Server, name: string): Promise<boolean> =>
   server.on((client) => finds(client, `SELECT FROM ${slot} AND wal_status <> 'lost'`, [name]));
+
+/** Creates the slot unless it retains WAL. `discard` first removes an invalidated slot and whatever depended on it. */
+export async function reserveSlot(server: Server, name: string, discard: () => Promise<void>): Promise<void> {
+  if (await retainsWal(server, name)) return;
+  await discard();
+  await server.on((client) => ensureSlot(client, name));
+}
 
 /**
  * Drop the slot of a node that is stopped. Its sender may not have noticed that yet. Idempotent.

@@ -1,0 +1,8 @@
+# `base_backup BINDIR DIRECTORY OPTION...` takes and verifies a base backup that can start only as a standby. It exits on failure.
+# The including script provides `flush`. https://www.postgresql.org/docs/18/app-pgbasebackup.html
+base_backup() {
+  bindir=$1 backup=$2; shift 2
+  "$bindir/pg_basebackup" --pgdata "$backup" --checkpoint fast --no-password "$@" && touch "$backup/standby.signal" || exit
+  [ ! -x "$bindir/pg_verifybackup" ] || "$bindir/pg_verifybackup" --quiet "$backup" || exit
+  rm -f "$backup/backup_manifest" "$backup/recovery.signal" && flush "$backup/standby.signal" "$backup" || exit
+}

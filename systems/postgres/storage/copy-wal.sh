@@ -1,0 +1,58 @@
+# Copies the WAL of the stopped node (`$data`) to the inactive storage (`$other`). The WAL contains every commit that the node has
+# acknowledged, including commits that the shadow has not received. The including script provides places.sh.
+# shellcheck disable=SC2154
+
+# Prints the LSN, in bytes, at which a segment starts. Its name has three groups of eight hexadecimal digits: the timeline, the upper
+# 32 bits of the LSN, and the number of the segment within those 4 GiB.
+segment_start() { set -- "${1#????????}"; echo $(((0x${1%????????} << 32) + 0x${1#????????} * segment_size)); }
+
+# A recycled segment has a new name, but keeps its previous address in the page header until it is written.
+# See xlp_pageaddr in src/include/access/xlog_internal.h.
+is_written() { [ -f "$1" ] && [ "$(od -An -tu8 -j8 -N8 "$1" | tr -d ' ')" = "$(segment_start "${1##*/}")" ]; }
+is_any_written() { for file; do ! is_written "$file" || return 0; done; false; }
+count_records() { "$bin/pg_waldump" "$1" 2>/dev/null | grep -c '^rmgr'; }
+
+# The inactive storage keeps its copy of a segment if recovery starts after it, if it is identical, or if the node's copy is damaged.
+has_usable_copy() {
+  original=$data/pg_wal/$1 copy=$other/pg_wal/$1
+  is_written "$copy" || return
+  [ "$(segment_start "$1")" -lt "$redo_start" ] || cmp -s "$original" "$copy" || [ "$(count_records "$original")" -lt "$(count_records "$copy")" ]
+}
+
+copy_wal_file() {
+  temporary=$other/pg_wal/xlogtemp.rollgate
+  cp -p "$data/pg_wal/$1" "$temporary" && flush "$temporary" && mv "$temporary" "$other/pg_wal/$1" || exit
+}
+
+# `require_contiguous_wal FIRST LAST` takes the start LSNs of two segments. The segments between them may be on any timeline.
+require_contiguous_wal() {
+  lsn=$1
+  while [ "$lsn" -le "$2" ]; do
+    name=$(printf %08X%08X $((lsn >> 32)) $(((lsn & 0xFFFFFFFF) / segment_size)))
+    is_any_written "$other"/pg_wal/????????"$name" || fail "$other cannot catch up because WAL segment $name is missing from both the old and the new storage"
+    lsn=$((lsn + segment_size))
+  done
+}
+
+copy_wal() {
+  segment_size=$(control_value "$bin" "$other" 'Bytes per WAL segment') || exit
+  redo_segment=$(control_value "$bin" "$other" "Latest checkpoint's REDO WAL file") || exit
+  redo_start=$(segment_start "$redo_segment"); last_start=$redo_start
+  names=$(ls "$data/pg_wal/") || exit
+  for name in $(echo "$names" | grep -xE '[0-9A-F]{24}'); do
+    is_written "$data/pg_wal/$name" || continue
+    start=$(segment_start "$name")
+    [ "$start" -le "$last_start" ] || last_start=$start
+    has_usable_copy "$name" || copy_wal_file "$name"
+  done
+  for name in $(echo "$names" | grep -E '\.(history|partial|backup)$'); do copy_wal_file "$name"; done
+  require_contiguous_wal "$redo_start" "$last_start"
+}
+
+# The archiver must neither repeat nor skip a segment after the cutover.
+copy_archive_status() {
+  for file in "$data"/pg_wal/archive_status/*; do
+    name=${file##*/}; status=$other/pg_wal/archive_status/${name%.*}
+    [ ! -e "$file" ] || { rm -f "$status.done" "$status.ready" && cp -p "$file" "${status%/*}"; } || exit
+  done
+}
