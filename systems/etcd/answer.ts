@@ -1,4 +1,4 @@
-import type { NodeSpec, Observed, RollgateError } from '../../core/index.js';
+import { type NodeSpec, type Observed, type RollgateError, valueOf } from '../../core/index.js';
 import { known, messageOf, unknown } from '../../core/index.js';
 import { orUnknown } from '../failures.js';
 import { type RequestOptions, settingsOf } from './client.js';
@@ -115,3 +115,7 @@ export function lagOf(answer: Answer, leader: Answer | undefined): Observed<numb
     return unknown('the member belongs to a different cluster than the leader');
   return known(Math.max(0, leader.first.committed - answer.status.applied));
 }
+
+/** Whether any voting member completed a linearizable read. */
+export const hasQuorum = (answers: readonly Answer[]): boolean =>
+  answers.some((a) => a.status?.learner === false && valueOf(a.quorumRead) === true);

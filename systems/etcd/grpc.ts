@@ -48,16 +48,9 @@ export async function callGrpc({ origin, tls, method, message, token, signal }: 
       call.once('end', () => {
         signal.removeEventListener('abort', give);
         const code = Number(status['grpc-status'] ?? grpcCode.unknown);
+        const reason = String(status['grpc-message'] ?? 'the gRPC response contained no status message');
         if (code === 0) resolve(Buffer.concat(chunks).subarray(prefixBytes));
-        else
-          reject(
-            new EtcdError(
-              code,
-              decodeURIComponent(
-                [status['grpc-message'] ?? 'the gRPC response contained no status message'].join(),
-              ),
-            ),
-          );
+        else reject(new EtcdError(code, decodeURIComponent(reason)));
       });
       call.end(Buffer.concat([prefix, message]));
     });

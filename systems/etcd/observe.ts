@@ -13,9 +13,8 @@ import {
   type Role,
   type StopSafety,
   unknown,
-  valueOf,
 } from '../../core/index.js';
-import { type Answer, ask, lagOf, leaderOf, membersOf } from './answer.js';
+import { type Answer, ask, hasQuorum, lagOf, leaderOf, membersOf } from './answer.js';
 import { settingsOf } from './client.js';
 import type { EtcdOperation } from './context.js';
 import type { ListedMember } from './member-list.js';
@@ -73,14 +72,15 @@ async function elsewhereOf(
 function groupView(id: string, context: Context, level: FeatureLevelView): GroupView {
   const answers = context.answers.filter((a) => a.spec.group === id);
   const latest = Math.max(0, ...context.answers.map((a) => a.status?.term ?? 0));
-  const byQuorum = context.answers.some((a) => a.status?.learner === false && valueOf(a.quorumRead) === true);
   return {
     id,
     // Who leads in a term that others have left behind can acknowledge nothing: it is no second primary.
     primaries: answers
       .filter((a) => a.status?.leads === true && a.status.term === latest)
       .map((a) => a.spec.id),
-    epoch: byQuorum ? known(latest) : unknown('no voting member completed a linearizable read'),
+    epoch: hasQuorum(context.answers)
+      ? known(latest)
+      : unknown('no voting member completed a linearizable read'),
     // Raft acknowledges a write when a quorum of voters has it, whatever is configured.
     durability: known('quorum'),
     featureLevel: level,

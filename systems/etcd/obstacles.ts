@@ -1,5 +1,5 @@
-import { type Observed, type Obstacle, valueOf } from '../../core/index.js';
-import { type Answer, leaderOf } from './answer.js';
+import type { Observed, Obstacle } from '../../core/index.js';
+import { type Answer, hasQuorum, leaderOf } from './answer.js';
 import { authRemedy } from './refusal.js';
 import { hex, type ListedMember } from './member-list.js';
 import { compareSeries } from './status.js';
@@ -75,7 +75,7 @@ function authRefused({ spec, forbidden }: Answer): Obstacle[] {
 }
 
 function quorum(answers: readonly Answer[], isFaulty: boolean): Obstacle[] {
-  if (answers.some((a) => a.status?.learner === false && valueOf(a.quorumRead) === true)) return [];
+  if (hasQuorum(answers)) return [];
   // Then it is not known, and refused for that.
   if (isFaulty || answers.some((a) => a.forbidden !== undefined)) return [];
   return [

@@ -180,7 +180,14 @@ export function nodeLevel(answer: Answer): Observed<string> {
 
 export async function groupLevel(etcd: EtcdContext, answers: readonly Answer[]): Promise<FeatureLevelView> {
   const active = activeLevel(answers);
-  return { active, downgrade: await downgrade(etcd, answers, active) };
+  const leader = leaderOf(answers);
+  if (!leader?.status) return { active, downgrade: unknown('no leader is responding') };
+  const node = leader.spec.id;
+  if (valueOf(leader.quorumRead) !== true) {
+    return { active, downgrade: unknown(`${node} reports being the leader but could not confirm a quorum`) };
+  }
+  const statuses = answers.flatMap((a) => a.status ?? []);
+  return { active, downgrade: await readDowngrade(etcd, { node, status: leader.status, statuses, active }) };
 }
 
 function activeLevel(answers: readonly Answer[]): Observed<string> {
@@ -191,20 +198,6 @@ function activeLevel(answers: readonly Answer[]): Observed<string> {
   if (levels.size === 1) return known(level);
   const seen = answering.map((a) => `${a.spec.id}: ${valueOf(a.clusterLevel) ?? ''}`);
   return unknown(`the members report different cluster versions (${seen.join(', ')})`);
-}
-
-async function downgrade(
-  etcd: EtcdContext,
-  answers: readonly Answer[],
-  active: Observed<string>,
-): Promise<Observed<string | undefined>> {
-  const leader = leaderOf(answers);
-  if (!leader?.status) return unknown('no leader is responding');
-  if (leader.quorumRead.kind !== 'known' || !leader.quorumRead.value) {
-    return unknown(`${leader.spec.id} reports being the leader but could not confirm a quorum`);
-  }
-  const statuses = answers.flatMap((a) => a.status ?? []);
-  return readDowngrade(etcd, { node: leader.spec.id, status: leader.status, statuses, active });
 }
 
 /**

@@ -59,12 +59,8 @@ async function saveAnew(etcd: EtcdOperation, path: string): Promise<Backup> {
     const restore = await verifyRestore(source, { ...file, path: partial });
     if (restore.kind === 'different') throw unverified(path, restore.seen);
     if (restore.kind === 'same') {
-      return await publishBackup(
-        etcd.cluster,
-        partial,
-        { path, ...file, content: restore.content },
-        etcd.ctx,
-      );
+      const backup = { path, ...file, content: restore.content };
+      return publishBackup(etcd.cluster, partial, backup, etcd.ctx);
     }
     seen = restore.seen;
   }

@@ -89,13 +89,11 @@ const V2 = z.looseObject({
   node: z.looseObject({ nodes: z.array(z.looseObject({ key: z.string() })).default([]) }),
 });
 
-/** The first level of what the v2 API holds, or why that is not known; `undefined`: no member serves that API. */
-async function v2Keys({
-  client,
-  cluster,
-  ctx,
-}: EtcdContext): Promise<readonly string[] | string | undefined> {
-  const ask = async (node: NodeId): Promise<readonly string[] | string | undefined> => {
+/** The top-level v2 keys, or the reason why they could not be listed. Undefined if no member serves the v2 API. */
+type V2Keys = readonly string[] | string | undefined;
+
+async function v2Keys({ client, cluster, ctx }: EtcdContext): Promise<V2Keys> {
+  const ask = async (node: NodeId): Promise<V2Keys> => {
     try {
       const said: unknown = JSON.parse(await client.get(cluster, node, '/v2/keys/', { signal: ctx.signal }));
       return V2.parse(said).node.nodes.map((n) => n.key);
@@ -112,7 +110,7 @@ async function v2Keys({
 /** The first series without it: https://etcd.io/docs/v3.6/upgrades/upgrade_3_6/ */
 const withoutV2 = '3.6';
 
-function judgeV2(keys: readonly string[] | string | undefined, targets: readonly string[]): Dependents {
+function judgeV2(keys: V2Keys, targets: readonly string[]): Dependents {
   if (keys === undefined) return { notes: [], obstacles: [] };
   const held =
     typeof keys === 'string'
