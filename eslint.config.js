@@ -41,6 +41,7 @@ const layers = {
     'report',
     'registry/settings.ts',
     'registry/plugins.ts',
+    'registry/plugin-api.ts',
     'registry/codec.ts',
     'systems/postgres/settings.ts',
     'systems/program/protocol.ts',

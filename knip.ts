@@ -6,8 +6,7 @@ import type { KnipConfig } from 'knip';
  */
 const config: KnipConfig = ({ production = false }) => ({
   entry: [
-    'client/index.ts!',
-    'compat/{core,contracts}.ts!',
+    'client/{index,core,contracts}.ts!',
     'client/cli/main.ts!',
     'core/index.ts!',
     'worker/index.ts!',

@@ -76,7 +76,7 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       const spec = nodeSpec(cluster, node);
       const system = deps.system(cluster);
       const launch = system.launch(cluster, node);
-      const status = await deps.host(spec).status(spec, launch, ctx);
+      const status = await deps.host(spec).lifecycle.status(launch, ctx);
       if (status.kind === 'stopped') return;
       await untilNotNeeded(deps, cluster, node, accept, timeoutMs, ctx);
       // Somebody may have given the node its clients back while the run was blocked.
@@ -85,14 +85,14 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       const { switchover } = system;
       // Somebody may promote the node at this very moment: then the guard says that it is ours to start again.
       if (switchover?.kind === 'fence') await switchover.restrain(cluster, node, limits, ctx);
-      else await deps.host(spec).stop(spec, launch, limits, ctx);
+      else await deps.host(spec).lifecycle.stop(launch, limits, ctx);
     },
 
     fetchArtifacts: async ({ cluster, versions }, ctx) => {
       const fetched = cluster.nodes.map(async (node) => {
         const host = deps.host(node);
         for (const version of versions[node.id] ?? []) {
-          await host.fetch?.(node, version, cluster.artifacts[version], ctx);
+          await host.software.fetch?.(version, cluster.artifacts[version], ctx);
         }
       });
       await Promise.all(fetched);
@@ -101,14 +101,14 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
     installArtifact: async ({ cluster, node, version }, ctx) => {
       const spec = nodeSpec(cluster, node);
       const launch = deps.system(cluster).launch(cluster, node);
-      await deps.host(spec).install(spec, version, cluster.artifacts[version], launch, ctx);
+      await deps.host(spec).software.install(version, cluster.artifacts[version], launch, ctx);
     },
 
     startNode: async ({ cluster, node, replica, upstream }, ctx) => {
       const spec = nodeSpec(cluster, node);
       const system = deps.system(cluster);
       const launch = system.launch(cluster, node);
-      const status = await deps.host(spec).status(spec, launch, ctx);
+      const status = await deps.host(spec).lifecycle.status(launch, ctx);
       if (status.kind === 'running') return;
       if (replica === true) {
         const view = await system.observe(cluster, ctx);
@@ -126,7 +126,7 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
         const follows = former && !whyUnreachable(former) ? former.id : primary;
         await system.startAsReplica(cluster, node, follows, ctx);
       }
-      await deps.host(spec).start(spec, launch, ctx);
+      await deps.host(spec).lifecycle.start(launch, ctx);
       await outliveStart(deps, cluster, node, ctx);
     },
 

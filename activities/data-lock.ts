@@ -36,7 +36,7 @@ export async function lockData(
   const { skipped, onEach } = createHostCalls(deps, { accessibleOnly }, ctx);
   const existing = new Map<NodeId, Holder | undefined>();
   await onEach(cluster.nodes, async (node) => {
-    existing.set(node.id, await deps.host(node).holder(node, ctx));
+    existing.set(node.id, await deps.host(node).lock.holder(ctx));
   });
   const stale = new Map<NodeId, string>();
   for (const [node, found] of existing) {
@@ -59,7 +59,7 @@ export async function lockData(
   const hold = (node: NodeSpec): Promise<void> =>
     deps
       .host(node)
-      .hold(node, { ...holder, replaces: stale.get(node.id) }, ctx, { lockOnly: accessibleOnly });
+      .lock.acquire({ ...holder, replaces: stale.get(node.id) }, ctx, { lockOnly: accessibleOnly });
   // Concurrent runs compete for one node first. Otherwise each could lock some nodes, and both would fail.
   const nodes = cluster.nodes.filter(({ id }) => existing.has(id)).sort((a, b) => (a.id < b.id ? -1 : 1));
   await onEach(nodes.slice(0, 1), hold);
@@ -75,7 +75,7 @@ export async function unlockData(
   const { skipped, onEach } = createHostCalls(deps, { accessibleOnly }, ctx);
   await onEach(cluster.nodes, async (node) => {
     const host = deps.host(node);
-    await (timersOnly ? host.releaseTimers?.(node, runId, ctx) : host.release(node, runId, ctx));
+    await (timersOnly ? host.lock.releaseTimers?.(runId, ctx) : host.lock.release(runId, ctx));
   });
   return skipped;
 }

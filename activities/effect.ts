@@ -8,9 +8,8 @@ import {
   type DataSystem,
   type EffectContext,
   type Holder,
-  type Host,
+  type HostLookup,
   messageOf,
-  type NodeSpec,
   type NotAfter,
   type ProbeRunner,
   RollgateError,
@@ -154,7 +153,7 @@ export async function sleep(ms: number, signal: AbortSignal): Promise<void> {
 /** What the activities act through; wired by the worker, faked by tests of the activities' own logic. */
 export interface ActivityDependencies {
   readonly system: (cluster: ClusterSpec) => DataSystem;
-  readonly host: (node: NodeSpec) => Host;
+  readonly host: HostLookup;
   readonly router: (cluster: ClusterSpec) => Router;
   readonly probe: ProbeRunner;
   readonly secrets: SecretResolver;

@@ -3,10 +3,9 @@ import {
   type ClusterSpec,
   type EffectContext,
   type FormationView,
-  type Host,
+  type NodeHost,
   type ModeRecord,
   type NodeId,
-  type NodeSpec,
   nodeSpec,
   type Patience,
   RollgateError,
@@ -34,7 +33,7 @@ export function createFormationReading(deps: ActivityDependencies) {
       const artifact = cluster.artifacts[formation.version];
       const [artifacts, rehearsed] = await Promise.all([
         Promise.all(
-          cluster.nodes.map((node) => deps.host(node).verifyArtifact(node, formation.version, artifact, ctx)),
+          cluster.nodes.map((node) => deps.host(node).software.verify(formation.version, artifact, ctx)),
         ),
         Promise.all(cluster.nodes.map((node) => onHost(deps, cluster, node, ctx))),
       ]);
@@ -47,7 +46,7 @@ export function createFormationReading(deps: ActivityDependencies) {
         view: await look(input, ctx),
         artifacts: pinned.reports,
         rehearsed: rehearsed.flat(),
-        startsAsBefore: cluster.nodes.find((node) => deps.host(node).startsAsBefore)?.id,
+        startsAsBefore: cluster.nodes.find((node) => deps.host(node).lifecycle.usesServiceConfig)?.id,
         capabilities: {
           formation: system.formation !== undefined && system.membership !== undefined,
           switchover: system.switchover?.kind,
@@ -72,7 +71,7 @@ export function createFormationChanging(deps: ActivityDependencies) {
     writeMode: async ({ cluster, runId, node, to, from, checkpoint, resumeHint }, ctx) => {
       const spec = nodeSpec(cluster, node);
       const host = deps.host(spec);
-      const record = await host.readMode(spec, ctx);
+      const record = await host.data.readMode(ctx);
       const mode = record?.mode ?? 'standalone';
       if (mode === to && record?.checkpoint === checkpoint) return;
       if (mode !== to && !from.includes(mode)) {
@@ -88,16 +87,17 @@ export function createFormationChanging(deps: ActivityDependencies) {
           ? undefined
           : record
             ? record.wasRunning
-            : (await host.status(spec, deps.system(cluster).launch(cluster, node), ctx)).kind === 'running';
+            : (await host.lifecycle.status(deps.system(cluster).launch(cluster, node), ctx)).kind ===
+              'running';
       const at = new Date().toISOString();
-      await host.writeMode(spec, { mode: to, checkpoint, runId, at, resumeHint, wasRunning }, ctx);
+      await host.data.writeMode({ mode: to, checkpoint, runId, at, resumeHint, wasRunning }, ctx);
     },
 
     stopStandalone: async ({ cluster, seed, timeoutMs, pollMs }, ctx) => {
       const spec = nodeSpec(cluster, seed);
       const host = deps.host(spec);
-      await requirePreparing(host, spec, ctx);
-      await host.stop(spec, deps.system(cluster).launch(cluster, seed), { timeoutMs, pollMs }, ctx);
+      await requirePreparing(host, ctx);
+      await host.lifecycle.stop(deps.system(cluster).launch(cluster, seed), { timeoutMs, pollMs }, ctx);
     },
 
     snapshotStandalone: ({ cluster, seed, version }, ctx) =>
@@ -112,14 +112,14 @@ export function createFormationChanging(deps: ActivityDependencies) {
     }),
     finalizeSeed: async ({ cluster, seed, version }, ctx) => {
       const spec = nodeSpec(cluster, seed);
-      await requirePreparing(deps.host(spec), spec, ctx);
+      await requirePreparing(deps.host(spec), ctx);
       return forming(cluster).finalize(cluster, seed, version, ctx);
     },
 
     restoreStandalone: async ({ cluster, seed, start, ...within }, ctx) => {
       const spec = nodeSpec(cluster, seed);
       const host = deps.host(spec);
-      const mode = (await host.readMode(spec, ctx))?.mode;
+      const mode = (await host.data.readMode(ctx))?.mode;
       if (mode !== undefined && mode !== 'preparing') {
         throw new RollgateError(
           'SYSTEM_REFUSED',
@@ -128,9 +128,9 @@ export function createFormationChanging(deps: ActivityDependencies) {
         );
       }
       await forming(cluster).discard(cluster, seed, ctx);
-      if (mode !== undefined) await host.writeMode(spec, undefined, ctx);
+      if (mode !== undefined) await host.data.writeMode(undefined, ctx);
       if (!start) return;
-      await host.start(spec, deps.system(cluster).launch(cluster, seed), ctx);
+      await host.lifecycle.start(deps.system(cluster).launch(cluster, seed), ctx);
       await requireAnswer(() => forming(cluster).inspect(cluster, seed, ctx), seed, within, ctx);
     },
 
@@ -164,12 +164,12 @@ async function requireAnswer(
   }
 }
 
-async function requirePreparing(host: Host, node: NodeSpec, ctx: EffectContext): Promise<void> {
-  const record = await host.readMode(node, ctx);
+async function requirePreparing(host: NodeHost, ctx: EffectContext): Promise<void> {
+  const record = await host.data.readMode(ctx);
   if (record?.mode === 'preparing') return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
-    `${node.id} is in formation mode "${record?.mode ?? 'standalone'}", expected "preparing"`,
+    `${host.node.id} is in formation mode "${record?.mode ?? 'standalone'}", expected "preparing"`,
     'No changes were made. Check the state of the node with `rollgate form status`.',
   );
 }
@@ -181,7 +181,7 @@ async function modeOf(
   ctx: EffectContext,
 ): Promise<ModeRecord | undefined> {
   const spec = nodeSpec(cluster, node);
-  return deps.host(spec).readMode(spec, ctx);
+  return deps.host(spec).data.readMode(ctx);
 }
 
 async function inspect(

@@ -80,7 +80,7 @@ export async function modesOf(
   ctx: EffectContext,
 ) {
   const read = withOnly(cluster, ids).nodes.map(
-    async (node) => [node.id, await observed(() => host(node).readMode(node, ctx), ctx)] as const,
+    async (node) => [node.id, await observed(() => host(node).data.readMode(ctx), ctx)] as const,
   );
   return Object.fromEntries(await Promise.all(read));
 }

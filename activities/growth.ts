@@ -78,10 +78,10 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
 
     noteProven: async ({ cluster, nodes }, ctx) => {
       for (const node of withOnly(cluster, nodes).nodes) {
-        const record = await deps.host(node).readMode(node, ctx);
+        const record = await deps.host(node).data.readMode(ctx);
         if (record?.checkpoint !== 'admitted') continue;
         const at = new Date().toISOString();
-        await deps.host(node).writeMode(node, { ...record, checkpoint: 'proven', at, resumeHint: '' }, ctx);
+        await deps.host(node).data.writeMode({ ...record, checkpoint: 'proven', at, resumeHint: '' }, ctx);
       }
     },
   }),
@@ -97,15 +97,14 @@ async function joinerOf(
   const facet = needed(system, 'growth');
   const node = nodeSpec(cluster, joining.node);
   const host = deps.host(node);
-  await host.claim(node, ctx);
-  const record = await host.readMode(node, ctx);
+  await host.lock.claim(ctx);
+  const record = await host.data.readMode(ctx);
   const reach = (
     checkpoint: Checkpoint,
     kept = isBegun(record) ? record?.kept : undefined,
   ): Promise<void> => {
     const at = new Date().toISOString();
-    return host.writeMode(
-      node,
+    return host.data.writeMode(
       { mode: checkpoints[checkpoint], checkpoint, runId, at, resumeHint, kept },
       ctx,
     );
@@ -114,7 +113,7 @@ async function joinerOf(
     facet,
     record,
     reach,
-    forget: () => host.writeMode(node, undefined, ctx),
+    forget: () => host.data.writeMode(undefined, ctx),
 
     /** @throws SYSTEM_REFUSED when it has not even reached that checkpoint */
     isPast: (checkpoint: Checkpoint): boolean => {
@@ -139,8 +138,8 @@ async function joinerOf(
         // The node was not touched, and must stay one that may be started.
         if (error instanceof RollgateError && ['PRIMARY_MOVED', 'GATE_HELD'].includes(error.code)) {
           // An attempt that died has overwritten what was there. One that was added must still be known as ours.
-          if (record?.checkpoint !== 'clearing') await host.writeMode(node, record, ctx);
-          else await (forGood ? reach('caught-up') : host.writeMode(node, undefined, ctx));
+          if (record?.checkpoint !== 'clearing') await host.data.writeMode(record, ctx);
+          else await (forGood ? reach('caught-up') : host.data.writeMode(undefined, ctx));
         }
         throw error;
       }
@@ -148,8 +147,8 @@ async function joinerOf(
 
     /** The plan may be hours old. */
     requireUnused: async (): Promise<void> => {
-      const { kind } = await host.status(node, system.launch(cluster, node.id), ctx);
-      const isEmpty = (await host.dataFacts(node, ctx))?.empty ?? true;
+      const { kind } = await host.lifecycle.status(system.launch(cluster, node.id), ctx);
+      const isEmpty = (await host.data.inspect(ctx))?.empty ?? true;
       if (isEmpty && kind === 'stopped') return;
       throw new RollgateError(
         'REHEARSAL_FAILED',

@@ -13,7 +13,7 @@ export async function identifyNodes(
     const pinned = ctx.identities?.[key];
     let host = pinned?.host;
     try {
-      host ??= await deps.host(node).identify?.(node, ctx);
+      host ??= await deps.host(node).lifecycle.identify?.(ctx);
     } catch (error) {
       if (!accessibleOnly || ctx.signal.aborted) throw error;
       ctx.warn?.(`could not record the host identity of ${node.id}: ${messageOf(error)}`);

@@ -33,7 +33,7 @@ export async function outliveStart(
   const begun = performance.now();
   const pids = new Set<number>();
   while (performance.now() - begun < watchMs) {
-    const status = await host(spec).status(spec, launch, ctx);
+    const status = await host(spec).lifecycle.status(launch, ctx);
     if (status.kind === 'running') pids.add(status.pid);
     if (status.kind === 'stopped' || pids.size > 1) {
       throw new RollgateError(

@@ -8,7 +8,7 @@ import {
   type EffectContext,
   type GroupId,
   groupsIn,
-  type Host,
+  type NodeHost,
   isCutOff,
   known,
   type MembersView,
@@ -92,9 +92,9 @@ export async function hostsOf(
       );
       const [held, installed, ...artifacts] = await Promise.all([
         heldByOthers(deps, cluster, node, ctx),
-        installedOn(host, node, ctx),
+        installedOn(host, ctx),
         ...[...new Set(versions)].map((version) =>
-          host.verifyArtifact(node, version, cluster.artifacts[version], ctx, launch),
+          host.software.verify(version, cluster.artifacts[version], ctx, launch),
         ),
       ]);
       return { id: node.id, held, installed, artifacts };
@@ -152,19 +152,15 @@ async function heldByOthers(
   node: NodeSpec,
   ctx: EffectContext,
 ): Promise<Obstacle[]> {
-  const holder = valueOf(await observed(() => deps.host(node).holder(node, ctx), ctx));
+  const holder = valueOf(await observed(() => deps.host(node).lock.holder(ctx), ctx));
   const conflict = holder && (await lockConflict(deps, cluster, node.id, holder));
   return conflict ? [{ code: 'DATA_HELD', node: node.id, ...conflict }] : [];
 }
 
 /** A host that cannot tell what it has installed is one more refusal, and no failure of the planning. */
-async function installedOn(
-  host: Host,
-  node: NodeSpec,
-  ctx: EffectContext,
-): Promise<Observed<string | undefined>> {
+async function installedOn(host: NodeHost, ctx: EffectContext): Promise<Observed<string | undefined>> {
   try {
-    return known(await host.installed(node, ctx));
+    return known(await host.software.installedVersion(ctx));
   } catch (error) {
     const told = error instanceof RollgateError && ['HOST_UNKNOWN', 'HOST_USER_UNKNOWN'].includes(error.code);
     if (told) return unknown(error.message);
@@ -262,7 +258,7 @@ export async function emptyOnes(
     const node = cluster.nodes.find((n) => n.id === id);
     // A node that the cluster file does not name is refused for that.
     if (!node) continue;
-    empty[id] = await observed(async () => (await deps.host(node).dataFacts(node, ctx))?.empty ?? true, ctx);
+    empty[id] = await observed(async () => (await deps.host(node).data.inspect(ctx))?.empty ?? true, ctx);
   }
   return empty;
 }
@@ -281,7 +277,7 @@ export async function servicesOf(
   const found = await Promise.all(
     asked.map(async (node) => ({
       id: node.id,
-      status: await deps.host(node).status(node, deps.system(cluster).launch(cluster, node.id), ctx),
+      status: await deps.host(node).lifecycle.status(deps.system(cluster).launch(cluster, node.id), ctx),
     })),
   );
   return {

@@ -55,7 +55,7 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
     verifyArtifact: async (input, ctx) => {
       const node = nodeSpec(input.cluster, input.node);
       const artifact = input.cluster.artifacts[input.version];
-      const report = await deps.host(node).verifyArtifact(node, input.version, artifact, ctx);
+      const report = await deps.host(node).software.verify(input.version, artifact, ctx);
       // Asked directly before a node is taken out.
       const of = { nodes: [node.id], versions: [input.version] };
       await requireRehearsed(deps, input.cluster, effectsOnNode, of, ctx);
@@ -64,7 +64,7 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
 
     rehearseRestart: async ({ cluster, node, version }, ctx) => {
       const spec = nodeSpec(cluster, node);
-      const installed = await deps.host(spec).installed(spec, ctx);
+      const installed = await deps.host(spec).software.installedVersion(ctx);
       if (installed !== version) {
         throw new RollgateError(
           'REHEARSAL_FAILED',

@@ -266,8 +266,8 @@ export async function onHost(
 ): Promise<readonly Obstacle[]> {
   const found = await observed(async () => {
     const at = host(node);
-    if (!at.obstacles) return [];
-    return at.obstacles(node, system(cluster).launch(cluster, node.id), cluster.artifacts, ctx);
+    if (!at.lifecycle.preflight) return [];
+    return at.lifecycle.preflight(system(cluster).launch(cluster, node.id), cluster.artifacts, ctx);
   }, ctx);
   if (found.kind === 'known') return found.value;
   return [
@@ -288,7 +288,7 @@ async function leftPreparing(
 ): Promise<readonly Obstacle[]> {
   let record;
   try {
-    record = await host(node).readMode(node, ctx);
+    record = await host(node).data.readMode(ctx);
   } catch (error) {
     ctx.signal.throwIfAborted();
     // A host that does not answer is refused by `onHost`, and that of a plugin may know no modes.

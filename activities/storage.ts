@@ -20,7 +20,7 @@ export function createStorageActivities(deps: ActivityDependencies) {
     ctx: EffectContext,
   ): Promise<StorageFacet> => {
     const spec = nodeSpec(cluster, node);
-    await deps.host(spec).claim(spec, ctx);
+    await deps.host(spec).lock.claim(ctx);
     return facetOf(cluster);
   };
 

@@ -46,11 +46,16 @@ export type {
   DataSystem,
   Host,
   HostDependencies,
+  HostKindDependencies,
+  NodeLifecycle,
+  NodeLock,
+  NodePorts,
+  NodeSoftware,
   Plugin,
   PluginSystemDependencies,
   Router,
   RouterDependencies,
-} from '../core/index.js';
+} from './core.js';
 export { loadPlugins, type Plugins } from '../registry/plugins.js';
 export { connectTemporal, type TemporalConnection } from '../temporal/connection.js';
 export {

@@ -130,7 +130,7 @@ export const sameProcess: Check = {
     const pids: string[] = [];
     for (const { id } of cluster.nodes) {
       const spec = nodeSpec(cluster, id);
-      const status = await host(spec).status(spec, system.launch(cluster, id), ctx);
+      const status = await host(spec).lifecycle.status(system.launch(cluster, id), ctx);
       if (status.kind !== 'running') {
         const seen = status.kind === 'unknown' ? status.reason : 'the service is stopped';
         return fails(

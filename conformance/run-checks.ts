@@ -85,7 +85,7 @@ export async function runChecks(options: RunChecks): Promise<readonly Tried[]> {
   const isBroken = await leftBroken(options, breakNodes, ctx);
   try {
     const holder = { cluster: cluster.name, temporal: holderOf(), runId, since: new Date().toISOString() };
-    for (const node of cluster.nodes) await host(node).hold(node, holder, ctx);
+    for (const node of cluster.nodes) await host(node).lock.acquire(holder, ctx);
     if (isBroken) for (const { id } of cluster.nodes) await trial.bringBack(id);
     if (breakNodes) {
       const ids = cluster.nodes.map((n) => n.id).join(', ');
@@ -115,7 +115,7 @@ export async function runChecks(options: RunChecks): Promise<readonly Tried[]> {
     await putBack();
     for (const node of cluster.nodes)
       trial.undoLater(`release the data directory lock on ${node.id}`, (by) =>
-        host(node).release(node, runId, by),
+        host(node).lock.release(runId, by),
       );
     if (before ?? isBroken) trial.undoLater('delete the test data', (by) => system.scratch.drop(cluster, by));
     await putBack();
@@ -166,7 +166,7 @@ async function leftBroken(
   ctx: EffectContext,
 ): Promise<boolean> {
   const found = await Promise.all(
-    cluster.nodes.map(async (node) => ({ node, holder: await host(node).holder(node, ctx) })),
+    cluster.nodes.map(async (node) => ({ node, holder: await host(node).lock.holder(ctx) })),
   );
   const left = found.flatMap(({ node, holder }) => (holder ? [{ node, holder }] : []));
   const living = left.find(({ holder }) => !isDead(holder.temporal))?.holder;
@@ -189,7 +189,7 @@ async function leftBroken(
   announce(
     'A previous adapter test was killed before it restored the cluster. Resuming or restarting the nodes before this test begins.',
   );
-  for (const { node, holder } of left) await host(node).release(node, holder.runId, ctx);
+  for (const { node, holder } of left) await host(node).lock.release(holder.runId, ctx);
   return true;
 }
 

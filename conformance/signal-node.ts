@@ -1,4 +1,4 @@
-import { type EffectContext, type Host, type NodeSpec, RollgateError } from '../core/index.js';
+import { type EffectContext, type NodeHost, RollgateError } from '../core/index.js';
 
 /** It stands still first, so that it starts no further process meanwhile. */
 const script = `
@@ -9,19 +9,18 @@ const script = `
 
 /** To a process and everything that it has started, on the host of its node. @throws HOST_UNKNOWN */
 export async function signalNode(
-  host: Host,
-  node: NodeSpec,
+  host: NodeHost,
   pid: number,
   signal: 'KILL' | 'STOP' | 'CONT',
   ctx: EffectContext,
 ): Promise<void> {
   const args = ['-c', script, 'rollgate', signal, String(pid)];
   const tool = { artifact: '/bin', executable: 'sh', args, timeoutMs: 10_000 };
-  const { code, stderr } = await host.runTool(node, tool, ctx);
+  const { code, stderr } = await host.exec.run(tool, ctx);
   if (code === 0) return;
   throw new RollgateError(
     'HOST_UNKNOWN',
-    `could not send SIG${signal} to process ${pid} of ${node.id}: ${stderr.trim() || `exit code ${code}`}`,
+    `could not send SIG${signal} to process ${pid} of ${host.node.id}: ${stderr.trim() || `exit code ${code}`}`,
     "Make sure that the user who owns the node's data directory has permission to signal the process.",
   );
 }

@@ -141,7 +141,7 @@ async function write({ trial, of }: Change): Promise<Position> {
 function stop({ trial: { cluster, system, host, patience }, of }: Change, by: EffectContext): Promise<void> {
   const spec = nodeSpec(cluster, of.node);
   const limits = { timeoutMs: patience.recovery, pollMs: patience.poll };
-  return host(spec).stop(spec, system.launch(cluster, of.node), limits, by);
+  return host(spec).lifecycle.stop(system.launch(cluster, of.node), limits, by);
 }
 
 /** Returns when the node answers. @throws Unfit */

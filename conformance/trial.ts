@@ -9,14 +9,13 @@ import {
   type GroupId,
   groupsIn,
   type GroupView,
-  type Host,
+  type HostLookup,
   type HostStatus,
   messageOf,
   findNode,
   type NodeId,
   nodesOf,
   nodeSpec,
-  type NodeSpec,
   type OfferedCapabilities,
   type ProbeKey,
   valueOf,
@@ -36,7 +35,7 @@ interface Patience {
 export interface Tested {
   readonly cluster: ClusterSpec;
   readonly system: DataSystem;
-  readonly host: (node: NodeSpec) => Host;
+  readonly host: HostLookup;
   readonly patience: Patience;
   /** Names of the acknowledged risks, as passed to `--accept`. */
   readonly accept?: readonly string[] | undefined;
@@ -108,8 +107,8 @@ export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoA
     return { spec, on: host(spec), launch: system.launch(cluster, node) };
   };
   const status = (node: NodeId, by: EffectContext): Promise<HostStatus> => {
-    const { spec, on, launch } = at(node);
-    return on.status(spec, launch, by);
+    const { on, launch } = at(node);
+    return on.lifecycle.status(launch, by);
   };
   const signal = async (node: NodeId, name: 'KILL' | 'STOP'): Promise<void> => {
     const found = await status(node, ctx);
@@ -121,13 +120,13 @@ export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoA
     undoLater(`resume or restart ${node}`, async (by) => {
       await bringBack(node, by);
     });
-    await signalNode(at(node).on, at(node).spec, found.pid, name, ctx);
+    await signalNode(at(node).on, found.pid, name, ctx);
   };
   const bringBack: Trial['bringBack'] = async (node, by = ctx) => {
     const { spec, on, launch } = at(node);
-    const found = await on.status(spec, launch, by);
-    if (found.kind === 'running') await signalNode(on, spec, found.pid, 'CONT', by);
-    else await on.start(spec, launch, by);
+    const found = await on.lifecycle.status(launch, by);
+    if (found.kind === 'running') await signalNode(on, found.pid, 'CONT', by);
+    else await on.lifecycle.start(launch, by);
     if (!system.attach || (await offersOf(system, cluster, by)).attaches !== true) return false;
     const end = performance.now() + patience.recovery;
     let seen = findNode(await system.observe(cluster, by), node);

@@ -1,12 +1,14 @@
 import type {
   ClusterSpec,
   DataSystem,
-  Host,
+  HostLookup,
   NodeSpec,
   Router,
   SecretResolver,
   SystemDependencies,
 } from '../core/index.js';
+import { fromReleasedHost, type Host, toReleasedHost } from '../compat/host.js';
+import { bindHost } from '../core/ports/node/host.js';
 import { createInstalledHost } from '../hosts/installed/host.js';
 import { createHosts } from './hosts.js';
 import { createRouters } from './routers.js';
@@ -24,7 +26,7 @@ interface AdapterOptions {
 
 interface Adapters {
   readonly system: (name: string) => DataSystem;
-  readonly host: (node: NodeSpec) => Host;
+  readonly host: HostLookup;
   readonly router: (cluster: ClusterSpec) => Router;
 }
 
@@ -36,20 +38,45 @@ export function createAdapters({
   effect,
   onSlow,
 }: AdapterOptions): Adapters {
+  const releasedHosts = new Map<string, Host>();
   const host = createHosts(
     { scratch },
-    mapped(plugins.hosts, (part) => ({
-      ...part,
-      create: () => part.create({ secrets, installed: createInstalledHost({ scratch }) }),
-    })),
+    {
+      ...mapped(plugins.hostKinds ?? {}, (part) => ({
+        ...part,
+        create(): HostLookup {
+          const portsOf = part.create({ secrets, installed: createInstalledHost({ scratch }) });
+          return (node) => bindHost(node, portsOf(node));
+        },
+      })),
+      ...mapped(plugins.hosts, (part, kind) => ({
+        ...part,
+        create(): HostLookup {
+          const released = part.create({
+            secrets,
+            installed: toReleasedHost(createInstalledHost({ scratch })),
+          });
+          releasedHosts.set(kind, released);
+          return (node) => fromReleasedHost(released, node);
+        },
+      })),
+    },
   );
+  // A plugin's system receives the plugin's own `Host` object, which may have additional methods.
+  const releasedHost = (node: NodeSpec): Host => {
+    const bound = host(node);
+    return releasedHosts.get(node.host.kind) ?? toReleasedHost(host, bound);
+  };
   const deps = { host, secrets, effect, onSlow };
   const ownSystem = createSystems(deps);
   return {
     host,
     system: createSystems(
       deps,
-      mapped(plugins.systems, (part) => () => part.create({ ...deps, system: ownSystem })),
+      mapped(
+        plugins.systems,
+        (part) => () => part.create({ ...deps, host: releasedHost, nodeHost: host, system: ownSystem }),
+      ),
     ),
     router: createRouters(
       mapped(plugins.routers, (part) => ({
@@ -61,5 +88,8 @@ export function createAdapters({
   };
 }
 
-const mapped = <A, B>(parts: Readonly<Record<string, A>>, change: (part: A) => B): Record<string, B> =>
-  Object.fromEntries(Object.entries(parts).map(([name, part]) => [name, change(part)]));
+const mapped = <A, B>(
+  parts: Readonly<Record<string, A>>,
+  change: (part: A, name: string) => B,
+): Record<string, B> =>
+  Object.fromEntries(Object.entries(parts).map(([name, part]) => [name, change(part, name)]));

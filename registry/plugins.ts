@@ -1,10 +1,12 @@
 import { z } from 'zod';
-import { type Plugin, pluginProtocol, RollgateError } from '../core/index.js';
+import { RollgateError } from '../core/index.js';
+import { type Plugin, pluginProtocol } from './plugin-api.js';
 import { hostSettings, routingSettings, systemSettings } from './settings.js';
 import { loadModule, moduleUrl } from './load-module.js';
 
 /** The systems, host kinds and proxy integrations of all loaded plugins, keyed by name. */
-export interface Plugins extends Required<Omit<Plugin, 'protocol'>> {
+export interface Plugins
+  extends Required<Pick<Plugin, 'systems' | 'hosts' | 'routers'>>, Pick<Plugin, 'hostKinds'> {
   /** The URLs of the plugin modules. The write probe runs in a separate process and loads them again. */
   readonly modules: readonly string[];
 }
@@ -29,12 +31,9 @@ const Shape = z.strictObject({
   protocol: z.literal(pluginProtocol),
   systems: partsOf('system').optional(),
   hosts: partsOf('host').optional(),
+  hostKinds: partsOf('host').optional(),
   routers: partsOf('router').optional(),
 });
-
-/** What cluster files may say without any plugin. */
-const taken = { systems: systemSettings, hosts: hostSettings, routers: routingSettings, systemSettings };
-const ports = ['systems', 'hosts', 'routers'] as const;
 
 /**
  * Loads modules whose default export is a {@link Plugin}.
@@ -80,7 +79,7 @@ function wrongIn(plugin: unknown): string | undefined {
     const said = issue.code === 'invalid_key' ? (issue.issues[0] ?? issue) : issue;
     return `${issue.path.join('.') || 'the default export'}: ${said.message}`;
   }
-  for (const port of ['hosts', 'routers'] as const) {
+  for (const port of ['hosts', 'hostKinds', 'routers'] as const) {
     for (const [kind, { settings }] of Object.entries(parsed.data?.[port] ?? {})) {
       const { properties } = z.toJSONSchema(settings, { io: 'input', unrepresentable: 'any' });
       const said = properties?.['kind'];
@@ -93,8 +92,14 @@ function wrongIn(plugin: unknown): string | undefined {
 }
 
 function join(loaded: Plugins, plugin: Plugin, { file, url }: { file: string; url: string }): Plugins {
-  for (const port of ports) {
-    const others = { ...taken[port], ...loaded[port] };
+  const hosts = { ...hostSettings, ...loaded.hosts, ...loaded.hostKinds };
+  const namesInUse = [
+    ['systems', { ...systemSettings, ...loaded.systems }],
+    ['hosts', hosts],
+    ['hostKinds', { ...hosts, ...plugin.hosts }],
+    ['routers', { ...routingSettings, ...loaded.routers }],
+  ] as const;
+  for (const [port, others] of namesInUse) {
     const clash = Object.keys(plugin[port] ?? {}).find((name) => Object.hasOwn(others, name));
     if (clash === undefined) continue;
     throw new RollgateError(
@@ -107,6 +112,7 @@ function join(loaded: Plugins, plugin: Plugin, { file, url }: { file: string; ur
     modules: [...loaded.modules, url],
     systems: { ...loaded.systems, ...plugin.systems },
     hosts: { ...loaded.hosts, ...plugin.hosts },
+    hostKinds: { ...loaded.hostKinds, ...plugin.hostKinds },
     routers: { ...loaded.routers, ...plugin.routers },
   };
 }

@@ -1,4 +1,4 @@
-import type { ClusterSpec, EffectContext, Host, NodeSpec } from '../core/index.js';
+import type { ClusterSpec, EffectContext, HostLookup } from '../core/index.js';
 import { RollgateError } from '../core/index.js';
 
 /**
@@ -6,12 +6,8 @@ import { RollgateError } from '../core/index.js';
  * that was frozen after its look would ask for it when others have gone on, or back.
  * @throws EFFECT_OVERTAKEN, and HOST_UNKNOWN when no host could be asked
  */
-export async function claimHosts(
-  host: (node: NodeSpec) => Host,
-  cluster: ClusterSpec,
-  ctx: EffectContext,
-): Promise<void> {
-  const claims = cluster.nodes.map((node) => host(node).claim(node, ctx));
+export async function claimHosts(host: HostLookup, cluster: ClusterSpec, ctx: EffectContext): Promise<void> {
+  const claims = cluster.nodes.map((node) => host(node).lock.claim(ctx));
   const failures = (await Promise.allSettled(claims)).flatMap((c) =>
     c.status === 'rejected' && c.reason instanceof Error ? [c.reason] : [],
   );

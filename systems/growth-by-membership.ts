@@ -5,7 +5,7 @@ import {
   type DataSystem,
   type EffectContext,
   findNode,
-  type Host,
+  type HostLookup,
   type Member,
   type MembershipFacet,
   type NodeId,
@@ -19,7 +19,7 @@ import {
 import type { GrowthFacet, GrowthProspect, WantedGrowth } from '../core/ports/growth.js';
 
 interface Dependencies extends Pick<DataSystem, 'observe' | 'launch'> {
-  readonly host: (node: NodeSpec) => Host;
+  readonly host: HostLookup;
   /** What a system does besides in an effect, it does in these calls. */
   readonly membership: MembershipFacet;
   /** What the system tries besides; asked when the list is known. `view` is of the members and of those that are made anew. */
@@ -55,15 +55,15 @@ export function growthByMembership(deps: Dependencies): GrowthFacet {
       const spec = nodeSpec(cluster, node);
       const limits = { timeoutMs: stopMs, pollMs };
       await membership.removeMember(cluster, node, limits, ctx);
-      await host(spec).stop(spec, launch(cluster, node), limits, ctx);
+      await host(spec).lifecycle.stop(launch(cluster, node), limits, ctx);
       const kept = await setAside(deps, cluster, spec, suffix, ctx);
-      if (forGood && bar !== undefined && (await host(spec).dataFacts(spec, ctx)))
-        await host(spec).removeFile(spec, bar, ctx);
+      if (forGood && bar !== undefined && (await host(spec).data.inspect(ctx)))
+        await host(spec).files.remove(bar, ctx);
       return kept === undefined ? {} : { kept };
     },
     async fill(cluster, { node }, ctx) {
       const spec = nodeSpec(cluster, node);
-      await host(spec).makeDataDirectory(spec, ctx);
+      await host(spec).data.create(ctx);
       await membership.addLearner(cluster, node, ctx);
     },
     start: (cluster, { node }, ctx) => membership.startMember(cluster, node, ctx),
@@ -132,11 +132,10 @@ async function setAside(
 ): Promise<string | undefined> {
   const at = host(spec);
   // Where contents are moved, an empty directory may be the last but one step of that.
-  if (!at.startsAsBefore && (await at.dataFacts(spec, ctx))?.empty === true) return undefined;
+  if (!at.lifecycle.usesServiceConfig && (await at.data.inspect(ctx))?.empty === true) return undefined;
   for (let n = 1; ; n++) {
     try {
-      const to = await at.moveDataAside(
-        spec,
+      const to = await at.data.moveAside(
         n === 1 ? suffix : `${n}.${suffix}`,
         launch(cluster, spec.id),
         ctx,
@@ -148,7 +147,7 @@ async function setAside(
         args: ['-c', '[ -e "$0" ]', to],
         timeoutMs: 10_000,
       };
-      return (await at.runTool(spec, exists, ctx)).code === 0 ? to : undefined;
+      return (await at.exec.run(exists, ctx)).code === 0 ? to : undefined;
     } catch (error) {
       const isTaken = error instanceof RollgateError && error.code === 'HOST_PATH_REFUSED';
       if (!isTaken || n === mostKept) throw error;

@@ -38,7 +38,10 @@ export function documentSchemas(plugins: Plugins): DocumentSchemas {
 
 function makeSchemas(plugins: Plugins) {
   const host = z
-    .discriminatedUnion('kind', oneOrMore([...Object.values(hostSettings), ...settingsOf(plugins.hosts)]))
+    .discriminatedUnion(
+      'kind',
+      oneOrMore([...Object.values(hostSettings), ...settingsOf({ ...plugins.hosts, ...plugins.hostKinds })]),
+    )
     .describe('How rollgate installs, starts and stops the software on this node.');
 
   const router = z.discriminatedUnion(
@@ -148,8 +151,9 @@ function documentOf<K extends Kind, S extends ZodType>(
 }
 
 /** Each has a literal `kind`: a plugin without one is refused when it is loaded. */
-const settingsOf = (parts: Plugins['hosts'] | Plugins['routers']): KindSettings[] =>
-  Object.values(parts).map(({ settings }) => settings as KindSettings);
+const settingsOf = (
+  parts: Readonly<Record<string, Pick<Plugins['hosts'][string], 'settings'>>>,
+): KindSettings[] => Object.values(parts).map(({ settings }) => settings as KindSettings);
 type KindSettings = (typeof routingSettings)['none'];
 
 function oneOrMore<T>(all: readonly T[]): [T, ...T[]] {

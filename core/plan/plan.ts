@@ -177,30 +177,7 @@ export interface PipelinePlan {
   readonly pointOfNoReturn?: { readonly stage: string; readonly step: StepId };
 }
 
-/** What a host found where an artifact should be. */
-export interface ArtifactReport {
-  readonly node: NodeId;
-  readonly version: string;
-  readonly state:
-    /**
-     * `packages`: what the machine offers where the cluster file declares none; `path`: where it has the version, or is to keep it.
-     * `fetch`: the run fetches it there first.
-     */
-    | {
-        readonly kind: 'ok';
-        readonly sha256: string;
-        readonly packages?: Readonly<Record<string, string>>;
-        readonly path?: string;
-        readonly fetch?: true;
-      }
-    | { readonly kind: 'absent'; readonly path: string }
-    /** There is no directory, and what installs one cannot do it now. `remedy` has no full stop. */
-    | { readonly kind: 'missing'; readonly seen: string; readonly remedy: string }
-    | { readonly kind: 'differs'; readonly expected: string; readonly actual: string }
-    /** `remedy`, which has no full stop: what the machine offers, where it was asked. */
-    | { readonly kind: 'undeclared'; readonly remedy?: string }
-    | { readonly kind: 'unknown'; readonly reason: string };
-}
+export type { ArtifactReport } from '../ports/node/software.js';
 
 /** Version paths are data: one row a rule, each with its reason and source. */
 export type VersionRow =

@@ -17,7 +17,9 @@ import type {
 } from '../view.js';
 import type { EffectContext, SecretResolver } from './context.js';
 import type { GrowthFacet } from './growth.js';
-import type { DataMode, Host, LaunchSpec } from './host.js';
+import type { DataMode } from './node/data.js';
+import type { HostLookup, PortName } from './node/host.js';
+import type { LaunchSpec } from './node/lifecycle.js';
 import type { MigrationFacet } from './migration.js';
 import type { ProbeFacet } from './probe.js';
 import type { StandbyStart } from './standby-start.js';
@@ -36,6 +38,8 @@ export interface DataSystem {
   readonly positionUnit: string;
   /** The rules that determine which version changes are allowed. */
   readonly versionRules: VersionRules;
+  /** Returns the optional ports that the host of every node must implement. The default is none. */
+  requiredPorts?(cluster: ClusterSpec): readonly PortName[];
   /**
    * Returns the capabilities available for this cluster. rollgate calls this method during planning.
    * Implement it if capabilities depend on the user's configuration; otherwise, rollgate derives them from
@@ -559,8 +563,7 @@ export interface FormationFacet {
 export type { BorrowRequest };
 
 export interface SystemDependencies {
-  /** Returns the `Host` that manages a node. */
-  readonly host: (node: NodeSpec) => Host;
+  readonly host: HostLookup;
   /** Resolves the secret references in a cluster file. */
   readonly secrets: SecretResolver;
   /**

@@ -20,7 +20,7 @@ import type {
 } from '../kinds/major-upgrade/migration.js';
 import type { PipelinePlan, Plan } from '../plan/plan.js';
 import type { Backup, Done, Member, SeedSnapshot, StandaloneView } from '../ports/data-system.js';
-import type { DataMode, ModeRecord } from '../ports/host.js';
+import type { DataMode, ModeRecord } from '../ports/node/data.js';
 import type { ProbePlace } from '../ports/probe.js';
 import type { RoutingState } from '../ports/router.js';
 import type { StandbyStart } from '../ports/standby-start.js';

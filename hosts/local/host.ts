@@ -1,11 +1,11 @@
 import { resolve } from 'node:path';
 import {
   type EffectContext,
-  type Host,
+  bindHost,
+  type HostLookup,
   type HostStatus,
   type LaunchSpec,
   messageOf,
-  type NodeSpec,
   RollgateError,
 } from '../../core/index.js';
 import {
@@ -47,103 +47,100 @@ interface LocalHostDeps {
  *
  * Every method throws HOST_UNKNOWN where the host did not let it look or act, besides the codes of the port.
  */
-export function createLocalHost(deps: LocalHostDeps = {}): Host {
+export function createLocalHost(deps: LocalHostDeps = {}): HostLookup {
   const now = deps.now ?? (() => new Date());
   const graceMs = deps.startGraceMs ?? 250;
   const keptDigest = createKeptDigest();
 
-  return {
-    status: (node, launch) => statusOf(layoutOf(node), launch),
-
-    claim: (node, ctx) => onHost(node, ctx, (layout) => lastStep(layout, ctx).claim()),
-
-    holder: (node, ctx) => onHost(node, ctx, (layout) => holderOf(lockFileOf(layout))),
-    hold: (node, holder, ctx) => onHost(node, ctx, (layout) => acquireLock(lockFileOf(layout), holder)),
-    release: (node, runId, ctx) => onHost(node, ctx, (layout) => releaseLock(lockFileOf(layout), runId)),
-
-    obstacles: (node, launch, _artifacts, ctx) =>
-      onHost(node, ctx, async (layout) => [
-        ...(await placeObstacles(layout)),
-        ...(await signalObstacles(layout, launch)),
-      ]),
-
-    async verifyArtifact(node, version, artifact, ctx, launch) {
-      const state = await inspectArtifact(artifact, () => ctx.heartbeat(), keptDigest);
-      const failing =
-        state.kind === 'ok' && launch && artifact?.path !== undefined
-          ? await notRunnable(layoutOf(node), artifact.path, launch, ctx)
-          : undefined;
-      return { node: node.id, version, state: failing ?? state };
-    },
-
-    stop: (node, launch, options, ctx) =>
-      onHost(node, ctx, (layout) => stopNode(now, layout, launch, options, ctx)),
-
-    install: (node, version, artifact, launch, ctx) =>
-      onReadyHost(node, ctx, async (layout) => {
-        const declared = await requireArtifact(node.id, version, artifact, () => ctx.heartbeat(), keptDigest);
-        const former = await readInstalled(layout);
-        const path = resolve(declared.path);
-        if (former?.version === version && former.artifact === path) return;
-        await requireStopped(layout, launch, `install version ${version}`);
-        await swapInstalled(layout, { version, artifact: path }, lastStep(layout, ctx));
-        const detail = { version, former: former?.version ?? null, sha256: declared.sha256 ?? null };
-        await appendToJournal(layout, ctx, now, { action: 'install', detail });
-      }),
-
-    start: (node, launch, ctx) =>
-      onReadyHost(node, ctx, (layout) => startNode({ now, graceMs }, layout, launch, ctx)),
-
-    installed: (node, ctx) =>
-      onHost(node, ctx, async (layout) => {
-        await ownerOf(layout);
-        return (await readInstalled(layout))?.version;
-      }),
-
-    readFile: (node, path, ctx) =>
-      onHost(node, ctx, async (layout) => (await readDataFile(layout, path))?.content),
-
-    readHead: (node, of, ctx) => onHost(node, ctx, (layout) => readHead(layout, of)),
-
-    writeFile: (node, path, content, ctx) =>
-      onHost(node, ctx, async (layout) => {
-        if (!(await writeDataFile(layout, path, content, lastStep(layout, ctx)))) return;
-        // The path alone: what is written may hold a secret.
-        await appendToJournal(layout, ctx, now, { action: 'write', detail: { path } });
-      }),
-
-    removeFile: (node, path, ctx) =>
-      onHost(node, ctx, async (layout) => {
-        if (!(await removeDataFile(layout, path, lastStep(layout, ctx)))) return;
-        await appendToJournal(layout, ctx, now, { action: 'remove', detail: { path } });
-      }),
-
-    readMode: (node, ctx) => onHost(node, ctx, readMode),
-
-    writeMode: (node, record, ctx) =>
-      onReadyHost(node, ctx, (layout) => changeMode(now, layout, record, ctx)),
-
-    scratchNode,
-
-    programsFor: (node, version, artifact) =>
-      Promise.resolve().then(() => requireDirectory(node.id, version, artifact)),
-
-    dataFacts: (node, ctx, below) => onHost(node, ctx, (layout) => dataFacts(layout, ctx, below)),
-
-    copyData: (from, to, launch, ctx) =>
-      onReadyHost(to, ctx, (layout) => copyData(now, layoutOf(from), layout, launch, ctx)),
-
-    makeDataDirectory: (node, ctx) => onReadyHost(node, ctx, (layout) => makeDataDirectory(now, layout, ctx)),
-
-    moveDataAside: (node, suffix, launch, ctx) =>
-      onHost(node, ctx, (layout) => moveDataAside(now, layout, suffix, launch, ctx)),
-
-    adoptData: (from, to, ctx) =>
-      onReadyHost(to, ctx, (layout) => adoptData(now, layoutOf(from), layout, ctx)),
-
-    removeScratch: (node, ctx) => onHost(node, ctx, (layout) => removeScratch(now, layout, ctx)),
-
-    runTool: (node, tool, ctx) => onReadyHost(node, ctx, (layout) => runTool(layout, tool, ctx)),
+  return (node) => {
+    const layout = layoutOf(node);
+    return bindHost(node, {
+      lifecycle: {
+        status: (launch) => statusOf(layout, launch),
+        start: (launch, ctx) =>
+          onReadyHost(layout, ctx, () => startNode({ now, graceMs }, layout, launch, ctx)),
+        stop: (launch, options, ctx) =>
+          onHost(layout, ctx, () => stopNode(now, layout, launch, options, ctx)),
+        preflight: (launch, _artifacts, ctx) =>
+          onHost(layout, ctx, async () => [
+            ...(await placeObstacles(layout)),
+            ...(await signalObstacles(layout, launch)),
+          ]),
+      },
+      software: {
+        installedVersion: (ctx) =>
+          onHost(layout, ctx, async () => {
+            await ownerOf(layout);
+            return (await readInstalled(layout))?.version;
+          }),
+        async verify(version, artifact, ctx, launch) {
+          const state = await inspectArtifact(artifact, () => ctx.heartbeat(), keptDigest);
+          const failing =
+            state.kind === 'ok' && launch && artifact?.path !== undefined
+              ? await notRunnable(layout, artifact.path, launch, ctx)
+              : undefined;
+          return { node: node.id, version, state: failing ?? state };
+        },
+        install: (version, artifact, launch, ctx) =>
+          onReadyHost(layout, ctx, async () => {
+            const declared = await requireArtifact(
+              node.id,
+              version,
+              artifact,
+              () => ctx.heartbeat(),
+              keptDigest,
+            );
+            const former = await readInstalled(layout);
+            const path = resolve(declared.path);
+            if (former?.version === version && former.artifact === path) return;
+            await requireStopped(layout, launch, `install version ${version}`);
+            await swapInstalled(layout, { version, artifact: path }, lastStep(layout, ctx));
+            const detail = { version, former: former?.version ?? null, sha256: declared.sha256 ?? null };
+            await appendToJournal(layout, ctx, now, { action: 'install', detail });
+          }),
+      },
+      lock: {
+        claim: (ctx) => onHost(layout, ctx, () => lastStep(layout, ctx).claim()),
+        holder: (ctx) => onHost(layout, ctx, () => holderOf(lockFileOf(layout))),
+        acquire: (holder, ctx) => onHost(layout, ctx, () => acquireLock(lockFileOf(layout), holder)),
+        release: (runId, ctx) => onHost(layout, ctx, () => releaseLock(lockFileOf(layout), runId)),
+      },
+      files: {
+        read: (path, ctx) => onHost(layout, ctx, async () => (await readDataFile(layout, path))?.content),
+        readHead: (of, ctx) => onHost(layout, ctx, () => readHead(layout, of)),
+        write: (path, content, ctx) =>
+          onHost(layout, ctx, async () => {
+            if (!(await writeDataFile(layout, path, content, lastStep(layout, ctx)))) return;
+            // The path alone: what is written may hold a secret.
+            await appendToJournal(layout, ctx, now, { action: 'write', detail: { path } });
+          }),
+        remove: (path, ctx) =>
+          onHost(layout, ctx, async () => {
+            if (!(await removeDataFile(layout, path, lastStep(layout, ctx)))) return;
+            await appendToJournal(layout, ctx, now, { action: 'remove', detail: { path } });
+          }),
+      },
+      data: {
+        inspect: (ctx, below) => onHost(layout, ctx, () => dataFacts(layout, ctx, below)),
+        create: (ctx) => onReadyHost(layout, ctx, () => makeDataDirectory(now, layout, ctx)),
+        moveAside: (suffix, launch, ctx) =>
+          onHost(layout, ctx, () => moveDataAside(now, layout, suffix, launch, ctx)),
+        readMode: (ctx) => onHost(layout, ctx, () => readMode(layout)),
+        writeMode: (record, ctx) => onReadyHost(layout, ctx, () => changeMode(now, layout, record, ctx)),
+      },
+      exec: { run: (tool, ctx) => onReadyHost(layout, ctx, () => runTool(layout, tool, ctx)) },
+      scratch: {
+        node: (name) => scratchNode(node, name),
+        fetchBinaries: (version, artifact) =>
+          Promise.resolve().then(() => requireDirectory(node.id, version, artifact)),
+      },
+      copies: {
+        copyTo: (to, launch, ctx) =>
+          onReadyHost(layoutOf(to), ctx, () => copyData(now, layout, layoutOf(to), launch, ctx)),
+        moveTo: (to, ctx) => onReadyHost(layoutOf(to), ctx, () => adoptData(now, layout, layoutOf(to), ctx)),
+        removeScratch: (ctx) => onHost(layout, ctx, () => removeScratch(now, layout, ctx)),
+      },
+    });
   };
 }
 
@@ -167,14 +164,9 @@ async function statusOf(layout: Layout, launch: LaunchSpec): Promise<HostStatus>
 }
 
 /** Errors of the operating system become HOST_UNKNOWN; a cancellation stays what it is. */
-async function onHost<T>(
-  node: NodeSpec,
-  ctx: EffectContext,
-  act: (layout: Layout) => Promise<T>,
-): Promise<T> {
-  const layout = layoutOf(node);
+async function onHost<T>(layout: Layout, ctx: EffectContext, act: () => Promise<T>): Promise<T> {
   try {
-    return await act(layout);
+    return await act();
   } catch (error) {
     if (error instanceof RollgateError) throw error;
     ctx.signal.throwIfAborted();
@@ -183,9 +175,9 @@ async function onHost<T>(
 }
 
 /** The same for what needs the node's directory, which is made first if it is one of ours for scratch work. */
-function onReadyHost<T>(node: NodeSpec, ctx: EffectContext, act: (layout: Layout) => Promise<T>): Promise<T> {
-  return onHost(node, ctx, async (layout) => {
+function onReadyHost<T>(layout: Layout, ctx: EffectContext, act: () => Promise<T>): Promise<T> {
+  return onHost(layout, ctx, async () => {
     await makeScratchDirectory(layout);
-    return act(layout);
+    return act();
   });
 }

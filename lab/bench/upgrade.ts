@@ -138,7 +138,7 @@ async function plainSwitchover(sample: SampleCluster, from: string, to: string):
   });
   await on(sample, from, (client) => client.query('CHECKPOINT'));
   const spec = nodeSpec(sample.cluster, from);
-  await host.stop(spec, sampleLaunch(spec), { timeoutMs: 60_000, pollMs: 20 }, sampleContext);
+  await host(spec).lifecycle.stop(sampleLaunch(spec), { timeoutMs: 60_000, pollMs: 20 }, sampleContext);
   await on(sample, to, (client) => client.query('SELECT pg_promote(true)'));
   for (const other of others) await repoint(sample, other, to);
 }
@@ -170,14 +170,13 @@ async function plainRoll(sample: SampleCluster, version: string): Promise<void> 
     return (rows[0]?.conninfo ?? '').replace('pg-3', 'pg-1');
   });
   const file = 'postgresql.auto.conf';
-  const before = (await host.readFile(spec, file, sampleContext))?.toString() ?? '';
-  await host.writeFile(
-    spec,
+  const before = (await host(spec).files.read(file, sampleContext))?.toString() ?? '';
+  await host(spec).files.write(
     file,
     `${before}primary_conninfo = '${conninfo.replaceAll("'", "''")}'\n`,
     sampleContext,
   );
-  await host.writeFile(spec, 'standby.signal', '', sampleContext);
+  await host(spec).files.write('standby.signal', '', sampleContext);
   await swap(sample, 'pg-1', version);
   await streaming(sample, 'pg-2', 2);
 }
@@ -187,10 +186,10 @@ async function swap(sample: SampleCluster, id: string, version: string): Promise
   const launch = sampleLaunch(spec);
   const artifact = sample.cluster.artifacts[version];
   if (!artifact) throw new Error(`no artifact of ${version}`);
-  await host.stop(spec, launch, { timeoutMs: 60_000, pollMs: 20 }, sampleContext);
+  await host(spec).lifecycle.stop(launch, { timeoutMs: 60_000, pollMs: 20 }, sampleContext);
   // A script keeps nothing between two nodes: it reads the artifact each time.
-  await createLocalHost().install(spec, version, artifact, launch, sampleContext);
-  await host.start(spec, launch, sampleContext);
+  await createLocalHost()(spec).software.install(version, artifact, launch, sampleContext);
+  await host(spec).lifecycle.start(launch, sampleContext);
 }
 
 async function streaming(sample: SampleCluster, primary: string, count: number): Promise<void> {

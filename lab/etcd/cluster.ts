@@ -80,8 +80,8 @@ async function startMembers(
     members.map(async (id) => {
       const [node, launch] = [nodeSpec(cluster, id), launchOf(id)];
       await mkdir(layoutOf(node).dataDir, { mode: 0o700 });
-      await host.install(node, version, artifact, launch, etcdSampleContext);
-      await host.start(node, launch, etcdSampleContext);
+      await host(node).software.install(version, artifact, launch, etcdSampleContext);
+      await host(node).lifecycle.start(launch, etcdSampleContext);
     }),
   );
   await until(`${members.join(', ')} are one healthy cluster on ${version}`, () =>

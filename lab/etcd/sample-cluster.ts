@@ -63,7 +63,7 @@ export async function openEtcdSampleCluster(directory: string): Promise<EtcdSamp
   const ctx = etcdSampleContext;
   const addressOf = (id: NodeId) => nodeSpec(cluster, id).address;
 
-  const hostStatus = (id: NodeId) => host.status(nodeSpec(cluster, id), launch(cluster, id), ctx);
+  const hostStatus = (id: NodeId) => host(nodeSpec(cluster, id)).lifecycle.status(launch(cluster, id), ctx);
   const pid = async (id: NodeId): Promise<number> => {
     const status = await hostStatus(id);
     if (status.kind === 'running') return status.pid;
@@ -108,11 +108,13 @@ export async function openEtcdSampleCluster(directory: string): Promise<EtcdSamp
       process.kill(await pid(id), 'SIGKILL');
       await until(`${id} has ended`, async () => (await hostStatus(id)).kind === 'stopped', 10_000);
     },
-    start: (id) => host.start(nodeSpec(cluster, id), launch(cluster, id), ctx),
+    start: (id) => host(nodeSpec(cluster, id)).lifecycle.start(launch(cluster, id), ctx),
     async stop(ids = cluster.nodes.map(({ id }) => id)) {
       const options = { timeoutMs: 60_000, pollMs: 20 };
       // At once: one after the other, the last ones would look for a quorum that is gone.
-      await Promise.all(ids.map((id) => host.stop(nodeSpec(cluster, id), launch(cluster, id), options, ctx)));
+      await Promise.all(
+        ids.map((id) => host(nodeSpec(cluster, id)).lifecycle.stop(launch(cluster, id), options, ctx)),
+      );
     },
     async destroy() {
       await endProcesses(directory);
@@ -161,7 +163,7 @@ async function end(node: NodeSpec): Promise<void> {
   await until(
     `the process of ${layoutOf(node).directory} has ended`,
     async () => {
-      const status = await host.status(node, bareLaunch, etcdSampleContext);
+      const status = await host(node).lifecycle.status(bareLaunch, etcdSampleContext);
       if (status.kind === 'unknown') throw new Error(status.reason);
       if (status.kind === 'running') process.kill(status.pid, 'SIGKILL');
       return status.kind === 'stopped';

@@ -1,6 +1,6 @@
 import { subscribe } from 'node:diagnostics_channel';
 import { settlePrimary } from '../../activities/settle-primary.js';
-import type { EffectContext, FencedSwitchover, Host, NodeSpec } from '../../core/index.js';
+import type { EffectContext, FencedSwitchover, NodeHost, NodeSpec } from '../../core/index.js';
 import { createHosts } from '../../registry/hosts.js';
 import { createRouters } from '../../registry/routers.js';
 import { createSystems } from '../../registry/systems.js';
@@ -17,18 +17,21 @@ const dieWhen = (now: MoveOrder['dies']): void => {
 };
 
 const hostOf = createHosts();
-const host = (node: NodeSpec): Host => {
+const host = (node: NodeSpec): NodeHost => {
   const own = hostOf(node);
   return {
     ...own,
-    stop(spec, launch, options, by) {
-      dieWhen('the old primary is guarded');
-      // Asked from the signal on.
-      const enough = (): Promise<boolean> => {
-        dieWhen('the old primary stops');
-        return options.enough?.() ?? Promise.resolve(false);
-      };
-      return own.stop(spec, launch, { ...options, enough }, by);
+    lifecycle: {
+      ...own.lifecycle,
+      stop(launch, options, by) {
+        dieWhen('the old primary is guarded');
+        // Asked from the signal on.
+        const enough = (): Promise<boolean> => {
+          dieWhen('the old primary stops');
+          return options.enough?.() ?? Promise.resolve(false);
+        };
+        return own.lifecycle.stop(launch, { ...options, enough }, by);
+      },
     },
   };
 };

@@ -155,8 +155,8 @@ async function startNode(cluster: ClusterSpec, node: NodeSpec, version: SampleVe
   const launch = sampleLaunch(node);
   const artifact = cluster.artifacts[version];
   if (!artifact) throw new Error(`the sample cluster has no artifact of ${version}`);
-  await host.install(node, version, artifact, launch, sampleContext);
-  await host.start(node, launch, sampleContext);
+  await host(node).software.install(version, artifact, launch, sampleContext);
+  await host(node).lifecycle.start(launch, sampleContext);
 }
 
 async function waitUntilReady(sample: SampleCluster, id: string): Promise<void> {

@@ -71,7 +71,7 @@ export async function openSampleCluster(directory: string): Promise<SampleCluste
 
   const stop = async () => {
     for (const node of cluster.nodes) {
-      await host.stop(node, sampleLaunch(node), { timeoutMs: 60_000, pollMs: 20 }, sampleContext);
+      await host(node).lifecycle.stop(sampleLaunch(node), { timeoutMs: 60_000, pollMs: 20 }, sampleContext);
     }
   };
 
@@ -108,7 +108,7 @@ async function end(node: NodeSpec): Promise<void> {
   await until(
     `node ${node.id} has ended`,
     async () => {
-      const status = await host.status(node, launch, sampleContext);
+      const status = await host(node).lifecycle.status(launch, sampleContext);
       const force = performance.now() - started < 5000 ? 'SIGQUIT' : 'SIGKILL';
       if (status.kind === 'running') process.kill(status.pid, force);
       return status.kind === 'stopped' || (await isAbsent(node));
@@ -145,7 +145,7 @@ export async function freezeNode(sample: SampleCluster, id: string): Promise<() 
 /** @returns the processes of the node, the postmaster first */
 async function signalNode({ cluster }: SampleCluster, id: string, by: NodeJS.Signals): Promise<number[]> {
   const node = nodeSpec(cluster, id);
-  const status = await createLocalHost().status(node, sampleLaunch(node), sampleContext);
+  const status = await createLocalHost()(node).lifecycle.status(sampleLaunch(node), sampleContext);
   if (status.kind !== 'running') throw new Error(`${id} does not run: it is ${status.kind}`);
   const listed = await readFile(`/proc/${status.pid}/task/${status.pid}/children`, 'utf8');
   const pids = [status.pid, ...listed.trim().split(/\s+/).filter(Boolean).map(Number)];
@@ -156,7 +156,7 @@ async function signalNode({ cluster }: SampleCluster, id: string, by: NodeJS.Sig
 /** Start it as it was left: it recovers by itself, as after a power cut. */
 export async function startAgain({ cluster }: SampleCluster, id: string): Promise<void> {
   const node = nodeSpec(cluster, id);
-  await createLocalHost().start(node, sampleLaunch(node), sampleContext);
+  await createLocalHost()(node).lifecycle.start(sampleLaunch(node), sampleContext);
 }
 
 function signal(pid: number, by: NodeJS.Signals): void {

@@ -1,4 +1,4 @@
-import type { ClusterSpec, EffectContext, Host, LaunchSpec, NodeId, NodeSpec } from '../../core/index.js';
+import type { ClusterSpec, EffectContext, HostLookup, LaunchSpec, NodeId } from '../../core/index.js';
 import { nodeSpec, RollgateError } from '../../core/index.js';
 import { DataDirectory } from '../data-directory.js';
 import { settingsOf } from './client.js';
@@ -84,13 +84,13 @@ function bindable(address: string): string {
  * to start it would only make it fail, or ask the others to accept a member that has forgotten its votes.
  */
 export async function startAsReplica(
-  host: (node: NodeSpec) => Host,
+  host: HostLookup,
   cluster: ClusterSpec,
   node: NodeId,
   ctx: EffectContext,
 ): Promise<void> {
   const spec = nodeSpec(cluster, node);
-  const facts = await host(spec).dataFacts(spec, ctx);
+  const facts = await host(spec).data.inspect(ctx);
   if (facts && !facts.empty) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',

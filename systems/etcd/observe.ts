@@ -4,9 +4,8 @@ import {
   type EffectContext,
   type FeatureLevelView,
   type GroupView,
-  type Host,
+  type HostLookup,
   known,
-  type NodeSpec,
   type NodeView,
   type Observed,
   type Obstacle,
@@ -57,7 +56,7 @@ export async function observe(etcd: EtcdOperation): Promise<ClusterView> {
 }
 
 async function elsewhereOf(
-  host: (node: NodeSpec) => Host,
+  host: HostLookup,
   answer: Answer,
   cluster: ClusterSpec,
   { members }: Context,

@@ -1,49 +1,44 @@
 import {
   type ClusterSpec,
   type EffectContext,
-  type Host,
+  type NodeHost,
   type HostStatus,
   type NodeId,
-  type NodeSpec,
   RollgateError,
 } from '../../core/index.js';
 import { launch } from './launch.js';
 
 /** @throws Error where the machine shows none */
 export async function processOf(
-  host: Host,
+  host: NodeHost,
   cluster: ClusterSpec,
-  node: NodeSpec,
   ctx: EffectContext,
 ): Promise<Extract<HostStatus, { kind: 'running' }>> {
-  const status = await host.status(node, launch(cluster, node.id), ctx);
+  const status = await host.lifecycle.status(launch(cluster, host.node.id), ctx);
   if (status.kind === 'running') return status;
   throw new Error(
-    status.kind === 'unknown' ? status.reason : `no etcd process was found for ${node.id} on its host`,
+    status.kind === 'unknown' ? status.reason : `no etcd process was found for ${host.node.id} on its host`,
   );
 }
 
 /** The directory of the log that the process of a member has open; `undefined`: none is seen. */
 export async function logOf(
-  host: Host,
+  host: NodeHost,
   cluster: ClusterSpec,
-  node: NodeSpec,
   ctx: EffectContext,
 ): Promise<string | undefined> {
-  const { pid } = await processOf(host, cluster, node, ctx);
-  const open = await textOf(host, node, ['ls', '-l', `/proc/${pid}/fd`], ctx);
+  const { pid } = await processOf(host, cluster, ctx);
+  const open = await textOf(host, ['ls', '-l', `/proc/${pid}/fd`], ctx);
   return /-> (\/.*)\/[0-9a-f]+-[0-9a-f]+\.wal$/m.exec(open)?.[1];
 }
 
 /** What a program of the machine says. @throws HOST_UNKNOWN, Error */
 export async function textOf(
-  host: Host,
-  node: NodeSpec,
+  host: NodeHost,
   [executable, ...args]: readonly [string, ...string[]],
   ctx: EffectContext,
 ): Promise<string> {
-  const { code, stdout, stderr } = await host.runTool(
-    node,
+  const { code, stdout, stderr } = await host.exec.run(
     { artifact: '/bin', executable, args, timeoutMs: 10_000 },
     ctx,
   );

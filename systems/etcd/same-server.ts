@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import {
   type ClusterSpec,
   type EffectContext,
-  type Host,
+  type NodeHost,
   messageOf,
   type Obstacle,
   otherServerAt,
@@ -22,7 +22,7 @@ import { decodeMessage } from './protobuf.js';
  * @returns why the host would not stop the member that answers, or write its data; `undefined`: it would
  */
 export async function whyNotOnHost(
-  host: Host,
+  host: NodeHost,
   { spec, status }: Answer,
   cluster: ClusterSpec,
   ctx: EffectContext,
@@ -32,7 +32,7 @@ export async function whyNotOnHost(
   const answers = `member ${answering} responds at ${spec.address}`;
   try {
     const headIn = (directory: string) =>
-      host.readHead(spec, { directory, suffix: walSuffix, bytes: headBytes }, ctx);
+      host.files.readHead({ directory, suffix: walSuffix, bytes: headBytes }, ctx);
     const declared = settingsOf(cluster).args.findLast((a) => a.startsWith(walFlag));
     let directory = declared?.slice(walFlag.length) ?? join('member', 'wal');
     let why = `${directory} contains no WAL files`;
@@ -42,7 +42,7 @@ export async function whyNotOnHost(
     });
     if (!head) {
       // It may be set by a variable or in a file.
-      directory = (await logOf(host, cluster, spec, ctx)) ?? directory;
+      directory = (await logOf(host, cluster, ctx)) ?? directory;
       head = await headIn(directory);
     }
     if (!head) throw new Error(why);

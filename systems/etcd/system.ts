@@ -25,6 +25,7 @@ export function createEtcdSystem(deps: SystemDependencies): DataSystem {
     name: 'etcd',
     positionUnit,
     versionRules,
+    requiredPorts: () => ['files', 'data', 'exec', 'scratch'],
     observe: (cluster, ctx) => observe({ ...etcdDeps, cluster, ctx }),
     launch,
     async dependents(cluster, targets, ctx) {

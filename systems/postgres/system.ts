@@ -45,12 +45,13 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
     name: 'postgres',
     positionUnit: 'bytes',
     versionRules,
+    requiredPorts: () => ['files', 'data', 'exec'],
     observe: (cluster: ClusterSpec, ctx: EffectContext) =>
       observe({ ...deps, sessions, usesIcu }, cluster, ctx),
     async identify(cluster: ClusterSpec, id: string, ctx: EffectContext) {
       const node = nodeSpec(cluster, id);
       try {
-        return await sessions.on(cluster, id, (client) => identifyServer(client, deps.host(node), node, ctx));
+        return await sessions.on(cluster, id, (client) => identifyServer(client, deps.host(node), ctx));
       } catch (error) {
         if (isUnreachable(error)) return undefined;
         throw error;
@@ -88,7 +89,7 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
     ) {
       const spec = nodeSpec(cluster, node);
       await startAsReplica({ sessions, host: deps.host, launch }, cluster, node, upstream, ctx);
-      await liftGuard(deps.host(spec), spec, ctx);
+      await liftGuard(deps.host(spec), ctx);
     },
     scratch: createScratch(sessions),
     settings: withRepmgrPause(createSettings(sessions), sessions),

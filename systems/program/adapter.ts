@@ -1,5 +1,13 @@
 import type { z } from 'zod';
-import type { ClusterSpec, EffectContext, Host, NodeId, NodeSpec, SecretResolver } from '../../core/index.js';
+import type {
+  ClusterSpec,
+  EffectContext,
+  HostLookup,
+  NodeHost,
+  NodeId,
+  NodeSpec,
+  SecretResolver,
+} from '../../core/index.js';
 import { nodeSpec, RollgateError } from '../../core/index.js';
 import { jsonIn } from '../../util/json.js';
 import { type ProgramCall, runProgram, type Said } from './run-program.js';
@@ -8,7 +16,7 @@ import { answers, Doubt, protocolVersion, Refusal } from './protocol.js';
 import { ProgramSettings } from './settings.js';
 
 export interface AdapterDependencies {
-  readonly host: (node: NodeSpec) => Host;
+  readonly host: HostLookup;
   readonly secrets: SecretResolver;
   /** Told of an answer that took more than half of its time: on a worse day it will be none. */
   readonly onSlow?: (what: string) => void;
@@ -59,7 +67,7 @@ export async function askAdapter<V extends Verb>(
   };
   const began = performance.now();
   const said =
-    settings.runs === 'worker' ? await by(call, signal) : await runOnNode(host(spec), spec, call, signal);
+    settings.runs === 'worker' ? await by(call, signal) : await runOnNode(host(spec), call, signal);
   const tookMs = Math.round(performance.now() - began);
   signal.throwIfAborted();
   const unknown = (seen: string): RollgateError =>
@@ -138,11 +146,11 @@ export async function resolved(
   return Object.fromEntries(await Promise.all(pairs));
 }
 
-async function runOnNode(host: Host, spec: NodeSpec, call: ProgramCall, signal: AbortSignal): Promise<Said> {
+async function runOnNode(host: NodeHost, call: ProgramCall, signal: AbortSignal): Promise<Said> {
   const ctx: EffectContext = { signal, heartbeat: () => undefined, runId: 'adapter' };
   const tool = { ...call, artifact: '', executable: call.program };
   try {
-    const { code, stdout, stderr } = await host.runTool(spec, tool, ctx);
+    const { code, stdout, stderr } = await host.exec.run(tool, ctx);
     return code === 0
       ? { kind: 'answered', output: stdout }
       : { kind: 'failed', reason: `the adapter terminated with exit code ${code}; stderr: ${stderr.trim()}` };

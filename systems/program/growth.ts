@@ -98,7 +98,7 @@ function ofOneGroup(deps: Dependencies): GrowthFacet {
       await growth.start(cluster, joining, ctx);
       const isSettled = async (): Promise<boolean> =>
         (await follows(adapter, spec.id)) ||
-        (await deps.host(spec).status(spec, launch(cluster, spec.id), ctx)).kind === 'stopped';
+        (await deps.host(spec).lifecycle.status(launch(cluster, spec.id), ctx)).kind === 'stopped';
       await waitUntil(isSettled, limits, ctx);
       if (!isEarlyVoter) return;
       throw new RollgateError(
@@ -116,7 +116,7 @@ async function votesBeforePromotion(adapter: AdapterContext & Dependencies, node
   const members = await adapter.membership.members(cluster, ctx);
   if (!members.some((member) => member.node === node && member.role === 'voter')) return false;
   const spec = nodeSpec(cluster, node);
-  return (await adapter.host(spec).readMode(spec, ctx))?.checkpoint === 'filled';
+  return (await adapter.host(spec).data.readMode(ctx))?.checkpoint === 'filled';
 }
 
 /**
@@ -141,7 +141,7 @@ async function follows(adapter: AdapterContext & Dependencies, node: NodeId): Pr
   const leadsAlone = said.role === 'primary' && said.voters?.length === 1;
   if (said.cluster === identity && !leadsAlone) return true;
   const spec = nodeSpec(cluster, node);
-  await adapter.host(spec).stop(spec, launch(cluster, node), limits, ctx);
+  await adapter.host(spec).lifecycle.stop(launch(cluster, node), limits, ctx);
   throw new RollgateError(
     'SYSTEM_REFUSED',
     `${node} was stopped because it became a ${said.role} in a separate cluster (${said.cluster}) instead of joining cluster ${identity}`,

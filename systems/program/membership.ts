@@ -100,9 +100,9 @@ export function createMembership(deps: AdapterDependencies, observe: Look): Memb
       }
       const spec = nodeSpec(cluster, node);
       const how = launch(cluster, node);
-      const status = await deps.host(spec).status(spec, how, ctx);
+      const status = await deps.host(spec).lifecycle.status(how, ctx);
       if (status.kind === 'unknown') throw serviceUnknown(node, status.reason);
-      if (status.kind === 'stopped') await deps.host(spec).start(spec, how, ctx);
+      if (status.kind === 'stopped') await deps.host(spec).lifecycle.start(how, ctx);
     },
     promoteLearner: (cluster, node, ctx) =>
       change(cluster, node, 'promote', (member) => member?.role === 'voter', ctx),
@@ -124,7 +124,7 @@ export function createMembership(deps: AdapterDependencies, observe: Look): Memb
       await change(cluster, node, 'remove', isGone, ctx);
       // It may go on without knowing that it has been removed.
       const spec = nodeSpec(cluster, node);
-      await deps.host(spec).stop(spec, launch(cluster, node), options, ctx);
+      await deps.host(spec).lifecycle.stop(launch(cluster, node), options, ctx);
     },
   };
 }

@@ -45,7 +45,7 @@ export async function obstaclesOf(
   const key = JSON.stringify([cluster.name, spec]);
   if (processes.get(key) === pid) return own;
   const status = await host(spec)
-    .status(spec, launch(cluster, spec.id), ctx)
+    .lifecycle.status(launch(cluster, spec.id), ctx)
     .catch((error: unknown): HostStatus => {
       ctx.signal.throwIfAborted();
       return { kind: 'unknown', reason: messageOf(error) };

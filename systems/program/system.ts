@@ -30,6 +30,7 @@ export function createProgramSystem(deps: SystemDependencies): DataSystem {
     name: 'program',
     positionUnit: 'entries',
     versionRules: noRules,
+    requiredPorts: (cluster) => (settingsOf(cluster).runs === 'node' ? ['exec'] : []),
     // All facets are here; which of them the adapter has is asked for when a plan is made.
     offers: async (cluster, ctx) => offersOf(await describe(cluster, ctx), settingsOf(cluster)),
     observe: (cluster, ctx) => look(cluster, ctx),

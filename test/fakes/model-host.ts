@@ -1,5 +1,5 @@
-import { RollgateError, type Host } from '../../core/index.js';
-import { isAnothers } from '../../core/ports/host.js';
+import { RollgateError, bindHost, type HostLookup } from '../../core/index.js';
+import { isAnothers } from '../../core/ports/node/lock.js';
 import { canStart } from './model-disks.js';
 import { diesOnItsData } from './model-levels.js';
 import { refuseIfPreparing, statusOf } from './model-members.js';
@@ -9,106 +9,117 @@ import type { Model, ModelNode } from './model.js';
 const noFiles = (): Promise<never> => Promise.reject(new Error('the model has no directories'));
 
 /** The host of every node. Of all files it has only the mode. */
-export function modelHost(model: Model): Host {
+export function modelHost(model: Model): HostLookup {
   /** The node whose data the host of this one has. */
   const at = ({ id }: { id: string }): ModelNode => model.node(model.hosts.get(id) ?? id);
-  return {
-    status: (node) => {
-      model.claim(node.id);
-      return Promise.resolve(statusOf(at(node)));
-    },
-    identify: ({ id }) => Promise.resolve(model.hostIdentities.get(id)),
-    claim: () => Promise.resolve(),
-    holder: ({ id }) => ifAccessible(model, id, () => model.locks.get(id)),
-    hold: ({ id }, holder, _ctx, options) =>
-      ifAccessible(model, id, () => {
-        const found = model.locks.get(id);
-        if (found && isAnothers(found, holder))
-          throw new RollgateError('DATA_HELD', `${id} is locked`, 'Wait.');
-        model.locks.set(id, holder);
-        if (!options?.lockOnly) model.timersStopped.add(id);
-      }),
-    release: ({ id }, runId) =>
-      ifAccessible(model, id, () => {
-        if (model.locks.get(id)?.runId === runId) model.locks.delete(id);
-        model.timersStopped.delete(id);
-      }),
-    releaseTimers: ({ id }) => Promise.resolve(void model.timersStopped.delete(id)),
-    verifyArtifact: (node, version, artifact) =>
-      Promise.resolve({
-        node: node.id,
-        version,
-        state: !artifact?.path
-          ? { kind: 'undeclared' }
-          : model.brokenArtifacts.has(`${node.id}/${version}`)
-            ? { kind: 'differs', expected: artifact.sha256 ?? '', actual: 'b'.repeat(64) }
-            : { kind: 'ok', sha256: artifact.sha256 ?? '' },
-      }),
-    stop: async (node) => {
-      if (!at(node).running) return;
-      await model.effect(`stop ${at(node).id}`, () => {
-        const n = at(node);
-        n.ours = true;
-        model.end(n);
-      });
-    },
-    install: async (node, version) => {
-      if (at(node).installed === version) return;
-      const requireStopped = (): void => {
-        if (at(node).running) throw new RollgateError('HOST_UNKNOWN', `${node.id} runs`, 'Stop it first.');
-      };
-      requireStopped();
-      await model.effect(`install ${at(node).id} ${version}`, () => {
-        requireStopped();
-        at(node).installed = version;
-      });
-    },
-    start: async (node) => {
-      const n = at(node);
-      if (n.running) return;
-      refuseIfPreparing(model, node.id);
-      if (model.dyingVersions.has(n.installed) || !canStart(model, n.id)) {
-        throw new RollgateError('HOST_START_FAILED', `${node.id} died: no such library`, 'See its log.');
-      }
-      if (diesOnItsData(n)) {
-        throw new RollgateError(
-          'HOST_START_FAILED',
-          `${node.id} died: feature level ${n.level ?? ''}`,
-          'See its log.',
-        );
-      }
-      await model.effect(`start ${n.id} ${n.installed}`, () => {
-        [n.running, n.killed] = [true, false];
-        n.ours = false;
-        n.version = n.installed;
-        forgetPrimary(model, n);
-      });
-    },
-    installed: (node) => Promise.resolve(at(node).installed),
-    readFile: () => Promise.resolve(undefined),
-    readHead: () => Promise.resolve(undefined),
-    programsFor: noFiles,
-    writeFile: () => Promise.resolve(),
-    removeFile: () => Promise.resolve(),
-    readMode: (node) => Promise.resolve(model.modes.get(node.id)),
-    writeMode: (node, record) =>
-      model.effect(`mode ${node.id} ${record ? `${record.mode} ${record.checkpoint}` : 'standalone'}`, () => {
-        if (record) model.modes.set(node.id, record);
-        else model.modes.delete(node.id);
-      }),
-    scratchNode: (node, name) => ({ ...node, id: `${node.id}-${name}` }),
-    dataFacts: (node) =>
-      Promise.resolve(
-        (model.members?.data.has(node.id) ?? !model.disks.empty.has(node.id))
-          ? { path: `/data/${node.id}`, bytes: 1000, freeBytes: 1_000_000, empty: false }
-          : undefined,
-      ),
-    copyData: noFiles,
-    makeDataDirectory: noFiles,
-    moveDataAside: noFiles,
-    adoptData: noFiles,
-    removeScratch: noFiles,
-    runTool: noFiles,
+  return (node) => {
+    const { id } = node;
+    return bindHost(node, {
+      lifecycle: {
+        status: () => {
+          model.claim(node.id);
+          return Promise.resolve(statusOf(at(node)));
+        },
+        start: async () => {
+          const n = at(node);
+          if (n.running) return;
+          refuseIfPreparing(model, node.id);
+          if (model.dyingVersions.has(n.installed) || !canStart(model, n.id)) {
+            throw new RollgateError('HOST_START_FAILED', `${node.id} died: no such library`, 'See its log.');
+          }
+          if (diesOnItsData(n)) {
+            throw new RollgateError(
+              'HOST_START_FAILED',
+              `${node.id} died: feature level ${n.level ?? ''}`,
+              'See its log.',
+            );
+          }
+          await model.effect(`start ${n.id} ${n.installed}`, () => {
+            [n.running, n.killed] = [true, false];
+            n.ours = false;
+            n.version = n.installed;
+            forgetPrimary(model, n);
+          });
+        },
+        stop: async () => {
+          if (!at(node).running) return;
+          await model.effect(`stop ${at(node).id}`, () => {
+            const n = at(node);
+            n.ours = true;
+            model.end(n);
+          });
+        },
+        identify: () => Promise.resolve(model.hostIdentities.get(id)),
+      },
+      software: {
+        installedVersion: () => Promise.resolve(at(node).installed),
+        verify: (version, artifact) =>
+          Promise.resolve({
+            node: node.id,
+            version,
+            state: !artifact?.path
+              ? { kind: 'undeclared' }
+              : model.brokenArtifacts.has(`${node.id}/${version}`)
+                ? { kind: 'differs', expected: artifact.sha256 ?? '', actual: 'b'.repeat(64) }
+                : { kind: 'ok', sha256: artifact.sha256 ?? '' },
+          }),
+        install: async (version) => {
+          if (at(node).installed === version) return;
+          const requireStopped = (): void => {
+            if (at(node).running)
+              throw new RollgateError('HOST_UNKNOWN', `${node.id} runs`, 'Stop it first.');
+          };
+          requireStopped();
+          await model.effect(`install ${at(node).id} ${version}`, () => {
+            requireStopped();
+            at(node).installed = version;
+          });
+        },
+      },
+      lock: {
+        claim: () => Promise.resolve(),
+        holder: () => ifAccessible(model, id, () => model.locks.get(id)),
+        acquire: (holder, _ctx, options) =>
+          ifAccessible(model, id, () => {
+            const found = model.locks.get(id);
+            if (found && isAnothers(found, holder))
+              throw new RollgateError('DATA_HELD', `${id} is locked`, 'Wait.');
+            model.locks.set(id, holder);
+            if (!options?.lockOnly) model.timersStopped.add(id);
+          }),
+        release: (runId) =>
+          ifAccessible(model, id, () => {
+            if (model.locks.get(id)?.runId === runId) model.locks.delete(id);
+            model.timersStopped.delete(id);
+          }),
+        releaseTimers: () => Promise.resolve(void model.timersStopped.delete(id)),
+      },
+      files: {
+        read: () => Promise.resolve(undefined),
+        readHead: () => Promise.resolve(undefined),
+        write: () => Promise.resolve(),
+        remove: () => Promise.resolve(),
+      },
+      data: {
+        inspect: () =>
+          Promise.resolve(
+            (model.members?.data.has(node.id) ?? !model.disks.empty.has(node.id))
+              ? { path: `/data/${node.id}`, bytes: 1000, freeBytes: 1_000_000, empty: false }
+              : undefined,
+          ),
+        create: noFiles,
+        moveAside: noFiles,
+        readMode: () => Promise.resolve(model.modes.get(node.id)),
+        writeMode: (record) =>
+          model.effect(
+            `mode ${node.id} ${record ? `${record.mode} ${record.checkpoint}` : 'standalone'}`,
+            () => {
+              if (record) model.modes.set(node.id, record);
+              else model.modes.delete(node.id);
+            },
+          ),
+      },
+    });
   };
 }
 

@@ -23,7 +23,7 @@ import {
   type WaitingWriter,
   type WriteLedger,
 } from '../../core/index.js';
-import type { Holder } from '../../core/ports/host.js';
+import type { Holder } from '../../core/ports/node/lock.js';
 import type { UnwritableGroup } from '../../core/ports/probe.js';
 import { ClusterSpec as ClusterSchema } from '../../core/spec.js';
 import { type ModelDisks, newDisks } from './model-disks.js';
@@ -444,7 +444,7 @@ export class Model {
 export function modelDependencies(model: Model, ledger: Partial<WriteLedger> = {}): ActivityDependencies {
   return {
     system: () => modelSystem(model),
-    host: () => modelHost(model),
+    host: modelHost(model),
     router: () => modelRouter(model),
     probe: modelProbe(model, ledger),
     secrets: { resolve: (ref) => Promise.resolve(ref), redact: (text) => text },

@@ -3,7 +3,6 @@ import {
   type ClusterView,
   type DataSystem,
   type Holder,
-  type Host,
   known,
   type NodeId,
   type NodeView,
@@ -16,6 +15,7 @@ import {
 import { ClusterSpec as ClusterSchema } from '../../core/spec.js';
 import { modelHost } from './model-host.js';
 import { Model } from './model.js';
+import { overrideHost } from '../support/hosts/overrides.js';
 
 interface ServiceNode {
   readonly id: NodeId;
@@ -84,38 +84,45 @@ export class SmallService {
     }
   }
 
-  readonly host: Host = {
-    ...modelHost(new Model()),
-    status: ({ id }) => {
-      const { pid, state } = this.node(id);
-      return Promise.resolve(
-        state === 'dead' ? { kind: 'stopped', ours: false } : { kind: 'running', pid, startedAt: '' },
-      );
+  readonly host = overrideHost(modelHost(new Model()), ({ node: { id } }) => ({
+    lifecycle: {
+      status: () => {
+        const { pid, state } = this.node(id);
+        return Promise.resolve(
+          state === 'dead' ? { kind: 'stopped', ours: false } : { kind: 'running', pid, startedAt: '' },
+        );
+      },
+      start: () => {
+        if (this.flaws.doesNotStart === id) {
+          return Promise.reject(
+            new RollgateError('HOST_START_FAILED', `${id} does not start`, 'See its log.'),
+          );
+        }
+        const node = this.node(id);
+        if (node.state === 'dead') [node.state, node.pid, node.behindFor] = ['running', node.pid + 10, 1];
+        return Promise.resolve();
+      },
     },
-    start: ({ id }) => {
-      if (this.flaws.doesNotStart === id) {
-        return Promise.reject(new RollgateError('HOST_START_FAILED', `${id} does not start`, 'See its log.'));
-      }
-      const node = this.node(id);
-      if (node.state === 'dead') [node.state, node.pid, node.behindFor] = ['running', node.pid + 10, 1];
-      return Promise.resolve();
+    lock: {
+      holder: () => Promise.resolve(this.holders.get(id)),
+      acquire: (holder) => Promise.resolve(void this.holders.set(id, holder)),
+      release: () => Promise.resolve(void this.holders.delete(id)),
     },
-    holder: ({ id }) => Promise.resolve(this.holders.get(id)),
-    hold: ({ id }, holder) => Promise.resolve(void this.holders.set(id, holder)),
-    release: ({ id }) => Promise.resolve(void this.holders.delete(id)),
-    runTool: ({ id }, { args }) => {
-      const node = this.node(id);
-      const [signal, pid] = args.slice(-2);
-      if (Number(pid) !== node.pid) return Promise.reject(new Error(`${id} is no process ${pid ?? ''}`));
-      if (signal === 'CONT' && node.state === 'frozen') [node.state, node.behindFor] = ['running', 3];
-      if (signal === 'STOP') node.state = 'frozen';
-      if (signal === 'KILL') {
-        node.state = 'dead';
-        if (this.primary === id) this.elect();
-      }
-      return Promise.resolve({ code: 0, stdout: '', stderr: '' });
+    exec: {
+      run: ({ args }) => {
+        const node = this.node(id);
+        const [signal, pid] = args.slice(-2);
+        if (Number(pid) !== node.pid) return Promise.reject(new Error(`${id} is no process ${pid ?? ''}`));
+        if (signal === 'CONT' && node.state === 'frozen') [node.state, node.behindFor] = ['running', 3];
+        if (signal === 'STOP') node.state = 'frozen';
+        if (signal === 'KILL') {
+          node.state = 'dead';
+          if (this.primary === id) this.elect();
+        }
+        return Promise.resolve({ code: 0, stdout: '', stderr: '' });
+      },
     },
-  };
+  }));
 
   private async view(): Promise<ClusterView> {
     await new Promise((done) => setTimeout(done, this.flaws.looksTake?.(this) ?? 0));

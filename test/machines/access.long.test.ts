@@ -41,9 +41,9 @@ describe('rights on a machine', () => {
   });
 
   it('R-HOST-4: those of host-access are enough, and each that is missing is named', async () => {
-    expect(await host(node).obstacles?.(node, launch, artifacts, ctx)).toEqual([]);
+    expect(await host(node).lifecycle.preflight?.(launch, artifacts, ctx)).toEqual([]);
     await onMachine(1, `sed -i.bak '/17\\.10/d; /reset-failed/d' /etc/sudoers.d/rollgate`);
-    const found = await host(node).obstacles?.(node, launch, artifacts, ctx);
+    const found = await host(node).lifecycle.preflight?.(launch, artifacts, ctx);
     expect(found).toMatchObject([{ code: 'HOST_RIGHTS', node: 'n1' }]);
     expect(found?.[0]?.message).toMatch(/^rollgate lacks .*reset-failed.*postgresql-17=17\.10/);
     expect(found?.[0]?.message).not.toMatch(/--no-block/);
@@ -54,7 +54,7 @@ describe('rights on a machine', () => {
     const rights = '/etc/sudoers.d/rollgate';
     const needed = async (change: string): Promise<string | undefined> => {
       await onMachine(1, change);
-      return (await host(node).obstacles?.(node, launch, artifacts, ctx))?.[0]?.message;
+      return (await host(node).lifecycle.preflight?.(launch, artifacts, ctx))?.[0]?.message;
     };
     await onMachine(1, `cp ${rights} /root/rights`);
     try {
@@ -74,7 +74,7 @@ describe('rights on a machine', () => {
 
   it('R-PLAN-2: a machine that would not give its node back to a supervisor is named', async () => {
     const ends = async (): Promise<boolean> => {
-      const found = await host(node).obstacles?.(node, { ...launch, supervisor: 'active' }, {}, ctx);
+      const found = await host(node).lifecycle.preflight?.({ ...launch, supervisor: 'active' }, {}, ctx);
       return found?.some((o) => o.code === 'HOST_ENDS_PROCESSES') === true;
     };
     expect(await ends()).toBe(false);
@@ -94,7 +94,7 @@ describe('rights on a machine', () => {
   it("R-PLAN-5: Debian's own service for data that another one runs is named", async () => {
     const taken = { ...node, host: { ...node.host, service: { kind: 'systemd', unit: 'patroni' } } };
     const left = async (): Promise<string[]> =>
-      ((await host(taken).obstacles?.(taken, launch, {}, ctx)) ?? [])
+      ((await host(taken).lifecycle.preflight?.(launch, {}, ctx)) ?? [])
         .filter((o) => o.code === 'UNIT_LEFT_OVER')
         .map((o) => o.remedy);
     const command = `echo manual >${etc}/start.conf && systemctl daemon-reload`;
@@ -118,9 +118,9 @@ describe('rights on a machine', () => {
       ...node,
       host: { ...node.host, machine: { kind: 'ssh', destination: `rollgate@${machineName(1)}`, config } },
     };
-    const status = await host(strict).status(strict, launch, ctx);
+    const status = await host(strict).lifecycle.status(launch, ctx);
     expect(status).toMatchObject({ kind: 'unknown' });
     expect(status.kind === 'unknown' && status.reason).toMatch(/host key|HOST IDENTIFICATION/i);
-    expect(await host(node).status(node, launch, ctx)).toMatchObject({ kind: 'running' });
+    expect(await host(node).lifecycle.status(launch, ctx)).toMatchObject({ kind: 'running' });
   });
 });

@@ -34,7 +34,7 @@ const there = async (...command: string[]): Promise<string> => {
   return (await promisify(execFile)(shell, [...args, ...command])).stdout;
 };
 const stateOf = async (version: keyof typeof artifacts) =>
-  (await host.verifyArtifact(node, version, artifacts[version], ctx)).state;
+  (await host(node).software.verify(version, artifacts[version], ctx)).state;
 beforeEach(async () => {
   desk = createDesk();
   desk.stand('systemctl', 'echo 0');
@@ -49,10 +49,10 @@ afterEach(() => {
 });
 
 it('R-HOST-3: dnf installs a newer version and the former one, without its repository', async () => {
-  expect(await host.installed(node, ctx)).toBe('17.5');
+  expect(await host(node).software.installedVersion(ctx)).toBe('17.5');
   for (const version of ['17.5', '17.10'] as const) {
     expect(await stateOf(version)).toMatchObject({ kind: 'ok', fetch: true });
-    await host.fetch?.(node, version, artifacts[version], ctx);
+    await host(node).software.fetch?.(version, artifacts[version], ctx);
     expect(await stateOf(version)).not.toHaveProperty('fetch');
   }
   redHat.online = false;
@@ -60,8 +60,8 @@ it('R-HOST-3: dnf installs a newer version and the former one, without its repos
   await there('dnf', 'clean', 'all');
   await there('dnf', 'versionlock', '--disablerepo=*', 'add', 'postgresql17-server');
   for (const version of ['17.10', '17.5'] as const) {
-    await host.install(node, version, artifacts[version], launch, ctx);
-    expect(await host.installed(node, ctx)).toBe(version);
+    await host(node).software.install(version, artifacts[version], launch, ctx);
+    expect(await host(node).software.installedVersion(ctx)).toBe(version);
     expect(await there('dnf', 'versionlock', '--disablerepo=*', 'list', '-q')).toBe(
       `postgresql17-server-0:${version}-1PGDG.rhel9.*\n`,
     );
@@ -72,13 +72,13 @@ it('R-HOST-3: packages of a repository in the file system of their machine are k
   redHat.mount();
   for (const version of ['17.5', '17.10'] as const) {
     expect(await stateOf(version)).toMatchObject({ kind: 'ok', fetch: true });
-    await host.fetch?.(node, version, artifacts[version], ctx);
+    await host(node).software.fetch?.(version, artifacts[version], ctx);
     expect(await stateOf(version)).not.toHaveProperty('fetch');
     redHat.drop(version);
   }
   for (const version of ['17.10', '17.5'] as const) {
-    await host.install(node, version, artifacts[version], launch, ctx);
-    expect(await host.installed(node, ctx)).toBe(version);
+    await host(node).software.install(version, artifacts[version], launch, ctx);
+    expect(await host(node).software.installedVersion(ctx)).toBe(version);
   }
 });
 
@@ -86,7 +86,7 @@ it('R-HOST-3: packages without the signature that their repository has to have a
   const repository = 'red-hat/etc/yum.repos.d/pgdg.repo';
   const settings = desk.read(repository);
   desk.write(repository, settings.replace('gpgcheck=0', 'gpgcheck=1'));
-  await expect(host.fetch?.(node, '17.10', artifacts['17.10'], ctx)).rejects.toMatchObject({
+  await expect(host(node).software.fetch?.('17.10', artifacts['17.10'], ctx)).rejects.toMatchObject({
     code: 'HOST_INSTALL_FAILED',
     message: expect.stringContaining('GPG check FAILED') as unknown,
   });
@@ -103,37 +103,37 @@ it('R-HOST-3: where no repository has the former version any more dnf goes back 
   desk.stand('rpmrebuild', remaker(redHat.root));
   for (const version of ['17.5', '17.10'] as const) {
     expect(await stateOf(version)).toMatchObject({ kind: 'ok', fetch: true });
-    await host.fetch?.(node, version, artifacts[version], ctx);
+    await host(node).software.fetch?.(version, artifacts[version], ctx);
     expect(await stateOf(version)).not.toHaveProperty('fetch');
   }
   expect(desk.calls('rpmrebuild')).toHaveLength(names.length);
   for (const version of ['17.10', '17.5', '17.10'] as const) {
-    await host.install(node, version, artifacts[version], launch, ctx);
-    expect(await host.installed(node, ctx)).toBe(version);
+    await host(node).software.install(version, artifacts[version], launch, ctx);
+    expect(await host(node).software.installedVersion(ctx)).toBe(version);
     expect(readFileSync(join(redHat.root, 'usr/pgsql-17/bin/postgres'), 'utf8')).toBe(`${version}\n`);
   }
   // dnf does not know which repository had what rpm has installed.
   redHat.drop('17.10');
   await there('find', '/var/cache', '-name', '*.rpm', '-delete');
-  await host.fetch?.(node, '17.10', artifacts['17.10'], ctx);
+  await host(node).software.fetch?.('17.10', artifacts['17.10'], ctx);
   expect(desk.calls('rpmrebuild')).toHaveLength(2 * names.length);
 });
 
 it('R-HOST-3: an installation by dnf that was cut off is begun again, whichever way it goes', async () => {
   for (const version of ['17.5', '17.10'] as const)
-    await host.fetch?.(node, version, artifacts[version], ctx);
+    await host(node).software.fetch?.(version, artifacts[version], ctx);
   for (const version of ['17.10', '17.5'] as const) {
     desk.write('red-hat/busy', '');
     rmSync(join(redHat.root, 'restarted'), { force: true });
-    const cutOff = host.install(node, version, artifacts[version], launch, ctx);
+    const cutOff = host(node).software.install(version, artifacts[version], launch, ctx);
     const failed = expect(cutOff).rejects.toMatchObject({ code: 'HOST_INSTALL_FAILED' });
     await until('its scriptlet runs', () => Promise.resolve(existsSync(join(redHat.root, 'restarted'))));
     process.kill(Number(desk.read('rpm.pid')), 'SIGKILL');
     await failed;
     rmSync(join(redHat.root, 'busy'));
-    expect(await host.installed(node, ctx)).toBeUndefined();
-    await host.install(node, version, artifacts[version], launch, ctx);
-    expect(await host.installed(node, ctx)).toBe(version);
+    expect(await host(node).software.installedVersion(ctx)).toBeUndefined();
+    await host(node).software.install(version, artifacts[version], launch, ctx);
+    expect(await host(node).software.installedVersion(ctx)).toBe(version);
     expect(readFileSync(join(redHat.root, 'usr/pgsql-17/bin/postgres'), 'utf8')).toBe(`${version}\n`);
     expect((await there('rpm', '-qa')).trim().split('\n')).toHaveLength(names.length);
   }
@@ -142,13 +142,13 @@ it('R-HOST-3: an installation by dnf that was cut off is begun again, whichever 
 it('R-PLAN-2: what dnf cannot install, or would install without being asked, is told at the plan', async () => {
   const all = Object.entries(artifacts['17.10'].packages);
   const packages = Object.fromEntries(all.filter(([name]) => name !== 'postgresql17-contrib'));
-  const forgotten = await host.verifyArtifact(node, '17.10', { packages }, ctx);
+  const forgotten = await host(node).software.verify('17.10', { packages }, ctx);
   expect(forgotten.state).toMatchObject({
     seen: expect.stringMatching(/^postgresql17-contrib .* postgresql17-server /) as unknown,
   });
-  const gone = await host.verifyArtifact(node, '17.99', packagesOf('17.99'), ctx);
+  const gone = await host(node).software.verify('17.99', packagesOf('17.99'), ctx);
   expect(gone.state).toMatchObject({ seen: expect.stringContaining('Unable to find a match') as unknown });
-  const undeclared = await host.verifyArtifact(node, '17.10', undefined, ctx);
+  const undeclared = await host(node).software.verify('17.10', undefined, ctx);
   expect(undeclared.state).toMatchObject({ kind: 'ok', packages: artifacts['17.10'].packages });
 });
 
@@ -169,11 +169,11 @@ it('R-PLAN-2: the plan names a new dependency, and the version can be installed 
   redHat.publishWithDependency('17.11', 'openssl-libs');
   await there('dnf', 'makecache', '--refresh');
   const artifact = packagesOf('17.11');
-  expect((await host.verifyArtifact(node, '17.11', artifact, ctx)).state).toMatchObject({
+  expect((await host(node).software.verify('17.11', artifact, ctx)).state).toMatchObject({
     kind: 'missing',
     remedy: expect.stringContaining('dnf install openssl-libs-3.5-1.') as unknown,
   });
   await there('dnf', 'install', '-y', 'openssl-libs-3.5-1');
-  await host.install(node, '17.11', artifact, launch, ctx);
-  expect(await host.installed(node, ctx)).toBe('17.11');
+  await host(node).software.install('17.11', artifact, launch, ctx);
+  expect(await host(node).software.installedVersion(ctx)).toBe('17.11');
 });

@@ -238,8 +238,8 @@ async function move(context: Context, to: string): Promise<void> {
   const { cluster } = context;
   const host = createLocalHost();
   const secrets = createSecretResolver();
-  const { launch } = createPostgresSystem({ host: () => host, secrets });
-  const by = createSwitchover({ sessions: createSessions(secrets), host: () => host, launch });
+  const { launch } = createPostgresSystem({ host, secrets });
+  const by = createSwitchover({ sessions: createSessions(secrets), host, launch });
   const [from] = await primariesOf(context.sample.source);
   const ctx = { ...sampleContext, runId: 'by-hand' };
   const nodes = await by.look(cluster, 'default', { quick: false }, ctx);

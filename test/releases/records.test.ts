@@ -13,7 +13,7 @@ import { readJournal } from '../../hosts/local/journal.js';
 import { lastStep } from '../../hosts/local/last-step.js';
 import { layoutOf } from '../../hosts/local/layout.js';
 import { readMode } from '../../hosts/local/mode.js';
-import { readSignal } from '../../systems/postgres/upgrade/switchover/guard.js';
+import { readSignalOf as readSignal } from '../support/hosts/standby-signal.js';
 import { probeLayoutAt } from '../../probe/files.js';
 import { computeLedger } from '../../probe/ledger.js';
 import { readRecord } from '../../probe/record.js';

@@ -1,6 +1,6 @@
 import { endGates, serveGates } from '../../core/gates/of-step.js';
 import { comparesCopies } from '../../core/plan/capabilities.js';
-import type { DataMode } from '../../core/ports/host.js';
+import type { DataMode } from '../../core/ports/node/data.js';
 import type { FormationView, NotAfter } from '../../core/run/activities.js';
 import type { FormationRunState } from '../../core/run/state.js';
 import type { NodeId } from '../../core/view.js';

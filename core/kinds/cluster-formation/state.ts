@@ -1,5 +1,5 @@
 import type { SeedSnapshot } from '../../ports/data-system.js';
-import type { DataMode } from '../../ports/host.js';
+import type { DataMode } from '../../ports/node/data.js';
 
 /** The progress of a cluster formation, as recorded by its run. */
 export interface FormationState {

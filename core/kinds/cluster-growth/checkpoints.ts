@@ -1,4 +1,4 @@
-import type { DataMode, ModeRecord } from '../../ports/host.js';
+import type { DataMode, ModeRecord } from '../../ports/node/data.js';
 
 /** The checkpoints of a node that joins, in order, each with the mode of its data (R-FORM 2, 3). */
 export const checkpoints = {

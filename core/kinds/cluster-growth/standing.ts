@@ -1,5 +1,5 @@
 import type { WantedGrowth } from '../../ports/growth.js';
-import type { ModeRecord } from '../../ports/host.js';
+import type { ModeRecord } from '../../ports/node/data.js';
 import type { GrowthRunSpec } from '../../run/specs.js';
 import { type ClusterView, findNode, type NodeId, type Observed, valueOf } from '../../view.js';
 import { isBegun } from './checkpoints.js';

@@ -318,7 +318,7 @@ async function faultsOf(
   for (const id of ids) {
     try {
       const node = nodeSpec(servers.all, id);
-      const { kind } = await createLocalHost().status(node, sampleLaunch(node), sampleContext);
+      const { kind } = await createLocalHost()(node).lifecycle.status(sampleLaunch(node), sampleContext);
       if (kind !== 'running') faults.push(`${id} is ${kind} for its host`);
       const [row = {}] = await servers.ask(
         id,

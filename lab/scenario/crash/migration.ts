@@ -157,7 +157,7 @@ async function loseDestination({ pair }: MigrationSample): Promise<void> {
   const [node] = pair.destination.cluster.nodes;
   if (!node) return;
   const host = createLocalHost();
-  const status = await host.status(node, sampleLaunch(node), sampleContext);
+  const status = await host(node).lifecycle.status(sampleLaunch(node), sampleContext);
   if (status.kind === 'running') process.kill(status.pid, 'SIGKILL');
 }
 

@@ -16,7 +16,7 @@ export async function missingPrograms(
   targets: readonly string[],
 ): Promise<readonly Obstacle[]> {
   const { cluster, ctx, host } = etcd;
-  const node = cluster.nodes.find((n) => host(n).startsAsBefore);
+  const node = cluster.nodes.find((n) => host(n).lifecycle.usesServiceConfig);
   if (!node) return [];
   const running = (await askStatuses(etcd)).flatMap((s) => s.status?.version ?? []);
   const later = targets.filter((target) => running.some((version) => seriesOf(version) !== seriesOf(target)));
@@ -26,7 +26,7 @@ export async function missingPrograms(
     if (artifact?.path !== undefined) continue;
     const directory = await mkdtemp(join(tmpdir(), 'rollgate-programs-'));
     try {
-      await host(node).programsFor(node, version, artifact, { names: programNames, directory }, ctx);
+      await host(node).scratch.fetchBinaries(version, artifact, { names: programNames, directory }, ctx);
     } catch (error) {
       ctx.signal.throwIfAborted();
       found.push(asObstacle(error));

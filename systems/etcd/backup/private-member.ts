@@ -8,7 +8,7 @@ import {
   type ClusterSpec,
   type DirectoryArtifact,
   type EffectContext,
-  type Host,
+  type NodeHost,
   type LaunchSpec,
   messageOf,
   type NodeSpec,
@@ -25,10 +25,6 @@ import type { EtcdContext } from '../context.js';
 /** A member that runs on a copy of ours for a moment; the client of {@link EtcdClient} reaches it as any other. */
 export interface PrivateMember extends EtcdContext {
   readonly node: string;
-}
-
-interface PrivateDeps extends EtcdContext {
-  readonly host: Host;
 }
 
 /** Much data takes long to be read; a small copy is healthy after half a second to two seconds. */
@@ -56,28 +52,28 @@ const isolated = { HTTP_PROXY: nowhere, HTTPS_PROXY: nowhere, NO_PROXY: '' };
  * @throws HOST_START_FAILED, HOST_UNKNOWN, ARTIFACT_ABSENT, ARTIFACT_MISMATCH and what `use` throws
  */
 export async function withPrivateMember<T>(
-  deps: PrivateDeps,
-  scratch: NodeSpec,
+  deps: EtcdContext,
+  scratch: NodeHost,
   options: { version: string; name: string },
   use: (member: PrivateMember) => Promise<T>,
 ): Promise<T> {
   const { cluster, ctx } = deps;
   const artifact = cluster.artifacts[options.version];
   if (artifact?.path === undefined) throw artifactAbsent(cluster, options.version);
-  await stopPrivateMember(deps.host, scratch, ctx);
+  await stopPrivateMember(scratch, ctx);
   try {
-    const member = { ...deps, node: scratch.id, cluster: await start(deps, scratch, options, artifact) };
+    const member = { ...deps, node: scratch.node.id, cluster: await start(deps, scratch, options, artifact) };
     await untilHealthy(member, scratch);
     return await use(member);
   } finally {
     // Also when the effect is cancelled: nothing else would ever stop it.
-    await stopPrivateMember(deps.host, scratch, { ...ctx, signal: AbortSignal.timeout(stop.timeoutMs * 2) });
+    await stopPrivateMember(scratch, { ...ctx, signal: AbortSignal.timeout(stop.timeoutMs * 2) });
   }
 }
 
 /** Stop what an earlier call may have left running on a scratch node. */
-export const stopPrivateMember = (host: Host, scratch: NodeSpec, ctx: EffectContext): Promise<void> =>
-  host.stop(scratch, launchOf(scratch, { name: scratch.id, client: 0, peer: 0 }, []), stop, ctx);
+export const stopPrivateMember = (host: NodeHost, ctx: EffectContext): Promise<void> =>
+  host.lifecycle.stop(launchOf(host.node, { name: host.node.id, client: 0, peer: 0 }, []), stop, ctx);
 
 export const artifactAbsent = (cluster: ClusterSpec, version: string): RollgateError =>
   new RollgateError(
@@ -88,8 +84,8 @@ export const artifactAbsent = (cluster: ClusterSpec, version: string): RollgateE
 
 /** Starts the member and returns the single-node cluster through which the client reaches it. */
 async function start(
-  { host, cluster, ctx }: PrivateDeps,
-  scratch: NodeSpec,
+  { cluster, ctx }: EtcdContext,
+  { node: scratch, software, lifecycle }: NodeHost,
   { version, name }: { version: string; name: string },
   artifact: DirectoryArtifact,
 ): Promise<ClusterSpec> {
@@ -97,9 +93,9 @@ async function start(
   for (let attempt = 1; ; attempt++) {
     const [client = 0, peer = 0] = await freePorts(2);
     const launch = launchOf(scratch, { name, client, peer }, args);
-    await host.install(scratch, version, artifact, launch, ctx);
+    await software.install(version, artifact, launch, ctx);
     try {
-      await host.start(scratch, launch, ctx);
+      await lifecycle.start(launch, ctx);
     } catch (error) {
       const taken = error instanceof RollgateError && error.message.includes('address already in use');
       if (!taken || attempt === startAttempts) throw error;
@@ -141,10 +137,13 @@ function launchOf(
   };
 }
 
-async function untilHealthy({ client, host, cluster, ctx }: PrivateDeps, scratch: NodeSpec): Promise<void> {
+async function untilHealthy(
+  { client, cluster, ctx }: EtcdContext,
+  { node: scratch, lifecycle }: NodeHost,
+): Promise<void> {
   const readHealth = async (): Promise<Observed<string>> => {
     const launch = launchOf(scratch, { name: scratch.id, client: 0, peer: 0 }, []);
-    const status = await host.status(scratch, launch, ctx);
+    const status = await lifecycle.status(launch, ctx);
     if (status.kind === 'stopped') throw ended(scratch);
     // An exceeded quota blocks only writes.
     return orUnknown(client.get(cluster, scratch.id, '/health?exclude=NOSPACE', { signal: ctx.signal }), ctx);
@@ -182,18 +181,18 @@ async function freePorts(count: number): Promise<readonly number[]> {
  * worker must be on the node's host.
  * @throws HOST_UNKNOWN also when the worker does not see the directory
  */
-export async function scratchDirectory(host: Host, scratch: NodeSpec, ctx: EffectContext): Promise<string> {
-  await host.makeDataDirectory(scratch, ctx);
-  const path = (await host.dataFacts(scratch, ctx))?.path;
+export async function scratchDirectory(host: NodeHost, ctx: EffectContext): Promise<string> {
+  await host.data.create(ctx);
+  const path = (await host.data.inspect(ctx))?.path;
   try {
     if (path !== undefined) {
       await stat(path);
       return path;
     }
   } catch (error) {
-    throw notHere(scratch, messageOf(error), error);
+    throw notHere(host.node, messageOf(error), error);
   }
-  throw notHere(scratch, 'the directory does not exist');
+  throw notHere(host.node, 'the directory does not exist');
 }
 
 const notHere = (scratch: NodeSpec, why: string, cause?: unknown): RollgateError =>

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { open, rm, stat } from 'node:fs/promises';
 import { z } from 'zod';
-import type { ClusterSpec, EffectContext, Host, NodeId, NodeSpec } from '../../../core/index.js';
+import type { ClusterSpec, EffectContext, NodeHost, NodeId } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
 import type { EtcdContext } from '../context.js';
 import { artifactAbsent } from './private-member.js';
@@ -90,9 +90,8 @@ async function inspectSnapshot(path: string, ctx: EffectContext): Promise<Snapsh
 
 /** Where etcdutl runs: as the user of `node`, on its host. */
 export interface Etcdutl {
-  readonly host: Host;
+  readonly host: NodeHost;
   readonly cluster: ClusterSpec;
-  readonly node: NodeSpec;
   readonly version: string;
 }
 
@@ -158,7 +157,7 @@ export async function restoreSnapshot(
 }
 
 async function run(
-  { host, cluster, node, version }: Etcdutl,
+  { host, cluster, version }: Etcdutl,
   args: readonly string[],
   timeoutMs: number,
   ctx: EffectContext,
@@ -166,7 +165,7 @@ async function run(
   const artifact = cluster.artifacts[version];
   if (artifact?.path === undefined) throw artifactAbsent(cluster, version);
   const tool = { artifact: artifact.path, executable: 'etcdutl', args, timeoutMs };
-  const { code, stdout, stderr } = await host.runTool(node, tool, ctx);
+  const { code, stdout, stderr } = await host.exec.run(tool, ctx);
   if (code === 0) return stdout;
   throw new RollgateError(
     'SYSTEM_REFUSED',

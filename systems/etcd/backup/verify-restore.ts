@@ -38,23 +38,27 @@ export async function verifyRestore(
   const { client, host: hostOf, version, ctx } = source;
   const spec = nodeSpec(source.cluster, source.node);
   const origin = hostOf(spec);
-  const scratch = origin.scratchNode(spec, 'restored');
-  const files = origin.scratchNode(spec, 'restored-from');
-  const host = hostOf(scratch);
+  const scratch = hostOf(origin.scratch.node('restored'));
+  const files = hostOf(origin.scratch.node('restored-from'));
   const clear = async (context: EffectContext) => {
-    await stopPrivateMember(host, scratch, context);
-    await host.removeScratch(scratch, context);
-    await host.removeScratch(files, context);
+    await stopPrivateMember(scratch, context);
+    await scratch.copies.removeScratch(context);
+    await files.copies.removeScratch(context);
   };
   await clear(ctx);
   try {
-    const directory = await scratchDirectory(host, files, ctx);
+    const directory = await scratchDirectory(files, ctx);
     const copy = { names: programNames, directory: join(directory, 'programs') };
-    const programs = await origin.programsFor(spec, version, source.cluster.artifacts[version], copy, ctx);
+    const programs = await origin.scratch.fetchBinaries(
+      version,
+      source.cluster.artifacts[version],
+      copy,
+      ctx,
+    );
     const cluster = { ...source.cluster, artifacts: { [version]: programs } };
-    const tool: Etcdutl = { host, cluster, node: files, version };
+    const tool: Etcdutl = { host: files, cluster, version };
     const path = await placeFile(snapshot.path, directory, 'snapshot.db');
-    const dataDir = await scratchDirectory(host, scratch, ctx);
+    const dataDir = await scratchDirectory(scratch, ctx);
     const timeoutMs = toolTimeoutMs(snapshot.bytes);
     await restoreSnapshot(tool, { path, dataDir, timeoutMs, ...nobody }, ctx);
     const saved = await dbStatus(tool, path, timeoutMs, ctx);
@@ -64,7 +68,7 @@ export async function verifyRestore(
       return { kind: 'different', seen };
     }
     const options = { version, name: nobody.name };
-    return await withPrivateMember({ client, host, cluster, ctx }, scratch, options, (member) =>
+    return await withPrivateMember({ client, cluster, ctx }, scratch, options, (member) =>
       compare(source, member, saved.revision),
     );
   } finally {

@@ -52,10 +52,10 @@ const finalizeSeed =
     const { suffix, kept } =
       (await readMilestone(files, finalizing)) ?? (await begin(places, files, version));
 
-    const isInScratch = await hasData(host, places.seed, ctx);
-    const isInPlace = await hasData(host, node, ctx);
-    if (isInScratch && isInPlace) await host.moveDataAside(node, suffix, launch(cluster, seed), ctx);
-    if (isInScratch || !isInPlace) await host.adoptData(places.seed, node, ctx);
+    const isInScratch = await hasData(places.seed, ctx);
+    const isInPlace = await hasData(host, ctx);
+    if (isInScratch && isInPlace) await host.data.moveAside(suffix, launch(cluster, seed), ctx);
+    if (isInScratch || !isInPlace) await places.seed.copies.moveTo(node, ctx);
     await requireSeed(places);
     return { kept };
   };
@@ -66,15 +66,15 @@ async function begin(
   files: string,
   version: string,
 ): Promise<{ suffix: string; kept: string }> {
-  const { cluster, host, node, ctx } = places;
+  const { cluster, host, ctx } = places;
   const snapshot = await readMilestone(files, snapshotTaken);
   const restored = await readMilestone(files, seedRestored);
-  const seedFacts = await host.dataFacts(places.seed, ctx);
+  const seedFacts = await places.seed.data.inspect(ctx);
   if (snapshot === undefined || restored?.sha256 !== snapshot.sha256 || seedFacts === undefined) {
     throw missing(places, 'the restored data for the first member');
   }
   await requireStopped(places);
-  const standalone = await host.dataFacts(node, ctx);
+  const standalone = await host.data.inspect(ctx);
   if (standalone === undefined) throw missing(places, "the standalone node's data");
   if ((await fingerprint(standalone.path)) !== snapshot.fingerprint) {
     throw new RollgateError(
@@ -83,7 +83,7 @@ async function begin(
       'Keep the standalone node stopped, and run the cluster formation again to take a new snapshot.',
     );
   }
-  const tool = { host, cluster, node: places.files, version };
+  const tool = { host: places.files, cluster, version };
   await dbStatus(tool, databaseOf(seedFacts.path), toolTimeoutMs(seedFacts.bytes), ctx);
   const suffix = `standalone-${ctx.runId}`;
   const record = { suffix, kept: `${standalone.path}.${suffix}` };
@@ -92,7 +92,7 @@ async function begin(
 }
 
 async function requireSeed({ cluster, host, node, ctx }: Places): Promise<void> {
-  const path = (await host.dataFacts(node, ctx))?.path ?? '';
+  const path = (await host.data.inspect(ctx))?.path ?? '';
   const stored = await readStored(path);
   const [member] = stored.members;
   const url = peerUrl(settingsOf(cluster), node.id);
@@ -113,16 +113,15 @@ const discardSeed =
     const files = await filesDirectory(places);
     const record = await readMilestone(files, finalizing);
     if (files !== undefined && record !== undefined) {
-      const isInPlace = await hasData(host, node, ctx);
-      if (isInPlace && !(await hasData(host, places.seed, ctx))) return;
-      if (!isInPlace) await host.adoptData(at(node, record.kept), node, ctx);
+      const isInPlace = await hasData(host, ctx);
+      if (isInPlace && !(await hasData(places.seed, ctx))) return;
+      if (!isInPlace) await deps.host(at(node, record.kept)).copies.moveTo(node, ctx);
       await forgetMilestone(files, finalizing);
     }
-    for (const scratch of [places.copy, places.look, places.inspected])
-      await stopPrivateMember(host, scratch, ctx);
+    for (const scratch of [places.copy, places.look, places.inspected]) await stopPrivateMember(scratch, ctx);
     // Our records last, so that a call after a crash knows what this one knew.
     for (const scratch of [places.copy, places.look, places.inspected, places.seed, places.files]) {
-      await host.removeScratch(scratch, ctx);
+      await scratch.copies.removeScratch(ctx);
     }
   };
 

@@ -21,9 +21,9 @@ export const inspectStandalone =
   (deps: EtcdDeps): FormationFacet['inspect'] =>
   async (cluster, seed, ctx) => {
     const places = placesOf({ ...deps, cluster, ctx }, seed);
-    const { host, node } = places;
-    const record = await host.readMode(node, ctx);
-    const facts = await host.dataFacts(node, ctx);
+    const { host } = places;
+    const record = await host.data.readMode(ctx);
+    const facts = await host.data.inspect(ctx);
     const mode = record?.mode ?? 'standalone';
     const running = await isRunning(places);
     const content = await contentOf(places, running, facts);
@@ -39,7 +39,7 @@ export const inspectStandalone =
 
 async function isRunning(places: Places): Promise<Observed<boolean>> {
   const { cluster, node, host, ctx } = places;
-  const status = await host.status(node, launch(cluster, node.id), ctx);
+  const status = await host.lifecycle.status(launch(cluster, node.id), ctx);
   if (status.kind === 'running' || (await answers(places, node.id))) return known(true);
   return status.kind === 'unknown' ? unknown(status.reason) : known(false);
 }
@@ -94,7 +94,11 @@ async function asked(etcd: EtcdContext, node: NodeId): Promise<Content> {
 async function read(places: Places, facts: Facts): Promise<Content> {
   const { cluster, host, node, ctx } = places;
   const stored = await readStored(facts.path);
-  const version = readableBy(Object.keys(cluster.artifacts), stored.series, await host.installed(node, ctx));
+  const version = readableBy(
+    Object.keys(cluster.artifacts),
+    stored.series,
+    await host.software.installedVersion(ctx),
+  );
   const files: Content = {
     series:
       stored.series === undefined
@@ -111,10 +115,10 @@ async function read(places: Places, facts: Facts): Promise<Content> {
   if (missing > 0)
     return blind(files, `copying the data requires another ${missing} bytes of free disk space`);
   try {
-    const tool = { host, cluster, node, version };
+    const tool = { host, cluster, version };
     await dbStatus(tool, databaseOf(facts.path), toolTimeoutMs(facts.bytes), ctx);
-    await stopPrivateMember(host, places.inspected, ctx);
-    await host.copyData(node, places.inspected, launch(cluster, node.id), ctx);
+    await stopPrivateMember(places.inspected, ctx);
+    await host.copies.copyTo(places.inspected.node, launch(cluster, node.id), ctx);
     const options = { version, name: node.id };
     const found = await withPrivateMember(places, places.inspected, options, (member) =>
       asked(member, member.node),
@@ -124,7 +128,7 @@ async function read(places: Places, facts: Facts): Promise<Content> {
     ctx.signal.throwIfAborted();
     return blind(files, messageOf(error));
   } finally {
-    await host.removeScratch(places.inspected, { ...ctx, signal: AbortSignal.timeout(120_000) });
+    await places.inspected.copies.removeScratch({ ...ctx, signal: AbortSignal.timeout(120_000) });
   }
 }
 

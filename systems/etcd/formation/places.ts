@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import type { EffectContext, Host, NodeId, NodeSpec } from '../../../core/index.js';
+import type { EffectContext, NodeHost, NodeId, NodeSpec } from '../../../core/index.js';
 import { nodeSpec, RollgateError } from '../../../core/index.js';
 import { readJson, writeJson } from '../../backup-file.js';
 import { settingsOf } from '../client.js';
@@ -11,17 +11,17 @@ import { requireLogInside } from '../membership/start-member.js';
 /** The node that becomes the seed, and the scratch nodes where it is made. */
 export interface Places extends EtcdContext {
   readonly node: NodeSpec;
-  readonly host: Host;
+  readonly host: NodeHost;
   /** A copy of the standalone, to take the snapshot from. */
-  readonly copy: NodeSpec;
+  readonly copy: NodeHost;
   /** The snapshot and our records. */
-  readonly files: NodeSpec;
+  readonly files: NodeHost;
   /** The seed until it is put in its place. */
-  readonly seed: NodeSpec;
+  readonly seed: NodeHost;
   /** A copy of the seed, to look at it. */
-  readonly look: NodeSpec;
+  readonly look: NodeHost;
   /** A copy of the standalone, to look at it; apart, because a plan may be made at any time. */
-  readonly inspected: NodeSpec;
+  readonly inspected: NodeHost;
 }
 
 /** @throws SYSTEM_REFUSED where the log is kept apart from the data */
@@ -29,7 +29,7 @@ export function placesOf(etcd: EtcdOperation, seed: NodeId): Places {
   requireLogInside(settingsOf(etcd.cluster));
   const node = nodeSpec(etcd.cluster, seed);
   const host = etcd.host(node);
-  const scratch = (name: string) => host.scratchNode(node, name);
+  const scratch = (name: string) => etcd.host(host.scratch.node(name));
   return {
     ...etcd,
     node,
@@ -89,11 +89,11 @@ export const forgetMilestone = (directory: string, of: { name: string }): Promis
 
 /** The directory of our records, if there is one. */
 export const filesDirectory = async (places: Places): Promise<string | undefined> =>
-  (await places.host.dataFacts(places.files, places.ctx))?.path;
+  (await places.files.data.inspect(places.ctx))?.path;
 
 /** Whether a node has data. */
-export async function hasData(host: Host, node: NodeSpec, ctx: EffectContext): Promise<boolean> {
-  const facts = await host.dataFacts(node, ctx);
+export async function hasData(host: NodeHost, ctx: EffectContext): Promise<boolean> {
+  const facts = await host.data.inspect(ctx);
   return facts !== undefined && !facts.empty;
 }
 

@@ -25,14 +25,13 @@ export const restoreSeed =
   (deps: EtcdDeps): FormationFacet['restore'] =>
   async (cluster, seed, { version, snapshot, token }, ctx) => {
     const places = placesOf({ ...deps, cluster, ctx }, seed);
-    const { host } = places;
     const files = await filesDirectory(places);
     if (files === undefined) throw missing(places, 'the snapshot');
     const url = peerUrl(settingsOf(cluster), seed);
     const wanted = { sha256: snapshot.sha256, version, token, peerUrl: url };
     const made = await readMilestone(files, seedRestored);
     if (made !== undefined && JSON.stringify(made) === JSON.stringify(wanted)) {
-      if (await hasData(host, places.seed, ctx)) return;
+      if (await hasData(places.seed, ctx)) return;
       // It has been put in its place.
       if ((await readMilestone(files, finalizing)) !== undefined) return;
     }
@@ -40,11 +39,11 @@ export const restoreSeed =
       throw missing(places, `snapshot ${snapshot.path} with digest ${snapshot.sha256}`);
     }
     await forgetMilestone(files, seedRestored);
-    await host.removeScratch(places.seed, ctx);
-    const dataDir = await scratchDirectory(host, places.seed, ctx);
+    await places.seed.copies.removeScratch(ctx);
+    const dataDir = await scratchDirectory(places.seed, ctx);
     const timeoutMs = toolTimeoutMs(snapshot.bytes);
     await restoreSnapshot(
-      { host, cluster, node: places.files, version },
+      { host: places.files, cluster, version },
       { path: join(files, 'snapshot.db'), dataDir, name: seed, peerUrl: url, token, timeoutMs },
       ctx,
     );
@@ -61,9 +60,8 @@ export const verifySeed =
     const url = peerUrl(settingsOf(cluster), seed);
     const required = `${snapshot.hash}; ${seed} (${url}) as the only member; a successful linearizable read`;
     const places = placesOf({ ...deps, cluster, ctx }, seed);
-    const { host } = places;
     const expected = parseHash(snapshot.hash);
-    if (expected === undefined || !(await hasData(host, places.seed, ctx))) {
+    if (expected === undefined || !(await hasData(places.seed, ctx))) {
       const observed =
         expected === undefined
           ? `could not parse the snapshot hash "${snapshot.hash}"`
@@ -71,12 +69,12 @@ export const verifySeed =
       return { verdict: 'unknown', observed, required };
     }
     try {
-      await stopPrivateMember(host, places.look, ctx);
-      await host.copyData(places.seed, places.look, launch(cluster, seed), ctx);
+      await stopPrivateMember(places.look, ctx);
+      await places.seed.copies.copyTo(places.look.node, launch(cluster, seed), ctx);
       const found = await withPrivateMember(places, places.look, { version, name: seed }, (member) =>
         look(member, expected),
       );
-      await host.removeScratch(places.look, ctx);
+      await places.look.copies.removeScratch(ctx);
       const same = sameHash(found.hash, expected);
       const alone = found.members === `${seed} (${url})`;
       const verdict = same === undefined ? 'unknown' : same && alone ? 'pass' : 'hold';

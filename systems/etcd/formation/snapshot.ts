@@ -41,21 +41,21 @@ export const takeSnapshot =
     if (kept !== undefined) return kept;
 
     await requireStopped(places);
-    const { host, node } = places;
+    const { host } = places;
     const dataDir = await requireRoom(places);
     await requireAlone(seed, dataDir);
     // Waits for the lock of a running etcd, and fails on a damaged file before anything is copied.
-    const bytes = (await host.dataFacts(node, ctx))?.bytes ?? 0;
-    await dbStatus({ host, cluster, node, version }, databaseOf(dataDir), toolTimeoutMs(bytes), ctx);
+    const bytes = (await host.data.inspect(ctx))?.bytes ?? 0;
+    await dbStatus({ host, cluster, version }, databaseOf(dataDir), toolTimeoutMs(bytes), ctx);
 
     const taken = await fingerprint(dataDir);
-    await stopPrivateMember(host, places.copy, ctx);
-    await host.copyData(node, places.copy, launch(cluster, seed), ctx);
-    const files = await scratchDirectory(host, places.files, ctx);
+    await stopPrivateMember(places.copy, ctx);
+    await host.copies.copyTo(places.copy.node, launch(cluster, seed), ctx);
+    const files = await scratchDirectory(places.files, ctx);
     const snapshot = await withPrivateMember(places, places.copy, { version, name: seed }, (member) =>
       fetch(member, member.node, files),
     );
-    await host.removeScratch(places.copy, ctx);
+    await places.copy.copies.removeScratch(ctx);
     await forgetMilestone(files, seedRestored);
     await writeMilestone(files, snapshotTaken, { ...snapshot, fingerprint: taken, version });
     return snapshot;
@@ -82,7 +82,7 @@ async function keptSnapshot(places: Places): Promise<SeedSnapshot | undefined> {
   const { path, sha256, bytes, content, hash } = record;
   const snapshot = { path, sha256, bytes, content, hash };
   if ((await readMilestone(files, finalizing)) !== undefined) return snapshot;
-  const facts = await places.host.dataFacts(places.node, ctx);
+  const facts = await places.host.data.inspect(ctx);
   return facts !== undefined && (await fingerprint(facts.path)) === record.fingerprint ? snapshot : undefined;
 }
 
@@ -110,7 +110,7 @@ export const bytesForCopy = (dataBytes: number): number => dataBytes + logBytes;
 /** @returns where the standalone's data is. @throws SYSTEM_REFUSED when there is none, or no room for a copy */
 async function requireRoom(places: Places): Promise<string> {
   const { host, node, ctx } = places;
-  const facts = await host.dataFacts(node, ctx);
+  const facts = await host.data.inspect(ctx);
   if (facts === undefined || facts.empty) {
     throw new RollgateError(
       'SYSTEM_REFUSED',
@@ -145,7 +145,7 @@ export async function answers(etcd: EtcdContext, node: NodeId): Promise<boolean>
  */
 export async function requireStopped(places: Places): Promise<void> {
   const { cluster, node, host, ctx } = places;
-  const status = await host.status(node, launch(cluster, node.id), ctx);
+  const status = await host.lifecycle.status(launch(cluster, node.id), ctx);
   if (status.kind === 'unknown') throw processUnknown(node.id, status.reason);
   const seen =
     status.kind === 'running'

@@ -1,10 +1,4 @@
-import {
-  type EffectContext,
-  type Host,
-  type NodeSpec,
-  RollgateError,
-  type ToolRun,
-} from '../../../core/index.js';
+import { type EffectContext, type NodeHost, RollgateError, type ToolRun } from '../../../core/index.js';
 import { program } from '../../../shell/load-script.js';
 import { DataDirectory } from '../../data-directory.js';
 import { type UnitStart, withSettings } from './unit-settings.js';
@@ -28,22 +22,22 @@ export const idleSeconds = 120;
  * written. So its first start is ours, with everything else as the unit has it, in a directory where the unit does not look. With data
  * etcd passes over its `initial-` settings: https://etcd.io/docs/v3.6/op-guide/configuration/#clustering. Ids are those of members.
  */
-export function firstStartOn(host: Host, node: NodeSpec, ctx: EffectContext) {
-  const data = DataDirectory.parse(node.host) ?? '';
+export function firstStartOn(host: NodeHost, ctx: EffectContext) {
+  const data = DataDirectory.parse(host.node.host) ?? '';
   type More = Partial<Pick<ToolRun, 'args' | 'env' | 'input'>>;
   const run = async (what: keyof typeof scriptActions, id: string, more: More = {}): Promise<string[]> => {
     const args = ['-c', script, 'sh', what, data, id, ...(more.args ?? [])];
     const tool = { ...more, artifact: '/bin', executable: 'sh', args, timeoutMs: 120_000 };
-    const { code, stdout, stderr } = await host.runTool(node, tool, ctx);
+    const { code, stdout, stderr } = await host.exec.run(tool, ctx);
     if (code === 0) return stdout.split('\n').filter((line) => line !== '');
     throw new RollgateError(
       'HOST_UNKNOWN',
-      `node ${node.id}: could not ${scriptActions[what]} (exit code ${code}): ${stderr.trim()}`,
+      `node ${host.node.id}: could not ${scriptActions[what]} (exit code ${code}): ${stderr.trim()}`,
       `Check the contents and permissions of ${data} on the host, then retry.`,
     );
   };
   const change = async (what: keyof typeof scriptActions, id: string, more?: More): Promise<void> => {
-    await host.claim(node, ctx);
+    await host.lock.claim(ctx);
     await run(what, id, more);
   };
   return {

@@ -13,7 +13,7 @@ import { bar, join, leave, liftBar } from './under-unit.js';
 export function createGrowth(deps: EtcdDeps): GrowthFacet {
   const plain = createMembership(deps);
   const unitOf = (cluster: ClusterSpec, node: NodeId, ctx: EffectContext) =>
-    deps.host(nodeSpec(cluster, node)).startsAsBefore && { ...deps, cluster, node, ctx };
+    deps.host(nodeSpec(cluster, node)).lifecycle.usesServiceConfig && { ...deps, cluster, node, ctx };
   return growthByMembership({
     host: deps.host,
     launch,

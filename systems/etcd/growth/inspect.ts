@@ -1,11 +1,10 @@
 import { z } from 'zod';
 import {
   type EffectContext,
-  type Host,
+  type NodeHost,
   messageOf,
   type NodeId,
   nodeSpec,
-  type NodeSpec,
   notTried,
   type Obstacle,
   RollgateError,
@@ -38,7 +37,7 @@ export async function inspectGrowth(
   const joiners = [...wanted.rebuild, ...wanted.add];
   const found = await Promise.all(joiners.map((node) => joinerObstacles(look, node)));
   const fill = ['adds the node to the cluster as a learner (non-voting member)'];
-  if (etcd.cluster.nodes.some((node) => etcd.host(node).startsAsBefore)) {
+  if (etcd.cluster.nodes.some((node) => etcd.host(node).lifecycle.usesServiceConfig)) {
     fill.push(
       "runs etcd outside systemd, with the unit's settings, to copy the cluster's data; the node's systemd unit cannot start during this initial sync",
     );
@@ -85,7 +84,7 @@ async function joinerObstacles(look: Look, node: NodeId): Promise<Obstacle[]> {
   try {
     requireLogInside(settingsOf(cluster));
     return [
-      ...(host.startsAsBefore ? await unitObstacles(host, cluster, spec, names, ctx) : []),
+      ...(host.lifecycle.usesServiceConfig ? await unitObstacles(host, cluster, names, ctx) : []),
       ...(await networkObstacles(look, node)),
       ...(await diskObstacles(look, node)),
     ];
@@ -106,8 +105,7 @@ async function connect({ host, cluster, ctx }: Look, from: NodeId, address: stri
   const spec = nodeSpec(cluster, from);
   const path = address.replace(/^\[?(.*?)\]?:(\d+)$/, '/dev/tcp/$1/$2');
   const args = ['-c', `LC_ALL=C timeout 5 bash -c ': <>"$0"' "$0"`, path];
-  const { code, stderr } = await host(spec).runTool(
-    spec,
+  const { code, stderr } = await host(spec).exec.run(
     { artifact: '/bin', executable: 'sh', args, timeoutMs: 20_000 },
     ctx,
   );
@@ -141,7 +139,7 @@ async function networkObstacles(look: Look, node: NodeId): Promise<Obstacle[]> {
     }
   }
   // Local nodes have no network between them.
-  if (!host(spec).startsAsBefore) return found;
+  if (!host(spec).lifecycle.usesServiceConfig) return found;
   for (const member of wanted.members.filter((id) => !isLoopback(peerOf(look, id)))) {
     const there = await connect(look, node, peerOf(look, member));
     if (there !== '') found.push(unreached(node, member, there));
@@ -160,8 +158,9 @@ async function diskObstacles(look: Look, node: NodeId): Promise<Obstacle[]> {
   const { host, cluster, wanted, list, ctx } = look;
   if (wanted.begun.includes(node)) return [];
   const spec = nodeSpec(cluster, node);
-  const facts = await host(spec).dataFacts(spec, ctx);
-  const free = facts?.freeBytes ?? (host(spec).startsAsBefore && (await freeBeside(host(spec), spec, ctx)));
+  const facts = await host(spec).data.inspect(ctx);
+  const free =
+    facts?.freeBytes ?? (host(spec).lifecycle.usesServiceConfig && (await freeBeside(host(spec), ctx)));
   const { dbSize } = await post(look, list.leader, '/v3/maintenance/status', {}, Sized);
   if (free === undefined || free >= dbSize + logBytes) return [];
   const message = `${node} has ${free} bytes of free disk space, but the database and WAL require ${dbSize + logBytes} bytes`;
@@ -169,5 +168,5 @@ async function diskObstacles(look: Look, node: NodeId): Promise<Obstacle[]> {
 }
 
 /** Tools of a node without a data directory run where it will be made. */
-const freeBeside = async (host: Host, node: NodeSpec, ctx: EffectContext): Promise<number> =>
-  Number((await textOf(host, node, ['df', '-B1', '--output=avail', '.'], ctx)).split('\n')[1]);
+const freeBeside = async (host: NodeHost, ctx: EffectContext): Promise<number> =>
+  Number((await textOf(host, ['df', '-B1', '--output=avail', '.'], ctx)).split('\n')[1]);

@@ -29,26 +29,26 @@ interface UnitNode extends EtcdOperation {
 
 function placeOf({ host, cluster, node, ctx }: UnitNode) {
   const spec = nodeSpec(cluster, node);
-  return { spec, ctx, host: host(spec), first: firstStartOn(host(spec), spec, ctx) };
+  return { spec, ctx, host: host(spec), first: firstStartOn(host(spec), ctx) };
 }
 
 const listed = async (unit: UnitNode) => memberOf(await readAsPrimary(unit), unit.node);
 
 async function putBar(unit: UnitNode): Promise<void> {
-  const { host, spec, ctx } = placeOf(unit);
-  await host.makeDataDirectory(spec, ctx);
-  await host.writeFile(spec, bar, barText, ctx);
+  const { host, ctx } = placeOf(unit);
+  await host.data.create(ctx);
+  await host.files.write(bar, barText, ctx);
 }
 
 /** The bar comes first: of a member that has lost its data, only its entry in the list keeps the unit from founding a cluster. */
 export async function leave(unit: UnitNode): Promise<void> {
-  const { host, spec, first, ctx } = placeOf(unit);
+  const { host, first, ctx } = placeOf(unit);
   await putBar(unit);
   try {
     await unlist(unit, unit.node);
   } catch (error) {
     // A voter that stays has to be able to start again.
-    if ((await listed(unit))?.role === 'voter') await host.removeFile(spec, bar, ctx);
+    if ((await listed(unit))?.role === 'voter') await host.files.remove(bar, ctx);
     throw error;
   }
   await first.dropAll();
@@ -56,10 +56,10 @@ export async function leave(unit: UnitNode): Promise<void> {
 
 /** Make it a learner with whole data, stopped and barred. @throws HOST_START_FAILED */
 export async function join(unit: UnitNode): Promise<void> {
-  const { host, spec, first, ctx } = placeOf(unit);
+  const { host, first, ctx } = placeOf(unit);
   const member = await listed(unit);
   if (member?.role === 'voter') return;
-  if (member && (await joinOf(host, spec, ctx)) === member.id) return first.place(member.id);
+  if (member && (await joinOf(host, ctx)) === member.id) return first.place(member.id);
   const goesOn = member !== undefined && (await first.look(member.id)).state === 'works';
   const id = goesOn ? member.id : await beginAnew(unit);
   try {
@@ -69,23 +69,23 @@ export async function join(unit: UnitNode): Promise<void> {
     if (error instanceof RollgateError && error.code === 'HOST_START_FAILED') await first.dropAll();
     throw error;
   }
-  await recordJoin(host, spec, id, ctx);
+  await recordJoin(host, id, ctx);
   await first.place(id);
 }
 
 /** As another member than before: the leader remembers how much of the log the former one had. @returns its id */
 async function beginAnew(unit: UnitNode): Promise<string> {
   const { cluster, node } = unit;
-  const { host, spec, first, ctx } = placeOf(unit);
-  const start = await unitStartOf(host, spec, ctx);
+  const { host, first, ctx } = placeOf(unit);
+  const start = await unitStartOf(host, ctx);
   await leave(unit);
-  await host.stop(spec, launch(cluster, node), stopLimits, ctx);
+  await host.lifecycle.stop(launch(cluster, node), stopLimits, ctx);
   await addLearner(unit, node);
   const view = await readAsPrimary(unit);
   const member = memberOf(view, node);
   if (member === undefined) throw notAMember(node);
   // Its unit may have run before the bar was there.
-  await host.moveDataAside(spec, `replaced-${hex(member.id)}`, launch(cluster, node), ctx, bar);
+  await host.data.moveAside(`replaced-${hex(member.id)}`, launch(cluster, node), ctx, bar);
   const own = peerUrl(settingsOf(cluster), node);
   await first.begin(member.id, start, initialCluster(view.members, member, memberNameOf(start), own));
   return member.id;
@@ -130,11 +130,11 @@ const answersWithinMs = 1_800_000;
 
 /** Let its unit start. @throws SYSTEM_REFUSED when its data is not whole */
 export async function liftBar(unit: UnitNode): Promise<void> {
-  const { host, spec, first, ctx } = placeOf(unit);
+  const { host, first, ctx } = placeOf(unit);
   const member = await listed(unit);
   if (member === undefined) throw notAMember(unit.node);
   if (member.role === 'voter') return;
-  if ((await joinOf(host, spec, ctx)) !== member.id) {
+  if ((await joinOf(host, ctx)) !== member.id) {
     throw new RollgateError(
       'SYSTEM_REFUSED',
       `the data directory of ${unit.node} does not belong to member ${hex(member.id)}`,
@@ -142,5 +142,5 @@ export async function liftBar(unit: UnitNode): Promise<void> {
     );
   }
   await first.place(member.id);
-  await host.removeFile(spec, bar, ctx);
+  await host.files.remove(bar, ctx);
 }

@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { isIP, isIPv4 } from 'node:net';
-import type { ClusterSpec, EffectContext, Host, NodeSpec, Obstacle } from '../../../core/index.js';
+import type { ClusterSpec, EffectContext, NodeHost, NodeSpec, Obstacle } from '../../../core/index.js';
 import { DataDirectory } from '../../data-directory.js';
 import { settingsOf } from '../client.js';
 import { isLoopback } from '../discover.js';
@@ -12,7 +12,7 @@ import { textOf } from '../process.js';
 import { memberNameOf, settingOf, type UnitStart, unitStartOf } from './unit-settings.js';
 
 interface Joiner {
-  readonly host: Host;
+  readonly host: NodeHost;
   readonly cluster: ClusterSpec;
   readonly node: NodeSpec;
   readonly unit: UnitStart;
@@ -28,17 +28,16 @@ type Wrong = readonly [name: string, needed: string, remedy?: string];
  * @throws what {@link unitStartOf} throws
  */
 export async function unitObstacles(
-  host: Host,
+  host: NodeHost,
   cluster: ClusterSpec,
-  node: NodeSpec,
   names: readonly string[],
   ctx: EffectContext,
 ): Promise<Obstacle[]> {
-  const unit = await unitStartOf(host, node, ctx);
-  const joiner = { host, cluster, node, unit, ctx };
+  const unit = await unitStartOf(host, ctx);
+  const joiner = { host, cluster, node: host.node, unit, ctx };
   const settings = settingsOf(cluster);
-  const peer = peerUrl(settings, node.id);
-  const client = `${settings.tls ? 'https' : 'http'}://${node.address}`;
+  const peer = peerUrl(settings, host.node.id);
+  const client = `${settings.tls ? 'https' : 'http'}://${host.node.address}`;
   const wrong = [
     ...(await placesOf(joiner)),
     ...(await listensAt(joiner, 'peer', peer)),
@@ -47,50 +46,49 @@ export async function unitObstacles(
     ...(settings.tls ? await filesOfTls(joiner, '', undefined) : []),
   ];
   if (names.includes(memberNameOf(unit)))
-    wrong.push(['name', `unique in the cluster, for example ${node.id}`]);
+    wrong.push(['name', `unique in the cluster, for example ${host.node.id}`]);
   if (settingOf(unit, 'initial-advertise-peer-urls') !== peer)
     wrong.push(['initial-advertise-peer-urls', peer]);
-  const others = cluster.nodes.filter(({ id }) => id !== node.id).map(({ address }) => address);
+  const others = cluster.nodes.filter(({ id }) => id !== host.node.id).map(({ address }) => address);
   if (
     settingOf(unit, 'advertise-client-urls')
       .split(',')
       .some((url) => others.includes(withoutScheme(url)))
   )
     wrong.push(['advertise-client-urls', client]);
-  const remedy = `Correct the etcd configuration of ${node.id} or the cluster file. If you edit the systemd unit, run systemctl daemon-reload. Do not start the node yourself.`;
+  const remedy = `Correct the etcd configuration of ${host.node.id} or the cluster file. If you edit the systemd unit, run systemctl daemon-reload. Do not start the node yourself.`;
   const found: Obstacle[] = wrong.map(([name, needed, own]) => ({
     code: 'JOINER_SETTINGS',
-    node: node.id,
+    node: host.node.id,
     remedy: own ?? remedy,
-    message: `etcd setting ${name} on ${node.id} is ${settingOf(unit, name) || 'not set'}, but must be ${needed}`,
+    message: `etcd setting ${name} on ${host.node.id} is ${settingOf(unit, name) || 'not set'}, but must be ${needed}`,
   }));
   const refused = await settingsRefused(
     host,
-    node,
     { artifact: '', executable: unit.program, args: [] },
     unit,
     ctx,
   );
   if (refused !== undefined) {
-    const message = `etcd rejects the configuration of ${node.id}: ${refused}`;
-    found.push({ code: 'JOINER_SETTINGS', node: node.id, message, remedy });
+    const message = `etcd rejects the configuration of ${host.node.id}: ${refused}`;
+    found.push({ code: 'JOINER_SETTINGS', node: host.node.id, message, remedy });
   }
-  return [...found, ...founderOf(node, unit)];
+  return [...found, ...founderOf(host.node, unit)];
 }
 
-const holds = async ({ host, node, ctx }: Joiner, test: string, word: string): Promise<boolean> =>
-  (await textOf(host, node, ['sh', '-c', `if ${test}; then echo yes; fi`, 'sh', word], ctx)) !== '';
+const holds = async ({ host, ctx }: Joiner, test: string, word: string): Promise<boolean> =>
+  (await textOf(host, ['sh', '-c', `if ${test}; then echo yes; fi`, 'sh', word], ctx)) !== '';
 
 async function placesOf(joiner: Joiner): Promise<Wrong[]> {
   const { host, node, unit, ctx } = joiner;
   const declared = DataDirectory.parse(node.host) ?? '';
   const given = settingOf(unit, 'data-dir');
-  const real = (path: string) => textOf(host, node, ['readlink', '-m', path], ctx);
+  const real = (path: string) => textOf(host, ['readlink', '-m', path], ctx);
   const wrong: Wrong[] = [];
   if (!given.startsWith('/') || (await real(given)) !== (await real(declared)))
     wrong.push(['data-dir', declared]);
   else if (!(await holds(joiner, '[ -w "$1" ] || { [ ! -e "$1" ] && [ -w "${1%/*}/" ]; }', declared))) {
-    const user = (await textOf(host, node, ['id', '-un'], ctx)).trim();
+    const user = (await textOf(host, ['id', '-un'], ctx)).trim();
     const remedy = `Run as root on the host: install -d -o ${user} -m 700 ${declared}`;
     wrong.push(['data-dir', `a directory that user ${user} can write to`, remedy]);
   }
@@ -123,7 +121,7 @@ async function listensAt(joiner: Joiner, side: 'peer' | 'client', url: string): 
 
 /** @param url whose host the certificate has to name */
 async function filesOfTls(joiner: Joiner, side: '' | 'peer-', url: string | undefined): Promise<Wrong[]> {
-  const { host, node, unit, ctx } = joiner;
+  const { host, unit, ctx } = joiner;
   const cert = `${side}cert-file`;
   if (settingOf(unit, cert) === '' && /^[1tT]/.test(settingOf(unit, `${side}auto-tls`))) return [];
   const wrong: Wrong[] = [];
@@ -135,9 +133,7 @@ async function filesOfTls(joiner: Joiner, side: '' | 'peer-', url: string | unde
   if (wrong.length > 0) return wrong;
   // The same file may hold the key, which stays on its machine.
   const part = '/BEGIN CERTIFICATE/,/END CERTIFICATE/p';
-  const shown = new X509Certificate(
-    await textOf(host, node, ['sed', '-n', part, settingOf(unit, cert)], ctx),
-  );
+  const shown = new X509Certificate(await textOf(host, ['sed', '-n', part, settingOf(unit, cert)], ctx));
   if (Date.parse(shown.validTo) < Date.now())
     return [[cert, `a valid certificate (this one expired on ${shown.validTo})`]];
   if (url === undefined) return [];

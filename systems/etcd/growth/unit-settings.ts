@@ -1,4 +1,4 @@
-import type { EffectContext, Host, NodeSpec } from '../../../core/index.js';
+import type { EffectContext, NodeHost } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
 import { type Given, isEtcd, settingsIn, variableOf, withFile } from '../next-version/given.js';
 import { textOf } from '../process.js';
@@ -9,15 +9,15 @@ export interface UnitStart extends Given {
 }
 
 /** @throws SYSTEM_REFUSED when that cannot be learned, HOST_UNKNOWN, and an Error where its configuration file cannot be read */
-export async function unitStartOf(host: Host, node: NodeSpec, ctx: EffectContext): Promise<UnitStart> {
+export async function unitStartOf(host: NodeHost, ctx: EffectContext): Promise<UnitStart> {
   const notKnown = (why: string, remedy: string) =>
     new RollgateError(
       'SYSTEM_REFUSED',
-      `could not determine the startup configuration of ${node.id}: ${why}`,
+      `could not determine the startup configuration of ${host.node.id}: ${why}`,
       remedy,
     );
   const byUnit = 'Use a systemd unit that starts the etcd binary directly, or add this member manually.';
-  const next = await host.nextStart?.(node, ctx);
+  const next = await host.lifecycle.nextStart?.(ctx);
   if (next === undefined) throw notKnown('the service is not a systemd unit', byUnit);
   const unread = next.unread.map(({ path }) => path).join(' ');
   if (unread !== '') {
@@ -35,10 +35,10 @@ export async function unitStartOf(host: Host, node: NodeSpec, ctx: EffectContext
       byUnit,
     );
   // It may pass over what it is given, and start the member when it is only to be tried.
-  const head = await textOf(host, node, ['sh', '-c', 'head -c 2 "$(command -v "$0")"', program], ctx);
+  const head = await textOf(host, ['sh', '-c', 'head -c 2 "$(command -v "$0")"', program], ctx);
   if (head === '#!') throw notKnown(`${program} is a script, not the etcd binary`, byUnit);
   const given = { args: asFlags(words), env: settingsIn(Object.entries(next.env)) };
-  return { program, ...(await withFile(host, node, given, ctx)) };
+  return { program, ...(await withFile(host, given, ctx)) };
 }
 
 /** Some packages have `bash -c "GOMAXPROCS=$(nproc) /usr/bin/etcd"`. A shell that does more than that is left as it is. */

@@ -17,7 +17,7 @@ export function createMembership(deps: EtcdDeps): MembershipFacet {
       return members.map(({ id, node, role, started }) => ({ id, node, role, started }));
     },
     obstacles(cluster, nodes) {
-      const withUnit = nodes.filter((id) => deps.host(nodeSpec(cluster, id)).startsAsBefore);
+      const withUnit = nodes.filter((id) => deps.host(nodeSpec(cluster, id)).lifecycle.usesServiceConfig);
       if (withUnit.length === 0) return [];
       const { message, remedy } = hasOwnUnit(withUnit);
       return [{ code: 'STRATEGY_UNSUPPORTED', message, remedy }];

@@ -22,12 +22,12 @@ export async function removeMember(
   const spec = nodeSpec(cluster, node);
   const at = host(spec);
   const how = launch(cluster, node);
-  const ended = async () => (await at.status(spec, how, ctx)).kind === 'stopped';
-  if (!(await waitUntil(ended, options, ctx))) await at.stop(spec, how, options, ctx);
+  const ended = async () => (await at.lifecycle.status(how, ctx)).kind === 'stopped';
+  if (!(await waitUntil(ended, options, ctx))) await at.lifecycle.stop(how, options, ctx);
   await requireNotListed(etcd, node, view);
   // One that never had a vote has confirmed nothing: what it received is in nobody's way when it is added again.
-  const madeFor = await joinOf(at, spec, ctx);
-  if (madeFor !== undefined) await at.moveDataAside(spec, `left-${ctx.runId}-${hex(madeFor)}`, how, ctx);
+  const madeFor = await joinOf(at, ctx);
+  if (madeFor !== undefined) await at.data.moveAside(`left-${ctx.runId}-${hex(madeFor)}`, how, ctx);
 }
 
 /** Take it out of the list, and leave its process and data alone. @throws NOT_PRIMARY, SYSTEM_REFUSED */

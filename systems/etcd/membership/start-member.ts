@@ -1,11 +1,10 @@
 import { plural } from '../../../core/format.js';
 import {
   type EffectContext,
-  type Host,
+  type NodeHost,
   type LaunchSpec,
   type NodeId,
   nodeSpec,
-  type NodeSpec,
   type Observed,
   RollgateError,
 } from '../../../core/index.js';
@@ -31,18 +30,18 @@ export async function startMember(etcd: EtcdOperation, node: NodeId): Promise<vo
   const spec = nodeSpec(cluster, node);
   const host = etcd.host(spec);
   const ordinary = launch(cluster, node);
-  const status = await host.status(spec, ordinary, ctx);
+  const status = await host.lifecycle.status(ordinary, ctx);
   if (status.kind === 'unknown') throw processUnknown(node, status.reason);
   if (status.kind === 'running') return requireSame(etcd, node, member);
 
   if (member.started) {
-    await requireItsData(host, spec, member, ctx);
-    return host.start(spec, ordinary, ctx);
+    await requireItsData(host, member, ctx);
+    return host.lifecycle.start(ordinary, ctx);
   }
-  if (host.startsAsBefore) throw hasOwnUnit([node]);
-  await makeRoom(host, spec, member, ordinary, ctx);
+  if (host.lifecycle.usesServiceConfig) throw hasOwnUnit([node]);
+  await makeRoom(host, member, ordinary, ctx);
   const peers = initialCluster(view.members, member, node, peerUrl(settings, node));
-  await host.start(spec, joining(ordinary, peers), ctx);
+  await host.lifecycle.start(joining(ordinary, peers), ctx);
 }
 
 /** On an empty directory it would do what its own settings say, such as found a cluster. */
@@ -69,40 +68,34 @@ async function requireSame(etcd: EtcdContext, node: NodeId, member: ListedMember
  * A member that has joined may start on the data it joined with and on nothing else: on an empty directory it would
  * have forgotten what it confirmed.
  */
-async function requireItsData(
-  host: Host,
-  spec: NodeSpec,
-  member: ListedMember,
-  ctx: EffectContext,
-): Promise<void> {
-  const facts = await host.dataFacts(spec, ctx);
+async function requireItsData(host: NodeHost, member: ListedMember, ctx: EffectContext): Promise<void> {
+  const facts = await host.data.inspect(ctx);
   const empty = facts === undefined || facts.empty;
-  const madeFor = empty ? undefined : await joinOf(host, spec, ctx);
+  const madeFor = empty ? undefined : await joinOf(host, ctx);
   if (!empty && (madeFor === undefined || madeFor === member.id)) return;
   const seen = madeFor === undefined ? 'is empty' : `belongs to member ${hex(madeFor)}`;
   throw new RollgateError(
     'SYSTEM_REFUSED',
-    `member ${hex(member.id)} (${spec.id}) already joined the cluster, but its data directory ${seen}`,
-    `Remove ${spec.id} from the member list and add it again as a new member.`,
+    `member ${hex(member.id)} (${host.node.id}) already joined the cluster, but its data directory ${seen}`,
+    `Remove ${host.node.id} from the member list and add it again as a new member.`,
   );
 }
 
 /** An empty data directory for this membership, unless there is one already. */
 async function makeRoom(
-  host: Host,
-  spec: NodeSpec,
+  host: NodeHost,
   member: ListedMember,
   ordinary: LaunchSpec,
   ctx: EffectContext,
 ): Promise<void> {
-  const facts = await host.dataFacts(spec, ctx);
+  const facts = await host.data.inspect(ctx);
   if (facts !== undefined && !facts.empty) {
-    if ((await joinOf(host, spec, ctx)) === member.id) return;
+    if ((await joinOf(host, ctx)) === member.id) return;
     // Unique for this membership: one node may leave and come back more than once in a run.
-    await host.moveDataAside(spec, `replaced-${ctx.runId}-${hex(member.id)}`, ordinary, ctx);
+    await host.data.moveAside(`replaced-${ctx.runId}-${hex(member.id)}`, ordinary, ctx);
   }
-  await host.makeDataDirectory(spec, ctx);
-  await recordJoin(host, spec, member.id, ctx);
+  await host.data.create(ctx);
+  await recordJoin(host, member.id, ctx);
 }
 
 /** The members as they are in the list, which a joining one must name exactly. Only its own name counts. */
@@ -136,19 +129,19 @@ function joining(ordinary: LaunchSpec, peers: string): LaunchSpec {
 const file = 'rollgate-membership';
 
 /** The id of the member that the directory was made for; `undefined`: it was not made by us. */
-export async function joinOf(host: Host, node: NodeSpec, ctx: EffectContext): Promise<string | undefined> {
+export async function joinOf(host: NodeHost, ctx: EffectContext): Promise<string | undefined> {
   // A node that has never been started has no directory to read from.
-  if ((await host.dataFacts(node, ctx)) === undefined) return undefined;
-  const content = await host.readFile(node, file, ctx);
+  if ((await host.data.inspect(ctx)) === undefined) return undefined;
+  const content = await host.files.read(file, ctx);
   return content?.toString('utf8').trim();
 }
 
-export const recordJoin = (host: Host, node: NodeSpec, memberId: string, ctx: EffectContext): Promise<void> =>
-  host.writeFile(node, file, `${memberId}\n`, ctx);
+export const recordJoin = (host: NodeHost, memberId: string, ctx: EffectContext): Promise<void> =>
+  host.files.write(file, `${memberId}\n`, ctx);
 
 /** From its promotion on, the list says that it has joined. */
-async function forgetJoin(host: Host, node: NodeSpec, ctx: EffectContext): Promise<void> {
-  if ((await joinOf(host, node, ctx)) !== undefined) await host.removeFile(node, file, ctx);
+async function forgetJoin(host: NodeHost, ctx: EffectContext): Promise<void> {
+  if ((await joinOf(host, ctx)) !== undefined) await host.files.remove(file, ctx);
 }
 
 export const notAMember = (node: NodeId): RollgateError =>
@@ -211,5 +204,5 @@ export async function promoteLearner(etcd: EtcdOperation, node: NodeId): Promise
     );
   }
   const spec = nodeSpec(cluster, node);
-  await forgetJoin(host(spec), spec, ctx);
+  await forgetJoin(host(spec), ctx);
 }

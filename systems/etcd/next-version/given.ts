@@ -1,7 +1,7 @@
 import { basename } from 'node:path';
 import { parse } from 'yaml';
 import { z } from 'zod';
-import type { ClusterSpec, EffectContext, Host, NextStart, NodeSpec } from '../../../core/index.js';
+import type { ClusterSpec, EffectContext, NodeHost, NextStart } from '../../../core/index.js';
 import { launch } from '../launch.js';
 import { processOf, textOf } from '../process.js';
 
@@ -27,33 +27,28 @@ export interface Start {
  * runs now.
  * @throws Error saying why that is not known
  */
-export async function nextStartOf(
-  host: Host,
-  cluster: ClusterSpec,
-  node: NodeSpec,
-  ctx: EffectContext,
-): Promise<Start> {
-  if (host.startsAsBefore === undefined) {
-    const given = await withFile(host, node, launch(cluster, node.id), ctx);
+export async function nextStartOf(host: NodeHost, cluster: ClusterSpec, ctx: EffectContext): Promise<Start> {
+  if (host.lifecycle.usesServiceConfig === undefined) {
+    const given = await withFile(host, launch(cluster, host.node.id), ctx);
     return { given, before: given };
   }
-  const { pid, startedAt } = await processOf(host, cluster, node, ctx);
-  const now = await byProcess(host, node, pid, ctx);
-  const { unsure, ...next } = byService(now, await host.nextStart?.(node, ctx), startedAt);
+  const { pid, startedAt } = await processOf(host, cluster, ctx);
+  const now = await byProcess(host, pid, ctx);
+  const { unsure, ...next } = byService(now, await host.lifecycle.nextStart?.(ctx), startedAt);
   const file = fileOf(now);
-  const changed = file === undefined ? 0 : Number(await textOf(host, node, ['stat', '-Lc', '%Y', file], ctx));
+  const changed = file === undefined ? 0 : Number(await textOf(host, ['stat', '-Lc', '%Y', file], ctx));
   return {
-    given: await withFile(host, node, next, ctx),
-    before: changed * 1000 > Date.parse(startedAt) ? undefined : await withFile(host, node, now, ctx),
+    given: await withFile(host, next, ctx),
+    before: changed * 1000 > Date.parse(startedAt) ? undefined : await withFile(host, now, ctx),
     ...(unsure !== undefined && { unsure }),
   };
 }
 
 /** It is read anew at each start. */
-export async function withFile(host: Host, node: NodeSpec, given: Given, ctx: EffectContext): Promise<Given> {
+export async function withFile(host: NodeHost, given: Given, ctx: EffectContext): Promise<Given> {
   const file = fileOf(given);
   if (file === undefined) return given;
-  const text = await textOf(host, node, ['cat', file], ctx);
+  const text = await textOf(host, ['cat', file], ctx);
   // As etcd reads it: `yes` is a truth value.
   return { ...given, file: z.record(z.string(), z.unknown()).parse(parse(text, { version: '1.1' }) ?? {}) };
 }
@@ -84,10 +79,10 @@ export const isEtcd = (program = ''): boolean => basename(program).startsWith('e
 export const settingsIn = (env: readonly (readonly [string, string])[]): Record<string, string> =>
   Object.fromEntries(env.filter(([name]) => name.startsWith('ETCD_')));
 
-async function byProcess(host: Host, node: NodeSpec, pid: number, ctx: EffectContext): Promise<Given> {
-  const [program = '', ...args] = await wordsOf(host, node, `/proc/${pid}/cmdline`, ctx);
+async function byProcess(host: NodeHost, pid: number, ctx: EffectContext): Promise<Given> {
+  const [program = '', ...args] = await wordsOf(host, `/proc/${pid}/cmdline`, ctx);
   if (!isEtcd(program)) throw new Error(`process ${pid} is ${program}, not etcd`);
-  const env = await wordsOf(host, node, `/proc/${pid}/environ`, ctx);
+  const env = await wordsOf(host, `/proc/${pid}/environ`, ctx);
   const pairs = env.map(
     (word) => [word.slice(0, word.indexOf('=')), word.slice(word.indexOf('=') + 1)] as const,
   );
@@ -95,8 +90,8 @@ async function byProcess(host: Host, node: NodeSpec, pid: number, ctx: EffectCon
 }
 
 /** Of a file in which each word ends with a zero byte, https://man7.org/linux/man-pages/man5/proc_pid_cmdline.5.html */
-const wordsOf = async (host: Host, node: NodeSpec, path: string, ctx: EffectContext): Promise<string[]> =>
-  (await textOf(host, node, ['cat', path], ctx)).replace(/\0$/, '').split('\0');
+const wordsOf = async (host: NodeHost, path: string, ctx: EffectContext): Promise<string[]> =>
+  (await textOf(host, ['cat', path], ctx)).replace(/\0$/, '').split('\0');
 
 /** The configuration file that etcd was given, if any. */
 function fileOf({ args, env }: Given): string | undefined {

@@ -2,7 +2,7 @@ import type {
   ClusterSpec,
   Dependents,
   EffectContext,
-  Host,
+  NodeHost,
   NodeSpec,
   Obstacle,
 } from '../../../core/index.js';
@@ -25,7 +25,7 @@ export async function settingsOfNext(etcd: EtcdOperation, targets: readonly stri
   const { cluster, ctx } = etcd;
   const versions = await running(etcd);
   const found = await Promise.all(
-    cluster.nodes.map((node) => ofNode(etcd.host(node), cluster, node, versions.get(node.id), targets, ctx)),
+    cluster.nodes.map((node) => ofNode(etcd.host(node), cluster, versions.get(node.id), targets, ctx)),
   );
   return { notes: found.flatMap((f) => f.notes), obstacles: found.flatMap((f) => f.obstacles) };
 }
@@ -41,26 +41,25 @@ export async function logsOfNext(
   const found = cluster.nodes.map(async (node) => {
     const version = versions.get(node.id);
     return version !== undefined && seriesOf(version) === '3.5'
-      ? v2LeftOver(etcd.host(node), cluster, node, version, ctx)
+      ? v2LeftOver(etcd.host(node), cluster, version, ctx)
       : [];
   });
   return (await Promise.all(found)).flat();
 }
 
 async function ofNode(
-  host: Host,
+  host: NodeHost,
   cluster: ClusterSpec,
-  node: NodeSpec,
   running: string | undefined,
   targets: readonly string[],
   ctx: EffectContext,
 ): Promise<Dependents> {
   let start: Start;
   try {
-    start = await nextStartOf(host, cluster, node, ctx);
+    start = await nextStartOf(host, cluster, ctx);
   } catch (error) {
     ctx.signal.throwIfAborted();
-    const note = `skipped the configuration check for ${node.id} because its startup settings could not be determined: ${messageOf(error)}`;
+    const note = `skipped the configuration check for ${host.node.id} because its startup settings could not be determined: ${messageOf(error)}`;
     return { notes: [note], obstacles: [] };
   }
   const { given, before, unsure } = start;
@@ -68,15 +67,15 @@ async function ofNode(
     unsure === undefined
       ? []
       : [
-          `the configuration check for ${node.id} used the settings of the running process, which may differ from those at the next start: ${unsure}`,
+          `the configuration check for ${host.node.id} used the settings of the running process, which may differ from those at the next start: ${unsure}`,
         ];
-  const obstacles = founderOf(node, given);
+  const obstacles = founderOf(host.node, given);
   const refusalBy = (version: string, settings: Given): Promise<string | undefined> =>
-    settingsRefused(host, node, programOf(cluster, version, running), settings, ctx);
+    settingsRefused(host, programOf(cluster, version, running), settings, ctx);
   for (const version of targets) {
     if (version === running) continue;
     // Refused for that, but where an installer of the user's has it.
-    if (cluster.artifacts[version] === undefined && host.startsAsBefore === undefined) continue;
+    if (cluster.artifacts[version] === undefined && host.lifecycle.usesServiceConfig === undefined) continue;
     try {
       const refused = await refusalBy(version, given);
       if (refused === undefined) continue;
@@ -85,14 +84,14 @@ async function ofNode(
         throw new Error(refused);
       obstacles.push({
         code: 'SETTINGS_REFUSED',
-        node: node.id,
-        message: `etcd ${version} rejects the configuration of ${node.id}: ${refused}`,
-        remedy: `Remove the rejected setting from the flags, environment or configuration file of ${node.id}, and restart the member on its current version. Then run the plan again.`,
+        node: host.node.id,
+        message: `etcd ${version} rejects the configuration of ${host.node.id}: ${refused}`,
+        remedy: `Remove the rejected setting from the flags, environment or configuration file of ${host.node.id}, and restart the member on its current version. Then run the plan again.`,
       });
     } catch (error) {
       ctx.signal.throwIfAborted();
       notes.push(
-        `could not check whether etcd ${version} accepts the configuration of ${node.id}: ${messageOf(error)}`,
+        `could not check whether etcd ${version} accepts the configuration of ${host.node.id}: ${messageOf(error)}`,
       );
     }
   }

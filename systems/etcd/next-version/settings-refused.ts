@@ -1,4 +1,4 @@
-import type { EffectContext, Host, NodeSpec, ToolRun } from '../../../core/index.js';
+import type { EffectContext, NodeHost, ToolRun } from '../../../core/index.js';
 import { type Given, variableOf } from './given.js';
 
 /** What runs a program of etcd, with the arguments that come before its own. */
@@ -19,15 +19,14 @@ const harmless = { 'data-dir': noDirectory, 'log-outputs': ['stderr'], 'enable-l
  * @throws HOST_UNKNOWN, or an Error saying why it could not be tried
  */
 export async function settingsRefused(
-  host: Host,
-  node: NodeSpec,
+  host: NodeHost,
   program: Program,
   given: Given,
   ctx: EffectContext,
 ): Promise<string | undefined> {
   const tried = given.file ? byFile(given, given.file) : byFlags(given);
   const tool = { ...program, ...tried, args: [...program.args, ...tried.args], timeoutMs: 60_000 };
-  const { code, stdout, stderr } = await host.runTool(node, tool, ctx);
+  const { code, stdout, stderr } = await host.exec.run(tool, ctx);
   if (notRun.includes(code)) throw new Error(`could not run the etcd binary: ${stderr.trim().slice(-500)}`);
   const said = `${stdout}\n${stderr}`;
   return said.includes(readAll) ? undefined : (reasonIn(said) ?? `etcd exited with code ${code}`);

@@ -1,5 +1,5 @@
 import { dirname } from 'node:path';
-import type { ClusterSpec, EffectContext, Host, NodeSpec, Obstacle } from '../../../core/index.js';
+import type { ClusterSpec, EffectContext, NodeHost, Obstacle } from '../../../core/index.js';
 import { messageOf } from '../../../core/index.js';
 import { hostUnreadable } from '../../../core/plan/refusals.js';
 import { compareVersions } from '../../../core/plan/version-path.js';
@@ -20,35 +20,33 @@ export const clearV2 =
  * one `GET /health` under it was enough. Only reads, beside the member.
  */
 export async function v2LeftOver(
-  host: Host,
+  host: NodeHost,
   cluster: ClusterSpec,
-  node: NodeSpec,
   version: string,
   ctx: EffectContext,
 ): Promise<Obstacle[]> {
-  const dataDir = DataDirectory.parse(node.host);
+  const dataDir = DataDirectory.parse(host.node.host);
   const declared = declaredIn(cluster);
   const isOwnFit = compareVersions(version, checksLog) >= 0;
   // One that is older goes to a later 3.5 first, and is looked at then.
   if (dataDir === undefined || (declared === undefined && !isOwnFit)) return [];
-  const { id } = node;
+  const { id } = host.node;
   const remedy = `Run "etcdutl check v2store --data-dir ${dataDir}" manually on the host.`;
   try {
-    const artifact = isOwnFit ? await placeOf(host, cluster, node, declared, ctx) : declared;
+    const artifact = isOwnFit ? await placeOf(host, cluster, declared, ctx) : declared;
     if (artifact === undefined) {
       const why = "etcdutl was not found next to the etcd binary or on the host's PATH";
       const there = `Install etcdutl ${version} in the same directory as the etcd binary.`;
       return [unchecked(id, why, there)];
     }
-    const log = await logOf(host, cluster, node, ctx).catch(() => undefined);
+    const log = await logOf(host, cluster, ctx).catch(() => undefined);
     const args = [
       'check',
       'v2store',
       `--data-dir=${dataDir}`,
       ...(log === undefined ? [] : [`--wal-dir=${log}`]),
     ];
-    const { code, stdout, stderr } = await host.runTool(
-      node,
+    const { code, stdout, stderr } = await host.exec.run(
       { artifact, executable: 'etcdutl', args, timeoutMs: 300_000 },
       ctx,
     );
@@ -88,13 +86,12 @@ const find = 'exe=$(readlink "/proc/$1/exe"); PATH="${exe%/*}:${2:+$2:}$PATH"; c
 
 /** The directory of the etcdutl beside the program that runs, else of a declared one, else of one on the PATH. */
 async function placeOf(
-  host: Host,
+  host: NodeHost,
   cluster: ClusterSpec,
-  node: NodeSpec,
   declared = '',
   ctx: EffectContext,
 ): Promise<string | undefined> {
-  const { pid } = await processOf(host, cluster, node, ctx);
-  const found = (await textOf(host, node, ['sh', '-c', find, 'sh', String(pid), declared], ctx)).trim();
+  const { pid } = await processOf(host, cluster, ctx);
+  const found = (await textOf(host, ['sh', '-c', find, 'sh', String(pid), declared], ctx)).trim();
   return found === '' ? undefined : dirname(found);
 }

@@ -1,22 +1,28 @@
-import { type EffectContext, type Host, type NodeSpec, RollgateError } from '../../../core/index.js';
+import {
+  type EffectContext,
+  type NodeHost,
+  type NodeSpec,
+  RollgateError,
+  type ToolResult,
+} from '../../../core/index.js';
 import { DataDirectory } from '../../data-directory.js';
-import { type Job, runJob, runScript, type ScriptResult, type ShortScript } from '../server/job.js';
+import { type Job, runJob, runScript, type ShortScript } from '../server/job.js';
 
 /** The machine of one node, for the time of one effect. */
 export interface Machine {
   readonly id: string;
   readonly spec: NodeSpec;
-  readonly host: Host;
+  readonly host: NodeHost;
   readonly dataDir: string;
   readonly ctx: EffectContext;
 }
 
-export const machineOf = (host: Host, spec: NodeSpec, ctx: EffectContext): Machine => ({
-  id: spec.id,
-  spec,
+export const machineOf = (host: NodeHost, ctx: EffectContext): Machine => ({
+  id: host.node.id,
+  spec: host.node,
   host,
   ctx,
-  dataDir: (DataDirectory.parse(spec.host) ?? '').replace(/\/+$/, ''),
+  dataDir: (DataDirectory.parse(host.node.host) ?? '').replace(/\/+$/, ''),
 });
 
 /** The last words of a program, in one line. */
@@ -35,24 +41,24 @@ export async function outputOf(machine: Machine, what: string, script: ShortScri
 
 /** Like {@link outputOf}, but first checks the fencing token, so that a superseded attempt changes nothing. */
 export async function changeHost(machine: Machine, what: string, script: ShortScript): Promise<string> {
-  await machine.host.claim(machine.spec, machine.ctx);
+  await machine.host.lock.claim(machine.ctx);
   return outputOf(machine, what, script);
 }
 
 /** Runs a script whose exit code the caller interprets. */
-export const runOn = ({ host, spec, ctx }: Machine, script: ShortScript): Promise<ScriptResult> =>
-  runScript(host, spec, script, ctx);
+export const runOn = ({ host, ctx }: Machine, script: ShortScript): Promise<ToolResult> =>
+  runScript(host, script, ctx);
 
 export type CloneJob = Omit<Job, 'directory'>;
 
 /** Runs a background job, whose script receives the data directory as its first argument. */
 export const runCloneJob = (
-  { host, spec, dataDir, ctx }: Machine,
+  { host, dataDir, ctx }: Machine,
   directory: string,
   job: CloneJob,
-): Promise<ScriptResult> => runJob(host, spec, { ...job, directory, args: [dataDir, ...job.args] }, ctx);
+): Promise<ToolResult> => runJob(host, { ...job, directory, args: [dataDir, ...job.args] }, ctx);
 
-export const failedOn = (id: string, what: string, { code, stderr }: ScriptResult): RollgateError =>
+export const failedOn = (id: string, what: string, { code, stderr }: ToolResult): RollgateError =>
   new RollgateError(
     'SYSTEM_REFUSED',
     `could not ${what} on ${id}: ${wordsOf(stderr) || `exit code ${code}`}`,

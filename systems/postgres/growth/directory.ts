@@ -1,4 +1,4 @@
-import type { LaunchSpec } from '../../../core/index.js';
+import type { HostLookup, LaunchSpec } from '../../../core/index.js';
 import { program } from '../../../shell/load-script.js';
 import {
   changeHost,
@@ -109,22 +109,23 @@ export async function endBackups(machine: Machine): Promise<void> {
 
 /** Set the data of a stopped node aside, on all its disks. @returns where it is, if there was any */
 export async function setAside(
+  hostOf: HostLookup,
   machine: Machine,
   suffix: string,
   launch: LaunchSpec,
 ): Promise<{ kept?: string }> {
   const { host, spec, dataDir, ctx } = machine;
-  await host.claim(spec, ctx);
+  await host.lock.claim(ctx);
   // A local host would rename a link itself, and the node would be made anew on the disk that it has left.
-  const real = host.startsAsBefore ? dataDir : await realPath(machine, dataDir);
-  const there = real === dataDir ? spec : { ...spec, host: { ...spec.host, dataDir: real } };
-  if (!host.startsAsBefore)
+  const real = host.lifecycle.usesServiceConfig ? dataDir : await realPath(machine, dataDir);
+  const there = real === dataDir ? host : hostOf({ ...spec, host: { ...spec.host, dataDir: real } });
+  if (!host.lifecycle.usesServiceConfig)
     await outputOf(machine, `inspect ${real}`, {
       script: '[ ! -d "$1" ] || rmdir --ignore-fail-on-non-empty "$1"',
       args: [real],
     });
-  const aside = await host.moveDataAside(there, suffix, launch, ctx);
-  await host.makeDataDirectory(there, ctx);
+  const aside = await there.data.moveAside(suffix, launch, ctx);
+  await there.data.create(ctx);
   const [kept] = linesOf(
     await outputOf(machine, 'move the tablespace and WAL directories aside', {
       script: linksAside,

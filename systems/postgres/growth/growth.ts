@@ -35,11 +35,11 @@ export function createGrowth(deps: GrowthDependencies): GrowthFacet {
 
       const machine = joinerOf(deps, cluster, node, ctx);
       const launch = deps.launch(cluster, node);
-      await machine.host.stop(machine.spec, launch, { timeoutMs: stopMs, pollMs: 50 }, ctx);
+      await machine.host.lifecycle.stop(launch, { timeoutMs: stopMs, pollMs: 50 }, ctx);
       await discardCopy(machine);
       await dropSlot(primary, slotFor(joining), node, ctx);
       await (forGood ? endWork(machine) : keepConfiguration(machine));
-      const kept = await setAside(machine, suffix, launch);
+      const kept = await setAside(deps.host, machine, suffix, launch);
       // Last, so that a replica that is down does not leave the primary keeping log.
       for (const replica of (await askMembers(sessions, without(cluster, node))).replicas) {
         if (forGood) await withdrawFromRule(replica, node, before, ctx);
@@ -56,7 +56,7 @@ export function createGrowth(deps: GrowthDependencies): GrowthFacet {
 
     async start(cluster, { node }, ctx) {
       const machine = joinerOf(deps, cluster, node, ctx);
-      const { host, spec } = machine;
+      const { host } = machine;
       const launch = deps.launch(cluster, node);
       const failed = (seen: string) =>
         new RollgateError(
@@ -66,10 +66,10 @@ export function createGrowth(deps: GrowthDependencies): GrowthFacet {
         );
       if (!(await isFilled(machine)))
         throw failed('cannot start because its data directory contains no data');
-      await host.start(spec, launch, ctx);
+      await host.lifecycle.start(launch, ctx);
       const answers = async (): Promise<boolean> => {
         if (await answersAs(deps, cluster, node, 'replica')) return true;
-        if ((await host.status(spec, launch, ctx)).kind === 'stopped')
+        if ((await host.lifecycle.status(launch, ctx)).kind === 'stopped')
           throw failed('exited shortly after it was started');
         return false;
       };
@@ -92,7 +92,7 @@ export function joinerOf(
   ctx: EffectContext,
 ): Machine {
   const spec = nodeSpec(cluster, node);
-  return machineOf(host(spec), spec, ctx);
+  return machineOf(host(spec), ctx);
 }
 
 /** No data is set aside unless another node takes the writes. @throws PRIMARY_MOVED, SYSTEM_UNREACHABLE */

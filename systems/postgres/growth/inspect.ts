@@ -32,7 +32,7 @@ export async function inspect(
   const joining = [...wanted.rebuild, ...wanted.add];
   const members = await askMembers(deps.sessions, without(cluster, ...joining));
   const { primary, replicas } = members;
-  const source = machineOf(deps.host(primary.spec), primary.spec, ctx);
+  const source = machineOf(deps.host(primary.spec), ctx);
   const [sizes, theirs] = await Promise.all([sizesOf(primary), lookAtDisks(source, [])]);
   const hasLogApart = ({ places }: Pick<Joiner, 'places'>): boolean =>
     places.some((p) => p.link === 'pg_wal');
@@ -42,7 +42,7 @@ export async function inspect(
 
   for (const spec of joining.map((id) => nodeSpec(cluster, id))) {
     const { id } = spec;
-    const machine = machineOf(deps.host(spec), spec, ctx);
+    const machine = machineOf(deps.host(spec), ctx);
     try {
       const joiner = await lookAtJoiner(deps.secrets, cluster, machine, members);
       if ('code' in joiner) {

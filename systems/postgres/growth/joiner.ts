@@ -36,7 +36,7 @@ export async function lookAtJoiner(
 ): Promise<Joiner | Obstacle> {
   const { host, spec, dataDir, ctx } = machine;
   const { primary } = members;
-  const next = await host.nextStart?.(spec, ctx);
+  const next = await host.lifecycle.nextStart?.(ctx);
   const [version = ''] = (primary.settings['server_version'] ?? '').split(' ');
   const major = parseInt(version, 10);
   const artifact = cluster.artifacts[version]?.path;
@@ -47,7 +47,7 @@ export async function lookAtJoiner(
   ];
   const bin = await findPrograms(machine, primary, [
     ...(artifact === undefined ? [] : [`${artifact}/bin`]),
-    ...(host.startsAsBefore ? installed : []),
+    ...(host.lifecycle.usesServiceConfig ? installed : []),
   ]);
   if (typeof bin !== 'string') return bin;
   const disks = await lookAtDisks(machine, primary.tablespaces);

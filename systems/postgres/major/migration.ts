@@ -1,10 +1,9 @@
 import {
   type ClusterSpec,
   type EffectContext,
-  type Host,
+  type HostLookup,
   messageOf,
   type MigrationFacet,
-  type NodeSpec,
   type Pair,
   RollgateError,
   senderOf,
@@ -42,7 +41,7 @@ import { createHashRange } from './validation/row-hash.js';
  * PostgreSQL 13 and later to the same or a later major version from 16 on, by logical replication and COPY of one database:
  * https://www.postgresql.org/docs/18/logical-replication.html. Needs a superuser on both sides.
  */
-export function createMigration(sessions: Sessions, host?: (node: NodeSpec) => Host): MigrationFacet {
+export function createMigration(sessions: Sessions, host?: HostLookup): MigrationFacet {
   const inspect = createInspect(sessions);
   const schema = createSchemaSteps(sessions);
   const copyRange = createCopyRange(sessions);

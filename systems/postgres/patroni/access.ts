@@ -33,7 +33,7 @@ export async function tryAccess(
     refusalOf(id, async () => {
       if (settingsOf(cluster).patroni.switchover === 'patroni') return;
       const spec = nodeSpec(cluster, id);
-      const callback = stopCallbackIn(await requireTool(deps.host(spec), spec, scope, ctx));
+      const callback = stopCallbackIn(await requireTool(deps.host(spec), scope, ctx));
       if (callback?.isRunnable === false)
         callbacks.push({ node: id, callback: `on_stop: ${callback.command}` });
     }),

@@ -35,7 +35,7 @@ export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
       const able = await confirming(client, primary);
       const isLast = others.nodes.length < 3 || !others.nodes.some((n) => added.includes(n.id));
       if (isSynchronous(shared) && forGood && becomesSynchronous && isLast) {
-        await machine.host.claim(machine.spec, ctx);
+        await machine.host.lock.claim(ctx);
         await changeShared(client, others, { synchronous_mode: false });
       } else if (isSynchronous(shared) && isStrict(shared) && able.join() === node)
         throw isNeeded(node, primary);
@@ -46,9 +46,9 @@ export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
       }
 
       const launch = deps.launch(cluster, node);
-      await machine.host.stop(machine.spec, launch, { timeoutMs: stopMs, pollMs: 200, wholly: true }, ctx);
+      await machine.host.lifecycle.stop(launch, { timeoutMs: stopMs, pollMs: 200, wholly: true }, ctx);
       await endBackups(machine);
-      const kept = await setAside(machine, suffix, launch);
+      const kept = await setAside(deps.host, machine, suffix, launch);
       if (forGood) {
         const isForgotten = async () => !(await membersOf(client, primary)).some((m) => m.name === node);
         await untilLeaderHas(client, primary, `remove ${node} from its member list`, isForgotten, ctx);
@@ -69,13 +69,13 @@ export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
         (o) => o.code === 'PATRONI_JOINER',
       );
       if (wrong) throw new RollgateError('SYSTEM_REFUSED', wrong.message, wrong.remedy);
-      await machine.host.makeDataDirectory(machine.spec, ctx);
+      await machine.host.data.create(ctx);
     },
 
     async start(cluster, { node }, ctx) {
       const machine = joinerOf(deps, cluster, node, ctx);
       try {
-        await machine.host.start(machine.spec, deps.launch(cluster, node), ctx);
+        await machine.host.lifecycle.start(deps.launch(cluster, node), ctx);
       } catch (error) {
         // A host waits a minute for the server.
         if (!(error instanceof RollgateError) || error.code !== 'HOST_START_FAILED') throw error;
@@ -90,8 +90,8 @@ export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
       const primary = await askPrimary(sessions, cluster);
       if (!beforeOf(joining).becomesSynchronous || (await confirming(client, primary)).length < 2) return;
       if (!isSynchronous(await readShared(client, cluster))) {
-        const { host, spec } = joinerOf(deps, cluster, joining.node, ctx);
-        await host.claim(spec, ctx);
+        const { host } = joinerOf(deps, cluster, joining.node, ctx);
+        await host.lock.claim(ctx);
         await changeShared(client, cluster, { synchronous_mode: true });
       }
       await untilLeaderHas(
@@ -140,11 +140,11 @@ const stateOf = (client: PatroniClient, cluster: ClusterSpec, node: string): Pro
 async function untilCopied(
   { client, launch }: Dependencies,
   cluster: ClusterSpec,
-  { id, host, spec, ctx }: Machine,
+  { id, host, ctx }: Machine,
 ): Promise<boolean> {
   for (let idle = 0; idle < 60;) {
     if ((await stateOf(client, cluster, id)) !== 'creating replica') {
-      if ((await host.status(spec, launch(cluster, id), ctx)).kind === 'running') return true;
+      if ((await host.lifecycle.status(launch(cluster, id), ctx)).kind === 'running') return true;
       idle++;
     }
     ctx.heartbeat({ node: id, waitingFor: 'Patroni to create the replica' });

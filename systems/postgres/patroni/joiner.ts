@@ -97,7 +97,7 @@ export async function joinerObstacles(
   machine: Machine,
   joined: Joined,
 ): Promise<Obstacle[]> {
-  const { id, host, spec, ctx } = machine;
+  const { id, host, ctx } = machine;
   const untried = (why: string): Obstacle => ({
     code: 'PATRONI_JOINER_UNTRIED',
     node: id,
@@ -106,7 +106,7 @@ export async function joinerObstacles(
     remedy:
       'Run patroni directly from a systemd unit, with configuration files that the PostgreSQL system user can read. Alternatively, check the scope, name, namespace and DCS settings manually.',
   });
-  const next = await host.nextStart?.(spec, ctx);
+  const next = await host.lifecycle.nextStart?.(ctx);
   const given = next && (await givenTo(machine, next));
   if (!given) return [untried('no patroni command was found in the service definition')];
   const wrong = await strangeness(cluster, machine, given, joined);
@@ -211,7 +211,7 @@ async function serverObstacles(
     replicator,
     hasTls: primary.settings['ssl'] === 'on',
   };
-  const source = machineOf(host(primary.spec), primary.spec, machine.ctx);
+  const source = machineOf(host(primary.spec), machine.ctx);
   return [
     ...(await softwareObstacles(machine, source, primary, { bin, settings: primary.settings })),
     ...(await hostRuleObstacles(cluster, primary, machine.spec, rules)),

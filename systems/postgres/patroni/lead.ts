@@ -60,7 +60,7 @@ export async function wakeWhenEnded(
 ): Promise<boolean> {
   const spec = nodeSpec(cluster, node);
   const runs = async (): Promise<boolean> =>
-    (await host(spec).status(spec, launch(cluster, node), ctx)).kind === 'running';
+    (await host(spec).lifecycle.status(launch(cluster, node), ctx)).kind === 'running';
   const limits = { timeoutMs: lingerMs, pollMs: lockPollMs };
   if (!(await waitUntil(async () => !(await runs()), limits, ctx))) return false;
   await maintenance.wake(cluster, node);

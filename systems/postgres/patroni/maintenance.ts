@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ClusterSpec, EffectContext, Host, NodeId, NodeSpec } from '../../../core/index.js';
+import type { ClusterSpec, EffectContext, HostLookup, NodeId, NodeSpec } from '../../../core/index.js';
 import { nodeSpec, RollgateError } from '../../../core/index.js';
 import { waitUntil } from '../../../util/poll.js';
 import type { PatroniClient } from './client.js';
@@ -40,7 +40,7 @@ const keepEveryMs = 4000;
 /** The margin before a machine ends the mode, ms: what is asked of Patroni has to be done by then. */
 const marginMs = 5000;
 
-export function createMaintenance(client: PatroniClient, hostOf: (node: NodeSpec) => Host): Maintenance {
+export function createMaintenance(client: PatroniClient, hostOf: HostLookup): Maintenance {
   const askedAt = new Map<string, number>();
   /** When the errand of each node was put off. This clock goes on while our process is frozen. */
   const putOffAt = new Map<string, number>();
@@ -84,10 +84,10 @@ export function createMaintenance(client: PatroniClient, hostOf: (node: NodeSpec
     ctx: EffectContext,
   ): Promise<boolean> => {
     const host = hostOf(node);
-    if (!host.setErrand) throw unsupported(node.id);
+    if (!host.has('watchdog')) throw unsupported(node.id);
     const now = performance.now();
     const errand = endMaintenanceErrand(scope, node.id, dataDirOf(node));
-    const taken = await host.setErrand(node, errand, ctx);
+    const taken = await host.watchdog.arm(errand, ctx);
     if (taken) putOffAt.set(keyOf(cluster, node.id), now);
     return taken;
   };
@@ -107,7 +107,7 @@ export function createMaintenance(client: PatroniClient, hostOf: (node: NodeSpec
     surelyHolds,
     async begin(cluster, ctx) {
       const scope = await scopeOf(cluster);
-      await Promise.all(cluster.nodes.map((node) => requireTool(hostOf(node), node, scope, ctx)));
+      await Promise.all(cluster.nodes.map((node) => requireTool(hostOf(node), scope, ctx)));
       await setErrands(cluster, scope, ctx);
       try {
         await changeShared(client, cluster, { pause: true, rollgate: { run: ctx.runId } });
@@ -146,8 +146,8 @@ export function createMaintenance(client: PatroniClient, hostOf: (node: NodeSpec
         cluster.nodes.map(async (node) => {
           // A Patroni that does not answer learns it from the store. When it wakes it may begin the mode once more, by a
           // request of ours that it has not read yet: its machine waits for that.
-          if (await wake(cluster, node.id))
-            await hostOf(node).callOffErrand?.(node, errandName(scope, node.id), ctx);
+          if ((await wake(cluster, node.id)) && hostOf(node).has('watchdog'))
+            await hostOf(node).watchdog.cancel(errandName(scope, node.id), ctx);
         }),
       );
       askedAt.delete(cluster.name);

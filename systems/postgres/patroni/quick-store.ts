@@ -21,7 +21,8 @@ export async function quickenStore(
   const told = cluster.nodes.map(async (node): Promise<Done[]> => {
     const say = (text: string): Done[] => [{ node: node.id, text, isSentence: true }];
     try {
-      const became = await host(node).quicken?.(node, { program: 'etcd', peers, forMs }, ctx);
+      if (!host(node).has('network')) return [];
+      const became = await host(node).network.enableQuickack({ program: 'etcd', peers, forMs }, ctx);
       if (became === 'borrowed')
         return say(
           `Enabled quickack on the network routes of ${node.id} for ${forMs / 1000} s to speed up requests to etcd`,

@@ -66,7 +66,7 @@ async function passwordOn(
   if (file === undefined) return undefined;
   try {
     const tool = { artifact: '', executable: 'cat', args: [file], timeoutMs: 10_000 };
-    const { stdout } = await host(spec).runTool(spec, tool, ctx);
+    const { stdout } = await host(spec).exec.run(tool, ctx);
     return passwordOf(stdout, options.get('user') ?? '');
   } catch (error) {
     ctx.signal.throwIfAborted();

@@ -79,7 +79,7 @@ export function patroniAsManager(deps: {
 }
 
 async function requireGiven(machine: Machine): Promise<Given> {
-  const next = await machine.host.nextStart?.(machine.spec, machine.ctx);
+  const next = await machine.host.lifecycle.nextStart?.(machine.ctx);
   const given = next && (await givenTo(machine, next));
   if (given) return given;
   throw new RollgateError(
@@ -90,8 +90,8 @@ async function requireGiven(machine: Machine): Promise<Given> {
 }
 
 /** Debian's package enables the unit, and a machine may be restarted in the hours in which its data directory is empty. */
-async function bootObstacles({ id, host, spec, ctx }: Machine): Promise<Obstacle[]> {
-  if (!(await host.nextStart?.(spec, ctx))?.isAtBoot) return [];
+async function bootObstacles({ id, host, ctx }: Machine): Promise<Obstacle[]> {
+  if (!(await host.lifecycle.nextStart?.(ctx))?.isAtBoot) return [];
   return [
     {
       code: 'PATRONI_JOINER',

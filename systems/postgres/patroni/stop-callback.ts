@@ -81,8 +81,7 @@ async function runScript(
 ): Promise<string> {
   const spec = nodeSpec(cluster, node);
   const args = ['-c', script, 'rollgate', dataDirOf(spec), ...more];
-  const { code, stdout, stderr } = await host(spec).runTool(
-    spec,
+  const { code, stdout, stderr } = await host(spec).exec.run(
     { artifact: '', executable: '/bin/sh', args, timeoutMs: 20_000 },
     ctx,
   );

@@ -35,7 +35,7 @@ export function storageUnderPatroni(deps: Dependencies): StorageFacet {
   );
   const ignore = async (cluster: ClusterSpec, node: string, wanted: boolean, ctx: EffectContext) => {
     const spec = nodeSpec(cluster, node);
-    await deps.host(spec).claim(spec, ctx);
+    await deps.host(spec).lock.claim(ctx);
     await ignoreSlots(client, cluster, slots, wanted);
   };
   return {
@@ -92,7 +92,7 @@ async function rewinds(
   const local = nodes.map(async (node) => {
     // The last argument of a process is what own-tool.sh searches through: not the data.
     const script = { script: ownRewind, args: [dataDirOf(node), '/dev/null'] };
-    const { code, stdout, stderr } = await runScript(host(node), node, script, ctx);
+    const { code, stdout, stderr } = await runScript(host(node), script, ctx);
     if (code !== 0) {
       throw new RollgateError(
         'HOST_UNKNOWN',

@@ -236,13 +236,13 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
           ctx,
         );
         await endLingering(idle, cluster, node, options, ctx);
-        await host.removeFile(spec, standbySignal, ctx);
+        await host.files.remove(standbySignal, ctx);
         await client.send(cluster, node, 'POST', '/restart', {}, Math.max(options.timeoutMs, restartMs));
         await awaitRole(idle, cluster, node, 'primary', options, ctx);
         await awaitLeader(deps, cluster, options.timeoutMs, ctx, node);
       }
-      await host.removeFile(spec, standbySignal, ctx);
-      await liftResuming(host, spec, ctx);
+      await host.files.remove(standbySignal, ctx);
+      await liftResuming(host, ctx);
     },
 
     /** A primary that has died is started first, as Patroni does: it has everything. */
@@ -286,7 +286,7 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
         signal: AbortSignal.any([ctx.signal, stop.signal]),
       });
       try {
-        await hostOf(spec).stop(spec, deps.launch(cluster, node), limits, ctx);
+        await hostOf(spec).lifecycle.stop(deps.launch(cluster, node), limits, ctx);
       } finally {
         stop.abort();
         await waking;
@@ -300,7 +300,7 @@ export function createPatroniSwitchover(deps: Dependencies): FencedSwitchover {
       const runs = await client
         .get(cluster, node, '/cluster', ClusterStatus)
         .catch(logFailure(ctx, 'query Patroni'));
-      if (!runs) await hostOf(spec).start(spec, deps.launch(cluster, node), ctx);
+      if (!runs) await hostOf(spec).lifecycle.start(deps.launch(cluster, node), ctx);
       await awaitStream(deps, cluster, node, upstream, { timeoutMs, pollMs }, ctx);
       await awaitSynchronous(deps, cluster, upstream, timeoutMs, ctx);
     },

@@ -29,7 +29,7 @@ import { createPatroniSwitchover } from './switchover.js';
 /** Whoever begins the maintenance mode must be sure that it ends. */
 const hostObstacles = (cluster: ClusterSpec, host: SystemDependencies['host']): Obstacle[] =>
   cluster.nodes
-    .filter((node) => !host(node).setErrand)
+    .filter((node) => !host(node).has('watchdog'))
     .map(({ id }) => ({
       code: 'PATRONI_HOST',
       node: id,

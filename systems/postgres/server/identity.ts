@@ -1,6 +1,6 @@
 import type { ClientBase } from 'pg';
 import { identityKey, type ServerIdentity } from '../../../core/identity.js';
-import { type EffectContext, type Host, type NodeSpec, RollgateError } from '../../../core/index.js';
+import { type EffectContext, type NodeHost, type NodeSpec, RollgateError } from '../../../core/index.js';
 import { describeProcess, processOnHost, readPidFile, whyNotOnHost } from './same-server.js';
 
 interface Server {
@@ -18,12 +18,11 @@ async function readServer(client: ClientBase): Promise<Server> {
 
 export async function identifyServer(
   client: ClientBase,
-  host: Host,
-  node: NodeSpec,
+  host: NodeHost,
   ctx: EffectContext,
 ): Promise<ServerIdentity> {
   const { systemIdentifier, pidFile } = await readServer(client);
-  return { systemIdentifier, runsInDataDir: (await whyNotOnHost(host, node, pidFile, ctx)) === undefined };
+  return { systemIdentifier, runsInDataDir: (await whyNotOnHost(host, pidFile, ctx)) === undefined };
 }
 
 /** By node: the run and the postmaster that were last verified. The host is queried again only after a restart. */
@@ -36,28 +35,27 @@ const verified = new Map<string, string>();
  */
 export async function requirePinnedServer(
   client: ClientBase,
-  host: Host,
-  node: NodeSpec,
+  host: NodeHost,
   ctx: EffectContext,
 ): Promise<void> {
-  const key = identityKey(node);
+  const key = identityKey(host.node);
   const pinned = ctx.identities?.[key]?.server;
   if (!pinned) return;
   const { systemIdentifier, pidFile } = await readServer(client);
   if (systemIdentifier !== pinned.systemIdentifier)
     throw wrongServer(
-      node,
+      host.node,
       `its system identifier is ${systemIdentifier}, expected ${pinned.systemIdentifier}`,
     );
   const answering = describeProcess(pidFile);
   const proof = `${ctx.runId} ${answering}`;
   if (!pinned.runsInDataDir || verified.get(key) === proof) return;
-  const expected = await processOnHost(host, node, ctx);
+  const expected = await processOnHost(host, ctx);
   if (expected !== answering) {
     // A server that has just shut down has removed its file. This statement then fails, and the node counts as unreachable.
     await client.query('SELECT');
     throw wrongServer(
-      node,
+      host.node,
       `the connection reached ${answering}, but the host runs ${expected ?? 'no server'}`,
     );
   }

@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
 import {
   type EffectContext,
-  type Host,
   messageOf,
-  type NodeSpec,
+  type NodeHost,
   RollgateError,
+  type ToolResult,
 } from '../../../core/index.js';
 import { program } from '../../../shell/load-script.js';
 import { poll } from '../../../util/poll.js';
@@ -39,17 +39,13 @@ export interface Job extends Script {
   readonly isIdentifiedByArgs?: boolean;
 }
 
-export type ScriptResult = Awaited<ReturnType<Host['runTool']>>;
-
 /** Run a short script to its end. @throws HOST_UNKNOWN */
 export const runScript = (
-  host: Host,
-  node: NodeSpec,
+  host: NodeHost,
   { script, args, env = {}, input = '', timeoutMs = 40_000 }: ShortScript,
   ctx: EffectContext,
-): Promise<ScriptResult> =>
-  host.runTool(
-    node,
+): Promise<ToolResult> =>
+  host.exec.run(
     { artifact: '/bin', executable: 'sh', args: ['-c', script, 'rollgate', ...args], env, input, timeoutMs },
     ctx,
   );
@@ -64,46 +60,40 @@ export const runScript = (
  * @returns its exit code, its output, and the end of its errors
  * @throws EFFECT_OVERTAKEN; HOST_UNKNOWN, also when it has vanished, as with a restart of the machine
  */
-export async function runJob(
-  host: Host,
-  node: NodeSpec,
-  job: Job,
-  ctx: EffectContext,
-): Promise<ScriptResult> {
+export async function runJob(host: NodeHost, job: Job, ctx: EffectContext): Promise<ToolResult> {
   const { directory, script, args, env } = job;
   const idOf = (text: string): string =>
     createHash('sha256')
       .update(JSON.stringify([ctx.runId, text, args]))
       .digest('hex');
-  const begin = () => ask(host, node, ['begin', directory, idOf(script), script, ...args], ctx, env);
+  const begin = () => ask(host, ['begin', directory, idOf(script), script, ...args], ctx, env);
   const awaitResult = (text: string) =>
     poll(
-      () => ask(host, node, ['look', directory, idOf(text)], ctx),
+      () => ask(host, ['look', directory, idOf(text)], ctx),
       ({ state }) => state !== 'runs',
-      { pollMs: 2000, soon: true, details: () => ({ node: node.id, job: directory }) },
+      { pollMs: 2000, soon: true, details: () => ({ node: host.node.id, job: directory }) },
       ctx,
     );
   try {
-    await host.claim(node, ctx);
+    await host.lock.claim(ctx);
     let seen = await begin();
     // The hash of the other job's script matches its ID only if the run and the arguments are the same.
     if (seen.state === 'other' && job.isIdentifiedByArgs) seen = await awaitResult(scriptOf(seen.stdout));
     if (seen.state === 'other' || seen.state === 'none') {
-      await endJob(host, node, directory, ctx);
+      await endJob(host, directory, ctx);
       seen = await begin();
     }
     if (seen.state === 'runs') seen = await awaitResult(script);
-    await endJob(host, node, directory, ctx);
+    await endJob(host, directory, ctx);
     if (/^\d+$/.test(seen.state))
       return { code: Number(seen.state), stdout: seen.stdout, stderr: seen.stderr };
     throw new RollgateError(
       'HOST_UNKNOWN',
-      `the background job in ${directory} on ${node.id} ended without an exit code`,
+      `the background job in ${directory} on ${host.node.id} ended without an exit code`,
       'Check whether the host rebooted or its disk is full. A retry restarts the job.',
     );
   } catch (error) {
-    if (isCalledOff(ctx))
-      await endJob(host, node, directory, { ...ctx, signal: new AbortController().signal });
+    if (isCalledOff(ctx)) await endJob(host, directory, { ...ctx, signal: new AbortController().signal });
     ctx.signal.throwIfAborted();
     throw error;
   }
@@ -113,14 +103,9 @@ export async function runJob(
 const scriptOf = (commandLine: string): string => commandLine.split('\0')[5] ?? '';
 
 /** End whichever job runs there, with its processes, and forget it. Idempotent. @throws EFFECT_OVERTAKEN, HOST_UNKNOWN */
-export async function endJob(
-  host: Host,
-  node: NodeSpec,
-  directory: string,
-  ctx: EffectContext,
-): Promise<void> {
-  await host.claim(node, ctx);
-  await ask(host, node, ['end', directory, ''], ctx);
+export async function endJob(host: NodeHost, directory: string, ctx: EffectContext): Promise<void> {
+  await host.lock.claim(ctx);
+  await ask(host, ['end', directory, ''], ctx);
 }
 
 /** Temporal's reasons for ending an attempt that another one follows: `CancelReason` of @temporalio/worker. */
@@ -130,18 +115,17 @@ const isCalledOff = ({ signal }: EffectContext): boolean =>
   signal.aborted && !handedOn.includes(messageOf(signal.reason));
 
 async function ask(
-  host: Host,
-  node: NodeSpec,
+  host: NodeHost,
   args: readonly [verb: string, directory: string, ...string[]],
   ctx: EffectContext,
   env: Script['env'] = {},
 ) {
-  const { code, stdout, stderr } = await runScript(host, node, { script: control, args, env }, ctx);
+  const { code, stdout, stderr } = await runScript(host, { script: control, args, env }, ctx);
   const end = stdout.indexOf('\n');
   if (code === 0) return { state: stdout.slice(0, end), stdout: stdout.slice(end + 1), stderr };
   throw new RollgateError(
     'HOST_UNKNOWN',
-    `could not control the background job in ${args[1]} on ${node.id} (operation "${args[0]}", exit code ${code}): ${stderr.trim()}`,
+    `could not control the background job in ${args[1]} on ${host.node.id} (operation "${args[0]}", exit code ${code}): ${stderr.trim()}`,
     'Make sure that the PostgreSQL system user can create the job directory and run flock and setsid, then retry.',
   );
 }

@@ -1,4 +1,4 @@
-import { type EffectContext, type Host, messageOf, type NodeSpec } from '../../../core/index.js';
+import { type EffectContext, type NodeHost, messageOf } from '../../../core/index.js';
 import { hostUnreadable } from '../../../core/plan/refusals.js';
 
 const pidFile = 'postmaster.pid';
@@ -15,21 +15,20 @@ export const readPidFile = `pg_read_file('${pidFile}')`;
  * @returns why the host would not stop the server that answers, or write its data; `undefined`: it would
  */
 export async function findHostMismatch(
-  host: Host,
-  spec: NodeSpec,
+  host: NodeHost,
   seen: string,
   ctx: EffectContext,
 ): Promise<{ readonly message: string; readonly cause?: string } | undefined> {
-  const answers = `the server at ${spec.address} is ${describeProcess(seen)}`;
+  const answers = `the server at ${host.node.address} is ${describeProcess(seen)}`;
   try {
-    const found = await processOnHost(host, spec, ctx);
+    const found = await processOnHost(host, ctx);
     if (found === describeProcess(seen)) return undefined;
     const there = found === undefined ? `has no ${pidFile}` : `belongs to ${found}`;
-    return { message: `${answers}, but the data directory of ${spec.id} ${there}` };
+    return { message: `${answers}, but the data directory of ${host.node.id} ${there}` };
   } catch (error) {
     ctx.signal.throwIfAborted();
     return {
-      message: `${answers}, but rollgate could not verify that this process uses the data directory of ${spec.id}: ${messageOf(error)}`,
+      message: `${answers}, but rollgate could not verify that this process uses the data directory of ${host.node.id}: ${messageOf(error)}`,
       cause: hostUnreadable,
     };
   }
@@ -41,12 +40,8 @@ export const whyNotOnHost = async (
 ): Promise<string | undefined> => (await findHostMismatch(...input))?.message;
 
 /** The postmaster of the node's data directory, or `undefined` if there is none. */
-export async function processOnHost(
-  host: Host,
-  spec: NodeSpec,
-  ctx: EffectContext,
-): Promise<string | undefined> {
-  const file = await host.readFile(spec, pidFile, ctx);
+export async function processOnHost(host: NodeHost, ctx: EffectContext): Promise<string | undefined> {
+  const file = await host.files.read(pidFile, ctx);
   return file && describeProcess(file.toString('utf8'));
 }
 

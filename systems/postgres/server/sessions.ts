@@ -1,7 +1,13 @@
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Client, type ClientBase, type ClientConfig, Pool } from 'pg';
-import type { ClusterSpec, EffectContext, Host, NodeSpec, SecretResolver } from '../../../core/index.js';
+import type {
+  ClusterSpec,
+  EffectContext,
+  HostLookup,
+  NodeSpec,
+  SecretResolver,
+} from '../../../core/index.js';
 import { messageOf, nodeSpec, RollgateError } from '../../../core/index.js';
 import { PostgresSettings } from '../settings.js';
 import { endpointOf } from './conninfo.js';
@@ -169,8 +175,8 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
         if (fencing && effect && !alone.has(client)) {
           const host = fencing.host(node);
           await Promise.all([
-            host.claim(node, effect),
-            options.anyServer ?? requirePinnedServer(client, host, node, effect),
+            host.lock.claim(effect),
+            options.anyServer ?? requirePinnedServer(client, host, effect),
           ]);
           await overtakeOlder(client, effect);
         }
@@ -211,7 +217,7 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
           const effect = fencing?.effect();
           if (fencing && effect)
             await answeredWithin(answerMs, client, () =>
-              requirePinnedServer(client, fencing.host(node), node, effect),
+              requirePinnedServer(client, fencing.host(node), effect),
             );
           return { client, pid, lost, end };
         } catch (error) {
@@ -230,7 +236,7 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
 /** How a session learns whether its effect may change something, see {@link EffectContext.token}. */
 interface Fencing {
   readonly effect: () => EffectContext | undefined;
-  readonly host: (node: NodeSpec) => Host;
+  readonly host: HostLookup;
 }
 
 /** The name of a session that ends as soon as a newer effect has begun, see {@link overtakeOlder}. */

@@ -1,11 +1,5 @@
 import type { ClientBase } from 'pg';
-import {
-  type ClusterSpec,
-  type EffectContext,
-  type Host,
-  nodeSpec,
-  type NodeSpec,
-} from '../../../core/index.js';
+import { type ClusterSpec, type EffectContext, type HostLookup, nodeSpec } from '../../../core/index.js';
 import { shadowName } from './objects.js';
 import type { Server } from './primary.js';
 import { finds, scalar } from './query.js';
@@ -35,14 +29,14 @@ const retainedBytes = `
 
 /** Limit the WAL that the slots of a node retain, unless the operator has chosen a value. Idempotent. */
 export async function limitSlots(
-  host: (node: NodeSpec) => Host,
+  host: HostLookup,
   { cluster, node, on }: Pick<Server, 'cluster' | 'node' | 'on'>,
   ctx: EffectContext,
 ): Promise<void> {
   const spec = nodeSpec(cluster, node);
   await on(async (client) => {
     if (!(await finds(client, isUnlimited)) || (await writtenSetting(client, setting)) !== undefined) return;
-    const disk = await host(spec).dataFacts(spec, ctx, 'pg_wal');
+    const disk = await host(spec).data.inspect(ctx, 'pg_wal');
     if (!disk) return;
     // The setting applies to every slot, so a slot that already lags gets the same headroom.
     const bytes = ((await scalar<number>(client, retainedBytes)) ?? 0) + disk.freeBytes / 2;

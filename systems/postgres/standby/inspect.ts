@@ -148,8 +148,8 @@ async function lookAtMachines(deps: StandbyDependencies, pair: Pair, primary: Me
       else sites.push(site);
     } catch (error) {
       // Without rights nothing can be asked of a machine, and only its host says which are missing.
-      const ofHost = await machine.host
-        .obstacles?.(spec, deps.launch(destination, id), destination.artifacts, ctx)
+      const ofHost = await machine.host.lifecycle
+        .preflight?.(deps.launch(destination, id), destination.artifacts, ctx)
         .catch(() => []);
       const rights = ofHost?.filter((o) => o.code === 'HOST_RIGHTS') ?? [];
       unfit.push(...(rights.length > 0 ? rights : [obstacleOf(error, id)]));
@@ -225,7 +225,7 @@ async function asOriginal(
       usesAlterSystem: true,
     });
   }
-  const machine = machineOf(host(primary.spec), primary.spec, ctx);
+  const machine = machineOf(host(primary.spec), ctx);
   const unread = await sourceObstacles(primary, machine, { begun: [] }, {}).catch((error: unknown) => [
     obstacleOf(error, node),
   ]);

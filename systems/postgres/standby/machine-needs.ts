@@ -34,13 +34,15 @@ export async function machineObstacles(
   site: Site,
 ): Promise<Obstacle[]> {
   const { machine, later, login } = site;
-  const { id, host, spec, ctx } = machine;
+  const { id, host, ctx } = machine;
   const { destination } = pair;
-  const source = machineOf(deps.host(primary.spec), primary.spec, ctx);
+  const source = machineOf(deps.host(primary.spec), ctx);
   const tries = [
     async () => {
       await requireOutlasting(machine);
-      return (await host.obstacles?.(spec, deps.launch(destination, id), destination.artifacts, ctx)) ?? [];
+      return (
+        (await host.lifecycle.preflight?.(deps.launch(destination, id), destination.artifacts, ctx)) ?? []
+      );
     },
     async () =>
       placeObstacles(
@@ -169,7 +171,12 @@ async function settingObstacles(
       },
     ];
   }
-  const found = { bin: later, own: dataDir, next: await host.nextStart?.(spec, ctx), isLater: true } as const;
+  const found = {
+    bin: later,
+    own: dataDir,
+    next: await host.lifecycle.nextStart?.(ctx),
+    isLater: true,
+  } as const;
   const configuration = await configurationOf(machine, primary, found);
   const rules = await hostRulesOf(machine, primary, configuration, dataDir);
   const own = ownFile === undefined ? {} : await settingsAtRest(machine, later, ownFile, '', ownSettings);

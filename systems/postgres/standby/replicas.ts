@@ -60,7 +60,7 @@ export const createAddReplicas =
 
 /** The plan has asked for that, hours or days ago. */
 async function notAtBoot(machines: readonly Machine[]): Promise<string[]> {
-  const starts = await Promise.all(machines.map(async ({ host, spec, ctx }) => host.nextStart?.(spec, ctx)));
+  const starts = await Promise.all(machines.map(async ({ host, ctx }) => host.lifecycle.nextStart?.(ctx)));
   const disabled = machines.filter((_, at) => !starts[at]?.isAtBoot).map(({ id }) => id);
   return disabled.length === 0
     ? []
@@ -71,12 +71,12 @@ async function notAtBoot(machines: readonly Machine[]): Promise<string[]> {
 async function untilItAnswers(
   { sessions, launch }: StandbyDependencies,
   cluster: ClusterSpec,
-  { id, host, spec, ctx }: Machine,
+  { id, host, ctx }: Machine,
 ): Promise<void> {
   const server = serverOf(sessions, cluster, id);
   const isThrough = async (): Promise<boolean> =>
     (await acceptsConnections(server)) ||
-    (await host.status(spec, launch(cluster, id), ctx)).kind !== 'running';
+    (await host.lifecycle.status(launch(cluster, id), ctx)).kind !== 'running';
   // After that the call is repeated, and goes on here.
   await waitUntil(isThrough, { timeoutMs: 600_000, pollMs: 200 }, ctx);
   await server.on((client) => client.query('SELECT'));

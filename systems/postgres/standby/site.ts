@@ -76,12 +76,11 @@ export interface Site {
 }
 
 /** What is installed for the node; a local one that has nothing yet gets the latest of its artifacts. */
-export async function versionOf(
-  cluster: ClusterSpec,
-  { host, spec, ctx }: Machine,
-): Promise<string | undefined> {
-  const declared = host.startsAsBefore ? [] : Object.keys(cluster.artifacts).sort(compareVersions);
-  return (await host.installed(spec, ctx)) ?? declared.at(-1);
+export async function versionOf(cluster: ClusterSpec, { host, ctx }: Machine): Promise<string | undefined> {
+  const declared = host.lifecycle.usesServiceConfig
+    ? []
+    : Object.keys(cluster.artifacts).sort(compareVersions);
+  return (await host.software.installedVersion(ctx)) ?? declared.at(-1);
 }
 
 export async function lookAtSite(
@@ -90,7 +89,7 @@ export async function lookAtSite(
   primary: Member,
   machine: Machine,
 ): Promise<Site | Obstacle> {
-  const { id, host, spec, ctx } = machine;
+  const { id, host, ctx } = machine;
   const lacking = (what: string, remedy: string): Obstacle => ({
     code: 'PG_JOINER_SOFTWARE',
     node: id,
@@ -103,7 +102,7 @@ export async function lookAtSite(
       'the PostgreSQL installation specified in the cluster file',
       `Install the new PostgreSQL version on the host. For a local host, declare the version under artifacts in the cluster file of ${destination.name}.`,
     );
-  const next = await host.nextStart?.(spec, ctx);
+  const next = await host.lifecycle.nextStart?.(ctx);
   const managed = isManaged(destination) ? await manager.given(machine) : undefined;
   const declared = (major: number): string[] =>
     [destination, source].flatMap(({ artifacts }) =>

@@ -165,10 +165,10 @@ export async function install(
   { destination }: Pair,
   machine: Machine,
 ): Promise<string> {
-  const { id, host, spec, ctx } = machine;
+  const { id, host, ctx } = machine;
   const version = (await versionOf(destination, machine)) ?? '';
-  if ((await host.installed(spec, ctx)) === undefined)
-    await host.install(spec, version, destination.artifacts[version], deps.launch(destination, id), ctx);
+  if ((await host.software.installedVersion(ctx)) === undefined)
+    await host.software.install(version, destination.artifacts[version], deps.launch(destination, id), ctx);
   return version;
 }
 
@@ -181,7 +181,7 @@ export const createStart =
     const { sessions, manager } = deps;
     const { destination } = pair;
     const machine = joinerOf(deps, destination, node, ctx);
-    const { host, spec } = machine;
+    const { host } = machine;
     const { data, logins = '' } = await notesOf(machine);
     if (data !== 'ours')
       throw new RollgateError(
@@ -205,7 +205,7 @@ export const createStart =
     const serves = async (): Promise<boolean> => {
       const primary = await primaryIfThere(sessions, destination);
       if (!(primary instanceof RollgateError)) return !isManaged(destination) || sparesOurSlots();
-      await host.start(spec, launch, ctx);
+      await host.lifecycle.start(launch, ctx);
       why = await sessions
         .on(destination, node, () => Promise.resolve('the server is not accepting writes'))
         .catch(messageOf);

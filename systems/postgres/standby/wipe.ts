@@ -42,9 +42,8 @@ export async function wipe(
     .filter((n) => n.identity !== undefined)
     .sort((a, b) => Number(a.promoted !== undefined) - Number(b.promoted !== undefined));
   for (const { machine } of served) {
-    const { id, host, spec, ctx } = machine;
-    await host.stop(
-      spec,
+    const { id, host, ctx } = machine;
+    await host.lifecycle.stop(
       deps.launch(destination, id),
       { timeoutMs: stopMs, pollMs: 100, wholly: true },
       ctx,

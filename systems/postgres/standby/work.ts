@@ -47,7 +47,7 @@ export async function notesOf(
   machine: Machine,
   ...note: [] | [name: 'attempted' | 'identity' | 'whole' | 'condemned', value: string]
 ): Promise<Notes> {
-  if (note.length > 0) await machine.host.claim(machine.spec, machine.ctx);
+  if (note.length > 0) await machine.host.lock.claim(machine.ctx);
   const said = await outputOf(machine, 'read the upgrade state files', {
     script: look,
     args: [machine.dataDir, ...note],

@@ -1,10 +1,16 @@
 import { resolve } from 'node:path';
-import { type ClusterSpec, type EffectContext, nodeSpec, RollgateError } from '../../../core/index.js';
+import {
+  type ClusterSpec,
+  type EffectContext,
+  nodeSpec,
+  RollgateError,
+  type ToolResult,
+} from '../../../core/index.js';
 import type { StorageView } from '../../../core/ports/storage.js';
 import type { WantedStorage } from '../../../core/spec.js';
 import { program } from '../../../shell/load-script.js';
 import { machineOf, runCloneJob, runOn } from '../clone/machine.js';
-import type { ScriptResult, ShortScript } from '../server/job.js';
+import type { ShortScript } from '../server/job.js';
 import { serverOf } from '../server/primary.js';
 import { settingsOf } from '../server/sessions.js';
 import type { ReplicaDependencies } from '../upgrade/replica.js';
@@ -35,12 +41,12 @@ export type Site = ReturnType<typeof siteOf>;
 export function siteOf(deps: StorageDependencies, cluster: ClusterSpec, node: string, ctx: EffectContext) {
   const spec = nodeSpec(cluster, node);
   const host = deps.host(spec);
-  const machine = machineOf(host, spec, ctx);
+  const machine = machineOf(host, ctx);
   const data = resolve(machine.dataDir);
   const { user, database } = settingsOf(cluster);
   const attempt = (name: Name, args: readonly string[], more: More = {}) =>
     runOn(machine, { script: scripts[name], args: [data, ...args], ...more });
-  const linesOf = (name: Name, { code, stdout, stderr }: ScriptResult): string[] => {
+  const linesOf = (name: Name, { code, stdout, stderr }: ToolResult): string[] => {
     if (code === 0) return stdout.split('\n').slice(0, -1);
     throw new RollgateError(
       'SYSTEM_REFUSED',
@@ -59,7 +65,7 @@ export function siteOf(deps: StorageDependencies, cluster: ClusterSpec, node: st
     read,
     async change(name: Name, args: readonly string[], more?: More) {
       ctx.heartbeat({ node, kind: name });
-      await host.claim(spec, ctx);
+      await host.lock.claim(ctx);
       return read(name, args, more);
     },
     /** A change that takes as long as there is data. */

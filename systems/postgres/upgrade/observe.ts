@@ -42,7 +42,7 @@ export async function observe(
   const gone = await logsGone(sessions, cluster, answers);
   const groups = [...new Set(cluster.nodes.map((n) => n.group))];
   const startsAsBefore = (id: string | undefined): boolean =>
-    cluster.nodes.some((n) => n.id === id && host(n).startsAsBefore === true);
+    cluster.nodes.some((n) => n.id === id && host(n).lifecycle.usesServiceConfig === true);
   return {
     cluster: cluster.name,
     system: cluster.system,
@@ -72,7 +72,7 @@ async function elsewhereOf(
   { spec, facts }: Answer,
   ctx: EffectContext,
 ): Promise<Obstacle[]> {
-  const mismatch = facts?.start && (await findHostMismatch(host(spec), spec, facts.start.pidFile, ctx));
+  const mismatch = facts?.start && (await findHostMismatch(host(spec), facts.start.pidFile, ctx));
   return mismatch ? [{ ...otherServerAt(spec.id, mismatch.message), ...mismatch }] : [];
 }
 

@@ -1,5 +1,5 @@
 import type { ClientBase } from 'pg';
-import type { ClusterSpec, EffectContext, Host, LaunchSpec, NodeSpec, ToolRun } from '../../../core/index.js';
+import type { ClusterSpec, EffectContext, HostLookup, LaunchSpec, ToolRun } from '../../../core/index.js';
 import { nodeSpec, RollgateError } from '../../../core/index.js';
 import { formatConninfo, parseConninfo, redirect, targetsOf } from '../server/conninfo.js';
 import { takesWrites } from '../server/primary.js';
@@ -89,15 +89,15 @@ export async function startAsReplica(
 ): Promise<void> {
   const spec = nodeSpec(cluster, node);
   const host = deps.host(spec);
-  const text = (await host.readFile(spec, autoConf, ctx))?.toString('utf8') ?? '';
+  const text = (await host.files.read(autoConf, ctx))?.toString('utf8') ?? '';
   const connected =
     upstream === undefined ? text : await connectTo(deps, cluster, { node, upstream, text }, ctx);
   const changed = await withoutTargets(deps, cluster, node, connected, ctx);
   // The file standby.signal comes first: from here on no start makes the node a primary.
-  if ((await host.readFile(spec, standbySignal, ctx)) === undefined) {
-    await host.writeFile(spec, standbySignal, '', ctx);
+  if ((await host.files.read(standbySignal, ctx)) === undefined) {
+    await host.files.write(standbySignal, '', ctx);
   }
-  if (changed !== text) await host.writeFile(spec, autoConf, changed, ctx);
+  if (changed !== text) await host.files.write(autoConf, changed, ctx);
 }
 
 /**
@@ -112,15 +112,15 @@ export async function pauseSlotSync(
 ): Promise<void> {
   if (!(await deps.sessions.on(cluster, upstream, (client) => finds(client, failoverSlots())))) return;
   const spec = nodeSpec(cluster, node);
-  const text = (await deps.host(spec).readFile(spec, autoConf, ctx))?.toString('utf8') ?? '';
+  const text = (await deps.host(spec).files.read(autoConf, ctx))?.toString('utf8') ?? '';
   const set = await settingsAtRest(deps, cluster, node, { names: [slotSync], text }, ctx);
   if (set.get(slotSync) !== 'on') return;
-  await deps.host(spec).writeFile(spec, autoConf, writeSetting(text, slotSync, pausedSync), ctx);
+  await deps.host(spec).files.write(autoConf, writeSetting(text, slotSync, pausedSync), ctx);
 }
 
 export interface ReplicaDependencies {
   readonly sessions: Sessions;
-  readonly host: (node: NodeSpec) => Host;
+  readonly host: HostLookup;
   readonly launch: (cluster: ClusterSpec, node: string) => LaunchSpec;
 }
 
@@ -204,14 +204,14 @@ async function settingsAtRest(
   const spec = nodeSpec(cluster, node);
   const host = hostOf(spec);
   const found = new Map<string, string>();
-  const main = await host.readFile(spec, 'postgresql.conf', ctx);
+  const main = await host.files.read('postgresql.conf', ctx);
   const maySet = new RegExp(`^\\s*(${names.join('|')}|include)`, 'im');
   // The server takes a process for each question: ask only if one may be set. Debian's file lies elsewhere.
   if (main && ![text, main.toString('utf8')].some((file) => maySet.test(file))) return found;
   const { args, ...program } = await serverProgram({ host: hostOf, launch }, cluster, node, ctx);
   for (const name of names) {
     const tool = { ...program, args: [...args, '-C', name], timeoutMs: 10_000 };
-    const { code, stdout, stderr } = await host.runTool(spec, tool, ctx);
+    const { code, stdout, stderr } = await host.exec.run(tool, ctx);
     if (code !== 0) {
       throw new RollgateError(
         'SYSTEM_REFUSED',
@@ -234,12 +234,12 @@ export async function serverProgram(
   const spec = nodeSpec(cluster, node);
   const host = hostOf(spec);
   // The file postmaster.opts names the program in full.
-  if (host.startsAsBefore) {
-    const text = (await host.readFile(spec, 'postmaster.opts', ctx))?.toString('utf8') ?? '';
+  if (host.lifecycle.usesServiceConfig) {
+    const text = (await host.files.read('postmaster.opts', ctx))?.toString('utf8') ?? '';
     return { artifact: '', ...startedWith(text) };
   }
   const { executable, args } = launch(cluster, node);
-  const version = (await host.installed(spec, ctx)) ?? '';
+  const version = (await host.software.installedVersion(ctx)) ?? '';
   return { artifact: cluster.artifacts[version]?.path ?? '', executable, args };
 }
 

@@ -74,7 +74,7 @@ export function createStorage(deps: AdapterDependencies, describe: Describe): St
         );
       const needed = (await describe(cluster, ctx)).storage?.cutover ?? 'stopped';
       const spec = nodeSpec(cluster, of.node);
-      const status = await deps.host(spec).status(spec, launch(cluster, of.node), ctx);
+      const status = await deps.host(spec).lifecycle.status(launch(cluster, of.node), ctx);
       if (status.kind === 'unknown') throw serviceUnknown(of.node, status.reason);
       // A node that does not come up on the new storage must find back: an adapter that needs it running is asked all the same.
       if (needed === 'stopped' && status.kind === 'running')
@@ -116,7 +116,7 @@ async function openNode(adapter: AdapterContext, of: ChangingNode) {
     leaves: Storage['state'] | 'gone',
   ): Promise<Answer<V>> {
     const spec = nodeSpec(cluster, node);
-    await adapter.host(spec).claim(spec, ctx);
+    await adapter.host(spec).lock.claim(ctx);
     const limits = { timeoutMs: settingsOf(cluster).storageWithin, endsAlone: true };
     const answer = await callAdapter(adapter, node, verb, args, limits);
     const after = await storagesOf(adapter, node);

@@ -96,9 +96,9 @@ test('R-PROOF-2: a primary that is down for two seconds is a write gap of at lea
   await start();
   await sleep(500);
   const node = nodeSpec(sample.cluster, 'pg-1');
-  await host(node).stop(node, sampleLaunch(node), { timeoutMs: 20_000, pollMs: 10 }, ctx);
+  await host(node).lifecycle.stop(sampleLaunch(node), { timeoutMs: 20_000, pollMs: 10 }, ctx);
   await sleep(2000);
-  await host(node).start(node, sampleLaunch(node), ctx);
+  await host(node).lifecycle.start(sampleLaunch(node), ctx);
   const acknowledged = async () => (await ledger()).acknowledged;
   await expect.poll(acknowledged).toBeGreaterThan(0);
   await expect.poll(acknowledged).toBeGreaterThan(await acknowledged());

@@ -27,8 +27,8 @@ it('R-HOST-3: a version that no repository has any more is kept, and installed a
   if (!node) throw new Error('the sample has no node');
   const host = createHosts()(node);
   const stateOf = async (version: string) =>
-    (await host.verifyArtifact(node, version, cluster.artifacts[version], ctx)).state;
-  const fetch = (version: string) => host.fetch?.(node, version, cluster.artifacts[version], ctx);
+    (await host.software.verify(version, cluster.artifacts[version], ctx)).state;
+  const fetch = (version: string) => host.software.fetch?.(version, cluster.artifacts[version], ctx);
   /** The machine's repository has this version alone. */
   const offer = (version: string) =>
     onMachine(
@@ -37,9 +37,9 @@ it('R-HOST-3: a version that no repository has any more is kept, and installed a
       awk 'BEGIN { RS = ""; ORS = "\\n\\n" } /${version.replace('.', '[.]')}/' /srv/repo/Packages >/repo/Packages`,
     );
   const install = async (version: string): Promise<void> => {
-    await host.stop(node, launch, { timeoutMs: 60_000, pollMs: 50 }, ctx);
-    await host.install(node, version, cluster.artifacts[version], launch, ctx);
-    await host.start(node, launch, ctx);
+    await host.lifecycle.stop(launch, { timeoutMs: 60_000, pollMs: 50 }, ctx);
+    await host.software.install(version, cluster.artifacts[version], launch, ctx);
+    await host.lifecycle.start(launch, ctx);
     expect(await onMachine(1, '/usr/lib/postgresql/17/bin/postgres --version')).toContain(` ${version}`);
   };
   try {

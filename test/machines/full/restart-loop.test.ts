@@ -20,7 +20,7 @@ it('R-HOST-3: a unit that restarts in a loop is started although it has reached 
   );
   expect(await onMachine(1, 'systemctl show -p SubState --value etcd')).toBe('auto-restart');
 
-  await createHosts()(node).start(node, launch(cluster, node.id), sampleContext);
+  await createHosts()(node).lifecycle.start(launch(cluster, node.id), sampleContext);
 
   await expect.poll(() => onMachine(1, 'systemctl show -p SubState --value etcd')).toBe('running');
 });
@@ -29,7 +29,7 @@ it('R-HOST-3: a unit is started again if the start that was in progress fails, a
   const { cluster } = await createEtcdMachines({ name: 'merged', directory: '', single: true });
   const [node] = cluster.nodes;
   assert(node);
-  const start = () => createHosts()(node).start(node, launch(cluster, node.id), sampleContext);
+  const start = () => createHosts()(node).lifecycle.start(launch(cluster, node.id), sampleContext);
   const beginFailingStart = `systemctl stop etcd; touch /run/fail; systemctl start --no-block etcd
     until pgrep -x sleep -u etcd >/dev/null; do sleep 0.1; done`;
   await onMachine(

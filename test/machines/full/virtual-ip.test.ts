@@ -64,14 +64,11 @@ it('R-ROLL-1, R-SAFE-4: a cluster behind a virtual IP is upgraded, and that addr
         expect(await askNode(sample, id, upstream)).toEqual(id === primary ? [] : [virtualIp]);
 
       const host = createInstalledHost();
-      const launch = createPostgresSystem({ host: () => host, secrets: createSecretResolver() }).launch(
-        cluster,
-        'n1',
-      );
+      const launch = createPostgresSystem({ host, secrets: createSecretResolver() }).launch(cluster, 'n1');
       const formerPrimary = nodeSpec(throughVirtualIp(cluster, 'n1'), 'n1');
       const pinned = { ...ctx, identities: state.identities };
       await expect(
-        host.stop(formerPrimary, launch, { timeoutMs: 60_000, pollMs: 50 }, pinned),
+        host(formerPrimary).lifecycle.stop(launch, { timeoutMs: 60_000, pollMs: 50 }, pinned),
       ).rejects.toMatchObject({ code: 'IDENTITY_CHANGED' });
       expect(await onMachine(machineOf(primary), `systemctl is-active ${unit}`)).toBe('active');
 

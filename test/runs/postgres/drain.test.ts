@@ -12,9 +12,9 @@ const node = 'pg-1';
 async function updateByOthers({ cluster }: SampleCluster): Promise<void> {
   const [host, spec] = [createLocalHost(), nodeSpec(cluster, node)];
   const launch = sampleLaunch(spec);
-  await host.stop(spec, launch, { timeoutMs: 60_000, pollMs: 20 }, sampleContext);
-  await host.install(spec, '17.10', cluster.artifacts['17.10'], launch, sampleContext);
-  await host.start(spec, launch, sampleContext);
+  await host(spec).lifecycle.stop(launch, { timeoutMs: 60_000, pollMs: 20 }, sampleContext);
+  await host(spec).software.install('17.10', cluster.artifacts['17.10'], launch, sampleContext);
+  await host(spec).lifecycle.start(launch, sampleContext);
 }
 
 it('R-ROLL-4, 6, 7: the primary is drained, updated by others, and rejoins as a replica', async () => {

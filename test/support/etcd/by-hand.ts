@@ -110,8 +110,8 @@ export async function join(
   members: readonly NodeId[],
 ): Promise<void> {
   const spec = nodeSpec(sample.cluster, node);
-  await host.makeDataDirectory(spec, ctx);
-  await host.start(spec, launchAmong(sample.cluster, node, members), ctx);
+  await host(spec).data.create(ctx);
+  await host(spec).lifecycle.start(launchAmong(sample.cluster, node, members), ctx);
 }
 
 /** What the node's program has said so far. */
@@ -120,14 +120,14 @@ export const logOf = (sample: EtcdSampleCluster, node: NodeId): Promise<string> 
 
 /** Start a member with its data as another cluster file says. */
 export const startOn = (cluster: ClusterSpec, node: NodeId): Promise<void> =>
-  host.start(nodeSpec(cluster, node), launch(cluster, node), ctx);
+  host(nodeSpec(cluster, node)).lifecycle.start(launch(cluster, node), ctx);
 
 /** Give a stopped node another version; no table is asked. */
 export async function install(sample: EtcdSampleCluster, node: NodeId, version: string): Promise<void> {
   const artifact = sample.cluster.artifacts[version];
   if (!artifact) throw new Error(`the sample has no artifact of ${version}`);
   const spec = nodeSpec(sample.cluster, node);
-  await host.install(spec, version, artifact, launch(sample.cluster, node), ctx);
+  await host(spec).software.install(version, artifact, launch(sample.cluster, node), ctx);
 }
 
 /** A member that `by` and itself know, with the data of the others: `key` is written on `by` and read on it. */

@@ -1,7 +1,8 @@
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
-import type { ClusterSpec, NodeSpec, Plugin } from '../../../core/index.js';
+import type { ClusterSpec, NodeSpec, Plugin } from '../../../client/core.js';
+import { toReleasedHost } from '../../../compat/host.js';
 import { modelHost } from '../../fakes/model-host.js';
 import { modelSystem } from '../../fakes/model-system.js';
 import type { Model } from '../../fakes/model.js';
@@ -59,7 +60,7 @@ export default {
   hosts: {
     model: {
       settings: z.object({ kind: z.literal('model'), cluster: z.string() }),
-      create: () => dispatched(modelHost),
+      create: () => dispatched((model) => toReleasedHost(modelHost(model), modelHost(model)({} as NodeSpec))),
     },
   },
 } satisfies Plugin;

@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import { onHost } from '../../../activities/rehearsals.js';
-import type { DataSystem, EffectContext, Host } from '../../../core/index.js';
+import type { DataSystem, EffectContext, NodeHost } from '../../../core/index.js';
 import { ClusterSpec } from '../../../core/spec.js';
+import { fakeHost } from '../../support/hosts/overrides.js';
 
 const cluster = ClusterSpec.parse({
   name: 'c',
@@ -13,16 +14,16 @@ const ctx: EffectContext = {
   heartbeat: () => undefined,
   runId: 'r',
 };
-const ask = (host: Pick<Host, 'obstacles'>) => {
+const ask = (lifecycle: Partial<NodeHost['lifecycle']>) => {
   const [node] = cluster.nodes;
   if (!node) throw new Error('the cluster has no node');
   const system = { launch: () => ({}) } as unknown as DataSystem;
-  return onHost({ host: () => host as Host, system: () => system }, cluster, node, ctx);
+  return onHost({ host: fakeHost(() => ({ lifecycle })), system: () => system }, cluster, node, ctx);
 };
 
 it('R-PLAN-2: a host that cannot say what is against a run is against it', async () => {
   expect(await ask({})).toEqual([]);
-  expect(await ask({ obstacles: () => Promise.resolve([]) })).toEqual([]);
-  const silent = await ask({ obstacles: () => Promise.reject(new Error('no route to it')) });
+  expect(await ask({ preflight: () => Promise.resolve([]) })).toEqual([]);
+  const silent = await ask({ preflight: () => Promise.reject(new Error('no route to it')) });
   expect(silent).toMatchObject([{ code: 'HOST_UNKNOWN', node: 'n-1', message: /no route to it/ }]);
 });

@@ -3,7 +3,7 @@ import { outliveStart } from '../../../activities/outlive-start.js';
 import {
   type DataSystem,
   type EffectContext,
-  type Host,
+  type NodeHost,
   type HostStatus,
   known,
   unknown,
@@ -25,7 +25,8 @@ const running = (pid: number): HostStatus => ({ kind: 'running', pid, startedAt:
 /** The node answers from the last of these looks on, if it lives. */
 function started(...looks: HostStatus[]): Promise<void> {
   let asked = 0;
-  const host = { status: () => Promise.resolve(looks[asked++]) } as unknown as Host;
+  const host = () =>
+    ({ lifecycle: { status: () => Promise.resolve(looks[asked++]) } }) as unknown as NodeHost;
   const system = {
     launch: () => ({}),
     observe: () => {
@@ -33,7 +34,7 @@ function started(...looks: HostStatus[]): Promise<void> {
       return Promise.resolve({ groups: [{ nodes: [{ id: 'n-1', reachable }] }] });
     },
   } as unknown as DataSystem;
-  return outliveStart({ host: () => host, system: () => system }, cluster, 'n-1', ctx);
+  return outliveStart({ host, system: () => system }, cluster, 'n-1', ctx);
 }
 
 it('R-ROLL-5: a node that ends before it answers has not started, also where its service starts it again', async () => {

@@ -16,7 +16,7 @@ const run = async (
   runChecks({
     cluster: service.cluster,
     system: service.system,
-    host: () => service.host,
+    host: service.host,
     patience: { look: 60, recovery: 400, poll: 1 },
     breakNodes: true,
     signal: new AbortController().signal,

@@ -4,7 +4,7 @@ import { planFormation } from '../../../core/kinds/cluster-formation/plan.js';
 import type { FormationPlanInput } from '../../../core/kinds/cluster-formation/refusals.js';
 import type { ArtifactReport, Plan } from '../../../core/plan/plan.js';
 import type { Member, StandaloneView } from '../../../core/ports/data-system.js';
-import type { DataMode, ModeRecord } from '../../../core/ports/host.js';
+import type { DataMode, ModeRecord } from '../../../core/ports/node/data.js';
 import type { FormationView } from '../../../core/run/activities.js';
 import {
   ClusterFormationSpec,

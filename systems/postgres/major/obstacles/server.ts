@@ -1,5 +1,13 @@
 import { escapeIdentifier, escapeLiteral } from 'pg';
-import type { EffectContext, Host, NodeSpec, Obstacle, Pair, TableSize } from '../../../../core/index.js';
+import type {
+  DataDirectoryFacts,
+  EffectContext,
+  HostLookup,
+  NodeSpec,
+  Obstacle,
+  Pair,
+  TableSize,
+} from '../../../../core/index.js';
 import { listed, nodeSpec, RollgateError } from '../../../../core/index.js';
 import { sideName } from '../../../../core/kinds/major-upgrade/words.js';
 import { ourSlots, streamName } from '../../server/objects.js';
@@ -429,7 +437,7 @@ async function cannotWait(look: Look): Promise<Obstacle[]> {
  * it, a full disk is found while copying, and the copy goes on once there is space.
  */
 export async function smallDisks(
-  host: (node: NodeSpec) => Host,
+  host: HostLookup,
   { destination }: Pair,
   tables: readonly TableSize[],
   ctx: EffectContext,
@@ -456,13 +464,13 @@ const mebibytes = (bytes: number): string => `${(bytes / 1024 ** 2).toFixed(1)} 
 
 /** What a node's host tells of the disk of its data. `undefined`: nothing. */
 async function diskOf(
-  host: (node: NodeSpec) => Host,
+  host: HostLookup,
   node: NodeSpec,
   ctx: EffectContext,
   below?: string,
-): Promise<Awaited<ReturnType<Host['dataFacts']>>> {
+): Promise<DataDirectoryFacts | undefined> {
   try {
-    return await host(node).dataFacts(node, ctx, below);
+    return await host(node).data.inspect(ctx, below);
   } catch (error) {
     // This worker does not run where the node does.
     if (error instanceof RollgateError && error.code === 'HOST_UNKNOWN') return undefined;
@@ -478,7 +486,7 @@ const fallbackLimit =
   "SELECT greatest(pg_database_size(current_database()), 16 * pg_size_bytes(current_setting('max_wal_size')))::float8";
 
 export const roomForWal =
-  (host: (node: NodeSpec) => Host): RoomForWal =>
+  (host: HostLookup): RoomForWal =>
   async ({ cluster, node, on }, ctx) => {
     const disk = await diskOf(host, nodeSpec(cluster, node), ctx, 'pg_wal');
     return disk
@@ -492,7 +500,7 @@ export const roomForWal =
  */
 export async function walOfSource(
   source: Server,
-  host: (node: NodeSpec) => Host,
+  host: HostLookup,
   ctx: EffectContext,
 ): Promise<{ obstacles: Obstacle[]; notes: string[]; routineNotes?: string[] }> {
   const most = await roomForWal(host)(source, ctx);

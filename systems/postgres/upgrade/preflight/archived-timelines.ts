@@ -78,7 +78,6 @@ async function checkArchive(
     const env = { RESTORE: command.replaceAll(/%./g, (found) => placeholders[found] ?? found) };
     const { code, stdout } = await runScript(
       host(spec),
-      spec,
       { script: fetchHistory, args: [directory, path], env },
       ctx,
     );

@@ -49,7 +49,7 @@ export async function psqlOf(
         Promise.resolve({ kind: 'untried', why: 'the location of the PostgreSQL binaries is unknown' });
     }
     const program = { artifact, executable: join(dirname(executable), 'psql') };
-    const env = host.startsAsBefore ? await environmentOf(pid) : deps.launch(cluster, id).env;
+    const env = host.lifecycle.usesServiceConfig ? await environmentOf(pid) : deps.launch(cluster, id).env;
     return (conninfo, statements) => run(program, env, conninfo, statements);
   } catch (error) {
     return () => Promise.resolve(untried(error));
@@ -64,7 +64,7 @@ export async function psqlOf(
       args: ['-zaE', wanted, `/proc/${server}/environ`],
       timeoutMs,
     };
-    const { stdout } = await host.runTool(spec, tool, ctx);
+    const { stdout } = await host.exec.run(tool, ctx);
     const set = stdout.split('\0').flatMap((line) => {
       const at = line.indexOf('=');
       return at < 0 ? [] : [[line.slice(0, at), line.slice(at + 1)] as const];
@@ -109,7 +109,7 @@ export async function psqlOf(
     const secret: Readonly<Record<string, string>> = password === undefined ? {} : { PGPASSWORD: password };
     try {
       const tool = { ...program, args, env: { ...env, ...secret }, timeoutMs };
-      const { code, stdout, stderr } = await host.runTool(spec, tool, ctx);
+      const { code, stdout, stderr } = await host.exec.run(tool, ctx);
       const words = wordsOf(stderr);
       return notRun.includes(code)
         ? { kind: 'untried', why: words }

@@ -58,7 +58,7 @@ async function start(
     const present = artifact === '' ? executable : `${artifact}/${executable}`;
     const words = ['-c', tryStart, 'sh', directory, target.path, present, ...args];
     const tool = { artifact: '/bin', executable: 'sh', args: words, timeoutMs };
-    const { code, stderr } = await deps.host(spec).runTool(spec, tool, ctx);
+    const { code, stderr } = await deps.host(spec).exec.run(tool, ctx);
     if (code === 0) return [];
     const said = wordsOf(stderr);
     const on = target.path === '' ? 'again' : `on ${target.version}`;

@@ -77,7 +77,7 @@ export async function saveUnarchived(
     return;
   }
   const args = [data, directory, String(maxSaved)];
-  const { code, stderr } = await runScript(host(spec), spec, { script: save, args }, ctx);
+  const { code, stderr } = await runScript(host(spec), { script: save, args }, ctx);
   if (code !== 0)
     throw new RollgateError(
       'HOST_UNKNOWN',
@@ -112,7 +112,7 @@ export async function archiveSaved(
     // The command and its error output may contain credentials, so neither appears in arguments or messages.
     const env = { ARCHIVE: command.replaceAll(/%./g, (found) => placeholders[found] ?? found) };
     const args = [DataDirectory.parse(spec.host) ?? '', path];
-    const { code } = await runScript(host(spec), spec, { script: archive, args, env }, ctx);
+    const { code } = await runScript(host(spec), { script: archive, args, env }, ctx);
     if (code !== 0)
       return remains(code === notSaved ? `${name} could not be saved` : `archive_command failed for ${name}`);
   }

@@ -2,11 +2,11 @@ import type { ClientBase } from 'pg';
 import {
   type ClusterSpec,
   type EffectContext,
-  type Host,
+  type HostLookup,
+  type NodeHost,
   type LaunchSpec,
   type Limits,
   nodeSpec,
-  type NodeSpec,
   type Position,
   RollgateError,
 } from '../../../../core/index.js';
@@ -15,10 +15,10 @@ import type { Sessions } from '../../server/sessions.js';
 
 const controlFile = 'global/pg_control';
 
-export async function readControl(host: Host, spec: NodeSpec, ctx: EffectContext): Promise<ControlFile> {
-  const bytes = await host.readFile(spec, controlFile, ctx);
+export async function readControl(host: NodeHost, ctx: EffectContext): Promise<ControlFile> {
+  const bytes = await host.files.read(controlFile, ctx);
   if (bytes) return parseControlFile(bytes);
-  throw hostUnknown(spec.id, `${controlFile} is missing from the data directory`);
+  throw hostUnknown(host.node.id, `${controlFile} is missing from the data directory`);
 }
 
 export const describeControl = (control: ControlFile): string =>
@@ -183,7 +183,7 @@ export interface Candidate {
 
 export interface SwitchoverDependencies {
   readonly sessions: Sessions;
-  readonly host: (node: NodeSpec) => Host;
+  readonly host: HostLookup;
   readonly launch: (cluster: ClusterSpec, node: string) => LaunchSpec;
   /** A promotion by another manager, which has the others follow too; returns when the candidate takes writes. */
   readonly lead?: (

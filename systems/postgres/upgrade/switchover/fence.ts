@@ -18,36 +18,36 @@ export const fence =
     // The last record of a primary is the shutdown checkpoint: after it the process only ships and archives the log.
     let closed: ControlFile | undefined;
     const isClosed = async (): Promise<boolean> => {
-      const control = await readControl(host, spec, ctx);
+      const control = await readControl(host, ctx);
       if (control.cleanPrimary && control.timeline === epoch) closed = control;
       return closed !== undefined;
     };
     const [status, { guard, standby }] = await Promise.all([
-      host.status(spec, launch, ctx),
-      readSignal(host, spec, ctx),
+      host.lifecycle.status(launch, ctx),
+      readSignal(host, ctx),
     ]);
     if (status.kind === 'unknown') throw hostUnknown(primary, status.reason);
     const since = guard?.at ?? new Date().toISOString();
     if (status.kind === 'running' && !(guard && (await isClosed()))) {
       const pidFile = await requirePrimary(deps, cluster, primary, epoch);
-      const why = await whyNotOnHost(host, spec, pidFile, ctx);
+      const why = await whyNotOnHost(host, pidFile, ctx);
       if (why !== undefined) {
         const remedy = `Nothing was changed. Correct the address or data directory of ${primary} in the cluster file, then start a new run.`;
         throw new RollgateError('IDENTITY_CHANGED', why, remedy);
       }
       // The guard comes first: it does nothing while the server runs, and there is no moment without it afterwards.
-      await writeGuard(host, spec, { runId: ctx.runId, was: 'primary', heir, at: since }, ctx);
+      await writeGuard(host, { runId: ctx.runId, was: 'primary', heir, at: since }, ctx);
       // The checks above grow old meanwhile. No write depends on them: the fence is what the control file says after the stop.
       try {
         await beforeStop?.();
       } catch (error) {
         // It goes on serving, perhaps for long: its next start must not make a replica of it.
-        if (!standby) await host.removeFile(spec, standbySignal, ctx);
+        if (!standby) await host.files.remove(standbySignal, ctx);
         throw error;
       }
-      await host.stop(spec, launch, { timeoutMs, pollMs: Math.min(pollMs, 2), enough: isClosed }, ctx);
+      await host.lifecycle.stop(launch, { timeoutMs, pollMs: Math.min(pollMs, 2), enough: isClosed }, ctx);
     }
-    const control = closed ?? (await readControl(host, spec, ctx));
+    const control = closed ?? (await readControl(host, ctx));
     if (!control.cleanPrimary || control.timeline !== epoch) {
       throw new RollgateError(
         'FENCE_UNCLEAN',

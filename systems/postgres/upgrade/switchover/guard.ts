@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import type { EffectContext, Guard, Host, NodeSpec } from '../../../../core/index.js';
+import type { EffectContext, Guard, NodeHost } from '../../../../core/index.js';
 import { standbySignal } from '../replica.js';
 
 const GuardNote = z.object({
@@ -14,11 +14,10 @@ const GuardNote = z.object({
  * (https://www.postgresql.org/docs/17/warm-standby.html#STANDBY-SERVER-OPERATION).
  */
 export async function readSignal(
-  host: Host,
-  spec: NodeSpec,
+  host: NodeHost,
   ctx: EffectContext,
 ): Promise<{ readonly standby: boolean; readonly guard?: Guard }> {
-  const content = await host.readFile(spec, standbySignal, ctx);
+  const content = await host.files.read(standbySignal, ctx);
   if (content === undefined) return { standby: false };
   const guard = parse(content.toString('utf8'));
   return { standby: true, ...(guard && { guard }) };
@@ -27,19 +26,15 @@ export async function readSignal(
 /** The guard's file while a former primary starts, which `standby.signal` would forbid; the server ignores it. */
 const resuming = 'rollgate.resume';
 
-export async function readResuming(
-  host: Host,
-  spec: NodeSpec,
-  ctx: EffectContext,
-): Promise<Guard | undefined> {
-  return parse((await host.readFile(spec, resuming, ctx))?.toString('utf8') ?? '');
+export async function readResuming(host: NodeHost, ctx: EffectContext): Promise<Guard | undefined> {
+  return parse((await host.files.read(resuming, ctx))?.toString('utf8') ?? '');
 }
 
-export const writeResuming = (host: Host, spec: NodeSpec, guard: Guard, ctx: EffectContext): Promise<void> =>
-  host.writeFile(spec, resuming, `${JSON.stringify(guard)}\n`, ctx);
+export const writeResuming = (host: NodeHost, guard: Guard, ctx: EffectContext): Promise<void> =>
+  host.files.write(resuming, `${JSON.stringify(guard)}\n`, ctx);
 
-export const liftResuming = (host: Host, spec: NodeSpec, ctx: EffectContext): Promise<void> =>
-  host.removeFile(spec, resuming, ctx);
+export const liftResuming = (host: NodeHost, ctx: EffectContext): Promise<void> =>
+  host.files.remove(resuming, ctx);
 
 /** Text that others have written there is no guard of ours. */
 function parse(text: string): Guard | undefined {
@@ -51,9 +46,9 @@ function parse(text: string): Guard | undefined {
   }
 }
 
-export const writeGuard = (host: Host, spec: NodeSpec, guard: Guard, ctx: EffectContext): Promise<void> =>
-  host.writeFile(spec, standbySignal, `${JSON.stringify(guard)}\n`, ctx);
+export const writeGuard = (host: NodeHost, guard: Guard, ctx: EffectContext): Promise<void> =>
+  host.files.write(standbySignal, `${JSON.stringify(guard)}\n`, ctx);
 
 /** Make the node an ordinary replica. */
-export const liftGuard = (host: Host, spec: NodeSpec, ctx: EffectContext): Promise<void> =>
-  host.writeFile(spec, standbySignal, '', ctx);
+export const liftGuard = (host: NodeHost, ctx: EffectContext): Promise<void> =>
+  host.files.write(standbySignal, '', ctx);

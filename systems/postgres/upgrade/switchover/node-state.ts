@@ -46,9 +46,7 @@ export const look =
         ]);
         // Another server may have taken the address of one that is stopped.
         const elsewhere =
-          typeof answer === 'string'
-            ? undefined
-            : await whyNotOnHost(deps.host(spec), spec, answer.pidFile, ctx);
+          typeof answer === 'string' ? undefined : await whyNotOnHost(deps.host(spec), answer.pidFile, ctx);
         return { node: spec.id, answer: elsewhere ?? answer, onHost };
       }),
     );
@@ -115,14 +113,14 @@ async function lookAtHost(
 ): Promise<OnHost> {
   const host = hostOf(spec);
   const [status, control, signal, resuming] = await Promise.all([
-    host.status(spec, launch(cluster, spec.id), ctx),
-    readControl(host, spec, ctx),
-    readSignal(host, spec, ctx),
-    readResuming(host, spec, ctx),
+    host.lifecycle.status(launch(cluster, spec.id), ctx),
+    readControl(host, ctx),
+    readSignal(host, ctx),
+    readResuming(host, ctx),
   ]);
   // A promotion writes this file first: https://www.postgresql.org/docs/17/continuous-archiving.html#BACKUP-TIMELINES
   const next = (control.timeline + 1).toString(16).toUpperCase().padStart(8, '0');
-  const isNoted = (await host.readFile(spec, `pg_wal/${next}.history`, ctx)) !== undefined;
+  const isNoted = (await host.files.read(`pg_wal/${next}.history`, ctx)) !== undefined;
   const guard = signal.guard ?? resuming;
   return {
     status,
@@ -221,9 +219,10 @@ async function isPrimary(
   );
   if (typeof answer !== 'string') return answer.primary;
   const spec = nodeSpec(cluster, id);
-  const control = await readControl(deps.host(spec), spec, ctx);
+  const control = await readControl(deps.host(spec), ctx);
   if (control.inRecovery) return false;
-  if ((await deps.host(spec).status(spec, deps.launch(cluster, id), ctx)).kind === 'stopped') return false;
+  if ((await deps.host(spec).lifecycle.status(deps.launch(cluster, id), ctx)).kind === 'stopped')
+    return false;
   throw hostUnknown(
     id,
     `the node may be a primary (pg_control: ${describeControl(control)}), but the status query failed: ${answer}`,

@@ -127,7 +127,7 @@ async function removeRequest(
 ): Promise<void> {
   if (!(await finds(client, `SELECT WHERE ${requestIsThere}`))) return;
   const spec = nodeSpec(cluster, id);
-  await deps.host(spec).removeFile(spec, request, ctx);
+  await deps.host(spec).files.remove(request, ctx);
 }
 
 const untilFollowed = (client: ClientBase, replicas: number, ctx: EffectContext): Promise<boolean> =>
@@ -149,7 +149,7 @@ async function nameHeir(
 ): Promise<void> {
   const spec = nodeSpec(cluster, node);
   const host = deps.host(spec);
-  const { guard } = await readSignal(host, spec, ctx);
+  const { guard } = await readSignal(host, ctx);
   if (!guard) {
     throw new RollgateError(
       'FENCE_VOID',
@@ -158,7 +158,7 @@ async function nameHeir(
     );
   }
   if (guard.heir === candidate) return;
-  await writeGuard(host, spec, { runId: ctx.runId, was: 'primary', heir: candidate, at }, ctx);
+  await writeGuard(host, { runId: ctx.runId, was: 'primary', heir: candidate, at }, ctx);
 }
 
 async function readRecovery(
@@ -182,7 +182,7 @@ async function verifyFence(
   const spec = nodeSpec(cluster, held.node);
   const host = deps.host(spec);
   // A process that is there still only ships and archives the log, as long as its data says that it is shut down.
-  const control = await readControl(host, spec, ctx);
+  const control = await readControl(host, ctx);
   if (!control.cleanPrimary || control.end.offset !== held.position.offset) {
     throw new RollgateError(
       'FENCE_VOID',

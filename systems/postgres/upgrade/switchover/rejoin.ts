@@ -19,7 +19,7 @@ export const rejoin =
     const spec = nodeSpec(cluster, node);
     const host = deps.host(spec);
     const launch = deps.launch(cluster, node);
-    const status = await host.status(spec, launch, ctx);
+    const status = await host.lifecycle.status(launch, ctx);
     if (status.kind === 'unknown') throw hostUnknown(node, status.reason);
     if (status.kind === 'running' && (await answersAs(deps, cluster, node, 'replica'))) {
       await sessions.on(cluster, upstream, (client) =>
@@ -36,7 +36,7 @@ export const rejoin =
       await saveUnarchived(deps, cluster, { node, upstream }, ctx);
       await startAsReplica(deps, cluster, node, upstream, ctx);
       await pauseSlotSync(deps, cluster, { node, upstream }, ctx);
-      await host.start(spec, launch, ctx);
+      await host.lifecycle.start(launch, ctx);
       await awaitRole(deps, cluster, node, 'replica', limits, ctx);
     }
     // With a delay it receives nothing before it has applied what it had.
@@ -44,8 +44,8 @@ export const rejoin =
     if (!(await sessions.on(cluster, node, (client) => finds(client, isLate))))
       await awaitStream(deps, cluster, node, upstream, limits, ctx);
     await tidy(sessions, cluster, node, staying);
-    await liftGuard(host, spec, ctx);
-    await liftResuming(host, spec, ctx);
+    await liftGuard(host, ctx);
+    await liftResuming(host, ctx);
   };
 
 /** @throws NODE_UNHEALTHY */

@@ -17,7 +17,7 @@ export const resume =
     const spec = nodeSpec(cluster, primary);
     const host = deps.host(spec);
     const launch = deps.launch(cluster, primary);
-    const status = await host.status(spec, launch, ctx);
+    const status = await host.lifecycle.status(launch, ctx);
     if (status.kind === 'unknown') throw hostUnknown(primary, status.reason);
     const isBack = status.kind === 'running' && (await answersAs(deps, cluster, primary, 'primary'));
     if (!isBack) {
@@ -34,18 +34,13 @@ export const resume =
     }
     // The node is ours to start until it answers: a start may fail, or we may die in the middle of it.
     if (!isBack)
-      await writeResuming(
-        host,
-        spec,
-        { runId: ctx.runId, was: 'primary', at: new Date().toISOString() },
-        ctx,
-      );
-    await host.removeFile(spec, standbySignal, ctx);
+      await writeResuming(host, { runId: ctx.runId, was: 'primary', at: new Date().toISOString() }, ctx);
+    await host.files.remove(standbySignal, ctx);
     if (!isBack) {
-      await host.start(spec, launch, ctx);
+      await host.lifecycle.start(launch, ctx);
       await awaitRole(deps, cluster, primary, 'primary', options, ctx);
     }
-    await liftResuming(host, spec, ctx);
+    await liftResuming(host, ctx);
   };
 
 /** A server kills what does not end by SIGQUIT within 5 s, ms. */
@@ -61,11 +56,10 @@ export const abandon =
     const spec = nodeSpec(cluster, node);
     const launch = launchOf(cluster, node);
     try {
-      await hostOf(spec).stop(spec, launch, limits, ctx);
+      await hostOf(spec).lifecycle.stop(launch, limits, ctx);
     } catch (error) {
       if (!(error instanceof RollgateError && error.code === 'HOST_STOP_TIMED_OUT')) throw error;
-      await hostOf(spec).stop(
-        spec,
+      await hostOf(spec).lifecycle.stop(
         { ...launch, stopSignal: 'SIGQUIT' },
         { ...limits, timeoutMs: quitMs },
         ctx,
@@ -79,7 +73,7 @@ export const revive =
   async (cluster, node, limits, ctx) => {
     const spec = nodeSpec(cluster, node);
     await startAsReplica(deps, cluster, node, undefined, ctx);
-    await deps.host(spec).start(spec, deps.launch(cluster, node), ctx);
+    await deps.host(spec).lifecycle.start(deps.launch(cluster, node), ctx);
     await awaitRole(deps, cluster, node, 'replica', limits, ctx);
   };
 
@@ -96,9 +90,9 @@ export const restrain =
     const host = deps.host(spec);
     const guard = { runId: ctx.runId, was: 'replica', at: new Date().toISOString() } as const;
     // A promotion removes the file near its end; one that was cut short leaves a server that would start as a primary.
-    await writeGuard(host, spec, guard, ctx);
-    await host.stop(spec, deps.launch(cluster, node), limits, ctx);
-    if ((await readControl(host, spec, ctx)).inRecovery) await writeGuard(host, spec, guard, ctx);
+    await writeGuard(host, guard, ctx);
+    await host.lifecycle.stop(deps.launch(cluster, node), limits, ctx);
+    if ((await readControl(host, ctx)).inRecovery) await writeGuard(host, guard, ctx);
   };
 
 /**
@@ -119,17 +113,17 @@ export async function end(
   const spec = nodeSpec(cluster, node);
   const host = hostOf(spec);
   const launch = launchOf(cluster, node);
-  const atRest = async (): Promise<boolean> => (await readControl(host, spec, ctx)).cleanPrimary;
+  const atRest = async (): Promise<boolean> => (await readControl(host, ctx)).cleanPrimary;
   const soon = (await atRest()) ? patience : timeoutMs;
   const enough = async (): Promise<boolean> => (await atRest()) && (await isNeeded());
   try {
-    await host.stop(spec, launch, { timeoutMs: soon, pollMs, enough }, ctx);
+    await host.lifecycle.stop(launch, { timeoutMs: soon, pollMs, enough }, ctx);
   } catch (error) {
     const lingers = error instanceof RollgateError && error.code === 'HOST_STOP_TIMED_OUT';
     if (!lingers || !(await atRest())) throw error;
   }
-  if ((await host.status(spec, launch, ctx)).kind === 'stopped') return;
-  await host.stop(spec, { ...launch, stopSignal: 'SIGQUIT' }, { timeoutMs, pollMs }, ctx);
+  if ((await host.lifecycle.status(launch, ctx)).kind === 'stopped') return;
+  await host.lifecycle.stop({ ...launch, stopSignal: 'SIGQUIT' }, { timeoutMs, pollMs }, ctx);
 }
 
 type Lingering = Limits & { readonly lingerMs: number; readonly isNeeded: () => Promise<boolean> };
@@ -164,7 +158,7 @@ export async function awaitRole(
   const answers = (): Promise<boolean> => answersAs(deps, cluster, id, role);
   // A server that has ended again, e.g. without its port, is not waited for: it is started anew at once.
   const hasEnded = async (): Promise<boolean> =>
-    (await deps.host(spec).status(spec, launch, ctx)).kind === 'stopped';
+    (await deps.host(spec).lifecycle.status(launch, ctx)).kind === 'stopped';
   const seen: { ended: boolean } = { ended: false };
   const isOver = async (): Promise<boolean> => (await answers()) || (seen.ended = await hasEnded());
   if ((await waitUntil(isOver, { ...limits, pollMs: 20 }, ctx)) && !seen.ended) return;

@@ -144,9 +144,9 @@ test('a cluster found again by its directory is the same, and destroying it leav
   const artifact = sample.cluster.artifacts['3.5.35'];
   if (!artifact) throw new Error('no artifact of 3.5.35');
   await mkdir(join(sample.directory, 'etcd-1', 'rollgate', 'scratch', 'seed', 'data'), { recursive: true });
-  await host.install(scratch, '3.5.35', artifact, launch, etcdSampleContext);
-  await host.start(scratch, launch, etcdSampleContext);
-  const status = await host.status(scratch, launch, etcdSampleContext);
+  await host(scratch).software.install('3.5.35', artifact, launch, etcdSampleContext);
+  await host(scratch).lifecycle.start(launch, etcdSampleContext);
+  const status = await host(scratch).lifecycle.status(launch, etcdSampleContext);
   if (status.kind !== 'running') throw new Error(`the scratch node is ${status.kind}`);
 
   const pids = [await again.pid('etcd-1'), status.pid];

@@ -68,10 +68,10 @@ test('a replica on 17.10 follows a primary on 17.5 and applies what it writes', 
     const launch = sampleLaunch(node);
     const artifact = sample.cluster.artifacts['17.10'];
     if (!artifact) throw new Error('no artifact of 17.10');
-    await host.stop(node, launch, { timeoutMs: 30_000, pollMs: 20 }, sampleContext);
-    await host.install(node, '17.10', artifact, launch, sampleContext);
-    await host.start(node, launch, sampleContext);
-    expect(await host.installed(node, sampleContext)).toBe('17.10');
+    await host(node).lifecycle.stop(launch, { timeoutMs: 30_000, pollMs: 20 }, sampleContext);
+    await host(node).software.install('17.10', artifact, launch, sampleContext);
+    await host(node).lifecycle.start(launch, sampleContext);
+    expect(await host(node).software.installedVersion(sampleContext)).toBe('17.10');
   };
 
   await replace('pg-2');
@@ -116,13 +116,15 @@ test('stopped nodes keep their data, and a destroyed cluster leaves neither proc
   await ask(sample, 'pg-1', 'CREATE TABLE t AS SELECT 1 AS n');
   await sample.stop();
   for (const node of sample.cluster.nodes) {
-    expect(await host.status(node, sampleLaunch(node), sampleContext)).toMatchObject({ kind: 'stopped' });
+    expect(await host(node).lifecycle.status(sampleLaunch(node), sampleContext)).toMatchObject({
+      kind: 'stopped',
+    });
   }
   const [first] = sample.cluster.nodes;
   if (!first) throw new Error('no node');
-  await host.start(first, sampleLaunch(first), sampleContext);
+  await host(first).lifecycle.start(sampleLaunch(first), sampleContext);
   await until('the row is there', async () => (await ask(sample, 'pg-1', 'SELECT n FROM t')).length === 1);
-  const running = await host.status(first, sampleLaunch(first), sampleContext);
+  const running = await host(first).lifecycle.status(sampleLaunch(first), sampleContext);
 
   await sample.destroy();
   await expect(stat(sample.directory)).rejects.toThrow('ENOENT');

@@ -15,11 +15,12 @@ import { launch } from '../../../../systems/etcd/launch.js';
 import { createEtcdSystem } from '../../../../systems/etcd/system.js';
 import { pathWithout } from '../../../support/machines/desk.js';
 import { ctx, noSecrets } from './fixture.js';
+import { overrideHost } from '../../../support/hosts/overrides.js';
 
 const host = createInstalledHost();
 const copies = createLocalHost();
 const system = createEtcdSystem({
-  host: (node) => (node.host.kind === 'local' ? copies : host),
+  host: (node) => (node.host.kind === 'local' ? copies : host)(node),
   secrets: noSecrets,
 });
 const [running, next] = ['3.5.35', '3.6.16'] as const;
@@ -32,7 +33,8 @@ beforeAll(async () => {
 }, 900_000);
 afterAll(async () => {
   const limits = { timeoutMs: 60_000, pollMs: 20 };
-  for (const cluster of started) await host.stop(nodeSpec(cluster, 'e1'), launch(cluster, 'e1'), limits, ctx);
+  for (const cluster of started)
+    await host(nodeSpec(cluster, 'e1')).lifecycle.stop(launch(cluster, 'e1'), limits, ctx);
   await rm(directory, { recursive: true });
 });
 
@@ -106,7 +108,7 @@ async function member(
     artifacts: Object.fromEntries([running, next].map((v, i) => [v, { path: artifacts[i]?.directory }])),
   });
   started.push(cluster);
-  await host.start(nodeSpec(cluster, 'e1'), launch(cluster, 'e1'), ctx);
+  await host(nodeSpec(cluster, 'e1')).lifecycle.start(launch(cluster, 'e1'), ctx);
   await until(`${name} serves`, async () => (await fetch(`http://127.0.0.1:${http ?? client}/health`)).ok);
   return cluster;
 }
@@ -195,7 +197,7 @@ test('R-PLAN-2: what the v2 API has left is looked for by the etcdutl beside the
   expect(await refusals(without, next)).toEqual([]);
   const env = { PATH: pathWithout(['etcdutl'], join(directory, 'path')) };
   const lacking = createEtcdSystem({
-    host: () => ({ ...host, runTool: (node, tool, by) => host.runTool(node, { env, ...tool }, by) }),
+    host: overrideHost(host, ({ exec }) => ({ exec: { run: (tool, by) => exec.run({ env, ...tool }, by) } })),
     secrets: noSecrets,
   });
   expect(await refusals({ ...without, artifacts: {} }, next, lacking)).toEqual([
@@ -231,10 +233,11 @@ test('R-PLAN-2: what counts is what its service gives a member at its next start
   const path = '/etc/default/etcd';
   const told = (start: Partial<NextStart>) =>
     createEtcdSystem({
-      host: () => ({
-        ...host,
-        nextStart: () => Promise.resolve({ command: ['/usr/bin/etcd'], env: {}, unread: [], ...start }),
-      }),
+      host: overrideHost(host, () => ({
+        lifecycle: {
+          nextStart: () => Promise.resolve({ command: ['/usr/bin/etcd'], env: {}, unread: [], ...start }),
+        },
+      })),
       secrets: noSecrets,
     });
   expect(await refusals(cluster, next, told({}))).toEqual([]);

@@ -37,7 +37,7 @@ for (const version of ['3.5.35', '3.6.16'] as const) {
     let cluster: ClusterSpec;
     let directory: string;
     const client = createEtcdClient(secrets);
-    const backup = createBackup({ client, host: () => host });
+    const backup = createBackup({ client, host });
     const ctx: EffectContext = {
       signal: new AbortController().signal,
       heartbeat: () => undefined,
@@ -87,7 +87,7 @@ for (const version of ['3.5.35', '3.6.16'] as const) {
             ? Promise.reject(new EtcdError(grpcCode.notFound, 'HTTP 404: Not Found'))
             : client.post(of, node, path, ...rest),
       };
-      const compared = await createBackup({ client: older, host: () => host }).compare(cluster, ctx);
+      const compared = await createBackup({ client: older, host }).compare(cluster, ctx);
       expect(compared).toMatchObject({ verdict: 'pass' });
       expect(compared).toEqual(await backup.compare(cluster, ctx));
     });
@@ -111,7 +111,7 @@ for (const version of ['3.5.35', '3.6.16'] as const) {
         },
       };
       const path = join(directory, 'cut.db');
-      const saving = createBackup({ client: cut, host: () => host }).save(cluster, path, ctx);
+      const saving = createBackup({ client: cut, host }).save(cluster, path, ctx);
       await expect(saving).rejects.toMatchObject({ code: 'BACKUP_UNVERIFIED' });
       expect(await readdir(directory)).not.toContain('cut.db.partial');
     });
@@ -122,7 +122,7 @@ for (const version of ['3.5.35', '3.6.16'] as const) {
           ? { ...(said as object), hash: 1 }
           : said,
       );
-      const saving = createBackup({ client: lying, host: () => host }).save(
+      const saving = createBackup({ client: lying, host }).save(
         cluster,
         join(directory, 'different.db'),
         ctx,
@@ -146,7 +146,7 @@ for (const version of ['3.5.35', '3.6.16'] as const) {
           return racing.post(spec, node, path, body, schema, options);
         },
       };
-      const saved = await createBackup({ client: compacting, host: () => host }).save(
+      const saved = await createBackup({ client: compacting, host }).save(
         cluster,
         join(directory, 'compacted.db'),
         ctx,
@@ -178,7 +178,7 @@ for (const version of ['3.5.35', '3.6.16'] as const) {
           client: clientWhere(client, (asked, path, _, said) =>
             asked === node && path === '/v3/maintenance/hashkv' ? { ...(said as object), ...change } : said,
           ),
-          host: () => host,
+          host,
         }).compare(cluster, ctx);
       expect(await on('etcd-2', { hash: 7 })).toMatchObject({ verdict: 'hold' });
       expect(await on('etcd-2', { compact_revision: 1 })).toMatchObject({ verdict: 'unknown' });

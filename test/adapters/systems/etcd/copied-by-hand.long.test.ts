@@ -76,16 +76,16 @@ beforeAll(async () => {
       },
     },
   };
-  await host.start(node, launch, ctx);
+  await host(node).lifecycle.start(launch, ctx);
   await serves();
 }, 900_000);
 afterAll(async () => {
-  await host.stop(node, launch, { timeoutMs: 60_000, pollMs: 20 }, ctx);
+  await host(node).lifecycle.stop(launch, { timeoutMs: 60_000, pollMs: 20 }, ctx);
   await rm(directory, { recursive: true });
 });
 
 test('R-HOST-2, R-HOST-3: an etcd that was copied to its place is found, gets the next release, and the former one back', async () => {
-  const status = await host.status(node, launch, ctx);
+  const status = await host(node).lifecycle.status(launch, ctx);
   if (status.kind !== 'running') throw new Error(`it is ${status.kind}`);
   const process = { pid: status.pid, program: 'etcd', file: 'member/snap/db' };
   const found = await lookAtMachine({ kind: 'local' }, { id: 'e1', version: running, process }, ctx);
@@ -101,17 +101,17 @@ test('R-HOST-2, R-HOST-3: an etcd that was copied to its place is found, gets th
     [next]: { path: (await prepareEtcd(next)).directory },
   };
   for (const version of [running, next]) {
-    expect(await host.verifyArtifact(node, version, artifacts[version], ctx, launch)).toMatchObject({
+    expect(await host(node).software.verify(version, artifacts[version], ctx, launch)).toMatchObject({
       state: { kind: 'ok' },
     });
-    await host.fetch?.(node, version, artifacts[version], ctx);
+    await host(node).software.fetch?.(version, artifacts[version], ctx);
   }
   for (const version of [next, running]) {
-    await host.stop(node, launch, { timeoutMs: 60_000, pollMs: 20 }, ctx);
-    await host.install(node, version, artifacts[version], launch, ctx);
-    await host.start(node, launch, ctx);
+    await host(node).lifecycle.stop(launch, { timeoutMs: 60_000, pollMs: 20 }, ctx);
+    await host(node).software.install(version, artifacts[version], launch, ctx);
+    await host(node).lifecycle.start(launch, ctx);
     await serves();
     expect(await versionThere()).toBe(version);
-    expect(await host.installed(node, ctx)).toBe(version);
+    expect(await host(node).software.installedVersion(ctx)).toBe(version);
   }
 });

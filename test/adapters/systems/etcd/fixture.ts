@@ -19,7 +19,7 @@ export const noSecrets: SecretResolver = {
 
 export const etcdSystem = (): DataSystem => {
   const host = createLocalHost();
-  return createEtcdSystem({ host: () => host, secrets: noSecrets });
+  return createEtcdSystem({ host, secrets: noSecrets });
 };
 
 export const ctx = etcdSampleContext;

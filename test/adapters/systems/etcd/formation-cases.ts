@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type ClusterSpec, type EffectContext, type Host, nodeSpec } from '../../../../core/index.js';
+import { type ClusterSpec, type EffectContext, type PortName, nodeSpec } from '../../../../core/index.js';
 import type { EtcdVersion } from '../../../../lab/etcd/binaries.js';
 import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
 import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
@@ -13,6 +13,7 @@ import { createEtcdClient } from '../../../../systems/etcd/client.js';
 import { createFormation } from '../../../../systems/etcd/formation/formation.js';
 import { launch } from '../../../../systems/etcd/launch.js';
 import { createMembership } from '../../../../systems/etcd/membership/membership.js';
+import { overrideHost } from '../../../support/hosts/overrides.js';
 
 const secrets = {
   resolve: () => Promise.reject(new Error('no secrets here')),
@@ -44,26 +45,27 @@ export function formationCases(version: EtcdVersion): void {
     let sample: EtcdSampleCluster;
     let cluster: ClusterSpec;
     let dataDir: string;
-    const formation = createFormation({ client, host: () => host });
+    const formation = createFormation({ client, host });
     /** Left by anything that is cut off: nothing but what is to be found again. */
     const scratch = async () =>
       (await readdir(layoutOf(nodeSpec(cluster, seed)).record))
         .filter((name) => name.startsWith('scratch-'))
         .sort();
-    const dying = (method: keyof Host, when: (count: number) => boolean, after = false) => {
+    const dying = (path: `${PortName}.${string}`, when: (count: number) => boolean, after = false) => {
       let count = 0;
-      const real = host[method] as (...args: unknown[]) => Promise<unknown>;
-      const broken = {
-        ...host,
-        [method]: async (...args: unknown[]) => {
-          const dies = when(++count);
-          if (dies && !after) throw new Error('the worker died');
-          const result = await real(...args);
-          if (dies) throw new Error('the worker died');
-          return result;
+      const [port, method] = path.split('.') as [PortName, string];
+      const broken = overrideHost(host, (real) => ({
+        [port]: {
+          [method]: async (...args: unknown[]) => {
+            const dies = when(++count);
+            if (dies && !after) throw new Error('the worker died');
+            const result = await Reflect.get(real[port], method)(...args);
+            if (dies) throw new Error('the worker died');
+            return result;
+          },
         },
-      };
-      return createFormation({ client, host: () => broken });
+      }));
+      return createFormation({ client, host: broken });
     };
     const seeded = async () => {
       const snapshot = await formation.snapshot(cluster, seed, version, ctx);
@@ -135,14 +137,14 @@ export function formationCases(version: EtcdVersion): void {
       expect(await digest(kept)).toBe(before);
       // Too late to go back: what is in place stays.
       await formation.discard(cluster, seed, ctx);
-      await host.start(nodeSpec(cluster, seed), launch(cluster, seed), ctx);
+      await host(nodeSpec(cluster, seed)).lifecycle.start(launch(cluster, seed), ctx);
       await expect.poll(() => sample.get(seed, 'key-9').catch(() => undefined)).toBe('value 49');
 
       const second = nodeSpec(cluster, 'etcd-2');
       const artifact = cluster.artifacts[version];
       if (artifact === undefined) throw new Error('no artifact');
-      const membership = createMembership({ client, host: () => host });
-      await host.install(second, version, artifact, launch(cluster, 'etcd-2'), ctx);
+      const membership = createMembership({ client, host });
+      await host(second).software.install(version, artifact, launch(cluster, 'etcd-2'), ctx);
       await membership.addLearner(cluster, 'etcd-2', ctx);
       await membership.startMember(cluster, 'etcd-2', ctx);
       await expect
@@ -170,7 +172,7 @@ export function formationCases(version: EtcdVersion): void {
         verdict: 'hold',
       });
       const db = join(
-        layoutOf(host.scratchNode(nodeSpec(cluster, seed), 'formation-seed')).dataDir,
+        layoutOf(host(nodeSpec(cluster, seed)).scratch.node('formation-seed')).dataDir,
         'member/snap/db',
       );
       await writeFile(db, 'not a database');
@@ -182,7 +184,12 @@ export function formationCases(version: EtcdVersion): void {
     it('R-SAGA-1: cut off at any change of the host, it ends in the same seed', async () => {
       await sample.stop([seed]);
       const before = await digest(dataDir);
-      for (const method of ['copyData', 'start', 'makeDataDirectory', 'removeScratch'] as const) {
+      for (const method of [
+        'copies.copyTo',
+        'lifecycle.start',
+        'data.create',
+        'copies.removeScratch',
+      ] as const) {
         for (const after of [false, true]) {
           const dead = dying(method, (n) => n === 1, after);
           await expect(dead.snapshot(cluster, seed, version, ctx)).rejects.toThrow('the worker died');
@@ -191,13 +198,13 @@ export function formationCases(version: EtcdVersion): void {
       const snapshot = await formation.snapshot(cluster, seed, version, ctx);
       const options = { version, snapshot, token };
       for (const after of [false, true]) {
-        const dead = dying('runTool', (n) => n === 1, after);
+        const dead = dying('exec.run', (n) => n === 1, after);
         await expect(dead.restore(cluster, seed, options, ctx)).rejects.toThrow('the worker died');
       }
       await formation.restore(cluster, seed, options, ctx);
       await formation.restore(cluster, seed, options, ctx);
       await expect(
-        dying('start', () => true, true).verify(cluster, seed, options, ctx),
+        dying('lifecycle.start', () => true, true).verify(cluster, seed, options, ctx),
       ).resolves.toMatchObject({
         verdict: 'unknown',
       });
@@ -210,9 +217,9 @@ export function formationCases(version: EtcdVersion): void {
       await sample.stop([seed]);
       const before = await digest(dataDir);
       for (const [method, after] of [
-        ['moveDataAside', false],
-        ['moveDataAside', true],
-        ['adoptData', false],
+        ['data.moveAside', false],
+        ['data.moveAside', true],
+        ['copies.moveTo', false],
       ] as const) {
         await seeded();
         const dead = dying(method, () => true, after);
@@ -222,12 +229,12 @@ export function formationCases(version: EtcdVersion): void {
         expect(await scratch()).toEqual([]);
       }
       await seeded();
-      const dead = dying('adoptData', () => true, true);
+      const dead = dying('copies.moveTo', () => true, true);
       await expect(dead.finalize(cluster, seed, version, ctx)).rejects.toThrow('the worker died');
       const { kept } = await formation.finalize(cluster, seed, version, { ...ctx, runId: 'run-3' });
       expect(kept).toBe(`${dataDir}.standalone-run-1`);
       expect(existsSync(kept)).toBe(true);
-      await host.start(nodeSpec(cluster, seed), launch(cluster, seed), ctx);
+      await host(nodeSpec(cluster, seed)).lifecycle.start(launch(cluster, seed), ctx);
       await expect.poll(() => sample.get(seed, 'key-9').catch(() => undefined)).toBe('value 49');
     });
 

@@ -22,7 +22,7 @@ import { codeOf, ctx, noSecrets } from './fixture.js';
 const desk = createDesk();
 const host = createInstalledHost();
 const client = createEtcdClient(noSecrets);
-const growth = createGrowth({ client, host: () => host });
+const growth = createGrowth({ client, host });
 const ids = ['e1', 'e2', 'e3'];
 const peers: Record<string, string> = {};
 let cluster: ClusterSpec;
@@ -34,7 +34,7 @@ const addressOf = (id: string): string => nodeSpec(cluster, id).address;
 const peerOf = (id: string): string => `https://${peers[id] ?? ''}`;
 const joining = (node: string) => ({ node, before: {} });
 const stop = (id: string) =>
-  host.stop(nodeSpec(cluster, id), launch(cluster, id), { timeoutMs: 60_000, pollMs: 50 }, ctx);
+  host(nodeSpec(cluster, id)).lifecycle.stop(launch(cluster, id), { timeoutMs: 60_000, pollMs: 50 }, ctx);
 const retire = (node: string, forGood: boolean) =>
   growth.retire(cluster, joining(node), { suffix: 'old', forGood, stopMs: 60_000 }, ctx);
 const isRefusedByEtcd = (id: string): boolean => {
@@ -105,7 +105,7 @@ beforeAll(async () => {
     settings: { peers, peerTls: true },
   });
   for (const id of ids) configure(id);
-  await host.start(nodeSpec(cluster, 'e1'), launch(cluster, 'e1'), ctx);
+  await host(nodeSpec(cluster, 'e1')).lifecycle.start(launch(cluster, 'e1'), ctx);
   await until('e1 serves', () => isHealthy(addressOf('e1')));
   for (let i = 0; i < 20; i++) await putAt(addressOf('e1'), `k${i}`, 'v');
 });
@@ -154,7 +154,7 @@ test('R-FORM-5: what would keep a node from joining is named beforehand', async 
   expect(await refusals({ add: ['e2'] }, { ...cluster, nodes: cluster.nodes.slice(0, 2) })).toContain(
     'TOO_FEW_MEMBERS',
   );
-  await host.makeDataDirectory(nodeSpec(cluster, 'e3'), ctx);
+  await host(nodeSpec(cluster, 'e3')).data.create(ctx);
   desk.stand('df', 'echo Avail; echo 1000');
   expect(await refusals()).toContain('DISK_TOO_SMALL');
   desk.stand('df', 'exec /bin/df "$@"');

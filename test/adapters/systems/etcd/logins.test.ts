@@ -10,7 +10,7 @@ import { ctx } from './fixture.js';
 const password = 'canary-of-a-password';
 const host = createLocalHost();
 const secrets = { resolve: () => Promise.resolve(password), redact: (text: string) => text };
-const system = createEtcdSystem({ host: () => host, secrets });
+const system = createEtcdSystem({ host, secrets });
 let sample: EtcdSampleCluster;
 let token = '';
 

@@ -1,7 +1,7 @@
 import { readdir, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type EffectContext, type Host, nodeSpec } from '../../../../core/index.js';
+import { type EffectContext, type HostLookup, nodeSpec } from '../../../../core/index.js';
 import type { EtcdVersion } from '../../../../lab/etcd/binaries.js';
 import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
 import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
@@ -29,20 +29,20 @@ export function membershipCases(version: EtcdVersion): void {
 
   describe(`R-FORM-4: members of etcd ${version} come and go`, () => {
     let sample: EtcdSampleCluster;
-    const membershipOver = (by: EtcdClient, at: Host = host) =>
-      createMembership({ client: by, host: () => at });
+    const membershipOver = (by: EtcdClient, at: HostLookup = host) =>
+      createMembership({ client: by, host: at });
     const membership = membershipOver(client);
     const nodes = async () => (await membership.members(sample.cluster, ctx)).map((m) => m.node).sort();
     const entry = async (node: string) =>
       (await membership.members(sample.cluster, ctx)).find((m) => m.node === node);
     const spec = (node: string) => nodeSpec(sample.cluster, node);
-    const statusOf = (node: string) => host.status(spec(node), launch(sample.cluster, node), ctx);
+    const statusOf = (node: string) => host(spec(node)).lifecycle.status(launch(sample.cluster, node), ctx);
     const started = (node: string) =>
       expect.poll(async () => (await entry(node))?.started, { timeout: 20_000 }).toBe(true);
     const install = async (node: string) => {
       const artifact = sample.cluster.artifacts[version];
       if (!artifact) throw new Error('no artifact');
-      await host.install(spec(node), version, artifact, launch(sample.cluster, node), ctx);
+      await host(spec(node)).software.install(version, artifact, launch(sample.cluster, node), ctx);
     };
 
     beforeAll(async () => {
@@ -85,7 +85,7 @@ export function membershipCases(version: EtcdVersion): void {
 
     it('joins on an empty directory; what lay there is moved aside; again it is left alone', async () => {
       const { dataDir } = layoutOf(spec('etcd-4'));
-      await host.makeDataDirectory(spec('etcd-4'), ctx);
+      await host(spec('etcd-4')).data.create(ctx);
       await writeFile(join(dataDir, 'old'), 'x');
       await membership.startMember(sample.cluster, 'etcd-4', ctx);
       await started('etcd-4');
@@ -136,7 +136,7 @@ export function membershipCases(version: EtcdVersion): void {
     });
 
     it('R-TRUTH-3: a worker that comes back late removes nobody', async () => {
-      await host.claim(spec('etcd-2'), { ...ctx, token: 2000 });
+      await host(spec('etcd-2')).lock.claim({ ...ctx, token: 2000 });
       const late = membership.removeMember(sample.cluster, 'etcd-4', options, { ...ctx, token: 1000 });
       await expect(late).rejects.toMatchObject({ code: 'EFFECT_OVERTAKEN' });
       expect(await nodes()).toContain('etcd-4');
@@ -157,7 +157,7 @@ export function membershipCases(version: EtcdVersion): void {
       expect(await nodes()).toEqual(['etcd-1', 'etcd-2', 'etcd-3']);
       expect(await sample.get('etcd-1', 'key')).toBe('value');
       // Its list has the others and not itself: nobody takes it for a standalone, and no copy of it is started.
-      const formation = createFormation({ client, host: () => host });
+      const formation = createFormation({ client, host });
       expect(await formation.inspect(sample.cluster, 'etcd-4', ctx)).toMatchObject({
         running: { value: false },
         coherent: { kind: 'unknown' },
@@ -174,7 +174,7 @@ export function membershipCases(version: EtcdVersion): void {
 
     it('a member that has joined does not start on an empty directory', async () => {
       await sample.stop(['etcd-4']);
-      await host.moveDataAside(spec('etcd-4'), 'lost', launch(sample.cluster, 'etcd-4'), ctx);
+      await host(spec('etcd-4')).data.moveAside('lost', launch(sample.cluster, 'etcd-4'), ctx);
       await expect(membership.startMember(sample.cluster, 'etcd-4', ctx)).rejects.toMatchObject({
         code: 'SYSTEM_REFUSED',
         message: expect.stringContaining('is empty') as string,

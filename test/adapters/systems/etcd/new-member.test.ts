@@ -1,7 +1,6 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { ActivityDependencies } from '../../../../activities/effect.js';
 import { makePlan } from '../../../../activities/make-plan.js';
-import type { Host, NodeSpec } from '../../../../core/index.js';
 import { RollingUpgradeSpec } from '../../../../core/spec.js';
 import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
 import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
@@ -9,6 +8,7 @@ import { createLocalHost } from '../../../../hosts/local/host.js';
 import { createEtcdSystem } from '../../../../systems/etcd/system.js';
 import { createAdapters } from '../../../../registry/adapters.js';
 import { ctx, noSecrets as secrets } from './fixture.js';
+import { overrideHost } from '../../../support/hosts/overrides.js';
 
 const replacements = { 'etcd-1': 'etcd-4', 'etcd-2': 'etcd-5', 'etcd-3': 'etcd-6' };
 const local = createLocalHost();
@@ -21,8 +21,9 @@ afterAll(() => sample.destroy());
 
 function plan(withUnit: readonly string[]) {
   const { cluster } = sample;
-  const host = ({ id }: NodeSpec): Host =>
-    withUnit.includes(id) ? { ...local, startsAsBefore: true } : local;
+  const host = overrideHost(local, ({ node }) =>
+    withUnit.includes(node.id) ? { lifecycle: { usesServiceConfig: true } } : {},
+  );
   const system = createEtcdSystem({ host, secrets });
   const deps = { ...createAdapters({ secrets }), secrets, temporal: 't', host, system: () => system };
   const upgrade = RollingUpgradeSpec.parse({

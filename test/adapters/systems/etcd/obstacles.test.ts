@@ -92,8 +92,8 @@ test('R-PLAN-2: a member that never started, a learner left over and a member of
   const artifact = cluster.artifacts['3.6.16'];
   if (!artifact) throw new Error('no artifact');
   await mkdir(layoutOf(node).dataDir, { recursive: true, mode: 0o700 });
-  await host.install(node, '3.6.16', artifact, launch(cluster, 'etcd-4'), ctx);
-  await host.start(node, launch(cluster, 'etcd-4'), ctx);
+  await host(node).software.install('3.6.16', artifact, launch(cluster, 'etcd-4'), ctx);
+  await host(node).lifecycle.start(launch(cluster, 'etcd-4'), ctx);
   await until('the learner has started', async () =>
     short(await observe()).includes('LEARNER_LEFT_OVER etcd-4'),
   );
@@ -124,7 +124,7 @@ test('R-PLAN-2: a cluster with authentication refuses a user that may not ask, b
 
   const host = createLocalHost();
   const secrets = { resolve: () => Promise.resolve(password), redact: (text: string) => text };
-  const asRoot = createEtcdSystem({ host: () => host, secrets });
+  const asRoot = createEtcdSystem({ host, secrets });
   const cluster = {
     ...sample.cluster,
     settings: { ...sample.cluster.settings, user: 'root', password: 'env:ETCD_PASSWORD' },

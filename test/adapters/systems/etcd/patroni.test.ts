@@ -16,7 +16,7 @@ const secrets = { resolve: () => Promise.resolve(password), redact: (text: strin
 
 /** What a plan asks, each time as somebody who has not logged in before. */
 async function ask(cluster: ClusterSpec, ...versions: string[]): Promise<Dependents> {
-  const system = createEtcdSystem({ host: () => host, secrets });
+  const system = createEtcdSystem({ host, secrets });
   const nodes = cluster.nodes.map((n) => n.id);
   const { notes = [], obstacles = [] } = (await system.dependents?.(cluster, versions, ctx)) ?? {};
   const rehearsed = (await system.rehearse?.(cluster, { nodes, versions }, ctx)) ?? [];

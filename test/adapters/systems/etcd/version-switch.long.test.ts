@@ -43,9 +43,9 @@ async function replace(id: string, version: string): Promise<void> {
   const [node, spec] = [nodeSpec(sample.cluster, id), launch(sample.cluster, id)];
   const artifact = sample.cluster.artifacts[version];
   if (!artifact) throw new Error(`no artifact of ${version}`);
-  await host.stop(node, spec, { timeoutMs: 30_000, pollMs: 20 }, ctx);
-  await host.install(node, version, artifact, spec, ctx);
-  await host.start(node, spec, ctx);
+  await host(node).lifecycle.stop(spec, { timeoutMs: 30_000, pollMs: 20 }, ctx);
+  await host(node).software.install(version, artifact, spec, ctx);
+  await host(node).lifecycle.start(spec, ctx);
   await until(
     `${id} is healthy on ${version}`,
     async () => {

@@ -13,7 +13,7 @@ beforeAll(async () => {
 afterAll(() => real.dispose());
 
 const sessions = createSessions(createSecretResolver());
-const facet = createConsumers({ sessions, host: () => createLocalHost() });
+const facet = createConsumers({ sessions, host: createLocalHost() });
 const list = () => facet.list(real.cluster, 'pg-1', real.ctx);
 const stalled = (
   consumer: Parameters<typeof facet.findStalled>[1][number],

@@ -18,7 +18,7 @@ beforeAll(async () => {
 afterAll(() => real.dispose());
 
 const controlBytes = async (node: string): Promise<Buffer> => {
-  const bytes = await real.host.readFile(nodeSpec(real.cluster, node), 'global/pg_control', real.ctx);
+  const bytes = await real.host(nodeSpec(real.cluster, node)).files.read('global/pg_control', real.ctx);
   if (!bytes) throw new Error(`${node} has no control file`);
   return bytes;
 };

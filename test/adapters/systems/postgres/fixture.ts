@@ -8,7 +8,7 @@ import {
   type ClusterView,
   type DataSystem,
   type EffectContext,
-  type Host,
+  type HostLookup,
   type HostStatus,
   nodeSpec,
   type FencedSwitchover,
@@ -27,7 +27,7 @@ export interface Real {
   readonly cluster: ClusterSpec;
   readonly system: DataSystem;
   readonly switchover: FencedSwitchover;
-  readonly host: Host;
+  readonly host: HostLookup;
   readonly ctx: EffectContext;
   sql<T extends object>(node: string, statement: string, values?: readonly unknown[]): Promise<T[]>;
   observe(): Promise<ClusterView>;
@@ -50,7 +50,7 @@ export async function realCluster(
   const sample = spare ? await withSpareNodes(made, spare) : made;
   const { cluster } = sample;
   const host = createLocalHost({ startGraceMs: 20 });
-  const system = createPostgresSystem({ host: () => host, secrets: createSecretResolver() });
+  const system = createPostgresSystem({ host, secrets: createSecretResolver() });
   const switchover = switchoverBy('fence', system);
   const ctx: EffectContext = {
     signal: new AbortController().signal,
@@ -73,7 +73,7 @@ export async function realCluster(
     }
   };
   const status: Real['status'] = (node) =>
-    host.status(nodeSpec(cluster, node), system.launch(cluster, node), ctx);
+    host(nodeSpec(cluster, node)).lifecycle.status(system.launch(cluster, node), ctx);
 
   const real: Real = {
     sample,
@@ -85,9 +85,13 @@ export async function realCluster(
     sql,
     status,
     observe: () => system.observe(cluster, ctx),
-    start: (node) => host.start(nodeSpec(cluster, node), system.launch(cluster, node), ctx),
+    start: (node) => host(nodeSpec(cluster, node)).lifecycle.start(system.launch(cluster, node), ctx),
     stop: (node) =>
-      host.stop(nodeSpec(cluster, node), system.launch(cluster, node), { timeoutMs: 30_000, pollMs: 5 }, ctx),
+      host(nodeSpec(cluster, node)).lifecycle.stop(
+        system.launch(cluster, node),
+        { timeoutMs: 30_000, pollMs: 5 },
+        ctx,
+      ),
     async kill(node, signal) {
       const now = await status(node);
       if (now.kind !== 'running') throw new Error(`${node} does not run`);

@@ -49,8 +49,7 @@ async function bringIn(
 ): Promise<void> {
   const { host, system, ctx } = real;
   const version = String(await column('pg-1', 'SHOW server_version'));
-  await host.install(
-    nodeSpec(cluster, node),
+  await host(nodeSpec(cluster, node)).software.install(
     version,
     cluster.artifacts[version],
     system.launch(cluster, node),

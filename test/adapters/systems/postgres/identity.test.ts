@@ -19,7 +19,7 @@ async function pin(otherwise: { readonly systemIdentifier?: string } = {}) {
     const cluster = { ...real.cluster, nodes: [node] };
     const identities = { [identityKey(node)]: { server: found && { ...found, ...otherwise } } };
     const sessions = createSessions(createSecretResolver(), {
-      host: () => real.host,
+      host: real.host,
       effect: () => ({ ...real.ctx, identities }),
     });
     const results = await Promise.allSettled([

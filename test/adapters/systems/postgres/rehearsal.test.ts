@@ -93,7 +93,7 @@ describe('R-PLAN-2: each node logs in for replication on each that may become th
     const { file, was } = await withoutRule('pg-2');
     const deps = {
       system: () => real.system,
-      host: () => real.host,
+      host: real.host,
       router: createNoRouter,
       secrets: createSecretResolver(),
     };
@@ -200,7 +200,7 @@ describe('R-PLAN-2: each node logs in for replication on each that may become th
     const cluster = asInstalled(real.cluster, 'pg-3');
     const [installed, local] = [createInstalledHost(), real.host];
     const system = createPostgresSystem({
-      host: ({ host }) => (host.kind === 'installed' ? installed : local),
+      host: (node) => (node.host.kind === 'installed' ? installed : local)(node),
       secrets: createSecretResolver(),
     });
     const found = await rehearse(cluster, system);

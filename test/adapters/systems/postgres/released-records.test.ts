@@ -24,7 +24,7 @@ afterAll(() => sample.destroy());
 
 /** Copies a recorded directory next to the data directory of the sample node. */
 function restore(node: string, suffix: string) {
-  const machine = machineOf(createLocalHost(), nodeSpec(sample.cluster, 'pg-1'), ctx);
+  const machine = machineOf(createLocalHost()(nodeSpec(sample.cluster, 'pg-1')), ctx);
   cpSync(recorded(`${node}/data.${suffix}`), `${machine.dataDir}.${suffix}`, { recursive: true });
   return machine;
 }

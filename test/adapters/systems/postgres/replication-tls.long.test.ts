@@ -54,13 +54,9 @@ it('the first replica verifies the primary, and the plan reports a CA file that 
     ]);
   }
 
-  await real.host.install(
-    nodeSpec(verified, 'pg-2'),
-    '17.5',
-    verified.artifacts['17.5'],
-    real.system.launch(verified, 'pg-2'),
-    ctx,
-  );
+  await real
+    .host(nodeSpec(verified, 'pg-2'))
+    .software.install('17.5', verified.artifacts['17.5'], real.system.launch(verified, 'pg-2'), ctx);
   await growth.fill(verified, { node: 'pg-2', before }, ctx);
   await growth.start(verified, { node: 'pg-2', before }, ctx);
   await real.streaming('pg-1', ['pg-2']);

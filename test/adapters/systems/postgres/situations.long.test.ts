@@ -162,7 +162,7 @@ describe('R-ROLL-7, R-ROLL-8: a switchover ends with one primary that all follow
     const writer = await writing();
     const moving = settle({ from: 'pg-1', candidates: ['pg-2'] });
     const signal = (): Promise<Buffer | undefined> =>
-      real.host.readFile(nodeSpec(real.cluster, 'pg-2'), 'standby.signal', real.ctx);
+      real.host(nodeSpec(real.cluster, 'pg-2')).files.read('standby.signal', real.ctx);
     await until('pg-2 is being promoted', async () => (await signal()) === undefined);
     await signalAll('pg-2', 'SIGKILL');
     expect(await moving).toMatchObject({ primary: 'pg-2' });
@@ -181,7 +181,7 @@ describe('R-ROLL-7, R-ROLL-8: a switchover ends with one primary that all follow
     // The test would time out if the switchover waited for its deadline.
     const moving = settle({ ...toPg2, timeoutMs: 3_600_000 });
     const signal = (): Promise<Buffer | undefined> =>
-      real.host.readFile(nodeSpec(real.cluster, 'pg-2'), 'standby.signal', real.ctx);
+      real.host(nodeSpec(real.cluster, 'pg-2')).files.read('standby.signal', real.ctx);
     await Promise.race([moving, until('it is to end', async () => ((await signal())?.length ?? 0) > 0)]);
     await signalAll('pg-2', 'SIGKILL');
     const { primary, refused } = await moving;
@@ -195,7 +195,7 @@ describe('R-ROLL-7, R-ROLL-8: a switchover ends with one primary that all follow
     const writer = await writing();
     const moving = settle(toTheOthers);
     const guard = (): Promise<Buffer | undefined> =>
-      real.host.readFile(nodeSpec(real.cluster, 'pg-1'), 'standby.signal', real.ctx);
+      real.host(nodeSpec(real.cluster, 'pg-1')).files.read('standby.signal', real.ctx);
     await until('pg-1 is being fenced', async () => (await guard()) !== undefined);
     await real.kill('pg-2', 'SIGKILL');
     const settled = await moving;

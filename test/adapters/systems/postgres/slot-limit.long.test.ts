@@ -1,11 +1,12 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { needed } from '../../../../activities/effect.js';
-import { type Host, nodeSpec } from '../../../../core/index.js';
+import { nodeSpec } from '../../../../core/index.js';
 import { noteBefore } from '../../../../systems/postgres/growth/before.js';
 import { createPostgresSystem } from '../../../../systems/postgres/system.js';
 import { createSecretResolver } from '../../../../registry/secrets.js';
 import { type Real, realCluster } from './fixture.js';
 import { changing, pair } from './storage/changing.js';
+import { overrideHost } from '../../../support/hosts/overrides.js';
 
 const limitOf = async (real: Real, node: string): Promise<string | undefined> =>
   (await real.sql<{ value: string }>(node, "SELECT current_setting('max_slot_wal_keep_size') AS value"))[0]
@@ -15,22 +16,17 @@ it('the slot of a node that never starts is invalidated at the limit, which last
   const real = await realCluster({ nodes: 1, synchronous: null, artifacts: [] }, ['pg-2']);
   onTestFinished(() => real.dispose());
   const { cluster, ctx } = real;
-  const nearlyFull: Host = {
-    ...real.host,
-    dataFacts: () => Promise.resolve({ path: '', bytes: 0, freeBytes: 128 * 2 ** 20, empty: false }),
-  };
+  const nearlyFull = overrideHost(real.host, () => ({
+    data: { inspect: () => Promise.resolve({ path: '', bytes: 0, freeBytes: 128 * 2 ** 20, empty: false }) },
+  }));
   const growth = needed(
-    createPostgresSystem({ host: () => nearlyFull, secrets: createSecretResolver() }),
+    createPostgresSystem({ host: nearlyFull, secrets: createSecretResolver() }),
     'growth',
   );
   const joining = { node: 'pg-2', before: noteBefore({ added: ['pg-2'], becomesSynchronous: false }) };
-  await real.host.install(
-    nodeSpec(cluster, 'pg-2'),
-    '17.5',
-    cluster.artifacts['17.5'],
-    real.system.launch(cluster, 'pg-2'),
-    ctx,
-  );
+  await real
+    .host(nodeSpec(cluster, 'pg-2'))
+    .software.install('17.5', cluster.artifacts['17.5'], real.system.launch(cluster, 'pg-2'), ctx);
 
   await growth.fill(cluster, joining, ctx);
   for (let i = 0; i < 7; i++) await real.sql('pg-1', "SELECT pg_create_restore_point('x'), pg_switch_wal()");

@@ -50,7 +50,7 @@ async function actions(node: string, from = 0): Promise<string[]> {
     .slice(from);
 }
 const marked = async (node: string): Promise<boolean> =>
-  (await real.host.readFile(nodeSpec(real.cluster, node), 'standby.signal', real.ctx)) !== undefined;
+  (await real.host(nodeSpec(real.cluster, node)).files.read('standby.signal', real.ctx)) !== undefined;
 
 describe('R-ROLL-7, R-SAFE-4: what is not the primary of that epoch is not fenced', () => {
   it.each(['pg-2', 'pg-3'])('NOT_PRIMARY: the replica %s', async (node) => {

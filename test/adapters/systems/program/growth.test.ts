@@ -61,7 +61,7 @@ it('R-FORM-5: a node that "add" makes a voter is started and reported, and a los
   const cluster = await observedAs(allVote);
   await growth.fill(cluster, joining, ctx);
   const record = { checkpoint: 'filled', runId: 'r', at: new Date().toISOString(), resumeHint: '' };
-  await host(node).writeMode(node, { ...record, mode: 'seeded' }, ctx);
+  await host(node).data.writeMode({ ...record, mode: 'seeded' }, ctx);
   await expect(growth.start(cluster, joining, ctx)).rejects.toMatchObject({
     code: 'SYSTEM_REFUSED',
     message: expect.stringContaining('made n2 a voter') as string,
@@ -75,7 +75,7 @@ it('R-FORM-5: a node that "add" makes a voter is started and reported, and a los
     message: expect.stringMatching(/n2 .*no quorum/) as string,
   });
   await growth.retire(await observedAs(allVote), joining, removal, ctx);
-  await host(node).writeMode(node, undefined, ctx);
+  await host(node).data.writeMode(undefined, ctx);
   expect(await shelf.admin('n1', 'status')).toContain('members=n1\n');
 });
 
@@ -110,9 +110,9 @@ it('R-FORM-5: by its mode file the sample service starts no node that is being p
   await letFound('n3');
   const node = nodeSpec(shelf.cluster, 'n3');
   const record = { checkpoint: 'cleared', runId: 'r', at: new Date().toISOString(), resumeHint: '' };
-  await host(node).writeMode(node, { ...record, mode: 'preparing' }, ctx);
+  await host(node).data.writeMode({ ...record, mode: 'preparing' }, ctx);
   await expect(shelf.node('n3', 'start')).rejects.toThrow('is not ready');
-  await host(node).writeMode(node, { ...record, mode: 'seeded' }, ctx);
+  await host(node).data.writeMode({ ...record, mode: 'seeded' }, ctx);
   await shelf.node('n3', 'start');
   await expect.poll(() => shelf.admin('n3', 'status'), { timeout: 30_000 }).toContain('last_index=0\n');
 });

@@ -38,7 +38,7 @@ it('R-TRUTH-3, R-OWN-1: what a worker asks for that comes back late is not asked
 
   // A newer effect has begun on one host; of the others nobody knows.
   const [, , last] = cluster.nodes;
-  if (last) await host(last).claim(last, at(2000));
+  if (last) await host(last).lock.claim(at(2000));
   const late = [
     () => versionSwitch.raise(cluster, '2', at(1000)),
     () => membership?.removeMember(cluster, replica, limits, at(1000)),

@@ -138,7 +138,7 @@ describe('R-MIG-6: two storages of an own service', () => {
   it('are left alone by a worker that comes late', async () => {
     await make();
     const node = nodeSpec(cluster, 'n1');
-    await deps.host(node).claim(node, { ...ctx, token: 2000 });
+    await deps.host(node).lock.claim({ ...ctx, token: 2000 });
     await expect(storage.drop(cluster, of, 'new', { ...ctx, token: 1000 })).rejects.toMatchObject({
       code: 'EFFECT_OVERTAKEN',
     });

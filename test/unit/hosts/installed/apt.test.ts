@@ -51,16 +51,18 @@ test('R-HOST-3: packages are installed, also where an earlier installation was c
     `[ -e "$desk/repaired" ] || { echo "E: dpkg was interrupted, you must manually run 'dpkg --configure -a'" >&2; exit 100; }
      printf 17.10-1.pgdg12+1 >"$desk/version"`,
   );
-  expect(await host.installed(node, ctx)).toBe('17.5');
-  await host.install(node, '17.10', artifact('postgresql-17', 'plperl-17'), launch, ctx);
-  expect(await host.installed(node, ctx)).toBe('17.10');
+  expect(await host(node).software.installedVersion(ctx)).toBe('17.5');
+  await host(node).software.install('17.10', artifact('postgresql-17', 'plperl-17'), launch, ctx);
+  expect(await host(node).software.installedVersion(ctx)).toBe('17.10');
   expect(desk.calls('dpkg')).toEqual(['--configure -a --force-confold']);
   expect(desk.calls('apt-get')).toHaveLength(2);
 });
 
 test('R-HOST-3: what apt says when it does not install them is in the error', async () => {
   desk.stand('apt-get', 'echo "E: no space left" >&2; exit 100');
-  await expect(host.install(node, '17.10', artifact('postgresql-17'), launch, ctx)).rejects.toMatchObject({
+  await expect(
+    host(node).software.install('17.10', artifact('postgresql-17'), launch, ctx),
+  ).rejects.toMatchObject({
     code: 'HOST_INSTALL_FAILED',
     message: expect.stringContaining('E: no space left') as unknown,
   });
@@ -110,7 +112,7 @@ function machineWith(repository: string, lists = repository): void {
 const [target, former] = [artifact('postgresql-17'), { packages: { 'postgresql-17': '17.5-1.pgdg12+1' } }];
 const keptAt = '/var/cache/rollgate/postgresql-17=17.5-1.pgdg12+1';
 const stateOf = async (version: string, declared: ArtifactSpec | undefined) =>
-  (await host.verifyArtifact(node, version, declared, ctx)).state;
+  (await host(node).software.verify(version, declared, ctx)).state;
 
 test('R-HOST-3: packages that no repository has any more are kept before a node is touched', async () => {
   machineWith('17.10-1.pgdg12+1');
@@ -123,14 +125,14 @@ test('R-HOST-3: packages that no repository has any more are kept before a node 
   desk.stand('dpkg-repack', 'touch "$desk/kept"');
   desk.stand('dpkg', 'printf 17.5-1.pgdg12+1 >"$desk/version"');
   expect(await stateOf('17.5', former)).toMatchObject({ kind: 'ok', fetch: true });
-  await host.fetch?.(node, '17.5', former, ctx);
+  await host(node).software.fetch?.('17.5', former, ctx);
   expect(desk.calls('mkdir')).toContain(`-p ${keptAt}`);
   expect(desk.calls('env')).toContain(`-C ${keptAt} DPKG_DEB_COMPRESSOR_TYPE=none dpkg-repack postgresql-17`);
   expect(await stateOf('17.5', former)).not.toHaveProperty('fetch');
-  await host.install(node, '17.10', target, launch, ctx);
-  expect(await host.installed(node, ctx)).toBe('17.10');
-  await host.install(node, '17.5', former, launch, ctx);
-  expect(await host.installed(node, ctx)).toBe('17.5');
+  await host(node).software.install('17.10', target, launch, ctx);
+  expect(await host(node).software.installedVersion(ctx)).toBe('17.10');
+  await host(node).software.install('17.5', former, launch, ctx);
+  expect(await host(node).software.installedVersion(ctx)).toBe('17.5');
   expect(desk.calls('dpkg')).toEqual([`--force-confold -i -R ${keptAt}`]);
 });
 
@@ -139,7 +141,7 @@ test('R-HOST-3: a repository that has dpkg-repack since is noticed, and the run 
   desk.lacks('dpkg-repack');
   desk.write('offers-repack', '');
   expect(await stateOf('17.5', former)).toMatchObject({ kind: 'ok', fetch: true });
-  await host.fetch?.(node, '17.5', former, ctx);
+  await host(node).software.fetch?.('17.5', former, ctx);
   expect(desk.calls('env')).toContain(installRepack.slice(1).join(' '));
   expect(await stateOf('17.5', former)).not.toHaveProperty('fetch');
 });
@@ -152,14 +154,14 @@ test('R-HOST-3: the target is fetched and what runs is kept, also where apt has 
   ] as const) {
     expect(await stateOf(version, declared)).toMatchObject({ kind: 'ok', fetch: true });
     expect(desk.read('lists')).toBe('17.5-1.pgdg12+1');
-    await host.fetch?.(node, version, declared, ctx);
+    await host(node).software.fetch?.(version, declared, ctx);
     expect(await stateOf(version, declared)).not.toHaveProperty('fetch');
   }
   const calls = desk.calls().length;
-  await host.fetch?.(node, '17.10', target, ctx);
+  await host(node).software.fetch?.('17.10', target, ctx);
   expect(desk.calls().slice(calls).join()).not.toContain('--download-only');
   expect(desk.calls('env')).toContain(`-C ${keptAt} apt-get download postgresql-17=17.5-1.pgdg12+1`);
-  expect(await host.installed(node, ctx)).toBe('17.5');
+  expect(await host(node).software.installedVersion(ctx)).toBe('17.5');
 });
 
 test('R-HOST-3: a way back that only old lists promise is none, unless packages can be made anew', async () => {
@@ -177,7 +179,7 @@ test('R-HOST-3: a way back that only old lists deny is one, and is kept as its r
   machineWith('17.10-1.pgdg12+1 17.5-1.pgdg12+1', '');
   desk.lacks('dpkg-repack');
   expect(await stateOf('17.5', former)).toMatchObject({ kind: 'ok', fetch: true });
-  await host.fetch?.(node, '17.5', former, ctx);
+  await host(node).software.fetch?.('17.5', former, ctx);
   expect(desk.calls('env')).toContain(`-C ${keptAt} apt-get download postgresql-17=17.5-1.pgdg12+1`);
   expect(await stateOf('17.5', former)).not.toHaveProperty('fetch');
 });
@@ -185,7 +187,7 @@ test('R-HOST-3: a way back that only old lists deny is one, and is kept as its r
 test('R-HOST-3: what cannot be fetched is said, and nothing is installed', async () => {
   machineWith('17.10-1.pgdg12+1 17.5-1.pgdg12+1');
   desk.stand('apt-get', `case $* in *--download-only*) echo 'E: 503' >&2; exit 100 ;; esac\n${aptGet}`);
-  await expect(host.fetch?.(node, '17.10', target, ctx)).rejects.toMatchObject({
+  await expect(host(node).software.fetch?.('17.10', target, ctx)).rejects.toMatchObject({
     code: 'HOST_INSTALL_FAILED',
     message: expect.stringContaining('E: 503') as unknown,
   });
@@ -202,11 +204,13 @@ test('R-HOST-2: packages that are held are held afterwards', async () => {
   desk.stand('apt-get', 'printf 17.10-1.pgdg12+1 >"$desk/version"; : >"$desk/held"');
   desk.write('held', 'postgresql-17\n');
   const artifacts = { '17.10': artifact('postgresql-17', 'plperl-17') };
-  await host.install(node, '17.10', artifacts['17.10'], launch, ctx);
+  await host(node).software.install('17.10', artifacts['17.10'], launch, ctx);
   expect(desk.read('held')).toBe('postgresql-17\n');
 
   const found = async () =>
-    (await host.obstacles?.(node, launch, artifacts, ctx))?.filter((o) => o.acceptAs === 'hold-lost');
+    (await host(node).lifecycle.preflight?.(launch, artifacts, ctx))?.filter(
+      (o) => o.acceptAs === 'hold-lost',
+    );
   expect(await found()).toEqual([]);
   const sudo = desk.read('bin/sudo');
   desk.stand(
@@ -275,7 +279,7 @@ test.each([
   ],
 ])('R-PLAN-2: %s', async (_what, names, uris, said) => {
   desk.stand('apt-get', `echo "${uris}"`);
-  const { state } = await host.verifyArtifact(node, '17.10', artifact(...names), ctx);
+  const { state } = await host(node).software.verify('17.10', artifact(...names), ctx);
   expect(JSON.stringify(state)).toContain(said);
 });
 
@@ -291,6 +295,6 @@ test('R-HOST-4: the sudo rules of 0.1.0 permit installing dpkg-repack, unless ne
     seen: expect.stringContaining('NEEDRESTART_SUSPEND') as unknown,
   });
   desk.stand('apt-config');
-  await host.fetch?.(node, '17.5', former, ctx);
+  await host(node).software.fetch?.('17.5', former, ctx);
   expect(desk.calls()).toContain(legacy);
 });

@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import type { EffectContext, Host, LaunchSpec, ModeRecord, NodeSpec } from '../../../../core/index.js';
+import type { EffectContext, HostLookup, LaunchSpec, ModeRecord, NodeSpec } from '../../../../core/index.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
 import { createDesk, type Desk } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
@@ -22,14 +22,14 @@ const preparing: ModeRecord = {
 };
 
 let desk: Desk;
-let host: Host;
+let host: HostLookup;
 let node: NodeSpec;
 const at = (path: string): string => join(desk.directory, path);
 const fill = (path: string): void => {
   mkdirSync(at(`${path}/base`), { recursive: true });
   writeFileSync(at(`${path}/VERSION`), 'x'.repeat(10_000));
 };
-const aside = (token?: number) => host.moveDataAside(node, 'old', launch, ctx(token));
+const aside = (token?: number) => host(node).data.moveAside('old', launch, ctx(token));
 
 beforeEach(() => {
   desk = createDesk();
@@ -40,39 +40,41 @@ beforeEach(() => {
 afterEach(() => desk.remove());
 
 test('R-FORM-5: the mode lies beside the data, and what is in preparation is not started', async () => {
-  expect(await host.readMode(node, ctx())).toBeUndefined();
-  await host.writeMode(node, preparing, ctx());
-  await host.writeMode(node, { ...preparing, at: '2026-02-02T00:00:00Z' }, ctx());
-  await expect(host.writeMode(node, undefined, ctx(1))).rejects.toMatchObject({ code: 'EFFECT_OVERTAKEN' });
-  expect(await host.readMode(node, ctx())).toEqual(preparing);
-  await expect(host.start(node, launch, ctx())).rejects.toMatchObject({ code: 'HOST_PREPARING' });
-  await host.writeMode(node, undefined, ctx());
-  expect(await host.readMode(node, ctx())).toBeUndefined();
+  expect(await host(node).data.readMode(ctx())).toBeUndefined();
+  await host(node).data.writeMode(preparing, ctx());
+  await host(node).data.writeMode({ ...preparing, at: '2026-02-02T00:00:00Z' }, ctx());
+  await expect(host(node).data.writeMode(undefined, ctx(1))).rejects.toMatchObject({
+    code: 'EFFECT_OVERTAKEN',
+  });
+  expect(await host(node).data.readMode(ctx())).toEqual(preparing);
+  await expect(host(node).lifecycle.start(launch, ctx())).rejects.toMatchObject({ code: 'HOST_PREPARING' });
+  await host(node).data.writeMode(undefined, ctx());
+  expect(await host(node).data.readMode(ctx())).toBeUndefined();
   writeFileSync(at('data.rollgate-mode.json'), '{');
-  await expect(host.start(node, launch, ctx())).rejects.toMatchObject({ code: 'FORMAT_UNKNOWN' });
+  await expect(host(node).lifecycle.start(launch, ctx())).rejects.toMatchObject({ code: 'FORMAT_UNKNOWN' });
 });
 
 test('R-FORM-5: a node without a directory is stopped, unless its service runs or its disk is away', async () => {
-  const kind = async (of = node) => (await host.status(of, launch, ctx())).kind;
+  const kind = async (of = node) => (await host(of).lifecycle.status(launch, ctx())).kind;
   expect(await kind()).toBe('stopped');
   const tool = { artifact: '', executable: 'true', args: [], timeoutMs: 5000 };
-  expect(await host.runTool(node, tool, ctx())).toMatchObject({ code: 0 });
+  expect(await host(node).exec.run(tool, ctx())).toMatchObject({ code: 0 });
   expect(await kind(installedNode(desk, 'disk/data', 'db'))).toBe('unknown');
   symlinkSync(at('disk/data'), at('data'));
   expect(await kind()).toBe('unknown');
-  await expect(host.dataFacts(node, ctx())).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
+  await expect(host(node).data.inspect(ctx())).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
   rmSync(at('data'));
   desk.stand('systemctl', `echo ${process.pid}`);
   expect(await kind()).toBe('unknown');
 });
 
 test('R-FORM-5: a directory is made, and renamed once', async () => {
-  await host.makeDataDirectory(node, ctx());
+  await host(node).data.create(ctx());
   expect(statSync(at('data')).mode & 0o777).toBe(0o700);
   fill('data');
   await expect(aside(1)).rejects.toMatchObject({ code: 'EFFECT_OVERTAKEN' });
   expect([await aside(), await aside()]).toEqual([at('data.old'), at('data.old')]);
-  expect(await host.dataFacts(node, ctx())).toBeUndefined();
+  expect(await host(node).data.inspect(ctx())).toBeUndefined();
   fill('data');
   await expect(aside()).rejects.toMatchObject({ code: 'HOST_PATH_REFUSED' });
 });
@@ -80,10 +82,10 @@ test('R-FORM-5: a directory is made, and renamed once', async () => {
 test('R-FORM-5: a link stays, and the data stays on its disk', async () => {
   fill('disk/real');
   symlinkSync(at('disk/real'), at('data'));
-  expect((await host.dataFacts(node, ctx()))?.bytes).toBeGreaterThanOrEqual(10_000);
+  expect((await host(node).data.inspect(ctx()))?.bytes).toBeGreaterThanOrEqual(10_000);
   expect(await aside()).toBe(at('disk/real.old'));
   expect(readdirSync(at('disk/real.old')).sort()).toEqual(['VERSION', 'base']);
-  expect(await host.dataFacts(node, ctx())).toMatchObject({ empty: true });
+  expect(await host(node).data.inspect(ctx())).toMatchObject({ empty: true });
 });
 
 test('R-FORM-5: a mount point keeps its record, and a move that was cut off goes on', async () => {
@@ -91,23 +93,23 @@ test('R-FORM-5: a mount point keeps its record, and a move that was cut off goes
   node = { ...node, host: { ...node.host, record: at('data/.rollgate') } };
   fill('data');
   mkdirSync(at('data/lost+found'));
-  await host.writeMode(node, preparing, ctx());
+  await host(node).data.writeMode(preparing, ctx());
   mkdirSync(at('data/.rollgate/data.old.part'));
   renameSync(at('data/VERSION'), at('data/.rollgate/data.old.part/VERSION'));
-  await host.writeFile(node, 'bar', '', ctx());
-  const to = await host.moveDataAside(node, 'old', launch, ctx(), 'bar');
+  await host(node).files.write('bar', '', ctx());
+  const to = await host(node).data.moveAside('old', launch, ctx(), 'bar');
   expect(readdirSync(to).sort()).toEqual(['VERSION', 'base']);
   expect(readdirSync(at('data')).sort()).toEqual(['.rollgate', 'bar', 'lost+found']);
-  await host.removeFile(node, 'bar', ctx());
+  await host(node).files.remove('bar', ctx());
   expect(await aside()).toBe(to);
-  expect(await host.dataFacts(node, ctx())).toMatchObject({ empty: true });
-  expect(await host.readMode(node, ctx())).toEqual(preparing);
+  expect(await host(node).data.inspect(ctx())).toMatchObject({ empty: true });
+  expect(await host(node).data.readMode(ctx())).toEqual(preparing);
 });
 
 test('R-FORM-5: a unit that is between two restarts is stopped, so that it does not start on what is left', async () => {
   desk.login(String(node.host['user']), 0);
   const bare: LaunchSpec = { executable: 'sleep', args: [], env: {}, stopSignal: 'SIGTERM' };
-  const stop = () => host.stop(node, bare, { timeoutMs: 5000, pollMs: 10 }, ctx());
+  const stop = () => host(node).lifecycle.stop(bare, { timeoutMs: 5000, pollMs: 10 }, ctx());
   await stop();
   expect(desk.calls('systemctl').join()).not.toContain('stop');
   desk.stand('systemctl', 'case "$*" in *ActiveState*) echo activating ;; *) echo 0 ;; esac');

@@ -66,9 +66,9 @@ const refuse = (words: string): void => {
 test('R-HOST-3: packages that were kept are installed, and a lock names the version that is there afterwards', async () => {
   desk.stand('dnf');
   desk.write('kept', '');
-  expect(await host.installed(node, ctx)).toBe('17.5');
-  await host.install(node, '17.10', artifact, launch, ctx);
-  expect(await host.installed(node, ctx)).toBe('17.10');
+  expect(await host(node).software.installedVersion(ctx)).toBe('17.5');
+  await host(node).software.install('17.10', artifact, launch, ctx);
+  expect(await host(node).software.installedVersion(ctx)).toBe('17.10');
   expect(desk.calls('dnf').map((call) => call.split(' ')[0])).toEqual(['versionlock', 'versionlock']);
   expect(desk.calls('dnf').at(-1)).toBe('versionlock --setopt=reposdir=/dev/null add postgresql17');
 });
@@ -76,16 +76,16 @@ test('R-HOST-3: packages that were kept are installed, and a lock names the vers
 test('R-HOST-3: what was cut off is installed again', async () => {
   desk.stand('dnf');
   desk.write('versions', '17.5-1PGDG.rhel9\n17.10-1PGDG.rhel9\n');
-  expect(await host.installed(node, ctx)).toBeUndefined();
-  await host.install(node, '17.10', artifact, launch, ctx);
-  expect(await host.installed(node, ctx)).toBe('17.10');
+  expect(await host(node).software.installedVersion(ctx)).toBeUndefined();
+  await host(node).software.install('17.10', artifact, launch, ctx);
+  expect(await host(node).software.installedVersion(ctx)).toBe('17.10');
 });
 
 test('R-HOST-3: what rpm says when it does not install them is in the error', async () => {
   desk.stand('dnf');
   desk.write('kept', '');
   desk.write('lacking', '');
-  await expect(host.install(node, '17.10', artifact, launch, ctx)).rejects.toMatchObject({
+  await expect(host(node).software.install('17.10', artifact, launch, ctx)).rejects.toMatchObject({
     code: 'HOST_INSTALL_FAILED',
     message: expect.stringContaining('Failed dependencies') as unknown,
   });
@@ -119,12 +119,11 @@ test.each([
   ['nobody may ask dnf', 'echo "sudo: a password is required" >&2; exit 1', { kind: 'unknown' }],
 ])('R-PLAN-2: %s', async (_what, dnf, state) => {
   desk.stand('dnf', dnf);
-  expect((await host.verifyArtifact(node, '17.10', artifact, ctx)).state).toMatchObject(state);
+  expect((await host(node).software.verify('17.10', artifact, ctx)).state).toMatchObject(state);
 });
 
 test('R-PLAN-2: packages that belong together are declared together', async () => {
-  const { state } = await host.verifyArtifact(
-    node,
+  const { state } = await host(node).software.verify(
     '17.10',
     { packages: { 'postgresql17-server': '17.10-1PGDG.rhel9' } },
     ctx,
@@ -137,7 +136,8 @@ test('R-PLAN-2: packages that belong together are declared together', async () =
 
 test('R-PLAN-2: a version that the cluster file lacks is what its machine offers of all that belong together', async () => {
   desk.stand('dnf', '[ "$1" != repoquery ] || echo postgresql17-server-17.10-1PGDG.rhel9');
-  const stateOf = async (version: string) => (await host.verifyArtifact(node, version, undefined, ctx)).state;
+  const stateOf = async (version: string) =>
+    (await host(node).software.verify(version, undefined, ctx)).state;
   expect(await stateOf('17.10')).toMatchObject({ kind: 'ok', packages: artifact.packages });
   expect(await stateOf('17.11')).toMatchObject({
     kind: 'missing',
@@ -161,25 +161,25 @@ test('R-HOST-3: packages are fetched before anything is changed, or it is said w
     esac`,
   );
   desk.write('away', '');
-  await expect(host.fetch?.(node, '17.10', artifact, ctx)).rejects.toMatchObject({
+  await expect(host(node).software.fetch?.('17.10', artifact, ctx)).rejects.toMatchObject({
     code: 'HOST_INSTALL_FAILED',
     message: expect.stringContaining('Failed to download') as unknown,
   });
   refuse('--downloadonly');
-  expect((await host.verifyArtifact(node, '17.10', artifact, ctx)).state).toMatchObject({
+  expect((await host(node).software.verify('17.10', artifact, ctx)).state).toMatchObject({
     kind: 'missing',
     seen: expect.stringMatching(/downloaded.*--downloadonly/s) as unknown,
   });
   desk.login('rollgate', 0);
   rmSync(join(desk.directory, 'away'));
-  await host.fetch?.(node, '17.10', artifact, ctx);
-  await host.fetch?.(node, '17.10', artifact, ctx);
+  await host(node).software.fetch?.('17.10', artifact, ctx);
+  await host(node).software.fetch?.('17.10', artifact, ctx);
   expect(desk.calls('dnf').filter((call) => call.includes('--downloadonly'))).toHaveLength(2);
   // Whatever repositories say from now on.
   desk.stand('dnf', 'exit 1');
-  expect((await host.verifyArtifact(node, '17.10', artifact, ctx)).state).not.toHaveProperty('fetch');
+  expect((await host(node).software.verify('17.10', artifact, ctx)).state).not.toHaveProperty('fetch');
   desk.write('lacking', '');
-  expect((await host.verifyArtifact(node, '17.10', artifact, ctx)).state).toMatchObject({
+  expect((await host(node).software.verify('17.10', artifact, ctx)).state).toMatchObject({
     kind: 'missing',
     seen: expect.stringContaining('Failed dependencies') as unknown,
   });
@@ -189,7 +189,7 @@ test('R-HOST-3: packages that no repository has any more are made anew of their 
   const former = {
     packages: { postgresql17: '17.5-1PGDG.rhel9', 'postgresql17-server': '17.5-1PGDG.rhel9' },
   };
-  const stateOf = async () => (await host.verifyArtifact(node, '17.5', former, ctx)).state;
+  const stateOf = async () => (await host(node).software.verify('17.5', former, ctx)).state;
   const dnf = (offered: string): void => {
     desk.stand(
       'dnf',
@@ -205,7 +205,7 @@ test('R-HOST-3: packages that no repository has any more are made anew of their 
     kind: 'missing',
     remedy: expect.stringContaining('dnf install epel-release') as unknown,
   });
-  await expect(host.fetch?.(node, '17.5', former, ctx)).rejects.toMatchObject({
+  await expect(host(node).software.fetch?.('17.5', former, ctx)).rejects.toMatchObject({
     code: 'HOST_INSTALL_FAILED',
     message: expect.stringContaining('dnf install epel-release') as unknown,
   });
@@ -218,7 +218,7 @@ test('R-HOST-3: packages that no repository has any more are made anew of their 
   desk.login('rollgate', 0);
   expect(await stateOf()).toMatchObject({ kind: 'ok', fetch: true });
   desk.stand('rpmrebuild', 'touch "$desk/kept"');
-  await host.fetch?.(node, '17.5', former, ctx);
+  await host(node).software.fetch?.('17.5', former, ctx);
   expect(desk.calls('rpmrebuild').map((call) => call.split(' ').at(-1))).toEqual(
     Object.keys(former.packages),
   );
@@ -244,7 +244,7 @@ test('R-HOST-4: whoever logs in may do by dnf what a run does, and a lock that h
     String.raw`/usr/bin/dnf versionlock --setopt\=reposdir\=/dev/null add postgresql17`,
   );
   refuse('dnf versionlock');
-  const found = await host.obstacles?.(node, launch, artifacts, ctx);
+  const found = await host(node).lifecycle.preflight?.(launch, artifacts, ctx);
   expect(found?.filter((o) => o.code === 'HOST_RIGHTS')).toMatchObject([
     { acceptAs: 'hold-lost', message: expect.stringMatching(/hold on postgresql17 /) as unknown },
   ]);
@@ -253,7 +253,7 @@ test('R-HOST-4: whoever logs in may do by dnf what a run does, and a lock that h
 test('R-PLAN-2: dnf 5 is rejected by name', async () => {
   desk.stand('dnf5');
   symlinkSync('dnf5', join(desk.directory, 'bin/dnf'));
-  expect((await host.verifyArtifact(node, '17.10', artifact, ctx)).state).toMatchObject({
+  expect((await host(node).software.verify('17.10', artifact, ctx)).state).toMatchObject({
     kind: 'missing',
     seen: expect.stringContaining('dnf 5') as unknown,
   });
@@ -268,6 +268,6 @@ test('R-HOST-4: the sudo rules of 0.1.0 still permit an installation', async () 
     ['delete', 'add'].map((change) => `dnf versionlock --disablerepo=* ${change} ${name}`),
   );
   permitOnly(desk, [restore, ...locks]);
-  await host.install(node, '17.10', artifact, launch, ctx);
+  await host(node).software.install('17.10', artifact, launch, ctx);
   expect(desk.calls('dnf').at(-1)).toBe('versionlock --disablerepo=* add postgresql17');
 });

@@ -32,7 +32,7 @@ const put = (path: string, version: string): void => {
 };
 const at = (version: string): DirectoryArtifact => ({ path: join(desk.directory, `thing-${version}`) });
 const stateOf = async (version: string, artifact?: DirectoryArtifact) =>
-  (await host.verifyArtifact(node, version, artifact, ctx, launch)).state;
+  (await host(node).software.verify(version, artifact, ctx, launch)).state;
 const inPlace = (): string[] => readdirSync(join(desk.directory, 'local'));
 
 beforeEach(() => {
@@ -51,18 +51,18 @@ beforeEach(() => {
 afterEach(() => desk.remove());
 
 test('R-HOST-3: a program that was copied there is replaced with those of its release, and kept for the way back', async () => {
-  expect(await host.installed(node, ctx)).toBe('1.2.3');
+  expect(await host(node).software.installedVersion(ctx)).toBe('1.2.3');
   const before = await stateOf('1.2.3', at('1.2.3'));
   expect(before).toMatchObject({ kind: 'ok', fetch: true });
-  await host.fetch?.(node, '1.2.3', at('1.2.3'), ctx);
-  await host.fetch?.(node, '1.2.4', at('1.2.4'), ctx);
+  await host(node).software.fetch?.('1.2.3', at('1.2.3'), ctx);
+  await host(node).software.fetch?.('1.2.4', at('1.2.4'), ctx);
   expect(await stateOf('1.2.3', at('1.2.3'))).toEqual({
     kind: 'ok',
     sha256: 'sha256' in before && before.sha256,
   });
   for (const version of ['1.2.4', '1.2.3']) {
-    await host.install(node, version, at(version), launch, ctx);
-    expect(await host.installed(node, ctx)).toBe(version);
+    await host(node).software.install(version, at(version), launch, ctx);
+    expect(await host(node).software.installedVersion(ctx)).toBe(version);
     expect(desk.read('local/thingctl')).toContain(version);
     expect(desk.read('local/other')).toContain('1.2.3');
     expect(desk.read('local/thing.old')).toContain('1.2.3');
@@ -92,21 +92,20 @@ test('R-HOST-3: a release that its machine can get is tried at the plan, fetched
   expect(await stateOf('1.2.7', at('1.2.7'))).toEqual(state);
   expect(desk.calls('curl')).toHaveLength(1);
   const declared = { ...at('1.2.7'), ...(state.kind === 'ok' && { sha256: state.sha256 }) };
-  await host.programsFor(
-    node,
+  await host(node).scratch.fetchBinaries(
     '1.2.7',
     declared,
     { names: ['thing'], directory: join(desk.directory, 'copy') },
     ctx,
   );
   expect(desk.read('copy/thing')).toContain('1.2.7');
-  await host.fetch?.(node, '1.2.7', declared, ctx);
+  await host(node).software.fetch?.('1.2.7', declared, ctx);
   expect(await stateOf('1.2.7', declared)).toEqual({ kind: 'ok', sha256: declared.sha256 });
-  await host.install(node, '1.2.7', declared, launch, ctx);
-  expect(await host.installed(node, ctx)).toBe('1.2.7');
+  await host(node).software.install('1.2.7', declared, launch, ctx);
+  expect(await host(node).software.installedVersion(ctx)).toBe('1.2.7');
 
   // Somebody tidies up, while another release is served by that name.
-  await host.install(node, '1.2.4', at('1.2.4'), launch, ctx);
+  await host(node).software.install('1.2.4', at('1.2.4'), launch, ctx);
   for (const place of ['thing-1.2.7', 'home/.cache'])
     rmSync(join(desk.directory, place), { recursive: true });
   execFileSync('tar', ['-czf', join(desk.directory, 'release'), '-C', desk.directory, 'thing-1.2.4']);
@@ -121,8 +120,8 @@ test('R-HOST-3: a release that its machine can get is tried at the plan, fetched
     join(desk.directory, 'made'),
     'thing-1.2.7',
   ]);
-  await host.install(node, '1.2.7', declared, launch, ctx);
-  expect(await host.installed(node, ctx)).toBe('1.2.7');
+  await host(node).software.install('1.2.7', declared, launch, ctx);
+  expect(await host(node).software.installedVersion(ctx)).toBe('1.2.7');
   expect(await stateOf('1.2.8', at('1.2.8'))).toMatchObject({
     seen: /v1\.2\.8\/thing\.tar\.gz .*404/,
   });
@@ -132,17 +131,17 @@ test('R-HOST-3: a release that its machine can get is tried at the plan, fetched
 
 test('what runs can be tried, and fetched for a copy of its data, before it is kept', async () => {
   const tool = { artifact: at('1.2.3').path, executable: 'thing', args: [], timeoutMs: 5000 };
-  expect((await host.runTool(node, tool, ctx)).stdout).toContain('1.2.3');
+  expect((await host(node).exec.run(tool, ctx)).stdout).toContain('1.2.3');
   const before = await stateOf('1.2.3', at('1.2.3'));
   const declared = { ...at('1.2.3'), ...(before.kind === 'ok' && { sha256: before.sha256 }) };
   const copy = { names: ['thingctl'], directory: join(desk.directory, 'copy') };
-  await host.programsFor(node, '1.2.3', declared, copy, ctx);
+  await host(node).scratch.fetchBinaries('1.2.3', declared, copy, ctx);
   expect(desk.read('copy/thingctl')).toContain('1.2.3');
 });
 
 test('R-HOST-3: what lay beside a program when an installation was cut off is replaced by the next one', async () => {
   put('local/thing', '1.2.4');
-  await host.install(node, '1.2.4', at('1.2.4'), launch, ctx);
+  await host(node).software.install('1.2.4', at('1.2.4'), launch, ctx);
   expect(desk.read('local/thingctl')).toContain('1.2.4');
 });
 
@@ -168,9 +167,9 @@ test('R-PLAN-2: a release that is not there, or is another one, is told at the p
 test('R-HOST-3: a disk that takes no more changes nothing, and is named', async () => {
   desk.stand('cp', 'echo "cp: No space left on device" >&2; exit 1');
   const says = { code: 'HOST_INSTALL_FAILED', message: expect.stringContaining('No space left') as unknown };
-  await expect(host.fetch?.(node, '1.2.3', at('1.2.3'), ctx)).rejects.toMatchObject(says);
-  await expect(host.install(node, '1.2.4', at('1.2.4'), launch, ctx)).rejects.toMatchObject(says);
-  expect(await host.installed(node, ctx)).toBe('1.2.3');
+  await expect(host(node).software.fetch?.('1.2.3', at('1.2.3'), ctx)).rejects.toMatchObject(says);
+  await expect(host(node).software.install('1.2.4', at('1.2.4'), launch, ctx)).rejects.toMatchObject(says);
+  expect(await host(node).software.installedVersion(ctx)).toBe('1.2.3');
 });
 
 test('R-HOST-4: whoever logs in may put there the declared releases alone', async () => {
@@ -182,7 +181,7 @@ test('R-HOST-4: whoever logs in may put there the declared releases alone', asyn
     'sudo',
     `case "$*" in *mkdir*) exit 1 ;; esac; ${desk.read('bin/sudo').split('\n').slice(2).join('\n')}`,
   );
-  const found = await host.obstacles?.(node, launch, artifacts, ctx);
+  const found = await host(node).lifecycle.preflight?.(launch, artifacts, ctx);
   expect(found?.find((o) => o.code === 'HOST_RIGHTS')?.message).toMatch(
     /mkdir -p [^;]*thing-1\.2\.3\.rollgate-new/,
   );
@@ -202,6 +201,6 @@ test('R-HOST-4: the sudo rules of 0.1.0 still permit keeping the installed versi
     `find -L ${desk.directory}/local -maxdepth 1 -type f -regex .*/thing[a-z]* -exec cp -p -t ${path}.rollgate-new {} +`,
     `mv -T ${path}.rollgate-new ${path}`,
   ]);
-  await host.fetch?.(node, '1.2.3', at('1.2.3'), ctx);
+  await host(node).software.fetch?.('1.2.3', at('1.2.3'), ctx);
   expect(readdirSync(path).sort()).toEqual(['thing', 'thingctl']);
 });

@@ -62,20 +62,20 @@ describe("an installed node on the worker's own machine, run by commands", () =>
     };
   });
   afterEach(async () => {
-    await host.stop(node, launch, limits, ctx());
+    await host(node).lifecycle.stop(launch, limits, ctx());
     await rm(directory, { recursive: true });
   });
 
   it('R-HOST-1: is started and stopped by them, and a stop of ours is known as ours', async () => {
-    expect(await host.status(node, launch, ctx())).toEqual({ kind: 'stopped', ours: false });
-    await host.start(node, launch, ctx(1));
-    await host.start(node, launch, ctx(2));
-    expect(await host.status(node, launch, ctx())).toMatchObject({ kind: 'running' });
-    await expect(host.install(node, '2.0', undefined, launch, ctx(3)).catch(codeOf)).resolves.toBe(
+    expect(await host(node).lifecycle.status(launch, ctx())).toEqual({ kind: 'stopped', ours: false });
+    await host(node).lifecycle.start(launch, ctx(1));
+    await host(node).lifecycle.start(launch, ctx(2));
+    expect(await host(node).lifecycle.status(launch, ctx())).toMatchObject({ kind: 'running' });
+    await expect(host(node).software.install('2.0', undefined, launch, ctx(3)).catch(codeOf)).resolves.toBe(
       'HOST_UNKNOWN',
     );
-    await host.stop(node, launch, limits, ctx(3));
-    expect(await host.status(node, launch, ctx())).toEqual({ kind: 'stopped', ours: true });
+    await host(node).lifecycle.stop(launch, limits, ctx(3));
+    expect(await host(node).lifecycle.status(launch, ctx())).toEqual({ kind: 'stopped', ours: true });
   });
 
   it('R-HOST-3: is stopped with its supervisor, or by a signal alone as long as that leaves it alone', async () => {
@@ -84,100 +84,105 @@ describe("an installed node on the worker's own machine, run by commands", () =>
         () => true,
         () => false,
       );
-    await host.start(node, launch, ctx(1));
-    await host.stop(node, { ...launch, supervisor: 'idle' }, limits, ctx(2));
+    await host(node).lifecycle.start(launch, ctx(1));
+    await host(node).lifecycle.stop({ ...launch, supervisor: 'idle' }, limits, ctx(2));
     expect(await isNoted()).toBe(true);
-    await host.start(node, launch, ctx(3));
-    await host.stop(node, { ...launch, supervisor: 'active' }, limits, ctx(4));
+    await host(node).lifecycle.start(launch, ctx(3));
+    await host(node).lifecycle.stop({ ...launch, supervisor: 'active' }, limits, ctx(4));
     expect(await isNoted()).toBe(false);
-    expect(await host.status(node, launch, ctx())).toEqual({ kind: 'stopped', ours: true });
+    expect(await host(node).lifecycle.status(launch, ctx())).toEqual({ kind: 'stopped', ours: true });
   });
 
   it('R-HOST-1: is started where its commands still take what was stopped for running', async () => {
     const service = node.host['service'] as Record<string, string[]>;
     service['start'] = ['sh', '-c', `[ -e ${pidFile()} ] || { setsid sleep 600 & echo $! >${pidFile()}; }`];
     service['stop'] = ['sh', '-c', `kill $(cat ${pidFile()}); sleep 1; rm ${pidFile()}`];
-    await host.start(node, launch, ctx(1));
-    await host.stop(node, launch, limits, ctx(2));
-    await host.start(node, launch, ctx(3));
-    expect(await host.status(node, launch, ctx())).toMatchObject({ kind: 'running' });
+    await host(node).lifecycle.start(launch, ctx(1));
+    await host(node).lifecycle.stop(launch, limits, ctx(2));
+    await host(node).lifecycle.start(launch, ctx(3));
+    expect(await host(node).lifecycle.status(launch, ctx())).toMatchObject({ kind: 'running' });
     // A switchover goes on as soon as the node has done its work.
-    const enough = async (): Promise<boolean> => (await host.status(node, launch, ctx())).kind === 'stopped';
-    await host.stop(node, launch, { ...limits, enough }, ctx(4));
-    await host.start(node, launch, ctx(5));
-    expect(await host.status(node, launch, ctx())).toMatchObject({ kind: 'running' });
+    const enough = async (): Promise<boolean> =>
+      (await host(node).lifecycle.status(launch, ctx())).kind === 'stopped';
+    await host(node).lifecycle.stop(launch, { ...limits, enough }, ctx(4));
+    await host(node).lifecycle.start(launch, ctx(5));
+    expect(await host(node).lifecycle.status(launch, ctx())).toMatchObject({ kind: 'running' });
   });
 
   it('R-HOST-3: is installed by them, and what they cannot install is told beforehand', async () => {
-    await host.install(node, '2.0', undefined, launch, ctx(1));
-    expect(await host.installed(node, ctx())).toBe('2.0');
-    const { state } = await host.verifyArtifact(node, '3.0', undefined, ctx());
+    await host(node).software.install('2.0', undefined, launch, ctx(1));
+    expect(await host(node).software.installedVersion(ctx())).toBe('2.0');
+    const { state } = await host(node).software.verify('3.0', undefined, ctx());
     expect(state).toMatchObject({ kind: 'missing' });
     expect(JSON.stringify(state)).toContain('no 3.0 anywhere');
   });
 
   it('R-TRUTH-3: an effect that comes late changes nothing', async () => {
-    await host.writeFile(node, 'f', 'new', ctx(20));
-    await expect(host.writeFile(node, 'f', 'old', ctx(10)).catch(codeOf)).resolves.toBe('EFFECT_OVERTAKEN');
-    await expect(host.start(node, launch, ctx(10)).catch(codeOf)).resolves.toBe('EFFECT_OVERTAKEN');
-    expect((await host.readFile(node, 'f', ctx()))?.toString()).toBe('new');
-    expect(await host.status(node, launch, ctx())).toMatchObject({ kind: 'stopped' });
-    await host.start(node, launch, ctx(30));
-    await expect(host.stop(node, launch, limits, ctx(20)).catch(codeOf)).resolves.toBe('EFFECT_OVERTAKEN');
-    expect(await host.status(node, launch, ctx())).toMatchObject({ kind: 'running' });
+    await host(node).files.write('f', 'new', ctx(20));
+    await expect(host(node).files.write('f', 'old', ctx(10)).catch(codeOf)).resolves.toBe('EFFECT_OVERTAKEN');
+    await expect(host(node).lifecycle.start(launch, ctx(10)).catch(codeOf)).resolves.toBe('EFFECT_OVERTAKEN');
+    expect((await host(node).files.read('f', ctx()))?.toString()).toBe('new');
+    expect(await host(node).lifecycle.status(launch, ctx())).toMatchObject({ kind: 'stopped' });
+    await host(node).lifecycle.start(launch, ctx(30));
+    await expect(host(node).lifecycle.stop(launch, limits, ctx(20)).catch(codeOf)).resolves.toBe(
+      'EFFECT_OVERTAKEN',
+    );
+    expect(await host(node).lifecycle.status(launch, ctx())).toMatchObject({ kind: 'running' });
   });
 
   it('R-TRUTH-1: a journal that a full disk has cut off tells what came before and after it', async () => {
-    await host.start(node, launch, ctx(1));
-    await host.stop(node, launch, limits, ctx(2));
+    await host(node).lifecycle.start(launch, ctx(1));
+    await host(node).lifecycle.stop(launch, limits, ctx(2));
     const journal = join(directory, 'data.rollgate-journal');
     await appendFile(journal, '{"at":"2026-01-01T00:00:00Z","action":"start","det\0');
-    expect(await host.status(node, launch, ctx())).toMatchObject({ kind: 'stopped', ours: true });
-    await host.start(node, launch, ctx(3));
-    await host.stop(node, launch, limits, ctx(4));
-    expect(await host.status(node, launch, ctx())).toMatchObject({ kind: 'stopped', ours: true });
+    expect(await host(node).lifecycle.status(launch, ctx())).toMatchObject({ kind: 'stopped', ours: true });
+    await host(node).lifecycle.start(launch, ctx(3));
+    await host(node).lifecycle.stop(launch, limits, ctx(4));
+    expect(await host(node).lifecycle.status(launch, ctx())).toMatchObject({ kind: 'stopped', ours: true });
     expect((await readFile(journal, 'utf8')).split('\n').filter((l) => l.endsWith('}'))).toHaveLength(4);
   });
 
   it('a service that does not run the node is named before anything is done', async () => {
-    await host.start(node, launch, ctx(1));
-    const found = (as: LaunchSpec) => createInstalledHost().obstacles?.(node, as, {}, ctx());
+    await host(node).lifecycle.start(launch, ctx(1));
+    const found = (as: LaunchSpec) => createInstalledHost()(node).lifecycle.preflight?.(as, {}, ctx());
     expect(await found(launch)).toEqual([]);
     expect(await found({ ...launch, executable: 'bin/postgres' })).toMatchObject([{ code: 'HOST_SERVICE' }]);
     await writeFile(join(directory, 'data', 'my.pid'), `${process.pid}\n`);
     expect(await found({ ...launch, pidFile: 'my.pid' })).toMatchObject([{ code: 'HOST_SERVICE' }]);
-    await host.stop(node, launch, limits, ctx(2));
+    await host(node).lifecycle.stop(launch, limits, ctx(2));
     expect(await found(launch)).toMatchObject([{ code: 'HOST_SERVICE', message: /no running process/ }]);
   });
 
   it('reads, writes and removes files of the data directory, and no others', async () => {
     const content = Buffer.from(Array.from({ length: 256 }, (_, i) => i));
-    await host.writeFile(node, 'f', content, ctx(1));
-    expect(await host.readFile(node, 'f', ctx())).toEqual(content);
-    await host.removeFile(node, 'f', ctx(2));
-    expect(await host.readFile(node, 'f', ctx())).toBeUndefined();
+    await host(node).files.write('f', content, ctx(1));
+    expect(await host(node).files.read('f', ctx())).toEqual(content);
+    await host(node).files.remove('f', ctx(2));
+    expect(await host(node).files.read('f', ctx())).toBeUndefined();
     for (const path of ['../f', '/etc/passwd', 'a//b', '.']) {
-      await expect(host.writeFile(node, path, '', ctx(3)).catch(codeOf)).resolves.toBe('HOST_PATH_REFUSED');
+      await expect(host(node).files.write(path, '', ctx(3)).catch(codeOf)).resolves.toBe('HOST_PATH_REFUSED');
     }
     await mkdir(join(directory, 'data', 'wal'));
     for (const name of ['1.wal', '2.wal', '3.tmp'])
       await writeFile(join(directory, 'data', 'wal', name), name);
     const last = { directory: 'wal', suffix: '.wal', bytes: 3 };
-    expect((await host.readHead(node, last, ctx()))?.toString()).toBe('2.w');
-    expect(await host.readHead(node, { ...last, suffix: '.log' }, ctx())).toBeUndefined();
+    expect((await host(node).files.readHead(last, ctx()))?.toString()).toBe('2.w');
+    expect(await host(node).files.readHead({ ...last, suffix: '.log' }, ctx())).toBeUndefined();
   });
 
   it('R-SAGA-2: two clusters do not work on the same data', async () => {
     const holder = { cluster: 'a', temporal: 't', runId: 'r-1', since: '2026-01-01T00:00:00Z' };
-    await host.hold(node, holder, ctx(1));
-    expect(await host.holder(node, ctx())).toEqual(holder);
-    await expect(host.hold(node, { ...holder, cluster: 'b' }, ctx(2)).catch(codeOf)).resolves.toBe(
-      'DATA_HELD',
-    );
-    await host.hold(node, { ...holder, runId: 'r-2' }, ctx(3));
-    await host.release(node, 'r-1', ctx(4));
-    expect(await host.holder(node, ctx())).toMatchObject({ runId: 'r-2' });
-    await host.release(node, 'r-2', ctx(5));
+    await host(node).lock.acquire(holder, ctx(1));
+    expect(await host(node).lock.holder(ctx())).toEqual(holder);
+    await expect(
+      host(node)
+        .lock.acquire({ ...holder, cluster: 'b' }, ctx(2))
+        .catch(codeOf),
+    ).resolves.toBe('DATA_HELD');
+    await host(node).lock.acquire({ ...holder, runId: 'r-2' }, ctx(3));
+    await host(node).lock.release('r-1', ctx(4));
+    expect(await host(node).lock.holder(ctx())).toMatchObject({ runId: 'r-2' });
+    await host(node).lock.release('r-2', ctx(5));
     expect((await readdir(directory)).sort()).toEqual(['data', 'data.rollgate-token']);
   });
 
@@ -200,7 +205,7 @@ describe("an installed node on the worker's own machine, run by commands", () =>
     };
     const sha256 = await digestDirectory(path);
     const inspect = async (version: string, artifact: { path: string; sha256: string }) =>
-      (await host.verifyArtifact(linked, version, artifact, ctx())).state;
+      (await host(linked).software.verify(version, artifact, ctx())).state;
     expect(await inspect('1.2.3', { path, sha256 })).toEqual({ kind: 'ok', sha256 });
     expect(await inspect('1.2.3', { path, sha256: 'a'.repeat(64) })).toMatchObject({
       kind: 'differs',
@@ -209,7 +214,7 @@ describe("an installed node on the worker's own machine, run by commands", () =>
     expect(await inspect('1.2.4', { path, sha256 })).toMatchObject({ kind: 'unknown' });
     const gone = join(directory, 'thing-1.2.4');
     expect(await inspect('1.2.4', { path: gone, sha256 })).toEqual({ kind: 'absent', path: gone });
-    await host.install(linked, '1.2.3', { path, sha256 }, launch, ctx(1));
-    expect(await host.installed(linked, ctx())).toBe('1.2.3');
+    await host(linked).software.install('1.2.3', { path, sha256 }, launch, ctx(1));
+    expect(await host(linked).software.installedVersion(ctx())).toBe('1.2.3');
   });
 });

@@ -20,9 +20,12 @@ afterEach(() => desk.remove());
 test('R-SAFE-4: only the pinned host is changed, even if another has the same machine ID', async () => {
   const host = createInstalledHost();
   desk.write('data/file', 'before');
-  const [machineId, mac] = (await host.identify?.(node, ctx))?.split(' ') ?? [];
+  const [machineId, mac] = (await host(node).lifecycle.identify?.(ctx))?.split(' ') ?? [];
   const write = (pinned: string) =>
-    host.writeFile(node, 'file', 'after', { ...ctx, identities: { [identityKey(node)]: { host: pinned } } });
+    host(node).files.write('file', 'after', {
+      ...ctx,
+      identities: { [identityKey(node)]: { host: pinned } },
+    });
   for (const other of [`${machineId} 02:ff:ff:ff:ff:01`, `another ${mac}`]) {
     await expect(write(other)).rejects.toMatchObject({ code: 'IDENTITY_CHANGED' });
     expect(desk.read('data/file')).toBe('before');

@@ -21,7 +21,8 @@ afterEach(() => desk.remove());
 const startOf = (shown: readonly string[]): Promise<NextStart | undefined> => {
   desk.stand('systemctl', `cat <<'X'\n${shown.join('\n')}\nX`);
   return (
-    createInstalledHost().nextStart?.(installedNode(desk, 'data', 'etcd'), ctx) ?? Promise.resolve(undefined)
+    createInstalledHost()(installedNode(desk, 'data', 'etcd')).lifecycle.nextStart?.(ctx) ??
+    Promise.resolve(undefined)
   );
 };
 const command = (argv: string): string =>

@@ -56,7 +56,7 @@ async function asked(rules: string, validates = 'exit 1'): Promise<string | unde
     'sudo',
     `case "$*" in *-ll*) cat "$desk/rules" ;; *' -l '*) ;; *-v) ${validates} ;; *) [ ! -e "$desk/asks" ] || { echo 'sudo: a password is required'; exit 1; }; shift 4; exec "$@" ;; esac`,
   );
-  const found = await host.obstacles?.(node, launch, artifacts, ctx);
+  const found = await host(node).lifecycle.preflight?.(launch, artifacts, ctx);
   return found?.find((o) => o.code === 'HOST_RIGHTS')?.message;
 }
 
@@ -100,7 +100,7 @@ test('R-HOST-4: where sudo lets in without a password whoever has a key, no rule
 
 test('R-HOST-4: a sudo that wants a terminal is named, with what lets rollgate in', async () => {
   desk.stand('sudo', 'echo "sudo: sorry, you must have a tty to run sudo" >&2; exit 1');
-  const [found] = (await host.obstacles?.(node, launch, artifacts, ctx)) ?? [];
+  const [found] = (await host(node).lifecycle.preflight?.(launch, artifacts, ctx)) ?? [];
   expect(found).toMatchObject({
     code: 'HOST_RIGHTS',
     remedy: expect.stringContaining('Defaults:rollgate !requiretty') as unknown,
@@ -109,7 +109,11 @@ test('R-HOST-4: a sudo that wants a terminal is named, with what lets rollgate i
 
 test('R-HOST-4: a machine without any rights is refused for them, though nothing else can be seen there', async () => {
   desk.stand('sudo', 'echo "sudo: a password is required" >&2; exit 1');
-  const found = await host.obstacles?.(node, { ...launch, pidFile: 'postmaster.pid' }, artifacts, ctx);
+  const found = await host(node).lifecycle.preflight?.(
+    { ...launch, pidFile: 'postmaster.pid' },
+    artifacts,
+    ctx,
+  );
   expect(found?.find((o) => o.code === 'HOST_RIGHTS')?.remedy).toContain('rollgate host-access');
 });
 
@@ -117,7 +121,9 @@ test('R-HOST-4: a data directory that is to hold the record, and is not there, i
   const dataDir = join(desk.directory, 'absent');
   node = { ...node, host: { ...node.host, dataDir, record: `${dataDir}/.rollgate` } };
   await asked(own());
-  const found = (await host.obstacles?.(node, launch, artifacts, ctx))?.find((o) => o.code === 'HOST_RECORD');
+  const found = (await host(node).lifecycle.preflight?.(launch, artifacts, ctx))?.find(
+    (o) => o.code === 'HOST_RECORD',
+  );
   expect(found?.remedy).toContain(`install -d -o postgres -m 700 ${dataDir}"`);
 });
 

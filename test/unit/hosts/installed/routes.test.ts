@@ -33,8 +33,7 @@ afterEach(async () => {
 });
 
 const quicken = (program = running) =>
-  createInstalledHost().quicken?.(
-    installedNode(desk, 'data', 'etcd'),
+  createInstalledHost()(installedNode(desk, 'data', 'etcd')).network.enableQuickack(
     { program, peers: ['10.0.0.2', '10.0.0.3'], forMs: 2000 },
     ctx,
   );

@@ -50,7 +50,7 @@ beforeEach(() => {
   node = installedNode(desk, 'data', unit);
 });
 afterEach(async () => {
-  await host.stop(node, launch, { timeoutMs: 10_000, pollMs: 10 }, ctx());
+  await host(node).lifecycle.stop(launch, { timeoutMs: 10_000, pollMs: 10 }, ctx());
   desk.remove();
 });
 const changes = (): string[] => desk.calls('systemctl').filter((call) => /^(?:start|stop|reset)/.test(call));
@@ -59,10 +59,10 @@ test.each(['failed', 'activating'])(
   'R-HOST-3: a unit that is %s is reset and started, and stopped before systemd can restart it',
   async (state) => {
     desk.write('state', state);
-    await host.start(node, launch, ctx(1));
-    expect(await host.status(node, launch, ctx())).toMatchObject({ kind: 'running' });
-    await host.stop(node, launch, { timeoutMs: 10_000, pollMs: 10 }, ctx(2));
-    expect(await host.status(node, launch, ctx())).toEqual({ kind: 'stopped', ours: true });
+    await host(node).lifecycle.start(launch, ctx(1));
+    expect(await host(node).lifecycle.status(launch, ctx())).toMatchObject({ kind: 'running' });
+    await host(node).lifecycle.stop(launch, { timeoutMs: 10_000, pollMs: 10 }, ctx(2));
+    expect(await host(node).lifecycle.status(launch, ctx())).toEqual({ kind: 'stopped', ours: true });
     expect(changes()).toEqual([
       `reset-failed ${unit}`,
       `start --no-block ${unit}`,
@@ -73,29 +73,29 @@ test.each(['failed', 'activating'])(
 
 test('R-HOST-2: timers that were active are stopped for the time of a run, and started again', async () => {
   const holder = { cluster: 'a', temporal: 't', runId: 'r-1', since: '2026-01-01T00:00:00Z' };
-  await host.hold(node, holder, ctx(1));
-  await host.hold(node, holder, ctx(1));
+  await host(node).lock.acquire(holder, ctx(1));
+  await host(node).lock.acquire(holder, ctx(1));
   expect(desk.read('active')).toBe('');
-  await host.release(node, 'r-1', ctx(2));
+  await host(node).lock.release('r-1', ctx(2));
   expect(desk.read('active')).toBe('apt-daily.timer\n');
   expect(changes()).toEqual(['stop apt-daily.timer', 'start apt-daily.timer']);
 });
 
 test('R-TRAIN-2: a run that waits lets the timers run, keeps the data, and stops them again', async () => {
   const holder = { cluster: 'a', temporal: 't', runId: 'r-1', since: '2026-01-01T00:00:00Z' };
-  await host.hold(node, holder, ctx(1));
-  await host.releaseTimers?.(node, 'another run', ctx(2));
+  await host(node).lock.acquire(holder, ctx(1));
+  await host(node).lock.releaseTimers?.('another run', ctx(2));
   expect(desk.read('active')).toBe('');
-  await host.releaseTimers?.(node, 'r-1', ctx(2));
-  expect([desk.read('active'), await host.holder(node, ctx())]).toEqual(['apt-daily.timer\n', holder]);
-  await host.hold(node, holder, ctx(3));
+  await host(node).lock.releaseTimers?.('r-1', ctx(2));
+  expect([desk.read('active'), await host(node).lock.holder(ctx())]).toEqual(['apt-daily.timer\n', holder]);
+  await host(node).lock.acquire(holder, ctx(3));
   expect(desk.read('active')).toBe('');
-  await host.release(node, 'r-1', ctx(4));
+  await host(node).lock.release('r-1', ctx(4));
   expect(desk.read('active')).toBe('apt-daily.timer\n');
 });
 
 test('R-PLAN-5: whatever else restarts servers there is named, and what the login may not do', async () => {
-  await host.start(node, launch, ctx(1));
+  await host(node).lifecycle.start(launch, ctx(1));
   desk.write('active', 'puppet\npacemaker\napt-daily-upgrade.service\n');
   desk.stand('cibadmin');
   desk.stand('grep', 'case "$*" in *crontab*) echo /etc/cron.d/team ;; *) exec /bin/grep "$@" ;; esac');
@@ -104,7 +104,7 @@ test('R-PLAN-5: whatever else restarts servers there is named, and what the logi
     'sudo',
     'shift; case "$*" in *"-l "*reset-failed*) exit 1 ;; "-k -l"*) exit ;; -u*) shift 3 ;; esac; exec "$@"',
   );
-  const found = await createInstalledHost().obstacles?.(node, launch, {}, ctx());
+  const found = await createInstalledHost()(node).lifecycle.preflight?.(launch, {}, ctx());
   expect(found?.map(({ code, message }) => [code, /(?:: |^)(?!.*: )(.*)/.exec(message)?.[1]])).toEqual([
     ['HOST_RIGHTS', `systemctl reset-failed ${unit}`],
     ['UPGRADE_UNDER_WAY', expect.stringContaining('apt-daily-upgrade.service') as unknown],
@@ -119,7 +119,9 @@ test('R-PLAN-5: what a package would start with the data of a node, beside its o
   desk.stand('pg_lsclusters', 'printf "17 %s 5432 down postgres $desk/%s /x.log\\n" left data other other');
   const patroni = { ...node, host: { ...node.host, service: { kind: 'systemd', unit: 'db.service' } } };
   const found = async () =>
-    (await host.obstacles?.(patroni, launch, {}, ctx()))?.filter((o) => o.code === 'UNIT_LEFT_OVER');
+    (await host(patroni).lifecycle.preflight?.(launch, {}, ctx()))?.filter(
+      (o) => o.code === 'UNIT_LEFT_OVER',
+    );
   expect(await found()).toMatchObject([
     {
       message: /n-1 .* db.service.* old-db$/,
@@ -141,7 +143,7 @@ test('R-PLAN-5: under Patroni, another running cluster of the same major version
   );
   desk.write('active', 'postgresql@17-main\npostgresql@17-wiki\npostgresql@16-old\n');
   const patroni = { ...node, host: { ...node.host, service: { kind: 'systemd', unit: 'patroni' } } };
-  const found = await host.obstacles?.(patroni, launch, {}, ctx());
+  const found = await host(patroni).lifecycle.preflight?.(launch, {}, ctx());
   expect(found?.filter((o) => o.code === 'PACKAGE_SHARED')).toMatchObject([
     { message: /: postgresql@17-wiki$/ },
   ]);
@@ -149,8 +151,8 @@ test('R-PLAN-5: under Patroni, another running cluster of the same major version
 
 test('R-SAGA-2: a lock alone leaves the update timers running', async () => {
   const holder = { cluster: 'a', temporal: 't', runId: 'r-1', since: '2026-01-01T00:00:00Z' };
-  await host.hold(node, holder, ctx(1), { lockOnly: true });
-  expect([desk.read('active'), await host.holder(node, ctx())]).toEqual(['apt-daily.timer\n', holder]);
+  await host(node).lock.acquire(holder, ctx(1), { lockOnly: true });
+  expect([desk.read('active'), await host(node).lock.holder(ctx())]).toEqual(['apt-daily.timer\n', holder]);
 });
 
 test('R-PLAN-5: a service that a package of Red Hat restarts with that of the node is named', async () => {
@@ -158,18 +160,22 @@ test('R-PLAN-5: a service that a package of Red Hat restarts with that of the no
   const own = { service: { kind: 'systemd', unit }, package: { kind: 'dnf', name: 'postgresql17-server' } };
   desk.write('active', 'postgresql-17\n');
   desk.stand('rpm', 'echo /usr/lib/systemd/system/postgresql-17.service');
-  const found = await host.obstacles?.({ ...node, host: { ...settings, ...own } }, launch, {}, ctx());
+  const found = await host({ ...node, host: { ...settings, ...own } }).lifecycle.preflight?.(
+    launch,
+    {},
+    ctx(),
+  );
   expect(found?.filter((o) => o.code === 'PACKAGE_SHARED')).toMatchObject([
     { message: /: postgresql@17-other, postgresql-17$/ },
   ]);
 });
 
 test('R-PLAN-2: a node that belongs to another user than the cluster file says could not be stopped', async () => {
-  await host.start(node, launch, ctx(1));
+  await host(node).lifecycle.start(launch, ctx(1));
   desk.login('rollgate', 1000);
   desk.stand('stat', 'case "$*" in *%U*) echo ubuntu ;; *) exec /usr/bin/stat "$@" ;; esac');
   const other = { ...node, host: { ...node.host, user: 'postgres' } };
-  const found = await createInstalledHost().obstacles?.(other, launch, {}, ctx());
+  const found = await createInstalledHost()(other).lifecycle.preflight?.(launch, {}, ctx());
   expect(found).toContainEqual({
     code: 'HOST_RIGHTS',
     node: 'n-1',
@@ -179,12 +185,13 @@ test('R-PLAN-2: a node that belongs to another user than the cluster file says c
 });
 
 test('R-HOST-2: a server that answers before its unit has started is run by it', async () => {
-  await host.start(node, launch, ctx(1));
+  await host(node).lifecycle.start(launch, ctx(1));
   desk.stand(
     'systemctl',
     'case "$*" in *MainPID*) echo 0 ;; *"Job "*) echo 7; echo start ;; *) exit 1 ;; esac',
   );
-  const found = async () => (await host.obstacles?.(node, launch, {}, ctx()))?.map(({ code }) => code);
+  const found = async () =>
+    (await host(node).lifecycle.preflight?.(launch, {}, ctx()))?.map(({ code }) => code);
   expect(await found()).toContain('HOST_SERVICE');
   desk.stand('sed', `case "$*" in */cgroup) echo ${unit}.service ;; *) exec /bin/sed "$@" ;; esac`);
   expect(await found()).not.toContain('HOST_SERVICE');
@@ -203,17 +210,19 @@ test('R-HOST-2: a server that answers before its unit has started is run by it',
 
 test('R-HOST-3: a supervised node that something else has started is none', async () => {
   const supervised = { ...launch, supervisor: 'active' } as const;
-  await host.start(node, launch, ctx(1));
-  await expect(host.start(node, supervised, ctx(2))).rejects.toThrow(/outside its configured service/);
-  const found = await host.obstacles?.(node, supervised, {}, ctx());
+  await host(node).lifecycle.start(launch, ctx(1));
+  await expect(host(node).lifecycle.start(supervised, ctx(2))).rejects.toThrow(
+    /outside its configured service/,
+  );
+  const found = await host(node).lifecycle.preflight?.(supervised, {}, ctx());
   expect(found?.map(({ code }) => code)).toContain('HOST_SERVICE');
   desk.stand('systemctl', `case "$*" in *MainPID*) echo ${process.pid} ;; *) exit 1 ;; esac`);
-  await host.start(node, supervised, ctx(3));
+  await host(node).lifecycle.start(supervised, ctx(3));
   desk.stand(
     'sed',
     `case "$*" in */proc/${process.pid}/cgroup) echo patroni.service ;; */cgroup) echo db.service ;; *) exec /bin/sed "$@" ;; esac`,
   );
-  await expect(host.start(node, supervised, ctx(4))).rejects.toThrow(
+  await expect(host(node).lifecycle.start(supervised, ctx(4))).rejects.toThrow(
     /server is process \d+ \(sleep\) .* db.service/,
   );
   desk.stand('systemctl', systemctl);
@@ -222,25 +231,25 @@ test('R-HOST-3: a supervised node that something else has started is none', asyn
 test('a program runs there with its input and environment, and a directory is measured', async () => {
   const program = { artifact: '', executable: 'sh', timeoutMs: 5000, input: 'words', env: { HERE: "it's" } };
   const args = ['-c', 'echo "$HERE $1 $(cat)"', 'sh', 'a b'];
-  expect(await host.runTool(node, { ...program, args }, ctx())).toMatchObject({
+  expect(await host(node).exec.run({ ...program, args }, ctx())).toMatchObject({
     code: 0,
     stdout: "it's a b words\n",
   });
-  expect(await host.dataFacts(node, ctx())).toMatchObject({
+  expect(await host(node).data.inspect(ctx())).toMatchObject({
     empty: false,
     path: join(desk.directory, 'data'),
   });
-  expect(await host.dataFacts(node, ctx(), 'gone')).toBeUndefined();
+  expect(await host(node).data.inspect(ctx(), 'gone')).toBeUndefined();
 });
 
 test('R-SAGA-2: of two runs that take the same data at once one is told of the other', async () => {
   const holder = { cluster: 'a', temporal: 't', runId: 'r-1', since: '2026-01-01T00:00:00Z' };
   desk.write('other', JSON.stringify({ ...holder, cluster: 'b', runId: 'r-2' }));
   desk.stand('ln', 'cat "$desk/other" >"$2"; exec /bin/ln "$@"');
-  await expect(host.hold(node, holder, ctx(1))).rejects.toMatchObject({ code: 'DATA_HELD' });
+  await expect(host(node).lock.acquire(holder, ctx(1))).rejects.toMatchObject({ code: 'DATA_HELD' });
 });
 
 test('a data directory that is not there is named', async () => {
   const other = { ...node, host: { ...node.host, dataDir: join(desk.directory, 'gone') } };
-  await expect(host.readFile(other, 'f', ctx())).rejects.toThrow(`${desk.directory}/gone does not exist`);
+  await expect(host(other).files.read('f', ctx())).rejects.toThrow(`${desk.directory}/gone does not exist`);
 });

@@ -24,7 +24,7 @@ let target: string;
 beforeEach(async () => {
   f = await serverFixture();
   await f.install();
-  copy = f.host.scratchNode(f.node, 'copy');
+  copy = f.host(f.node).scratch.node('copy');
   target = join(f.directory, 'node', 'rollgate', 'scratch-copy', 'data');
   await mkdir(join(f.dataDir, 'member', 'wal'), { recursive: true });
   await writeFile(join(f.dataDir, 'member', 'wal', '0.wal'), 'log');
@@ -33,7 +33,7 @@ beforeEach(async () => {
 });
 afterEach(() => f.dispose());
 
-const copyData = (ctx = f.ctx) => f.host.copyData(f.node, copy, f.launch(), ctx);
+const copyData = (ctx = f.ctx) => f.host(f.node).copies.copyTo(copy, f.launch(), ctx);
 const everything = async (path: string) => {
   const names = (await readdir(path, { recursive: true })).sort();
   const facts = await Promise.all(
@@ -82,7 +82,7 @@ test('R-FORM-3: what an earlier copying left is replaced as a whole, and so is a
 test('R-FORM-3: a crash between the two renames leaves no copy, and the next one is whole', async () => {
   await copyData();
   await rename(target, `${target}.rollgate-replaced`);
-  expect(await f.host.dataFacts(copy, f.ctx)).toBeUndefined();
+  expect(await f.host(copy).data.inspect(f.ctx)).toBeUndefined();
   await copyData();
   expect((await readdir(target)).sort()).toEqual(['db', 'member']);
   expect(await leftOvers()).toEqual([]);
@@ -117,9 +117,9 @@ test('R-FORM-1: data that changes while it is copied makes no copy', async () =>
 });
 
 test('R-FORM-1: the data of a running node is not copied, nor is that of one that may run', async () => {
-  await f.host.start(f.node, f.launch(), f.ctx);
+  await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
   await expect(copyData()).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
-  await f.host.stop(f.node, f.launch(), { timeoutMs: 5000, pollMs: 10 }, f.ctx);
+  await f.host(f.node).lifecycle.stop(f.launch(), { timeoutMs: 5000, pollMs: 10 }, f.ctx);
   await writeFile(join(f.dataDir, 'server.pid'), 'not a pid');
   await expect(copyData()).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
   expect(existsSync(target)).toBe(false);
@@ -127,15 +127,15 @@ test('R-FORM-1: the data of a running node is not copied, nor is that of one tha
 
 test('R-FORM-1: a copy is not replaced under a process that runs on it', async () => {
   await copyData();
-  await f.host.install(copy, '1.0', await f.artifact('1.0'), f.launch(), f.ctx);
-  await f.host.start(copy, f.launch(), f.ctx);
+  await f.host(copy).software.install('1.0', await f.artifact('1.0'), f.launch(), f.ctx);
+  await f.host(copy).lifecycle.start(f.launch(), f.ctx);
   try {
     await until('it writes', () => Promise.resolve(existsSync(join(target, 'server.pid'))));
     await expect(copyData()).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
-    await expect(f.host.removeScratch(copy, f.ctx)).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
+    await expect(f.host(copy).copies.removeScratch(f.ctx)).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
     expect(existsSync(join(target, 'db'))).toBe(true);
   } finally {
-    await f.host.stop(copy, f.launch(), { timeoutMs: 5000, pollMs: 10 }, f.ctx);
+    await f.host(copy).lifecycle.stop(f.launch(), { timeoutMs: 5000, pollMs: 10 }, f.ctx);
   }
   expect(existsSync(join(f.dataDir, 'server.pid'))).toBe(false);
 });
@@ -144,9 +144,9 @@ test('R-SAFE-4: only copies of ours are replaced, never the data of another node
   const place = join(f.directory, 'other');
   await mkdir(join(place, 'data'), { recursive: true });
   const other = { ...f.node, id: 'n-2', host: { ...f.node.host, directory: place } };
-  const copying = () => f.host.copyData(f.node, other, f.launch(), f.ctx);
+  const copying = () => f.host(f.node).copies.copyTo(other, f.launch(), f.ctx);
   await expect(copying()).rejects.toMatchObject({ code: 'HOST_PATH_REFUSED' });
-  await f.host.moveDataAside(other, 'before', f.launch(), f.ctx);
+  await f.host(other).data.moveAside('before', f.launch(), f.ctx);
   await copying();
   expect(await readFile(join(place, 'data', 'db'), 'utf8')).toBe('content');
 });
@@ -166,7 +166,7 @@ test.each([
 
 test('R-FORM-1: a data directory that holds the scratch directory cannot be copied there', async () => {
   const node = { ...f.node, host: { ...f.node.host, dataDir: join(f.directory, 'node') } };
-  const copying = f.host.copyData(node, copy, f.launch(), f.ctx);
+  const copying = f.host(node).copies.copyTo(copy, f.launch(), f.ctx);
   await expect(copying).rejects.toMatchObject({ code: 'HOST_PATH_REFUSED' });
   expect((await stat(dirname(target))).isDirectory()).toBe(true);
   expect(existsSync(target)).toBe(false);

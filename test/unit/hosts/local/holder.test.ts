@@ -15,23 +15,23 @@ const run = (cluster: string, runId: string, temporal = 'ours'): Holder => ({
   runId,
   since: '2026-01-01T00:00:00.000Z',
 });
-const hold = (holder: Holder): Promise<void> => f.host.hold(f.node, holder, f.ctx);
+const hold = (holder: Holder): Promise<void> => f.host(f.node).lock.acquire(holder, f.ctx);
 
 test('R-SAGA-2: the same data under another cluster name is in the hands of one run', async () => {
   await hold(run('orders', 'r-1'));
   await hold(run('orders', 'r-1'));
   await expect(hold(run('payments', 'r-2'))).rejects.toMatchObject({ code: 'DATA_HELD' });
-  expect(await f.host.holder(f.node, f.ctx)).toEqual(run('orders', 'r-1'));
-  await f.host.release(f.node, 'r-2', f.ctx);
-  expect(await f.host.holder(f.node, f.ctx)).toEqual(run('orders', 'r-1'));
-  await f.host.release(f.node, 'r-1', f.ctx);
+  expect(await f.host(f.node).lock.holder(f.ctx)).toEqual(run('orders', 'r-1'));
+  await f.host(f.node).lock.release('r-2', f.ctx);
+  expect(await f.host(f.node).lock.holder(f.ctx)).toEqual(run('orders', 'r-1'));
+  await f.host(f.node).lock.release('r-1', f.ctx);
   await hold(run('payments', 'r-2'));
 });
 
 test('R-SAGA-2: what a run that was terminated has left is taken over by the next one of its cluster', async () => {
   await hold(run('orders', 'r-1'));
   await hold(run('orders', 'r-2'));
-  expect(await f.host.holder(f.node, f.ctx)).toMatchObject({ runId: 'r-2' });
+  expect(await f.host(f.node).lock.holder(f.ctx)).toMatchObject({ runId: 'r-2' });
 });
 
 test('R-SAGA-2: a run does not take over a lock that was acquired after it had checked the previous one', async () => {
@@ -42,7 +42,7 @@ test('R-SAGA-2: a run does not take over a lock that was acquired after it had c
       code: 'DATA_HELD',
     },
   );
-  expect(await f.host.holder(f.node, f.ctx)).toMatchObject({ runId: 'r-2', workflowId: 'second' });
+  expect(await f.host(f.node).lock.holder(f.ctx)).toMatchObject({ runId: 'r-2', workflowId: 'second' });
 });
 
 test('R-SAGA-2: what another Temporal has begun is not taken over: here nobody knows whether it goes on', async () => {

@@ -12,11 +12,11 @@ beforeEach(async () => {
 afterEach(() => f.dispose());
 
 test('R-ROLL-5: install swaps the version, keeps the former one, and is done once', async () => {
-  expect(await f.host.installed(f.node, f.ctx)).toBeUndefined();
+  expect(await f.host(f.node).software.installedVersion(f.ctx)).toBeUndefined();
   await f.install('1.0');
   await f.install('2.0');
   await f.install('2.0');
-  expect(await f.host.installed(f.node, f.ctx)).toBe('2.0');
+  expect(await f.host(f.node).software.installedVersion(f.ctx)).toBe('2.0');
   expect(await readFile(join(home, 'current', 'bin', 'server'), 'utf8')).toContain('version 2.0');
   expect((await readdir(join(home, 'versions'))).sort()).toEqual(['1.0', '2.0']);
   expect(await f.journal()).toMatchObject([
@@ -46,9 +46,9 @@ test('R-SAGA-1: a crash between the two links of an install leaves the former ve
   const next = await f.artifact('2.0');
   await symlink(next.path, join(home, 'versions', '2.0'));
   await symlink('versions/2.0', join(home, '.current.rollgate-tmp'));
-  expect(await f.host.installed(f.node, f.ctx)).toBe('1.0');
+  expect(await f.host(f.node).software.installedVersion(f.ctx)).toBe('1.0');
   await f.install('2.0');
-  expect(await f.host.installed(f.node, f.ctx)).toBe('2.0');
+  expect(await f.host(f.node).software.installedVersion(f.ctx)).toBe('2.0');
   expect((await readdir(home)).filter((name) => name.startsWith('.'))).toEqual([]);
 });
 
@@ -56,21 +56,21 @@ test('R-SAFE-3: an artifact that differs from its digest is not installed', asyn
   await f.install('1.0');
   const artifact = await f.artifact('2.0');
   await writeFile(join(artifact.path, 'bin', 'server'), 'something else');
-  await expect(f.host.install(f.node, '2.0', artifact, f.launch(), f.ctx)).rejects.toMatchObject({
+  await expect(f.host(f.node).software.install('2.0', artifact, f.launch(), f.ctx)).rejects.toMatchObject({
     code: 'ARTIFACT_MISMATCH',
   });
-  expect(await f.host.verifyArtifact(f.node, '2.0', artifact, f.ctx)).toMatchObject({
+  expect(await f.host(f.node).software.verify('2.0', artifact, f.ctx)).toMatchObject({
     state: { kind: 'differs', expected: artifact.sha256 },
   });
-  expect(await f.host.installed(f.node, f.ctx)).toBe('1.0');
+  expect(await f.host(f.node).software.installedVersion(f.ctx)).toBe('1.0');
   expect(await f.actions()).toEqual(['install']);
 });
 
 test('R-SAFE-3: an artifact that has changed since it was installed is not taken for done', async () => {
   const artifact = await f.artifact('1.0');
-  await f.host.install(f.node, '1.0', artifact, f.launch(), f.ctx);
+  await f.host(f.node).software.install('1.0', artifact, f.launch(), f.ctx);
   await writeFile(join(artifact.path, 'bin', 'server'), 'something else');
-  await expect(f.host.install(f.node, '1.0', artifact, f.launch(), f.ctx)).rejects.toMatchObject({
+  await expect(f.host(f.node).software.install('1.0', artifact, f.launch(), f.ctx)).rejects.toMatchObject({
     code: 'ARTIFACT_MISMATCH',
   });
 });
@@ -78,29 +78,31 @@ test('R-SAFE-3: an artifact that has changed since it was installed is not taken
 test('R-PLAN-2: absent, undeclared and matching artifacts are told apart', async () => {
   const artifact = await f.artifact('1.0');
   const stateOf = async (spec: typeof artifact | undefined) =>
-    (await f.host.verifyArtifact(f.node, '1.0', spec, f.ctx)).state;
+    (await f.host(f.node).software.verify('1.0', spec, f.ctx)).state;
   expect(await stateOf(artifact)).toEqual({ kind: 'ok', sha256: artifact.sha256 });
   expect(await stateOf(undefined)).toEqual({ kind: 'undeclared' });
   await symlink('../../..', join(artifact.path, 'bin', 'up'));
   expect(await stateOf(artifact)).toMatchObject({ kind: 'unknown' });
   await rm(artifact.path, { recursive: true });
   expect(await stateOf(artifact)).toEqual({ kind: 'absent', path: artifact.path });
-  await expect(f.host.install(f.node, '1.0', artifact, f.launch(), f.ctx)).rejects.toMatchObject({
+  await expect(f.host(f.node).software.install('1.0', artifact, f.launch(), f.ctx)).rejects.toMatchObject({
     code: 'ARTIFACT_ABSENT',
   });
 });
 
 test('nothing is swapped under a running process', async () => {
   await f.install('1.0');
-  await f.host.start(f.node, f.launch(), f.ctx);
+  await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
   await expect(f.install('2.0')).rejects.toThrow(/install version 2\.0 .*process \d+/);
-  expect(await f.host.installed(f.node, f.ctx)).toBe('1.0');
+  expect(await f.host(f.node).software.installedVersion(f.ctx)).toBe('1.0');
 });
 
 test('R-SAGA-1: what rollgate has not made is not taken for its record', async () => {
   const artifact = await f.artifact('1.0');
   await symlink(artifact.path, join(home, 'current'));
-  await expect(f.host.installed(f.node, f.ctx)).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
-  expect(await f.host.status(f.node, f.launch(), f.ctx)).toMatchObject({ kind: 'unknown' });
+  await expect(f.host(f.node).software.installedVersion(f.ctx)).rejects.toMatchObject({
+    code: 'HOST_UNKNOWN',
+  });
+  expect(await f.host(f.node).lifecycle.status(f.launch(), f.ctx)).toMatchObject({ kind: 'unknown' });
   expect(await readlink(join(home, 'current'))).toBe(artifact.path);
 });

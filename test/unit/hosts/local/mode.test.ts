@@ -15,10 +15,10 @@ beforeEach(async () => {
 });
 afterEach(() => f.dispose());
 
-const status = () => f.host.status(f.node, f.launch(), f.ctx);
-const start = () => f.host.start(f.node, f.launch(), f.ctx);
-const stop = () => f.host.stop(f.node, f.launch(), { timeoutMs: 5000, pollMs: 10 }, f.ctx);
-const write = (record: ModeRecord | undefined) => f.host.writeMode(f.node, record, f.ctx);
+const status = () => f.host(f.node).lifecycle.status(f.launch(), f.ctx);
+const start = () => f.host(f.node).lifecycle.start(f.launch(), f.ctx);
+const stop = () => f.host(f.node).lifecycle.stop(f.launch(), { timeoutMs: 5000, pollMs: 10 }, f.ctx);
+const write = (record: ModeRecord | undefined) => f.host(f.node).data.writeMode(record, f.ctx);
 const file = () => `${f.dataDir}.rollgate-mode.json`;
 const preparing: ModeRecord = {
   mode: 'preparing',
@@ -29,15 +29,15 @@ const preparing: ModeRecord = {
 };
 
 test('R-FORM-2: a mode lies beside the data, is written once and removed once', async () => {
-  expect(await f.host.readMode(f.node, f.ctx)).toBeUndefined();
+  expect(await f.host(f.node).data.readMode(f.ctx)).toBeUndefined();
   for (const at of [preparing.at, '2024-01-02T09:00:00.000Z']) await write({ ...preparing, at });
-  expect(await f.host.readMode(f.node, f.ctx)).toEqual(preparing);
+  expect(await f.host(f.node).data.readMode(f.ctx)).toEqual(preparing);
   expect(JSON.parse(await readFile(file(), 'utf8'))).toEqual(preparing);
   expect(await readdir(f.dataDir)).toEqual([]);
 
   await write({ ...preparing, mode: 'seeded', checkpoint: 'seeded-finalized' });
   for (let i = 0; i < 2; i++) await write(undefined);
-  expect(await f.host.readMode(f.node, f.ctx)).toBeUndefined();
+  expect(await f.host(f.node).data.readMode(f.ctx)).toBeUndefined();
   expect((await f.journal()).slice(1)).toMatchObject([
     { action: 'mode', detail: { mode: 'preparing', checkpoint: 'snapshot-saved' } },
     { action: 'mode', detail: { mode: 'seeded', checkpoint: 'seeded-finalized' } },
@@ -48,17 +48,17 @@ test('R-FORM-2: a mode lies beside the data, is written once and removed once', 
 test('R-FORM-2: a data directory whose path ends in a slash has its mode beside it all the same', async () => {
   const node = { ...f.node, host: { ...f.node.host, dataDir: `${f.dataDir}/` } };
   await write(preparing);
-  expect(await f.host.readMode(node, f.ctx)).toEqual(preparing);
+  expect(await f.host(node).data.readMode(f.ctx)).toEqual(preparing);
 });
 
 test('R-FORM-2: what a crash left half-written beside the mode file does not count, and is replaced', async () => {
   const temporary = join(f.directory, 'node', '.data.rollgate-mode.json.rollgate-tmp');
   await write(preparing);
   await writeFile(temporary, '{ "mode": "clus');
-  expect(await f.host.readMode(f.node, f.ctx)).toEqual(preparing);
+  expect(await f.host(f.node).data.readMode(f.ctx)).toEqual(preparing);
   const cluster: ModeRecord = { ...preparing, mode: 'cluster', checkpoint: 'served' };
   await write(cluster);
-  expect(await f.host.readMode(f.node, f.ctx)).toEqual(cluster);
+  expect(await f.host(f.node).data.readMode(f.ctx)).toEqual(cluster);
   expect(await readdir(join(f.directory, 'node'))).not.toContain('.data.rollgate-mode.json.rollgate-tmp');
 });
 
@@ -90,7 +90,7 @@ test.each(strange)(
   async (_what, make) => {
     await make();
     const named = { code: 'FORMAT_UNKNOWN', message: expect.stringContaining(file()) as unknown };
-    await expect(f.host.readMode(f.node, f.ctx)).rejects.toMatchObject(named);
+    await expect(f.host(f.node).data.readMode(f.ctx)).rejects.toMatchObject(named);
     await expect(start()).rejects.toMatchObject(named);
     await expect(write(undefined)).rejects.toMatchObject(named);
     await expect(write(preparing)).rejects.toMatchObject(named);
@@ -101,7 +101,7 @@ test.each(strange)(
 
 test('R-FORM-2: where the data cannot lie, the absence of a mode file is not known to be a standalone', async () => {
   const node = { ...f.node, host: { ...f.node.host, dataDir: join(f.directory, 'not-mounted', 'data') } };
-  await expect(f.host.readMode(node, f.ctx)).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
+  await expect(f.host(node).data.readMode(f.ctx)).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
 });
 
 test('R-FORM-2: a mode set while a start is under way ends in a stopped node, at whatever moment it comes', async () => {
@@ -141,7 +141,9 @@ test('R-FORM-2: a mode found after the launch ends the process that was launched
       return new Date();
     },
   });
-  await expect(host.start(f.node, f.launch(), f.ctx)).rejects.toMatchObject({ code: 'HOST_PREPARING' });
+  await expect(host(f.node).lifecycle.start(f.launch(), f.ctx)).rejects.toMatchObject({
+    code: 'HOST_PREPARING',
+  });
   expect(launched).toBe(true);
   await until('it is withdrawn', async () => (await status()).kind === 'stopped');
   await rm(file());

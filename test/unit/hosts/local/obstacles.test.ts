@@ -14,7 +14,7 @@ beforeEach(async () => {
 afterEach(() => f.dispose());
 
 const found = async (): Promise<string[]> =>
-  ((await f.host.obstacles?.(f.node, f.launch(), {}, f.ctx)) ?? []).map(
+  ((await f.host(f.node).lifecycle.preflight?.(f.launch(), {}, f.ctx)) ?? []).map(
     ({ code, message }) => `${code}: ${message}`,
   );
 
@@ -35,7 +35,7 @@ test('R-PLAN-2: what keeps a server from being started again is found while it r
 
 test('R-PLAN-2: a server that the worker may not stop is named', async () => {
   await f.install();
-  await f.host.start(f.node, f.launch(), f.ctx);
+  await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
   expect(await found()).toEqual([]);
   const kill = vi.spyOn(process, 'kill').mockImplementation(() => {
     throw Object.assign(new Error('not permitted'), { code: 'EPERM' });
@@ -77,9 +77,9 @@ test.each(Object.entries(programs))(
         [f.host, f.node],
         [createInstalledHost(), linked],
       ] as const) {
-        const { state } = await host.verifyArtifact(node, '2.0', artifact, f.ctx, launch);
+        const { state } = await host(node).software.verify('2.0', artifact, f.ctx, launch);
         expect(state).toMatchObject({ kind: 'missing', seen: expect.stringMatching(said) as unknown });
-        expect(await host.verifyArtifact(node, '2.0', artifact, f.ctx, f.launch())).toMatchObject({
+        expect(await host(node).software.verify('2.0', artifact, f.ctx, f.launch())).toMatchObject({
           state: { kind: 'ok' },
         });
       }

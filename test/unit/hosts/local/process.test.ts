@@ -17,8 +17,9 @@ afterEach(async () => {
   await f.dispose();
 });
 
-const status = () => f.host.status(f.node, f.launch(), f.ctx);
-const stop = (timeoutMs = 5000) => f.host.stop(f.node, f.launch(), { timeoutMs, pollMs: 10 }, f.ctx);
+const status = () => f.host(f.node).lifecycle.status(f.launch(), f.ctx);
+const stop = (timeoutMs = 5000) =>
+  f.host(f.node).lifecycle.stop(f.launch(), { timeoutMs, pollMs: 10 }, f.ctx);
 async function runningPid(): Promise<number> {
   const seen = await status();
   if (seen.kind !== 'running') throw new Error(`the node is ${seen.kind}`);
@@ -30,9 +31,9 @@ async function waitForPidFile(): Promise<void> {
 }
 
 test('R-SAGA-1: start and stop act once, however often they are asked', async () => {
-  await f.host.start(f.node, f.launch(), f.ctx);
+  await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
   const pid = await runningPid();
-  await f.host.start(f.node, f.launch(), f.ctx);
+  await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
   expect(await runningPid()).toBe(pid);
   await stop();
   await stop();
@@ -45,28 +46,28 @@ test('a start is watched until the process itself says that it is ready, not one
   const patient = createLocalHost({ startGraceMs: 3_600_000 });
   await writeFile(pidFile(), '4194303\nready\n');
   await expect(
-    patient.start(f.node, { ...f.launch('die'), readyMark: 'ready' }, f.ctx),
+    patient(f.node).lifecycle.start({ ...f.launch('die'), readyMark: 'ready' }, f.ctx),
   ).rejects.toMatchObject({
     code: 'HOST_START_FAILED',
   });
   await rm(pidFile());
-  await patient.start(f.node, { ...f.launch(), readyMark: '\n' }, f.ctx);
+  await patient(f.node).lifecycle.start({ ...f.launch(), readyMark: '\n' }, f.ctx);
   expect(await readFile(pidFile(), 'utf8')).toBe(`${await runningPid()}\n`);
 });
 
 test('R-SAFE-4: a copy of the directories of a node is another node, whose process has not been started', async () => {
-  await f.host.start(f.node, f.launch(), f.ctx);
+  await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
   const copy = join(f.directory, 'copy');
   await cp(join(f.directory, 'node'), copy, { recursive: true, verbatimSymlinks: true });
   await rm(join(copy, 'data', 'server.pid'), { force: true });
   const node = { ...f.node, host: { ...f.node.host, directory: copy } };
-  expect(await f.host.status(node, f.launch(), f.ctx)).toMatchObject({ kind: 'stopped' });
-  await f.host.stop(node, f.launch(), { timeoutMs: 100, pollMs: 10 }, f.ctx);
+  expect(await f.host(node).lifecycle.status(f.launch(), f.ctx)).toMatchObject({ kind: 'stopped' });
+  await f.host(node).lifecycle.stop(f.launch(), { timeoutMs: 100, pollMs: 10 }, f.ctx);
   await runningPid();
 });
 
 test('R-SAGA-1: what others have started and stopped since is not ours', async () => {
-  await f.host.start(f.node, f.launch(), f.ctx);
+  await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
   await stop();
   const child = f.spawnForeign();
   await until('it runs', async () => (await status()).kind === 'running');
@@ -77,7 +78,7 @@ test('R-SAGA-1: what others have started and stopped since is not ours', async (
 });
 
 test('the process is a session of its own, of the user that the spec names', async () => {
-  await f.host.start(f.node, f.launch(), f.ctx);
+  await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
   const pid = await runningPid();
   await waitForPidFile();
   const { stdout } = await new Promise<{ stdout: string }>((resolve, reject) => {
@@ -92,7 +93,7 @@ test('the process is a session of its own, of the user that the spec names', asy
 
 test('R-SPEC-3: the process is given what the spec says, and nothing of the environment of the worker', async () => {
   vi.stubEnv('ROLLGATE_CANARY_SECRET', 'canary-8c1f');
-  await f.host.start(f.node, f.launch(), f.ctx);
+  await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
   await waitForPidFile();
   const env = await readFile(join(f.dataDir, 'env.txt'), 'utf8');
   expect(env).toContain('GREETING=hello');
@@ -103,14 +104,14 @@ test('R-SAGA-1: a process that others started is adopted: not started twice, and
   const child = f.spawnForeign();
   await waitForPidFile();
   expect(await runningPid()).toBe(child.pid);
-  await f.host.start(f.node, f.launch(), f.ctx);
+  await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
   expect(await f.actions()).toEqual(['install']);
   await stop();
   expect(await status()).toMatchObject({ kind: 'stopped' });
 });
 
 test('R-SAGA-1: a reused pid is not the process that had it', async () => {
-  await f.host.start(f.node, f.launch(), f.ctx);
+  await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
   process.kill(await runningPid(), 'SIGKILL');
   await until('it is gone', async () => (await status()).kind === 'stopped');
   const other = spawn('sleep', ['60']);
@@ -134,7 +135,9 @@ test('R-SAGA-1: a pid file that leads to the same program of another node is unk
   await writeFile(pidFile(), `${String(other.pid)}\n`);
   expect(await status()).toMatchObject({ kind: 'unknown' });
   await expect(stop()).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
-  await expect(f.host.start(f.node, f.launch(), f.ctx)).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
+  await expect(f.host(f.node).lifecycle.start(f.launch(), f.ctx)).rejects.toMatchObject({
+    code: 'HOST_UNKNOWN',
+  });
   expect(await processFacts(other.pid ?? 0)).toBeDefined();
 
   // Written long before that process began: it cannot be the one that wrote it.
@@ -167,9 +170,9 @@ test('a zombie counts as stopped', async () => {
 });
 
 test('R-SAGA-4: a start that fails shows how it ended and what this start wrote', async () => {
-  await f.host.start(f.node, f.launch(), f.ctx);
+  await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
   await stop();
-  const failing = f.host.start(f.node, f.launch('die'), f.ctx);
+  const failing = f.host(f.node).lifecycle.start(f.launch('die'), f.ctx);
   await expect(failing).rejects.toMatchObject({ code: 'HOST_START_FAILED' });
   await expect(failing).rejects.toThrow(/exit code 3.*first words\ncannot open the moon$/s);
   await expect(failing).rejects.not.toThrow('serving');
@@ -178,14 +181,14 @@ test('R-SAGA-4: a start that fails shows how it ended and what this start wrote'
 
 test('a program that is not there is a failed start', async () => {
   const launch = { ...f.launch(), executable: 'bin/absent' };
-  const failing = f.host.start(f.node, launch, f.ctx);
+  const failing = f.host(f.node).lifecycle.start(launch, f.ctx);
   await expect(failing).rejects.toMatchObject({ code: 'HOST_START_FAILED' });
   await expect(failing).rejects.toThrow('could not execute');
   expect(await f.actions()).toEqual(['install']);
 });
 
 test('R-SAGA-1: a process that does not stop is an unknown outcome: no SIGKILL, and asked again it is one stop', async () => {
-  await f.host.start(f.node, f.launch('deaf'), f.ctx);
+  await f.host(f.node).lifecycle.start(f.launch('deaf'), f.ctx);
   const pid = await runningPid();
   await waitForPidFile();
   const began = performance.now();
@@ -197,17 +200,19 @@ test('R-SAGA-1: a process that does not stop is an unknown outcome: no SIGKILL, 
 });
 
 test('R-SAGA-3: a cancelled stop ends at once with the reason of the cancellation', async () => {
-  await f.host.start(f.node, f.launch('deaf'), f.ctx);
+  await f.host(f.node).lifecycle.start(f.launch('deaf'), f.ctx);
   await waitForPidFile();
   const cancel = new AbortController();
   const ctx = { ...f.ctx, signal: cancel.signal };
-  const stopping = f.host.stop(f.node, f.launch(), { timeoutMs: 60_000, pollMs: 10 }, ctx);
+  const stopping = f.host(f.node).lifecycle.stop(f.launch(), { timeoutMs: 60_000, pollMs: 10 }, ctx);
   setTimeout(() => cancel.abort(new Error('cancelled by the operator')), 50);
   await expect(stopping).rejects.toThrow('cancelled by the operator');
 });
 
 test('R-SAGA-1: a node whose directory is absent is unknown, not stopped', async () => {
   const node = { ...f.node, host: { kind: 'local', directory: join(f.directory, 'elsewhere') } };
-  expect(await f.host.status(node, f.launch(), f.ctx)).toMatchObject({ kind: 'unknown' });
-  await expect(f.host.start(node, f.launch(), f.ctx)).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
+  expect(await f.host(node).lifecycle.status(f.launch(), f.ctx)).toMatchObject({ kind: 'unknown' });
+  await expect(f.host(node).lifecycle.start(f.launch(), f.ctx)).rejects.toMatchObject({
+    code: 'HOST_UNKNOWN',
+  });
 });

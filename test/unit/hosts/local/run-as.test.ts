@@ -14,7 +14,7 @@ beforeEach(async () => {
   await f.install();
 });
 afterEach(async () => {
-  const left = await f.host.status(unprivileged(), f.launch(), f.ctx);
+  const left = await f.host(unprivileged()).lifecycle.status(f.launch(), f.ctx);
   if (left.kind === 'running') process.kill(left.pid, 'SIGKILL');
   await f.dispose();
 });
@@ -26,11 +26,13 @@ const unprivileged = () => ({
 
 test('a user that does not exist is named in the error, and nothing is started', async () => {
   const node = { ...f.node, host: { ...f.node.host, runAs: 'no-such-user' } };
-  const starting = f.host.start(node, f.launch(), f.ctx);
+  const starting = f.host(node).lifecycle.start(f.launch(), f.ctx);
   await expect(starting).rejects.toMatchObject({ code: 'HOST_USER_UNKNOWN' });
   await expect(starting).rejects.toThrow('no-such-user');
   // What the plan asks, before anything is stopped.
-  await expect(f.host.installed(node, f.ctx)).rejects.toMatchObject({ code: 'HOST_USER_UNKNOWN' });
+  await expect(f.host(node).software.installedVersion(f.ctx)).rejects.toMatchObject({
+    code: 'HOST_USER_UNKNOWN',
+  });
   expect(await f.actions()).toEqual(['install']);
 });
 
@@ -43,15 +45,15 @@ const launch = { executable: 'bin/server', args: ['serve'], env: {}, stopSignal:
 const host = createLocalHost();
 const node = (runAs) => ({ id: 'n', group: 'g', address: 'h:1', host: { kind: 'local', directory, ...(runAs && { runAs }) } });
 const said = { uid: process.getuid() };
-await host.install(node(), '1.0', artifact, launch, ctx);
-said.other = await host.start(node('root'), launch, ctx).then(() => 'started', (e) => e.code + ': ' + e.message);
+await host(node()).software.install('1.0', artifact, launch, ctx);
+said.other = await host(node('root')).lifecycle.start(launch, ctx).then(() => 'started', (e) => e.code + ': ' + e.message);
 for (const as of [undefined, me]) {
-  await host.start(node(as), launch, ctx);
-  said[as ?? 'unnamed'] = (await host.status(node(as), launch, ctx)).kind;
-  await host.stop(node(as), launch, { timeoutMs: 5000, pollMs: 10 }, ctx);
+  await host(node(as)).lifecycle.start(launch, ctx);
+  said[as ?? 'unnamed'] = (await host(node(as)).lifecycle.status(launch, ctx)).kind;
+  await host(node(as)).lifecycle.stop(launch, { timeoutMs: 5000, pollMs: 10 }, ctx);
 }
-await host.writeFile(node(), 'note', 'x', ctx);
-said.end = (await host.status(node(), launch, ctx)).kind;
+await host(node()).files.write('note', 'x', ctx);
+said.end = (await host(node()).lifecycle.status(launch, ctx)).kind;
 console.log(JSON.stringify(said));
 `;
 

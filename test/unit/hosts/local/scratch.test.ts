@@ -15,13 +15,13 @@ beforeEach(async () => {
 });
 afterEach(() => f.dispose());
 
-const scratch = (name = 'seed') => f.host.scratchNode(f.node, name);
-const remove = (node: NodeSpec) => f.host.removeScratch(node, f.ctx);
+const scratch = (name = 'seed') => f.host(f.node).scratch.node(name);
+const remove = (node: NodeSpec) => f.host(node).copies.removeScratch(f.ctx);
 const refused = { code: 'HOST_PATH_REFUSED' };
 
 test('R-FORM-1: a scratch node has a directory of its own below the record of the node, and its host and user', () => {
   const node = { ...f.node, host: { ...f.node.host, dataDir: join(f.directory, 'elsewhere') } };
-  const made = f.host.scratchNode(node, 'seed');
+  const made = f.host(node).scratch.node('seed');
   expect(made).toEqual({
     ...f.node,
     id: 'n-1-seed',
@@ -34,7 +34,7 @@ test('R-FORM-1: a scratch node has a directory of its own below the record of th
 
 test('the id of a scratch node stays a valid id, and differs for nodes of long ids', () => {
   const ids = ['x', 'y'].map(
-    (last) => f.host.scratchNode({ ...f.node, id: `${'a.'.repeat(31)}${last}` }, 'seed').id,
+    (last) => f.host({ ...f.node, id: `${'a.'.repeat(31)}${last}` }).scratch.node('seed').id,
   );
   expect(new Set(ids).size).toBe(2);
   for (const id of ids) expect(NodeSpec.shape.id.parse(id)).toMatch(/-seed$/);
@@ -49,17 +49,17 @@ test.each(['', '..', '../x', 'a/b', 'A', 'a b', '-a', 'a'.repeat(40)])(
 
 test('R-FORM-1: a scratch node is stopped before its directory is made, and used like any other after', async () => {
   const node = scratch();
-  expect(await f.host.status(node, f.launch(), f.ctx)).toMatchObject({ kind: 'stopped' });
-  await f.host.stop(node, f.launch(), { timeoutMs: 1000, pollMs: 10 }, f.ctx);
-  expect(await f.host.readMode(node, f.ctx)).toBeUndefined();
+  expect(await f.host(node).lifecycle.status(f.launch(), f.ctx)).toMatchObject({ kind: 'stopped' });
+  await f.host(node).lifecycle.stop(f.launch(), { timeoutMs: 1000, pollMs: 10 }, f.ctx);
+  expect(await f.host(node).data.readMode(f.ctx)).toBeUndefined();
   expect(existsSync(record)).toBe(false);
 
-  await f.host.install(node, '1.0', await f.artifact('1.0'), f.launch(), f.ctx);
-  await f.host.makeDataDirectory(node, f.ctx);
-  await f.host.start(node, f.launch(), f.ctx);
-  expect(await f.host.status(node, f.launch(), f.ctx)).toMatchObject({ kind: 'running' });
-  expect(await f.host.status(f.node, f.launch(), f.ctx)).toMatchObject({ kind: 'stopped' });
-  await f.host.stop(node, f.launch(), { timeoutMs: 5000, pollMs: 10 }, f.ctx);
+  await f.host(node).software.install('1.0', await f.artifact('1.0'), f.launch(), f.ctx);
+  await f.host(node).data.create(f.ctx);
+  await f.host(node).lifecycle.start(f.launch(), f.ctx);
+  expect(await f.host(node).lifecycle.status(f.launch(), f.ctx)).toMatchObject({ kind: 'running' });
+  expect(await f.host(f.node).lifecycle.status(f.launch(), f.ctx)).toMatchObject({ kind: 'stopped' });
+  await f.host(node).lifecycle.stop(f.launch(), { timeoutMs: 5000, pollMs: 10 }, f.ctx);
   for (let i = 0; i < 2; i++) await remove(node);
   expect(await readdir(record)).toEqual(['journal.ndjson']);
   expect(await f.actions()).toEqual(['remove-scratch']);
@@ -67,7 +67,7 @@ test('R-FORM-1: a scratch node is stopped before its directory is made, and used
 
 test("R-SAFE-2: the node's user can make files in the scratch directory, and not replace ours", async () => {
   const node = scratch();
-  await f.host.makeDataDirectory(node, f.ctx);
+  await f.host(node).data.create(f.ctx);
   const directory = join(record, 'scratch-seed');
   const asUser = (script: string) =>
     execFileSync('sh', ['-c', script], { cwd: directory, stdio: 'pipe', ...nobody });
@@ -81,12 +81,12 @@ test("R-SAFE-2: the node's user can make files in the scratch directory, and not
 });
 
 test('R-SAGA-1: a removal that was cut off is finished', async () => {
-  await f.host.makeDataDirectory(scratch(), f.ctx);
+  await f.host(scratch()).data.create(f.ctx);
   await rename(join(record, 'scratch-seed'), join(record, '.removing-scratch-seed'));
   await remove(scratch());
   expect(await readdir(record)).toEqual(['journal.ndjson']);
 
-  await f.host.makeDataDirectory(scratch(), f.ctx);
+  await f.host(scratch()).data.create(f.ctx);
   await mkdir(join(record, '.removing-scratch-seed', 'data'), { recursive: true });
   await remove(scratch());
   expect(await readdir(record)).toEqual(['journal.ndjson']);
@@ -128,13 +128,13 @@ test.each(['the scratch directory', 'the record'])(
       await symlink(join(outside, 'scratch-seed'), join(record, 'scratch-seed'));
     }
     await expect(remove(scratch())).rejects.toMatchObject(refused);
-    await expect(f.host.makeDataDirectory(scratch(), f.ctx)).rejects.toMatchObject(refused);
+    await expect(f.host(scratch()).data.create(f.ctx)).rejects.toMatchObject(refused);
     expect(await readdir(join(outside, 'scratch-seed'))).toEqual(['x']);
   },
 );
 
 test('R-SAFE-2: links inside a scratch directory are removed, not what they lead to', async () => {
-  await f.host.makeDataDirectory(scratch(), f.ctx);
+  await f.host(scratch()).data.create(f.ctx);
   await writeFile(join(f.dataDir, 'x'), 'yours');
   await symlink(f.dataDir, join(record, 'scratch-seed', 'data', 'link'));
   await remove(scratch());
@@ -143,7 +143,7 @@ test('R-SAFE-2: links inside a scratch directory are removed, not what they lead
 
 test('R-SAGA-1: the scratch directory of a node that is not there is not made', async () => {
   const node = { ...f.node, host: { kind: 'local', directory: join(f.directory, 'not-mounted') } };
-  const making = f.host.makeDataDirectory(f.host.scratchNode(node, 'seed'), f.ctx);
+  const making = f.host(f.host(node).scratch.node('seed')).data.create(f.ctx);
   await expect(making).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
   expect(existsSync(dirname(join(f.directory, 'not-mounted', 'x')))).toBe(false);
 });

@@ -108,7 +108,8 @@ export async function serverFixture(): Promise<ServerFixture> {
     host,
     artifact,
     launch,
-    install: async (version = '1.0') => host.install(node, version, await artifact(version), launch(), ctx),
+    install: async (version = '1.0') =>
+      host(node).software.install(version, await artifact(version), launch(), ctx),
     journal,
     actions: async () => (await journal()).map((line) => line.action),
     spawnForeign(mode = 'serve', cwd = dataDir) {
@@ -118,7 +119,7 @@ export async function serverFixture(): Promise<ServerFixture> {
       return child;
     },
     async dispose() {
-      const status = await host.status(node, launch(), ctx);
+      const status = await host(node).lifecycle.status(launch(), ctx);
       if (status.kind === 'running') process.kill(status.pid, 'SIGKILL');
       for (const child of foreign) child.kill('SIGKILL');
       await rm(directory, { recursive: true, force: true, maxRetries: 5 });

@@ -37,11 +37,12 @@ const run = (
   args: string[],
   options: { timeoutMs?: number; executable?: string; signal?: AbortSignal } = {},
 ) =>
-  f.host.runTool(
-    f.node,
-    { artifact, executable: options.executable ?? 'tool', args, timeoutMs: options.timeoutMs ?? 20_000 },
-    { ...f.ctx, signal: options.signal ?? f.ctx.signal },
-  );
+  f
+    .host(f.node)
+    .exec.run(
+      { artifact, executable: options.executable ?? 'tool', args, timeoutMs: options.timeoutMs ?? 20_000 },
+      { ...f.ctx, signal: options.signal ?? f.ctx.signal },
+    );
 const records = async () => {
   const place = join(f.directory, 'node', 'rollgate', 'tools');
   return existsSync(place) ? readdir(place) : [];
@@ -72,12 +73,10 @@ test("a tool runs as the node's user in the node's directory", async () => {
   const uid = nobody?.uid ?? process.getuid?.();
   const said = (await run(['who'])).stdout.trim().split('\n');
   expect(said).toEqual([String(uid), join(f.directory, 'node')]);
-  const scratch = f.host.scratchNode(f.node, 'x');
-  const there = await f.host.runTool(
-    scratch,
-    { artifact, executable: 'tool', args: ['who'], timeoutMs: 20_000 },
-    f.ctx,
-  );
+  const scratch = f.host(f.node).scratch.node('x');
+  const there = await f
+    .host(scratch)
+    .exec.run({ artifact, executable: 'tool', args: ['who'], timeoutMs: 20_000 }, f.ctx);
   expect(there.stdout).toContain(join('rollgate', 'scratch-x'));
 });
 
@@ -149,9 +148,9 @@ test('R-SAGA-1: a tool that an earlier worker began is waited for before the nex
     const record = { pid: earlier.pid, token: facts?.token, program: 'restore' };
     await writeFile(join(directory, `${String(earlier.pid)}.json`), JSON.stringify(record));
     await expect(run(['say', 'x'], { timeoutMs: 300 })).rejects.toThrow(/restore.*process \d+/);
-    const scratch = f.host.scratchNode(f.node, 'x');
-    await f.host.makeDataDirectory(scratch, f.ctx);
-    await expect(f.host.removeScratch(scratch, f.ctx)).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
+    const scratch = f.host(f.node).scratch.node('x');
+    await f.host(scratch).data.create(f.ctx);
+    await expect(f.host(scratch).copies.removeScratch(f.ctx)).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
     const waiting = run(['say', 'x']);
     earlier.kill('SIGKILL');
     expect((await waiting).code).toBe(7);

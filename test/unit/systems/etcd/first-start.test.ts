@@ -1,12 +1,13 @@
 import { existsSync, readdirSync, symlinkSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import type { EffectContext, Host, NextStart } from '../../../../core/index.js';
+import type { EffectContext, HostLookup, NextStart } from '../../../../core/index.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
 import { firstStartOn } from '../../../../systems/etcd/growth/first-start.js';
 import { settingOf, unitStartOf } from '../../../../systems/etcd/growth/unit-settings.js';
 import { createDesk, type Desk } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
+import { overrideHost } from '../../../support/hosts/overrides.js';
 
 const ctx = (token: number): EffectContext => ({
   signal: new AbortController().signal,
@@ -21,8 +22,8 @@ const unit = {
 };
 
 let desk: Desk;
-let host: Host;
-const first = (token = 5) => firstStartOn(host, installedNode(desk, 'data', 'etcd'), ctx(token));
+let host: HostLookup;
+const first = (token = 5) => firstStartOn(host(installedNode(desk, 'data', 'etcd')), ctx(token));
 const at = (path: string): string => join(desk.directory, 'data', path);
 const begun = async (): Promise<void> => {
   await first().begin('7', unit, 'e1=a,e2=b');
@@ -66,7 +67,10 @@ test('R-FORM-5: the settings of a unit are read as etcd reads them, or said to b
   symlinkSync('/bin/true', at('etcd'));
   const of = (command: string, unread: NextStart['unread'] = []) => {
     const nextStart = () => Promise.resolve({ command: command.split(' '), env: { ETCD_NAME: 'v' }, unread });
-    return unitStartOf({ ...host, nextStart }, installedNode(desk, 'data', 'etcd'), ctx(5));
+    return unitStartOf(
+      overrideHost(host, () => ({ lifecycle: { nextStart } }))(installedNode(desk, 'data', 'etcd')),
+      ctx(5),
+    );
   };
   expect((await of(`${at('etcd')} -name a --auto-tls --data-dir /a b`)).args).toEqual([
     '--name=a',

@@ -36,7 +36,7 @@ const at = (path: string): string => join(desk.directory, path);
 
 beforeEach(() => {
   desk = createDesk();
-  machine = machineOf(createInstalledHost(), installedNode(desk, 'data', 'unit'), ctx);
+  machine = machineOf(createInstalledHost()(installedNode(desk, 'data', 'unit')), ctx);
   desk.stand('systemctl', 'echo 0');
   desk.stand(
     'pg_basebackup',
@@ -73,7 +73,7 @@ it('R-FORM-5: a node that is made anew keeps its configuration and its places, a
   symlinkSync(at('space'), at('data/pg_tblspc/7'));
   for (let attempt = 0; attempt < 2; attempt++) {
     await keepConfiguration(machine);
-    expect(await setAside(machine, 'was', launch)).toEqual({ kept: at('data.was') });
+    expect(await setAside(() => machine.host, machine, 'was', launch)).toEqual({ kept: at('data.was') });
     await copy();
   }
   expect(desk.calls('pg_basebackup')).toHaveLength(1);

@@ -37,7 +37,7 @@ describe.each(['local', 'installed'])('R-SAGA-1: a job on a host of kind %s', (k
     };
   });
   afterEach(async () => {
-    await endJob(host, node, job.directory, attempt(9));
+    await endJob(host(node), job.directory, attempt(9));
     desk.remove();
   });
 
@@ -46,7 +46,7 @@ describe.each(['local', 'installed'])('R-SAGA-1: a job on a host of kind %s', (k
   const lives = async () => (await processFacts(Number(begun()[0]))) !== undefined;
   async function leave(reason: string): Promise<void> {
     const first = new AbortController();
-    const running = runJob(host, node, job, attempt(1, first.signal));
+    const running = runJob(host(node), job, attempt(1, first.signal));
     await untilBegun();
     first.abort(new Error(reason));
     await expect(running).rejects.toThrow(reason);
@@ -55,7 +55,7 @@ describe.each(['local', 'installed'])('R-SAGA-1: a job on a host of kind %s', (k
   it('outlasts its worker, and the next attempt gets what comes of it', async () => {
     await leave('WORKER_SHUTDOWN');
     const next = { ...attempt(2), heartbeat: () => void desk.write('go', '') };
-    expect(await runJob(host, node, job, next)).toEqual({ code: 3, stdout: 'said\n', stderr: 'bad' });
+    expect(await runJob(host(node), job, next)).toEqual({ code: 3, stdout: 'said\n', stderr: 'bad' });
     expect(begun()).toHaveLength(1);
     expect(existsSync(job.directory)).toBe(false);
   });
@@ -68,11 +68,11 @@ describe.each(['local', 'installed'])('R-SAGA-1: a job on a host of kind %s', (k
 
   it('is ended before another one begins, but not by a worker that is late', async () => {
     await leave('TIMED_OUT');
-    await expect(endJob(host, node, job.directory, attempt(0))).rejects.toMatchObject({
+    await expect(endJob(host(node), job.directory, attempt(0))).rejects.toMatchObject({
       code: 'EFFECT_OVERTAKEN',
     });
     expect(await lives()).toBe(true);
-    expect(await runJob(host, node, { ...job, script: 'true' }, attempt(2))).toMatchObject({ code: 0 });
+    expect(await runJob(host(node), { ...job, script: 'true' }, attempt(2))).toMatchObject({ code: 0 });
     expect(await lives()).toBe(false);
   });
 
@@ -84,12 +84,12 @@ describe.each(['local', 'installed'])('R-SAGA-1: a job on a host of kind %s', (k
     await leave('WORKER_SHUTDOWN');
     const edited = { ...job, script: 'true', args: [...job.args, ...more], isIdentifiedByArgs: true };
     const next = { ...attempt(2), runId, heartbeat: () => void desk.write('go', '') };
-    expect(await runJob(host, node, edited, next)).toMatchObject({ code });
+    expect(await runJob(host(node), edited, next)).toMatchObject({ code });
     expect(await lives()).toBe(false);
   });
 
   it('that is killed has not ended well', async () => {
-    await expect(runJob(host, node, { ...job, script: 'kill -9 0' }, attempt(1))).rejects.toThrow(
+    await expect(runJob(host(node), { ...job, script: 'kill -9 0' }, attempt(1))).rejects.toThrow(
       'without an exit code',
     );
   });

@@ -4,10 +4,11 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import type { Host, ToolRun } from '../../../../core/index.js';
+import type { ToolRun } from '../../../../core/index.js';
 import { ClusterSpec } from '../../../../core/spec.js';
 import type { ReplicaDependencies } from '../../../../systems/postgres/upgrade/replica.js';
 import { tryStarts } from '../../../../systems/postgres/upgrade/preflight/starts.js';
+import { fakeHost } from '../../../support/hosts/overrides.js';
 
 let directory: string;
 beforeEach(() => {
@@ -42,18 +43,18 @@ async function rehearse(major: string, versions: readonly string[], pid = proces
   writeFileSync(at('data/PG_VERSION'), `${major}\n`);
   writeFileSync(at('data/postmaster.pid'), `${pid}\n`);
   writeFileSync(at('data/.hidden'), '');
-  const host = {
-    startsAsBefore: true,
-    readFile: () => Promise.resolve(Buffer.from(`${at('17.5/bin/postgres')} "-D" "${at('data')}"\n`)),
-    runTool: (_: unknown, tool: ToolRun) => run(tool),
-  };
+  const host = fakeHost(() => ({
+    lifecycle: { usesServiceConfig: true },
+    files: { read: () => Promise.resolve(Buffer.from(`${at('17.5/bin/postgres')} "-D" "${at('data')}"\n`)) },
+    exec: { run },
+  }));
   const cluster = ClusterSpec.parse({
     name: 'c',
     system: 'postgres',
     nodes: [{ id: 'pg-1', address: 'localhost:1', host: { kind: 'local', dataDir: at('data') } }],
     artifacts: { '17.10': { path: at('17.10') }, '17.9': { path: at('nowhere') } },
   });
-  const deps = { host: () => host as unknown as Host, sessions: { on: () => Promise.resolve([]) } };
+  const deps = { host, sessions: { on: () => Promise.resolve([]) } };
   return tryStarts(
     deps as unknown as ReplicaDependencies,
     cluster,

@@ -3,9 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { evaluateGates } from '../../../../core/gates/evaluate.js';
-import { type EffectContext, type Gate, type Host, known, nodesOf } from '../../../../core/index.js';
+import { type EffectContext, type Gate, known, nodesOf } from '../../../../core/index.js';
 import { ClusterSpec } from '../../../../core/spec.js';
 import { createProgramSystem } from '../../../../systems/program/system.js';
+import { fakeHost } from '../../../support/hosts/overrides.js';
 
 const ctx: EffectContext = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };
 let directory: string;
@@ -49,12 +50,12 @@ function given(
       host: { kind: 'installed' },
     })),
   });
-  const host = {
-    claim: () => Promise.resolve(),
-    status: () => Promise.resolve({ kind: 'running', pid: 1, startedAt: '' }),
-  } as Partial<Host> as Host;
+  const host = fakeHost(() => ({
+    lock: { claim: () => Promise.resolve() },
+    lifecycle: { status: () => Promise.resolve({ kind: 'running', pid: 1, startedAt: '' }) },
+  }));
   const secrets = { resolve: () => Promise.resolve(''), redact: (text: string) => text };
-  const system = createProgramSystem({ host: () => host, secrets });
+  const system = createProgramSystem({ host, secrets });
   const judge = async (gate: Gate) => {
     const view = await system.observe(cluster, ctx);
     return evaluateGates([gate], view, { now: view.observedAt, maxAgeMs: 1, drained: [] })[0];

@@ -83,12 +83,12 @@ const discard = () => createDiscard(real.sessions)(real.pair, real.ctx);
 async function kill(side: Side): Promise<void> {
   const host = createLocalHost();
   const node = nodeSpec(real.pair[side], nodeOf[side]);
-  const now = await host.status(node, sampleLaunch(node), real.ctx);
+  const now = await host(node).lifecycle.status(sampleLaunch(node), real.ctx);
   if (now.kind !== 'running') throw new Error(`${side} does not run`);
   process.kill(now.pid, 'SIGKILL');
   await until(
     'it is gone',
-    async () => (await host.status(node, sampleLaunch(node), real.ctx)).kind === 'stopped',
+    async () => (await host(node).lifecycle.status(sampleLaunch(node), real.ctx)).kind === 'stopped',
   );
 }
 

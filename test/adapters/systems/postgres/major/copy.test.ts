@@ -307,8 +307,8 @@ describe('R-MIG-1: a copy of a live source at its export', () => {
     const [node] = it.pair.source.nodes;
     if (!node) throw new Error('the source has no node');
     const bounds = { timeoutMs: 30_000, pollMs: 10 };
-    await host.stop(node, sampleLaunch(node), bounds, sampleContext);
-    await host.start(node, sampleLaunch(node), sampleContext);
+    await host(node).lifecycle.stop(sampleLaunch(node), bounds, sampleContext);
+    await host(node).lifecycle.start(sampleLaunch(node), sampleContext);
     await until('the source answers', async () => (await it.sql('source', 'SELECT 1')).length === 1);
 
     const stale = cut;

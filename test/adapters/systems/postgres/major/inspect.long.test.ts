@@ -943,7 +943,7 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
   it('PG_WAL_ROOM: the disk of the source has no room for the changes that it keeps', async () => {
     const source = await primaryOf(sessions, sample.pair.source);
     const withFree = (freeBytes: number) => () =>
-      ({ dataFacts: () => Promise.resolve({ freeBytes }) }) as never;
+      ({ data: { inspect: () => Promise.resolve({ freeBytes }) } }) as never;
     const found = await walOfSource(source, withFree(20 * 1024 ** 2), sampleContext);
     expect(found.obstacles).toMatchObject([
       { code: 'PG_WAL_ROOM', message: expect.stringContaining('× 256.0 MiB') as string },

@@ -1,6 +1,6 @@
 import { Client } from 'pg';
 import { needed } from '../../../../../activities/effect.js';
-import type { EffectContext, Host, MigrationFacet, Pair } from '../../../../../core/index.js';
+import type { EffectContext, HostLookup, MigrationFacet, Pair } from '../../../../../core/index.js';
 import { nodeSpec } from '../../../../../core/index.js';
 import type { StandbyStart } from '../../../../../core/ports/standby-start.js';
 import { createSampleCluster, type SampleClusterOptions } from '../../../../../lab/postgres/cluster.js';
@@ -10,6 +10,7 @@ import { createLocalHost } from '../../../../../hosts/local/host.js';
 import { layoutOf } from '../../../../../hosts/local/layout.js';
 import { createPostgresSystem } from '../../../../../systems/postgres/system.js';
 import { createSecretResolver } from '../../../../../registry/secrets.js';
+import { overrideHost } from '../../../../support/hosts/overrides.js';
 
 export const ctx: EffectContext = {
   signal: new AbortController().signal,
@@ -50,7 +51,7 @@ export async function createStage(options: SampleClusterOptions, nodes: number):
   const destination = await createEmptyDestination(source, { name: 'destination', nodes });
   const pair = { source: source.cluster, destination: destination.cluster };
   const host = createLocalHost({ startGraceMs: 20 });
-  const systemOn = (on: Host) => createPostgresSystem({ host: () => on, secrets: createSecretResolver() });
+  const systemOn = (on: HostLookup) => createPostgresSystem({ host: on, secrets: createSecretResolver() });
   const [standby, migration] = [needed(systemOn(host), 'standbyStart'), needed(systemOn(host), 'migration')];
   await systemOn(host).scratch.create(pair.source, ctx);
   const clients: Client[] = [];
@@ -74,9 +75,10 @@ export async function createStage(options: SampleClusterOptions, nodes: number):
     altered(words) {
       const change = (text: string): string =>
         Object.entries(words).reduce((changed, [from, to]) => changed.replaceAll(from, to), text);
-      const runTool: Host['runTool'] = (node, tool, at) =>
-        host.runTool(node, { ...tool, args: tool.args.map(change) }, at);
-      return needed(systemOn({ ...host, runTool }), 'standbyStart');
+      const altered = overrideHost(host, ({ exec }) => ({
+        exec: { run: (tool, at) => exec.run({ ...tool, args: tool.args.map(change) }, at) },
+      }));
+      return needed(systemOn(altered), 'standbyStart');
     },
     async ask(node, statements) {
       const client = await connect(node);

@@ -1,10 +1,10 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import type { Host } from '../../../../../core/index.js';
 import { tryAccess } from '../../../../../systems/postgres/patroni/access.js';
 import { createPatroniClient } from '../../../../../systems/postgres/patroni/client.js';
 import { SharedSettings } from '../../../../../systems/postgres/patroni/status.js';
 import { answersOf } from './answers.js';
 import { type RestApi, restApi } from './rest-api.js';
+import { fakeHost } from '../../../../support/hosts/overrides.js';
 
 let api: RestApi | undefined;
 afterEach(() => api?.close());
@@ -29,10 +29,10 @@ async function found(options: {
       return authorization === wanted ? [200, '{}'] : [401, 'not authenticated'];
     },
   });
-  const host = {
-    runTool: () => Promise.resolve({ code: 0, stdout: '', stderr: '', ...options.tool }),
-  } as unknown as Host;
-  const deps = { client, host: () => host } as unknown as Parameters<typeof tryAccess>[0];
+  const host = fakeHost(() => ({
+    exec: { run: () => Promise.resolve({ code: 0, stdout: '', stderr: '', ...options.tool }) },
+  }));
+  const deps = { client, host } as unknown as Parameters<typeof tryAccess>[0];
   return tryAccess(deps, api.cluster, answersOf(options.state ?? {}), ctx);
 }
 const login = (user: string) => ({ login: { user, password: 'env:SECRET' } });

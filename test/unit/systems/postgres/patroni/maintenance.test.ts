@@ -1,8 +1,9 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { ClusterSpec, type EffectContext, type Host, RollgateError } from '../../../../../core/index.js';
+import { ClusterSpec, type EffectContext, RollgateError } from '../../../../../core/index.js';
 import type { PatroniClient } from '../../../../../systems/postgres/patroni/client.js';
 import { createMaintenance } from '../../../../../systems/postgres/patroni/maintenance.js';
 import { lead, wakeWhenEnded } from '../../../../../systems/postgres/patroni/lead.js';
+import { fakeHost } from '../../../../support/hosts/overrides.js';
 
 const cluster = ClusterSpec.parse({
   name: 'demo',
@@ -27,13 +28,14 @@ const client: PatroniClient = {
 
 /** p1 was the primary. `ends`: its machine is starting it again; `gone`: the machine of p3 does not answer. */
 function maintenanceWhere(state: { readonly ends: boolean; readonly gone?: boolean }) {
-  const host = (node: { readonly id: string }): Host =>
-    ({
-      setErrand: () =>
+  const host = fakeHost(({ node }) => ({
+    watchdog: {
+      arm: () =>
         node.id === 'p3' && state.gone
           ? Promise.reject(new RollgateError('HOST_UNKNOWN', 'no answer', ''))
           : Promise.resolve(node.id !== 'p1' || !state.ends),
-    }) as unknown as Host;
+    },
+  }));
   return createMaintenance(client, host);
 }
 
@@ -93,7 +95,7 @@ test.each([
       return Promise.resolve({ kind });
     };
     const deps = {
-      host: () => ({ status }),
+      host: () => ({ lifecycle: { status } }),
       launch: () => ({}),
       maintenance: { wake: () => seen.push('woken') },
     };
@@ -128,8 +130,9 @@ function hanging(): {
 
 test('R-ROLL-7: a Patroni that hangs is asked for no change, and its machine stays ready to end the mode', async () => {
   const { changes, errands, client: partly } = hanging();
-  const host = (node: { readonly id: string }): Host =>
-    ({ callOffErrand: () => Promise.resolve(errands.push(node.id)) }) as unknown as Host;
+  const host = fakeHost(({ node }) => ({
+    watchdog: { cancel: () => Promise.resolve(errands.push(node.id) > 0) },
+  }));
   await createMaintenance(partly, host).end(cluster, ctx);
   expect(changes).toEqual(['p2']);
   expect(errands.sort()).toEqual(['p2', 'p3']);
@@ -149,15 +152,16 @@ test('R-ROLL-7: one that was frozen, and begins the mode late, lets the machines
       return Promise.resolve();
     },
   };
-  const host = (node: { readonly id: string }): Host =>
-    ({
-      runTool: () => Promise.resolve({ code: 0, stdout: '', stderr: '' }),
-      setErrand: (_node: unknown, _errand: unknown, { signal }: EffectContext) => {
+  const host = fakeHost(({ node }) => ({
+    exec: { run: () => Promise.resolve({ code: 0, stdout: '', stderr: '' }) },
+    watchdog: {
+      arm: (_watchdog: unknown, { signal }: EffectContext) => {
         signal.throwIfAborted();
         done.push(node.id);
         return Promise.resolve(true);
       },
-    }) as unknown as Host;
+    },
+  }));
   const begun = createMaintenance(late, host).begin(cluster, { ...ctx, signal: stop.signal });
   await expect(begun).rejects.toThrow();
   expect(done).toEqual(['p1', 'p2', 'p3', 'begun', 'p1', 'p2', 'p3']);

@@ -17,7 +17,7 @@ test('R-ROLL-7: on_stop runs only while the node is fenced, and its failure is r
     nodes: [installedNode(desk, 'data', 'patroni')],
   });
   const host = createInstalledHost();
-  const deps = { host: () => host, client: createPatroniClient(createSecretResolver()) };
+  const deps = { host, client: createPatroniClient(createSecretResolver()) };
   const run = () => runStopCallback(deps, cluster, 'n-1', ['callback', 'on_stop', 'primary', 'demo'], ctx);
   desk.stand('callback');
   await run();

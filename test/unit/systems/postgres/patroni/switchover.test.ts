@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest';
-import { ClusterSpec, type EffectContext, type Host } from '../../../../../core/index.js';
+import { ClusterSpec, type EffectContext } from '../../../../../core/index.js';
 import type { PatroniClient } from '../../../../../systems/postgres/patroni/client.js';
 import { createMaintenance } from '../../../../../systems/postgres/patroni/maintenance.js';
 import { createPatroniSwitchover } from '../../../../../systems/postgres/patroni/switchover.js';
 import type { Sessions } from '../../../../../systems/postgres/server/sessions.js';
+import { fakeHost } from '../../../../support/hosts/overrides.js';
 
 const cluster = ClusterSpec.parse({
   name: 'demo',
@@ -46,13 +47,13 @@ function switchoverWhere({ leader, primary }: { readonly leader?: string; readon
       return Promise.resolve(ask({ query: () => Promise.resolve({ rows: [{ ...row, conninfo: '' }] }) }));
     },
   } as unknown as Sessions;
-  const host = (): Host =>
-    ({
-      readFile: () => Promise.resolve(Buffer.from('')),
-      removeFile: (_node: unknown, file: string) => (changes.push(file), Promise.resolve()),
-      setErrand: () => Promise.resolve(true),
-      callOffErrand: () => Promise.resolve(true),
-    }) as unknown as Host;
+  const host = fakeHost(() => ({
+    files: {
+      read: () => Promise.resolve(Buffer.from('')),
+      remove: (file) => (changes.push(file), Promise.resolve()),
+    },
+    watchdog: { arm: () => Promise.resolve(true), cancel: () => Promise.resolve(true) },
+  }));
   const maintenance = createMaintenance(client, host);
   const launch = (): never => {
     throw new Error('nothing is started');

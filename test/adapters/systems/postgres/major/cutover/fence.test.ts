@@ -315,7 +315,7 @@ describe('R-MIG-2: a fence lets nobody write any more', () => {
         const ctx = { ...two.ctx, token };
         return {
           ctx,
-          sessions: createSessions(createSecretResolver(), { effect: () => ctx, host: () => host }),
+          sessions: createSessions(createSecretResolver(), { effect: () => ctx, host }),
         };
       };
       const began = Date.now();

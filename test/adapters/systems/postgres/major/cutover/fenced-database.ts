@@ -218,7 +218,7 @@ export const describeFencedDatabase = (version: string, method: FenceMethod) =>
 
     it('the WAL limit is restored after the restart, even while the audit has a finding', async () => {
       await two.sql('source', "UPDATE notes SET text = 'again'");
-      const withHosts = createMigration(two.sessions, () => createLocalHost());
+      const withHosts = createMigration(two.sessions, createLocalHost());
       expect(await withHosts.auditFence?.(two.pair, 'source', two.ctx)).toMatchObject({ kind: 'bypassed' });
       expect(
         await two.sql('source', "SELECT FROM pg_stat_activity WHERE application_name ~ 'wal-forward'"),

@@ -113,12 +113,12 @@ describe('R-MIG-1: changes flow from the export on', () => {
       await client.end();
     });
     await until('many are confirmed', () => Promise.resolve(confirmed.length > 500));
-    const now = await host.status(node, sampleLaunch(node), two.ctx);
+    const now = await host(node).lifecycle.status(sampleLaunch(node), two.ctx);
     if (now.kind !== 'running') throw new Error('it does not run');
     process.kill(now.pid, 'SIGQUIT');
     await until(
       'A is gone',
-      async () => (await host.status(node, sampleLaunch(node), two.ctx)).kind === 'stopped',
+      async () => (await host(node).lifecycle.status(sampleLaunch(node), two.ctx)).kind === 'stopped',
     );
     over = true;
     await two.sql('destination', 'ALTER SYSTEM RESET synchronous_standby_names');
@@ -130,7 +130,7 @@ describe('R-MIG-1: changes flow from the export on', () => {
       return (await two.sql('destination', slot)).length === 1;
     });
     await two.sql('destination', "SELECT pg_drop_replication_slot('rollgate_back')");
-    await host.start(node, sampleLaunch(node), two.ctx);
+    await host(node).lifecycle.start(sampleLaunch(node), two.ctx);
     await until('A answers', () =>
       two.sql('source', 'SELECT 1').then(
         () => true,
@@ -179,12 +179,12 @@ describe('R-SAGA-1: a stream that fails or ends', () => {
   it('with the sender dead the receiver is freed of it, and the sender when it is back', async () => {
     const host = createLocalHost();
     const node = nodeSpec(two.pair.source, 'pg-1');
-    const now = await host.status(node, sampleLaunch(node), two.ctx);
+    const now = await host(node).lifecycle.status(sampleLaunch(node), two.ctx);
     if (now.kind !== 'running') throw new Error('it does not run');
     process.kill(now.pid, 'SIGKILL');
     await until(
       'it is gone',
-      async () => (await host.status(node, sampleLaunch(node), two.ctx)).kind === 'stopped',
+      async () => (await host(node).lifecycle.status(sampleLaunch(node), two.ctx)).kind === 'stopped',
     );
 
     const view = await two.stream.stream(two.pair, 'forward', two.ctx);
@@ -193,7 +193,7 @@ describe('R-SAGA-1: a stream that fails or ends', () => {
     expect(await ofStreams('destination')).toEqual([]);
     await two.stream.stopStream(two.pair, 'forward', two.ctx);
 
-    await host.start(node, sampleLaunch(node), two.ctx);
+    await host(node).lifecycle.start(sampleLaunch(node), two.ctx);
     await until('it answers', async () => (await two.sql('source', 'SELECT 1')).length === 1);
     expect(await ofStreams('source')).toEqual([
       'publication rollgate_forward',

@@ -1,8 +1,9 @@
-import type { SettingsSchema } from '../spec.js';
-import type { SecretResolver } from './context.js';
-import type { DataSystem, SystemDependencies } from './data-system.js';
-import type { Host } from './host.js';
-import type { Router } from './router.js';
+import type { NodeSpec, SettingsSchema } from '../core/spec.js';
+import type { SecretResolver } from '../core/ports/context.js';
+import type { DataSystem } from '../core/ports/data-system.js';
+import type { HostLookup, NodePorts } from '../core/ports/node/host.js';
+import type { Host, SystemDependencies } from '../compat/host.js';
+import type { Router } from '../core/ports/router.js';
 
 /** Of {@link Plugin} and the ports. It grows when a plugin that is right today would be wrong. */
 export const pluginProtocol = 1;
@@ -16,7 +17,14 @@ export interface Plugin {
   readonly protocol: typeof pluginProtocol;
   /** The systems, keyed by the name that cluster files use in `system`. */
   readonly systems?: Readonly<Record<string, PluginPart<PluginSystemDependencies, DataSystem>>>;
-  /** The host kinds, keyed by the name that cluster files use in `host.kind`. */
+  /**
+   * The host kinds, keyed by the name that cluster files use in `host.kind`. Each is a function that returns
+   * the ports of a node. rollgate calls the function often, so it must not perform I/O.
+   */
+  readonly hostKinds?: Readonly<
+    Record<string, PluginPart<HostKindDependencies, (node: NodeSpec) => NodePorts>>
+  >;
+  /** Host kinds that implement the `Host` interface of release 0.1.0. */
   readonly hosts?: Readonly<Record<string, PluginPart<HostDependencies, Host>>>;
   /** The proxy integrations, keyed by the name that cluster files use in `routing.kind`. */
   readonly routers?: Readonly<Record<string, PluginPart<RouterDependencies, Router>>>;
@@ -39,6 +47,8 @@ export interface PluginSystemDependencies extends SystemDependencies {
    * system reads its settings from the cluster spec.
    */
   readonly system: (name: string) => DataSystem;
+  /** Returns the ports of a node's host. Prefer it to `host`, which returns the interface of release 0.1.0. */
+  readonly nodeHost: HostLookup;
 }
 
 /** The dependencies that rollgate passes to a plugin when it creates a `Router`. */
@@ -47,6 +57,14 @@ export interface RouterDependencies {
   readonly secrets: SecretResolver;
   /** The proxy's settings from the cluster file, parsed with the plugin's schema. */
   readonly settings: unknown;
+}
+
+/** The dependencies that rollgate passes to a plugin when it creates one of its `hostKinds`. */
+export interface HostKindDependencies {
+  /** Resolves the secret references in a cluster file. */
+  readonly secrets: SecretResolver;
+  /** Returns the ports of a node of the built-in kind `installed`, which a plugin can extend. */
+  readonly installed: HostLookup;
 }
 
 /** The dependencies that rollgate passes to a plugin when it creates a `Host`. */

@@ -1,0 +1,87 @@
+import type { NodeId } from '../../view.js';
+import type { EffectContext } from '../context.js';
+
+/** Protects one node from other runs (the lock) and from superseded workers (the fencing token). */
+export interface NodeLock {
+  /**
+   * Records the current operation's fencing token (`EffectContext.token`) on the host, so that delayed older
+   * operations are rejected. Port methods that make changes record the token automatically. Call `claim`
+   * before you change the node without using a port method.
+   *
+   * @throws `EFFECT_OVERTAKEN` or `HOST_UNKNOWN`.
+   */
+  claim(ctx: EffectContext): Promise<void>;
+  /**
+   * Returns the run that holds rollgate's lock on the node's data directory, or `undefined` if there is no
+   * lock.
+   */
+  holder(ctx: EffectContext): Promise<Holder | undefined>;
+  /**
+   * Locks the node's data directory against other rollgate runs, and stops any timers for automatic package
+   * updates on the host. Database clients are not affected. This method is idempotent.
+   *
+   * @param options.lockOnly If `true`, the method takes the lock without stopping the host's timers for
+   * automatic package updates.
+   * @throws `DATA_HELD` if another run holds the lock and this run is not allowed to take it over. Use the
+   * `isAnothers` function to test for this conflict.
+   */
+  acquire(holder: Holder, ctx: EffectContext, options?: { readonly lockOnly?: true }): Promise<void>;
+  /** Releases the run's lock on the node's data directory. This method is idempotent. */
+  release(runId: string, ctx: EffectContext): Promise<void>;
+  /**
+   * Restarts the timers for automatic package updates that `lock.acquire` stopped. rollgate calls this method
+   * during a long wait, and the next call to `acquire` stops the timers again. This method is idempotent.
+   */
+  releaseTimers?(runId: string, ctx: EffectContext): Promise<void>;
+}
+
+/** The run that works on the data of a node, whatever name its cluster file gives to the cluster. */
+export interface Holder {
+  readonly cluster: string;
+  /** Which Temporal runs it: another one does not know whether it goes on. */
+  readonly temporal: string;
+  readonly runId: string;
+  /** The Temporal workflow ID of the run. Absent in locks of 0.1.0 and of `rollgate adapter test`. */
+  readonly workflowId?: string | undefined;
+  /** The run whose lock this one takes over, after it was found to have ended. */
+  readonly replaces?: string | undefined;
+  /** ISO 8601. */
+  readonly since: string;
+}
+
+/**
+ * Whether `wanted` must leave the lock `found` in place. A run with a workflow ID takes over only the lock that it
+ * names in `replaces`, because another run may have locked the node since that lock was checked.
+ */
+export const isAnothers = (
+  found: Holder,
+  wanted: Omit<Holder, 'runId' | 'since'> & { readonly runId?: string },
+): boolean =>
+  found.cluster !== wanted.cluster ||
+  found.temporal !== wanted.temporal ||
+  (wanted.workflowId !== undefined && ![wanted.runId, wanted.replaces].includes(found.runId));
+
+export const describeHolder = (
+  node: NodeId,
+  { cluster, temporal, runId, workflowId, since }: Holder,
+  own: Pick<Holder, 'cluster'> & { readonly temporal?: string },
+): { readonly message: string; readonly remedy: string } => {
+  const message = `the data directory of ${node} has been locked since ${since} by run ${runId} of cluster ${cluster}`;
+  if (cluster === own.cluster && temporal === own.temporal) {
+    return {
+      message: workflowId === undefined ? message : `${message} (workflow ${workflowId})`,
+      remedy:
+        'Only one run can be active on a cluster. Wait for the other workflow to finish or cancel it, then start a new run.',
+    };
+  }
+  return cluster === own.cluster
+    ? {
+        message: `${message}, which uses a different Temporal server or namespace`,
+        remedy:
+          'Wait for the other run to finish. If that run cannot be resumed, remove the lock file <data directory>.rollgate-run on each host.',
+      }
+    : {
+        message,
+        remedy: `Two cluster files refer to the same data directory. Wait for the other run to finish. If that run was terminated, start a new run for cluster ${cluster} to take over the lock.`,
+      };
+};

@@ -1,0 +1,69 @@
+import type { ArtifactSpec } from '../../spec.js';
+import type { NodeId } from '../../view.js';
+import type { EffectContext } from '../context.js';
+import type { LaunchSpec } from './lifecycle.js';
+
+/** Verifies and installs versions of the software that one node runs. */
+export interface NodeSoftware {
+  /**
+   * Returns the version that is installed on the host. The running process may have a different version.
+   *
+   * @throws `HOST_USER_UNKNOWN` if the node cannot be started as its configured user.
+   */
+  installedVersion(ctx: EffectContext): Promise<string | undefined>;
+  /**
+   * Checks that the version can be installed from the files on the host and can run as `launch` specifies.
+   * This method is read-only.
+   */
+  verify(
+    version: string,
+    artifact: ArtifactSpec | undefined,
+    ctx: EffectContext,
+    launch?: LaunchSpec,
+  ): Promise<ArtifactReport>;
+  /**
+   * Downloads the files needed to install a version, without changing the installed software. Downloading in
+   * advance protects against a repository that is unavailable while the node is down, or that later drops the
+   * current version. If the method is omitted, the files must already be on the host.
+   *
+   * @throws `HOST_INSTALL_FAILED` or `HOST_UNKNOWN`.
+   */
+  fetch?(version: string, artifact: ArtifactSpec | undefined, ctx: EffectContext): Promise<void>;
+  /**
+   * Verifies and installs the packages or binaries for a version. The node must be stopped, and the previous
+   * version must remain available for reinstallation.
+   *
+   * @throws `ARTIFACT_ABSENT`, `ARTIFACT_MISMATCH`, `HOST_INSTALL_FAILED` or `HOST_UNKNOWN`.
+   */
+  install(
+    version: string,
+    artifact: ArtifactSpec | undefined,
+    launch: LaunchSpec,
+    ctx: EffectContext,
+  ): Promise<void>;
+}
+
+/** What a host found where an artifact should be. */
+export interface ArtifactReport {
+  readonly node: NodeId;
+  readonly version: string;
+  readonly state:
+    /**
+     * `packages`: what the machine offers where the cluster file declares none; `path`: where it has the version, or is to keep it.
+     * `fetch`: the run fetches it there first.
+     */
+    | {
+        readonly kind: 'ok';
+        readonly sha256: string;
+        readonly packages?: Readonly<Record<string, string>>;
+        readonly path?: string;
+        readonly fetch?: true;
+      }
+    | { readonly kind: 'absent'; readonly path: string }
+    /** There is no directory, and what installs one cannot do it now. `remedy` has no full stop. */
+    | { readonly kind: 'missing'; readonly seen: string; readonly remedy: string }
+    | { readonly kind: 'differs'; readonly expected: string; readonly actual: string }
+    /** `remedy`, which has no full stop: what the machine offers, where it was asked. */
+    | { readonly kind: 'undeclared'; readonly remedy?: string }
+    | { readonly kind: 'unknown'; readonly reason: string };
+}
