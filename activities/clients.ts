@@ -1,5 +1,5 @@
-import type { ClusterSpec, EffectContext, ErrorCode, NodeId, Router } from '../core/index.js';
-import { nodeSpec, RollgateError } from '../core/index.js';
+import type { ClusterSpec, EffectContext, NodeId, Router } from '../core/index.js';
+import { nodeSpec } from '../core/index.js';
 
 /** Clients that write to a cluster while its primary moves: if its router can, they wait and see no error. */
 export interface Clients {
@@ -18,14 +18,6 @@ export interface Clients {
   /** Prolong their wait no more: the router lets clients go by itself. */
   leave(): void;
 }
-
-const ofRouting: ReadonlySet<string> = new Set<ErrorCode>([
-  'CLIENTS_NOT_HELD',
-  'ROUTER_UNREACHABLE',
-  'ROUTER_REFUSED',
-]);
-export const isOfRouting = (error: unknown): error is RollgateError =>
-  error instanceof RollgateError && ofRouting.has(error.code);
 
 /** A router holds clients briefly, in case we die. A fence on a busy machine takes longer: prolong it. */
 const prolongEveryMs = 1000;

@@ -9,9 +9,11 @@ import {
   senderOf,
   type SentClients,
   type SideFence,
+  RollgateError,
   valueOf,
 } from '../core/index.js';
-import { clientsOf, isOfRouting } from './clients.js';
+import { isRoutingError } from '../core/switchover/failures.js';
+import { clientsOf } from './clients.js';
 import { type ActivityDependencies, sleep, toFailure } from './effect.js';
 
 /**
@@ -55,7 +57,7 @@ export async function fenceSide(
       // The side is open again. If it is not, the router's machine looks for the side that is.
       if (open.primary !== undefined && clients.wait && (await isOpen(facet, pair, direction, ctx)))
         await clients.sendTo(open.primary).catch(() => undefined);
-      if (!isOfRouting(error)) throw error;
+      if (!(error instanceof RollgateError && isRoutingError(error))) throw error;
       if (performance.now() + pauseMs >= end) throw toFailure(error, deps.secrets, { final: true });
     } finally {
       clients.leave();
@@ -94,7 +96,7 @@ export async function takeClients(
       await clients.sendTo(to);
       return { clients: {} };
     } catch (error) {
-      if (!isOfRouting(error)) throw error;
+      if (!(error instanceof RollgateError && isRoutingError(error))) throw error;
       // The writes have moved all the same.
       if (performance.now() >= end)
         return { clients: { error: deps.secrets.redact(`${error.message}. ${error.remedy}`) } };

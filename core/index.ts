@@ -40,6 +40,13 @@ export * from './run/status.js';
 export * from './spec.js';
 export * from './spec-kinds.js';
 export { ReleaseTrainSpec } from './train/spec.js';
-export * from './switchover/next-step.js';
+export {
+  type Closed,
+  type Guard,
+  isCutOff,
+  type Move,
+  type NodeState,
+  type SwitchoverStep,
+} from './switchover/next-step.js';
 export * from './view.js';
 export * from './with-only.js';

@@ -9,7 +9,7 @@ import {
 } from '../../core/index.js';
 import { type ActivityDependencies, effect, sleep, withToken } from '../effect.js';
 import { settlePrimary } from '../settle-primary.js';
-import { nothingDone, reportOf } from './steps.js';
+import { type Journal, reportOf } from './journal.js';
 
 /** The first attempt to move the primary, as Temporal knows it; times are ms by its clock. */
 interface UnderWay {
@@ -101,7 +101,7 @@ async function takeOver(
   ctx: EffectContext & { readonly token: number },
   attemptMs: number,
 ): Promise<SettledPrimary> {
-  const own = nothingDone();
+  const journal: Journal = { did: [] };
   const over = new AbortController();
   const signal = AbortSignal.any([ctx.signal, over.signal]);
   const watch = async (): Promise<void> => {
@@ -117,12 +117,12 @@ async function takeOver(
     })
     .then(end);
   try {
-    await withToken({ ...ctx, signal }, (inPlace) => settlePrimary(deps, input, inPlace, attemptMs, own));
-    return reportOf(own);
+    await withToken({ ...ctx, signal }, (inPlace) => settlePrimary(deps, input, inPlace, attemptMs, journal));
+    return reportOf(journal);
   } catch (error) {
     // What was done until then is told in any case.
     const why = signal.aborted ? unknown : messageOf(error);
-    return { ...reportOf(own), ...(why !== undefined && { waiting: deps.secrets.redact(why) }) };
+    return { ...reportOf(journal), ...(why !== undefined && { waiting: deps.secrets.redact(why) }) };
   } finally {
     end();
     await watching;

@@ -249,7 +249,7 @@ export interface Limits {
 
 /**
  * The old primary is stopped and guarded before another node is promoted. Which of these comes next is decided by
- * `nextSwitchoverStep` from how the nodes stand; each is idempotent and looks again directly before it acts.
+ * `selectStep` from how the nodes stand; each is idempotent and looks again directly before it acts.
  */
 export interface FencedSwitchover {
   readonly kind: 'fence';

@@ -84,28 +84,30 @@ export type SwitchoverStep =
 export type Closed = Extract<NodeState, { kind: 'closed' }>;
 type Primary = Extract<NodeState, { kind: 'primary' }>;
 
-/**
- * The next safe step towards a group with one primary that everything follows, from how its nodes stand *here*: a
- * switchover, its repair after a crash and the way back are all this. Writes come first.
- *
- * @param move the switchover that is wanted; absent: none, or its time is over
- * @param patient the first candidate is still waited for when another one is ready
- * @param leave nodes that are down and that somebody else brings back
- * @param hopeless a candidate whose promotion was cut short is not waited for any more
- * @param unstartable the last primary cannot be started
- * @param unasked no candidate has been asked to take over yet, whatever the guard says
- * @param asides nodes that never take over, of which some go on following another replica
- */
-export function nextSwitchoverStep(input: {
+/** The observed nodes of a group, and what the current attempt knows in addition. */
+export interface GroupSituation {
   readonly nodes: readonly NodeState[];
+  /** The switchover to pursue. Absent if none was requested, or if it was given up. */
   readonly move?: Move;
-  readonly patient?: boolean;
+  /** Stopped nodes that another step of the run will start. */
   readonly leave?: readonly NodeId[];
-  readonly hopeless?: boolean;
-  readonly unstartable?: boolean;
-  readonly unasked?: boolean;
+  /** Replicas that are never promoted. Some of them replicate from another replica. */
   readonly asides?: Asides;
-}): SwitchoverStep {
+  /** Whether to wait for the preferred candidate even though another one is ready. */
+  readonly withinPreferenceWindow?: boolean;
+  /** Whether to stop waiting for a candidate whose promotion was interrupted. */
+  readonly candidateDeadlinePassed?: boolean;
+  /** Whether the most recent primary has repeatedly failed to start. */
+  readonly primaryCannotStart?: boolean;
+  /** Whether it is certain that no promotion was requested, even though the guard names a candidate. */
+  readonly promotionNotRequested?: boolean;
+}
+
+/**
+ * Selects the next safe step toward a group with one primary from which the other nodes replicate. The same rules
+ * cover a switchover, crash recovery and rollback. Restoring writes takes priority over repairing replicas.
+ */
+export function selectStep(input: GroupSituation): SwitchoverStep {
   const primaries = input.nodes.filter((n) => n.kind === 'primary');
   const [primary] = primaries;
   if (primaries.length > 1) return { kind: 'split', primaries: primaries.map((n) => n.node) };
@@ -116,7 +118,7 @@ const wait = (reason: string): SwitchoverStep => ({ kind: 'wait', reason });
 
 function withPrimary(
   primary: Primary,
-  { nodes, move, leave = [], asides = {} }: Parameters<typeof nextSwitchoverStep>[0],
+  { nodes, move, leave = [], asides = {} }: GroupSituation,
 ): SwitchoverStep {
   if (move?.from === primary.node) {
     const heir = move.candidates.find((id) => isReady(nodes, id));
@@ -155,63 +157,76 @@ function withPrimary(
 
 /** Whether a run has ended in the middle of a change, so that the next one has to go on with it. */
 export const isCutOff = (nodes: readonly NodeState[]): boolean =>
-  nodes.some(isOurs) && !['done', 'wait', 'split'].includes(nextSwitchoverStep({ nodes }).kind);
+  nodes.some(isOurs) && !['done', 'wait', 'split'].includes(selectStep({ nodes }).kind);
 
 const isOurs = (n: NodeState): boolean => n.guard !== undefined || ('ours' in n && n.ours);
 
 const isReady = (nodes: readonly NodeState[], id: NodeId): boolean =>
   nodes.some((n) => n.node === id && n.kind === 'replica' && n.position !== undefined);
 
-function withoutPrimary({
-  nodes,
-  move,
-  patient,
-  hopeless,
-  unstartable,
-  unasked,
-  asides = {},
-}: Parameters<typeof nextSwitchoverStep>[0]): SwitchoverStep {
+function withoutPrimary(situation: GroupSituation): SwitchoverStep {
+  const { nodes } = situation;
   const closing = nodes.find((n) => n.kind === 'closing');
   if (closing) return { kind: 'abandon', node: closing.node };
-  const dark = nodes.find((n) => n.kind === 'unknown');
-  if (dark?.kind === 'unknown')
-    return wait(`cannot rule out that ${dark.node} is accepting writes: ${dark.reason}`);
+  const unknown = nodes.find((n) => n.kind === 'unknown');
+  if (unknown) return wait(`cannot rule out that ${unknown.node} is accepting writes: ${unknown.reason}`);
   const last = lastPrimary(nodes);
   if (!last) return wait('no node is accepting writes, and the most recent primary could not be identified');
-  // A former primary that has followed since was brought back by others: the request of its guard is over.
-  const followed = (n: NodeState): boolean =>
-    n.kind === 'replica' && 'epoch' in last && (n.latest ?? 0) >= last.epoch;
-  const wasAsked = nodes.some((n) => n.guard?.heir === last.node && !followed(n));
-  // The host's record alone is not enough to make a primary: others may have started and stopped it since.
-  if (last.guard === undefined && !wasAsked) {
+  if (!isPartOfSwitchover(last, nodes)) {
     const reason = `the most recent primary, ${last.node}, crashed or was stopped outside rollgate`;
     return { kind: 'wait', reason, lost: last.node };
   }
-  const named = unasked === true ? undefined : last.guard?.heir;
-  const heir = nodes.find((n) => n.node === named);
-  if (named !== undefined && !heir) {
+  const selectedId = situation.promotionNotRequested ? undefined : last.guard?.heir;
+  const selected = nodes.find((n) => n.node === selectedId);
+  if (selectedId !== undefined && !selected) {
     return wait(
-      `${named} was selected to replace primary ${last.node} but is not listed in the cluster file`,
+      `${selectedId} was selected to replace primary ${last.node} but is not listed in the cluster file`,
     );
   }
-  const begun = heir !== undefined && last.kind === 'closed' && (heir.latest ?? 0) > last.epoch;
-  if (begun && hopeless !== true) return finishPromotion(heir, last);
-  // A successor that has begun a later epoch cannot follow the last primary: another node leads, if any can.
-  const anyone = (begun || unstartable === true) && {
-    from: last.node,
-    candidates: nodes.map((n) => n.node).filter((id) => id !== heir?.node && !asides[id]),
-  };
-  const wish = move?.from === last.node ? move : anyone || undefined;
-  const found = wish && last.kind === 'closed' ? successorOf(nodes, last, wish, patient) : 'none';
-  if (found === 'not-yet' && wish === move) return wait(behind(nodes, last, move));
-  const next = found === 'not-yet' ? 'none' : found;
-  // While the successor may still become the primary, nobody else is made one.
-  if (heir && mayBePromoted(heir) && (next === 'none' || next.node !== heir.node)) {
-    return { kind: 'restrain', node: heir.node };
+  // Without a clean shutdown there is no final position, so no replica is known to have every write.
+  const replacement = last.kind === 'closed' ? replacePrimary(situation, last, selected) : undefined;
+  const step = replacement ?? { kind: 'resume', node: last.node };
+  // A requested promotion can still take effect, so stop that candidate before making another node writable.
+  const choosesAnother = step.kind === 'resume' || (step.kind === 'promote' && step.node !== selectedId);
+  return selected && mayBePromoted(selected) && choosesAnother
+    ? { kind: 'restrain', node: selected.node }
+    : step;
+}
+
+/**
+ * Whether rollgate fenced this primary or requested its promotion. The host's record of stopping the node is not
+ * sufficient, because an operator may have started and stopped it since.
+ */
+function isPartOfSwitchover(primary: NodeState, nodes: readonly NodeState[]): boolean {
+  // A guard is outdated if its node has since replicated from this primary.
+  const hasRejoined = (n: NodeState): boolean =>
+    n.kind === 'replica' && 'epoch' in primary && (n.latest ?? 0) >= primary.epoch;
+  return primary.guard !== undefined || nodes.some((n) => n.guard?.heir === primary.node && !hasRejoined(n));
+}
+
+/**
+ * Returns the next step toward promoting a replica, or `undefined` if the fenced primary should be restored.
+ * @param selected The candidate whose promotion may already have been requested.
+ */
+function replacePrimary(
+  situation: GroupSituation,
+  old: Closed,
+  selected: NodeState | undefined,
+): SwitchoverStep | undefined {
+  const { nodes, move, asides = {} } = situation;
+  const wasInterrupted = selected !== undefined && (selected.latest ?? 0) > old.epoch;
+  if (wasInterrupted && !situation.candidateDeadlinePassed) return finishPromotion(selected, old);
+  const replicas = nodes.filter((n) => n.kind === 'replica').map((n) => n.node);
+  if (move?.from === old.node) {
+    const node = caughtUpCandidate(situation, old, move.candidates);
+    if (node !== undefined) return { kind: 'promote', begun: false, node, old };
+    return move.candidates.some((id) => replicas.includes(id)) ? wait(behind(nodes, old, move)) : undefined;
   }
-  return next === 'none'
-    ? { kind: 'resume', node: last.node }
-    : { kind: 'promote', begun: wish !== move, ...next };
+  if (!wasInterrupted && !situation.primaryCannotStart) return undefined;
+  // The fenced primary cannot start, or the selected candidate is on a later epoch and could not replicate from it.
+  const others = replicas.filter((id) => id !== selected?.node && !asides[id]);
+  const node = caughtUpCandidate(situation, old, others);
+  return node === undefined ? undefined : { kind: 'promote', begun: true, node, old };
 }
 
 /** The successor's epoch has begun, without a write: its promotion only has to go on. */
@@ -233,19 +248,15 @@ function lastPrimary(nodes: readonly NodeState[]): NodeState | undefined {
   return were.sort((a, b) => epochOf(b) - epochOf(a))[0];
 }
 
-/** The candidate that has every write of the old primary; `none`: there will not be one. */
-function successorOf(
-  nodes: readonly NodeState[],
+/** Returns the first candidate that has every write of the fenced primary. */
+function caughtUpCandidate(
+  { nodes, withinPreferenceWindow }: GroupSituation,
   old: Closed,
-  { candidates }: Move,
-  patient = false,
-): { readonly node: NodeId; readonly old: Closed } | 'not-yet' | 'none' {
-  const running = candidates.filter((id) => nodes.some((n) => n.node === id && n.kind === 'replica'));
-  const there = running.filter((id) => positionOf(nodes, id)?.offset === old.position.offset);
-  const [first] = there;
-  if (first === undefined) return running.length === 0 ? 'none' : 'not-yet';
-  const preferred = patient ? running.find((id) => isReady(nodes, id)) : first;
-  return preferred === first ? { node: first, old } : 'not-yet';
+  candidates: readonly NodeId[],
+): NodeId | undefined {
+  const responding = candidates.filter((id) => isReady(nodes, id));
+  const eligible = withinPreferenceWindow ? responding.slice(0, 1) : responding;
+  return eligible.find((id) => positionOf(nodes, id)?.offset === old.position.offset);
 }
 
 const positionOf = (nodes: readonly NodeState[], id: NodeId): Position | undefined => {
@@ -253,12 +264,9 @@ const positionOf = (nodes: readonly NodeState[], id: NodeId): Position | undefin
   return found?.kind === 'replica' ? found.position : undefined;
 };
 
-function behind(nodes: readonly NodeState[], last: NodeState, move: Move | undefined): string {
-  const end = last.kind === 'closed' ? last.position.text : '';
-  const seen = (move?.candidates ?? []).map(
-    (id) => `${id}: ${positionOf(nodes, id)?.text ?? 'not responding'}`,
-  );
-  return `no promotion candidate is at position ${end}, where primary ${last.node} stopped (${seen.join(', ')})`;
+function behind(nodes: readonly NodeState[], last: Closed, move: Move): string {
+  const seen = move.candidates.map((id) => `${id}: ${positionOf(nodes, id)?.text ?? 'not responding'}`);
+  return `no promotion candidate is at position ${last.position.text}, where primary ${last.node} stopped (${seen.join(', ')})`;
 }
 
 const mayBePromoted = (heir: NodeState): boolean =>

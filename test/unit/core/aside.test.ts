@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { declaredAside, stillAside } from '../../../core/aside.js';
 import { allPass, evaluateGates } from '../../../core/gates/evaluate.js';
 import type { Gate } from '../../../core/gates/gate.js';
-import { nextSwitchoverStep, type NodeState } from '../../../core/index.js';
+import { type NodeState, selectStep } from '../../../core/switchover/next-step.js';
 import { successorsOf } from '../../../core/kinds/node-drain/plan.js';
 import { nextStep } from '../../../core/kinds/rolling-upgrade/next-step.js';
 import { planRollingUpgrade } from '../../../core/kinds/rolling-upgrade/plan.js';
@@ -110,15 +110,15 @@ describe('R-ROLL-7: a switchover leaves them with whom they follow', () => {
 
   it('while that one is there', () => {
     const nodes = [primary, replica('b', 'a'), replica('c', 'b')];
-    expect(nextSwitchoverStep({ nodes, asides })).toMatchObject({ kind: 'done' });
-    expect(nextSwitchoverStep({ nodes })).toMatchObject({ kind: 'rejoin', node: 'c', upstream: 'a' });
+    expect(selectStep({ nodes, asides })).toMatchObject({ kind: 'done' });
+    expect(selectStep({ nodes })).toMatchObject({ kind: 'rejoin', node: 'c', upstream: 'a' });
     const beside = { nodes: [primary, down, replica('c', 'b')], asides };
-    expect(nextSwitchoverStep({ ...beside, leave: ['b'] })).toMatchObject({ kind: 'done' });
-    expect(nextSwitchoverStep(beside)).toMatchObject({ kind: 'rejoin', node: 'c', upstream: 'a' });
+    expect(selectStep({ ...beside, leave: ['b'] })).toMatchObject({ kind: 'done' });
+    expect(selectStep(beside)).toMatchObject({ kind: 'rejoin', node: 'c', upstream: 'a' });
   });
 
   it('and brings back one that we have stopped to where it was', () => {
     const nodes: NodeState[] = [primary, replica('b', 'a'), { ...down, node: 'c', ours: true }];
-    expect(nextSwitchoverStep({ nodes, asides })).toMatchObject({ kind: 'rejoin', node: 'c', upstream: 'b' });
+    expect(selectStep({ nodes, asides })).toMatchObject({ kind: 'rejoin', node: 'c', upstream: 'b' });
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { isCutOff, nextSwitchoverStep, type NodeState } from '../../../core/index.js';
+import { isCutOff, nextSwitchoverStep, type NodeState } from '../../../compat/core.js';
 
 const at = (offset: number) => ({ offset, text: String(offset) });
 const primary = (node: string, rest: object = {}): NodeState => ({

@@ -1,62 +1,78 @@
-import {
-  listed,
-  type Move,
-  type NodeId,
-  type NodeState,
-  type SettledPrimary,
-  type Settling,
-} from '../../core/index.js';
+import type { ErrorCode, RollgateError } from '../errors.js';
+import type { SettledPrimary, Settling } from '../run/activities.js';
+import type { NodeId } from '../view.js';
+import type { Move, NodeState } from './next-step.js';
 
-export type Refusal = NonNullable<SettledPrimary['refused']>;
+export type SwitchoverFailure = NonNullable<SettledPrimary['refused']>;
 
-export const split = (primaries: readonly NodeId[]): Refusal => ({
+export const failureFrom = ({ code, message, remedy }: RollgateError): SwitchoverFailure => ({
+  code,
+  message,
+  remedy,
+});
+
+const routingCodes: readonly ErrorCode[] = ['CLIENTS_NOT_HELD', 'ROUTER_UNREACHABLE', 'ROUTER_REFUSED'];
+
+export const isRoutingError = ({ code }: RollgateError): boolean => routingCodes.includes(code);
+
+export const splitBrain = (primaries: readonly NodeId[]): SwitchoverFailure => ({
   code: 'PRIMARY_MOVED',
   message: `multiple nodes are accepting writes: ${primaries.join(', ')}`,
   remedy:
     'Keep the node that clients have written to as the primary, and rebuild any other primary as its replica. Then retry the step.',
 });
 
-export const tooSlow = ({ from }: Move, checkMs: number, neededMs: number, leftMs: number): Refusal => ({
+export const tooSlow = (
+  { from }: Move,
+  checkMs: number,
+  neededMs: number,
+  leftMs: number,
+): SwitchoverFailure => ({
   code: 'SWITCHOVER_TIMED_OUT',
   message: `the switchover from ${from} was not started because it would take about ${Math.round(neededMs)} ms and only ${Math.max(0, Math.round(leftMs))} ms of timeouts.switchover is left (one status check of the nodes took ${Math.round(checkMs)} ms)`,
   remedy:
     'Writes were not interrupted. Retry the step when the nodes respond faster, or start a new run with a higher `timeouts.switchover`.',
 });
 
-/** Why the time went by without a new primary. */
-export function notMoved(
+/** The part of the switchover state that explains a failure. */
+interface Evidence {
+  readonly nodes: readonly NodeState[];
+  readonly observedFence?: SettledPrimary['fenced'];
+  readonly candidateBlocker?: string;
+  readonly switchoverError?: string;
+}
+
+/** Explains why the primary did not change, using the most specific evidence available. */
+export function notSwitchedOver(
   { from, candidates, timeoutMs }: NonNullable<Settling['move']>,
-  nodes: readonly NodeState[],
-  fenced: SettledPrimary['fenced'],
-  waitedFor: string | undefined,
-  cause?: string,
-): Refusal {
-  const answers = nodes.some((n) => candidates.includes(n.node) && n.kind === 'replica' && n.position);
-  if (!fenced && !answers) {
+  { nodes, observedFence, candidateBlocker, switchoverError }: Evidence,
+): SwitchoverFailure {
+  const hasCandidate = nodes.some((n) => candidates.includes(n.node) && n.kind === 'replica' && n.position);
+  if (!observedFence && !hasCandidate) {
     return {
       code: 'CANDIDATE_BEHIND',
       message: `primary ${from} was not stopped because no promotion candidate (${candidates.join(', ')}) is responding as a replica`,
       remedy: 'Make sure that at least one promotion candidate is running as a replica, then retry the step.',
     };
   }
-  if (!fenced && waitedFor !== undefined) {
+  if (!observedFence && candidateBlocker !== undefined) {
     return {
       code: 'HOST_UNKNOWN',
-      message: `primary ${from} was not stopped: ${waitedFor}`,
+      message: `primary ${from} was not stopped: ${candidateBlocker}`,
       remedy: 'Make sure that the worker can reach every node and its host, then retry the step.',
     };
   }
-  if (waitedFor !== undefined) {
+  if (candidateBlocker !== undefined) {
     return {
       code: 'CANDIDATE_BEHIND',
-      message: waitedFor,
+      message: candidateBlocker,
       remedy: `${from} is accepting writes again. Find out why its last writes did not reach the promotion candidates, then retry the step.`,
     };
   }
-  if (cause !== undefined) {
+  if (switchoverError !== undefined) {
     return {
       code: 'PROMOTION_UNVERIFIED',
-      message: `could not promote a replica to replace primary ${from}: ${cause}`,
+      message: `could not promote a replica to replace primary ${from}: ${switchoverError}`,
       remedy: `${from} is accepting writes again. Check the server log on ${candidates.join(', ')}, then retry the step.`,
     };
   }
@@ -65,22 +81,4 @@ export function notMoved(
     message: `the switchover from ${from} did not complete within ${timeoutMs} ms`,
     remedy: `${from} is accepting writes again. Retry the step when the load is lower, or start a new run with a higher \`timeouts.switchover\`.`,
   };
-}
-
-/**
- * That no candidate for a primary that is closed answers, though the host of one says that it runs. One that has begun its own epoch
- * is coming back, and is waited for until that is hopeless.
- */
-export function silenceOf(
-  nodes: readonly NodeState[],
-  candidates: readonly NodeId[],
-  hopeless: boolean,
-): string | undefined {
-  const closed = nodes.find((n) => n.kind === 'closed' && n.guard?.was === 'primary');
-  const left = nodes.filter((n) => n.kind === 'replica' && candidates.includes(n.node));
-  if (closed?.kind !== 'closed' || left.length === 0) return undefined;
-  const isAwaited = (n: NodeState): boolean =>
-    (n.kind === 'replica' && n.position !== undefined) || (!hopeless && (n.latest ?? 0) > closed.epoch);
-  if (left.some(isAwaited)) return undefined;
-  return `${listed(left.map((n) => n.node))} stopped responding`;
 }

@@ -1,0 +1,179 @@
+import {
+  type EffectContext,
+  type Fence,
+  type FencedSwitchover,
+  type NodeId,
+  RollgateError,
+  type Settling,
+  staying,
+} from '../../core/index.js';
+import type {
+  ChangeCommand,
+  CommandResult,
+  NodeCommand,
+  Observation,
+  SwitchoverCommand,
+} from '../../core/switchover/state.js';
+import type { Clients } from '../clients.js';
+import { sleep } from '../effect.js';
+import { type Journal, recordEvent, timestamped } from './journal.js';
+
+export interface SwitchoverDeps {
+  readonly switchover: FencedSwitchover;
+  readonly clients: Clients;
+  readonly input: Settling;
+  readonly ctx: EffectContext;
+  readonly journal: Journal;
+}
+
+interface CommandDeps extends SwitchoverDeps {
+  /** Returns the time since this attempt started. */
+  readonly elapsedMs: () => number;
+  /** The time used by earlier attempts if this is a retry of a switchover, and otherwise 0. */
+  readonly resumedAfterMs: number;
+}
+
+/** Executes one command of the switchover reducer, and records the changes in the journal. */
+export async function execute(
+  deps: CommandDeps,
+  command: Exclude<SwitchoverCommand, { kind: 'finish' }>,
+): Promise<Observation | CommandResult> {
+  const { switchover, clients, input, ctx } = deps;
+  if (command.kind === 'observe') {
+    const { quick, known } = command;
+    const nodes = await switchover.look(input.cluster, input.group, { quick, known }, ctx);
+    return {
+      kind: 'observed',
+      nodes,
+      clientsPaused: clients.wait,
+      clientsOnPrimary: nodes.some((n) => n.kind === 'primary' && clients.areAt(n.node)),
+      usesHandover: switchover.handover?.(input.cluster) !== undefined,
+    };
+  }
+  if (command.kind === 'sleep') {
+    await sleep(command.ms, ctx.signal);
+    return { kind: 'completed' };
+  }
+  let fence: Fence | undefined;
+  let stopRequestedAt: number | undefined;
+  try {
+    if (command.kind === 'fence')
+      fence = await fencePrimary(deps, command, () => (stopRequestedAt ??= deps.elapsedMs()));
+    else await applyChange(deps, command);
+    return { kind: 'completed', fence, stopRequestedAt };
+  } catch (error) {
+    // The attempt ends if it was canceled or superseded, or if the error is unexpected.
+    ctx.signal.throwIfAborted();
+    if (!(error instanceof RollgateError) || error.code === 'EFFECT_OVERTAKEN') throw error;
+    return { kind: 'completed', error, stopRequestedAt };
+  }
+}
+
+async function fencePrimary(
+  { switchover, clients, input: { cluster, pollMs }, ctx, journal }: CommandDeps,
+  { node, epoch, heir, timeoutMs }: Extract<NodeCommand, { kind: 'fence' }>,
+  onStopRequested: () => void,
+): Promise<Fence> {
+  const beforeStop = async (): Promise<void> => {
+    if (!clients.wait) await clients.hold(node);
+    onStopRequested();
+  };
+  if (!switchover.callsBeforeStop) await beforeStop();
+  const fence = await switchover.fence(cluster, node, { timeoutMs, pollMs, epoch, heir, beforeStop }, ctx);
+  recordEvent(journal, node, `Fenced primary ${node} at position ${fence.position.text}`);
+  return fence;
+}
+
+async function applyChange(
+  deps: CommandDeps,
+  command: Exclude<ChangeCommand, { kind: 'fence' }>,
+): Promise<void> {
+  const { switchover, clients, input, ctx, journal } = deps;
+  const { cluster, asides } = input;
+  if (command.kind === 'prepare') {
+    const [changes] = await Promise.all([
+      switchover.quicken?.(cluster, ctx),
+      clients.expect(command.candidate),
+    ]);
+    journal.did.push(...timestamped(changes));
+    // This comes last so that its checks of the candidate are still valid at the fence.
+    await switchover.makeReady?.(cluster, command.node, command.candidate, ctx);
+  } else if (command.kind === 'clean-up') {
+    await Promise.all(command.replicas.map((node) => switchover.tidy(cluster, node, ctx, staying(asides))));
+    journal.did.push(...timestamped(await switchover.reconcile?.(cluster, command.primary, ctx)));
+  } else if (command.kind === 'release') await releaseClients(deps, command.node);
+  else await changeNode(deps, command);
+}
+
+async function releaseClients(deps: CommandDeps, primary: NodeId): Promise<void> {
+  const { clients, journal, resumedAfterMs, elapsedMs } = deps;
+  const pausedMs = await clients.sendTo(primary);
+  // An earlier attempt may have paused the clients as soon as it started.
+  const waitedMs =
+    resumedAfterMs > 0 && clients.canWait ? Math.round(resumedAfterMs + elapsedMs()) : pausedMs;
+  if (waitedMs === undefined) return;
+  journal.clientsWaitedMs = Math.max(waitedMs, journal.clientsWaitedMs ?? 0);
+  recordEvent(journal, primary, `Clients resumed on ${primary} (paused for at most ${waitedMs} ms)`);
+}
+
+async function changeNode(
+  { switchover, clients, input, ctx, journal }: CommandDeps,
+  command: Exclude<NodeCommand, { kind: 'fence' }>,
+): Promise<void> {
+  const { cluster, stopMs, pollMs, asides } = input;
+  const { node, timeoutMs } = command;
+  const limits = { timeoutMs, pollMs };
+  const record = (text: string): void => recordEvent(journal, node, text);
+  switch (command.kind) {
+    case 'handover': {
+      const { from, epoch } = command;
+      if (!clients.wait) await clients.hold(from);
+      await switchover.handover?.(cluster)?.(from, { ...limits, epoch, heir: node }, ctx);
+      journal.promotedAt = new Date().toISOString();
+      record(`The cluster manager switched the primary from ${from} to ${node}`);
+      break;
+    }
+    case 'promote': {
+      const { old, begun } = command;
+      const options = { ...limits, begun, staying: staying(asides) };
+      // Fencing is idempotent, so after a crash it returns the existing fence.
+      const fence =
+        command.fence ??
+        (await switchover.fence(cluster, old.node, { ...options, epoch: old.epoch, heir: node }, ctx));
+      const { at, epoch } = await switchover.promote(cluster, node, fence, options, ctx);
+      journal.promotedAt = at;
+      record(`Promoted ${node} to primary (epoch ${epoch})`);
+      break;
+    }
+    case 'abandon':
+      await switchover.abandon(cluster, node, limits, ctx);
+      record(`Forced ${node} to stop because its clean shutdown did not complete`);
+      break;
+    case 'revive':
+      await switchover.revive(cluster, node, limits, ctx);
+      record(`Restarted ${node} to complete its interrupted promotion`);
+      break;
+    case 'resume':
+      await switchover.resume(cluster, node, limits, ctx);
+      record(`Restored ${node} as the primary`);
+      break;
+    case 'restrain':
+      await switchover.restrain(cluster, node, limits, ctx);
+      record(`Stopped ${node} to cancel its pending promotion`);
+      break;
+    case 'rejoin': {
+      const { upstream } = command;
+      await switchover.rejoin(
+        cluster,
+        node,
+        upstream,
+        { timeoutMs, stopMs, pollMs, staying: staying(asides) },
+        ctx,
+      );
+      record(`Configured ${node} to replicate from ${upstream}`);
+      break;
+    }
+    case 'recover':
+      await switchover.recover?.(cluster, node, limits, ctx);
+  }
+}

@@ -1,0 +1,25 @@
+import type { Done, NodeId, SettledPrimary } from '../../core/index.js';
+
+/** What an attempt has done so far. It is updated in place, so that it can be reported even if the attempt throws. */
+export interface Journal {
+  readonly did: Done[];
+  fenced?: SettledPrimary['fenced'];
+  promotedAt?: string;
+  clientsWaitedMs?: number;
+}
+
+/** The workflow receives events only when the activity returns, so each event carries its own time. */
+export function recordEvent(journal: Journal, node: NodeId, text: string): void {
+  journal.did.push({ node, text, isSentence: true, at: new Date().toISOString() });
+}
+
+/** Adds the current time to the changes that a system has just reported. */
+export const timestamped = (changes: readonly Done[] = []): Done[] =>
+  changes.map((change) => ({ ...change, at: change.at ?? new Date().toISOString() }));
+
+export const reportOf = ({ did, fenced, promotedAt, clientsWaitedMs }: Journal): SettledPrimary => ({
+  did,
+  ...(fenced && { fenced }),
+  ...(promotedAt !== undefined && { promotedAt }),
+  ...(clientsWaitedMs !== undefined && { clientsWaitedMs }),
+});

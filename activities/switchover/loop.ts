@@ -1,0 +1,27 @@
+import type { SettledPrimary } from '../../core/index.js';
+import { reduceSwitchover, startSwitchover } from '../../core/switchover/reducer.js';
+import type { Attempt } from '../../core/switchover/state.js';
+import { execute, type SwitchoverDeps } from './commands.js';
+import { recordEvent, reportOf } from './journal.js';
+
+/** Runs one attempt of the state machine in `core/switchover/reducer.ts`, which makes every decision. */
+export async function runSwitchover(deps: SwitchoverDeps, attempt: Attempt): Promise<SettledPrimary> {
+  const { ctx, journal } = deps;
+  const startedAt = performance.now();
+  const elapsedMs = (): number => performance.now() - startedAt;
+  const resumedAfterMs = attempt.move && !attempt.isBackupWorker ? attempt.earlierAttemptsMs : 0;
+  if (attempt.move && resumedAfterMs > 0) {
+    const text = `Resuming the switchover from ${attempt.move.from} after ${resumedAfterMs} ms because the previous attempt failed or its worker stopped responding`;
+    recordEvent(journal, attempt.move.from, text);
+  }
+
+  let transition = startSwitchover(attempt, ctx.resumed ?? {});
+  for (;;) {
+    const { state, command, progress } = transition;
+    journal.fenced = state.observedFence;
+    if (progress) ctx.heartbeat(progress);
+    if (command.kind === 'finish') return { ...reportOf(journal), ...command.outcome };
+    const result = await execute({ ...deps, elapsedMs, resumedAfterMs }, command);
+    transition = reduceSwitchover(state, { ...result, now: elapsedMs() });
+  }
+}

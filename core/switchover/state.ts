@@ -1,0 +1,136 @@
+import type { RollgateError } from '../errors.js';
+import type { Fence } from '../kinds/major-upgrade/migration.js';
+import type { SettledPrimary, Settling } from '../run/activities.js';
+import type { NodeId } from '../view.js';
+import type { SwitchoverFailure } from './failures.js';
+import type { Move, NodeState, SwitchoverStep } from './next-step.js';
+
+/** The fixed parameters of one attempt of the `settlePrimary` activity. */
+export interface Attempt extends Omit<Settling, 'cluster' | 'group'> {
+  /** The time after which Temporal abandons the attempt. */
+  readonly timeoutMs: number;
+  /** The time used by earlier attempts, which counts against the switchover deadline. */
+  readonly earlierAttemptsMs: number;
+  readonly isBackupWorker: boolean;
+  readonly canPauseClients: boolean;
+}
+
+/** The decision made from one observation. Its properties are part of the heartbeat details. */
+export type Step =
+  | SwitchoverStep
+  /** Route clients to the primary, and resume them if they are paused. */
+  | { readonly kind: 'release'; readonly node: NodeId }
+  /** Ask the cluster manager, such as Patroni, to perform the whole switchover. */
+  | { readonly kind: 'handover'; readonly node: NodeId; readonly from: NodeId; readonly epoch: number };
+export type StepOf<Kind extends Step['kind']> = Extract<Step, { kind: Kind }>;
+
+/** The heartbeat details. Retries and clients of other releases read them, so the names cannot change. */
+export type SwitchoverProgress = Step & {
+  /** See {@link SwitchoverState.blocker}. */
+  readonly waitingFor?: string;
+  /** See {@link SwitchoverState.candidateBlocker}. */
+  readonly waitedFor?: string;
+  /** See {@link SwitchoverState.failure}. */
+  readonly refused?: SwitchoverFailure;
+  /** See {@link SwitchoverState.failback}. */
+  readonly back?: Move;
+};
+
+/** The state of one attempt. All times are milliseconds since the attempt started. */
+export interface SwitchoverState {
+  readonly attempt: Attempt;
+  readonly phase:
+    | { readonly kind: 'observing' | 'releasing' | 'sleeping' | 'finished' }
+    | { readonly kind: 'preparing'; readonly step: StepOf<'fence'> }
+    | { readonly kind: 'acting'; readonly step: Step };
+  /** The time of the latest event. */
+  readonly now: number;
+  /** The latest observation. */
+  readonly nodes: readonly NodeState[];
+  /** Node states that the next observation can reuse, which saves round trips while writes are blocked. */
+  readonly cachedNodes: readonly NodeState[];
+
+  /** The switchover being pursued. Without one, the attempt only restores a primary and its replicas. */
+  readonly goal?: Move;
+  /** Why the requested switchover was given up. */
+  readonly failure?: SwitchoverFailure;
+  /** The switchover back to the previous primary, after the router rejected the new one. */
+  readonly failback?: Move;
+
+  /** The latest fence that this attempt established. */
+  readonly ownFence?: { readonly fence: Fence; readonly at: number; readonly promotionRequested: boolean };
+  /** The first fence that was observed, regardless of which attempt established it. */
+  readonly observedFence?: SettledPrimary['fenced'];
+  readonly hasPromoted: boolean;
+  /** When this attempt first asked the primary to stop, or found it stopping. */
+  readonly stopRequestedAt?: number;
+
+  /** The latest error or reason to wait. A successful step clears it. */
+  readonly blocker?: string;
+  /** The latest reason to wait while there was a goal. */
+  readonly candidateBlocker?: string;
+  /** The latest error from a fence, promotion or handover. */
+  readonly switchoverError?: string;
+
+  /** The consecutive observations in which no candidate responded, and the time of the one before them. */
+  readonly candidateSilence: { readonly checks: number; readonly since: number };
+  /** The number of consecutive observations that were too slow for the remaining time. */
+  readonly slowChecks: number;
+  readonly failedPrimaryStarts: number;
+  readonly failedClientPauses: number;
+  /** When the router first rejected the primary in a `release` step. */
+  readonly routerRejectedAt?: number;
+}
+
+/** A command that changes a node. */
+export type NodeCommand = { readonly timeoutMs: number } & (
+  | StepOf<'fence' | 'handover' | 'abandon' | 'revive' | 'resume' | 'restrain' | 'rejoin'>
+  /** If `fence` is absent, it must first be read from the previous primary's host. */
+  | (StepOf<'promote'> & { readonly fence?: Fence })
+  | { readonly kind: 'recover'; readonly node: NodeId }
+);
+
+/** A command that changes the cluster or its routing, and whose failure the reducer handles. */
+export type ChangeCommand =
+  | NodeCommand
+  | StepOf<'release'>
+  | { readonly kind: 'prepare'; readonly node: NodeId; readonly candidate: NodeId }
+  | { readonly kind: 'clean-up'; readonly primary: NodeId; readonly replicas: readonly NodeId[] };
+
+export type SwitchoverOutcome = Pick<SettledPrimary, 'primary' | 'epoch' | 'refused' | 'waiting'>;
+
+export type SwitchoverCommand =
+  | ChangeCommand
+  | { readonly kind: 'observe'; readonly quick: boolean; readonly known: readonly NodeState[] }
+  | { readonly kind: 'sleep'; readonly ms: number }
+  | { readonly kind: 'finish'; readonly outcome: SwitchoverOutcome };
+
+export interface Observation {
+  readonly kind: 'observed';
+  readonly nodes: readonly NodeState[];
+  /** Whether this attempt has paused the clients. */
+  readonly clientsPaused: boolean;
+  /** Whether this attempt has routed the clients to the observed primary, or they need no routing. */
+  readonly clientsOnPrimary: boolean;
+  /** Whether the cluster manager performs switchovers. */
+  readonly usesHandover: boolean;
+}
+
+export interface CommandResult {
+  readonly kind: 'completed';
+  /** Absent if the command succeeded. */
+  readonly error?: RollgateError;
+  /** The result of a successful `fence` command. */
+  readonly fence?: Fence;
+  /** When a `fence` command asked the primary to stop, even if the command then failed. */
+  readonly stopRequestedAt?: number;
+}
+
+export type SwitchoverEvent = (Observation | CommandResult) & { readonly now: number };
+
+export interface Transition {
+  readonly state: SwitchoverState;
+  readonly command: SwitchoverCommand;
+  /** The heartbeat to send before executing the command. */
+  readonly progress?: SwitchoverProgress;
+}
