@@ -1,7 +1,6 @@
-import { type ClusterSpec, listed, messageOf, RollgateError, type SecretResolver } from '../../core/index.js';
+import { listed, messageOf, RollgateError, type SecretResolver } from '../../core/index.js';
 import type { FoundCluster } from '../../core/ports/discovery.js';
-import { NodeSpec } from '../../core/spec.js';
-import { ask, clusterAt, nameFrom } from './discover.js';
+import { ask, clusterAt, hostOf, singleNode, unusedName } from './discover.js';
 import { discoverPatroni, isPatroni } from './patroni/discover.js';
 import { senders } from './server/objects.js';
 import { columnOf } from './server/query.js';
@@ -52,9 +51,7 @@ export async function discoverMajor(
 
   // The database of the source may still have to be made there.
   // The virtual IP belongs to the source.
-  const shared = Object.fromEntries(
-    Object.entries(found.settings).filter(([key]) => key !== 'primaryAddress'),
-  );
+  const shared = omit(found.settings, 'primaryAddress');
   const login = { ...shared, database: 'postgres' };
   const versions = await Promise.all(nodes.map(({ address }) => versionAt(sessions, login, address)));
   const running = nodes.find((_, i) => parseInt(versions[i] ?? '', 10) === major);
@@ -113,17 +110,16 @@ export async function discoverMajor(
 }
 
 const portOf = (address: string): number => Number(address.slice(address.lastIndexOf(':') + 1));
-const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(':'));
+
+const omit = (settings: object, ...keys: readonly string[]): Record<string, unknown> =>
+  Object.fromEntries(Object.entries(settings).filter(([key]) => !keys.includes(key)));
 
 /** Nodes know each other by addresses where somebody has typed names: then it is not known, and nothing is said. */
 const isAmong = ({ nodes }: FoundCluster, address: string, isAsked: boolean): boolean =>
   isAsked || nodes.some((n) => n.address === address) || (nodes.length > 1 && /^[a-z]/i.test(address));
 
 /** The addresses of the source's members are not those of the new ones. */
-const atPort = (patroni: unknown, port: number): object => ({
-  ...Object.fromEntries(Object.entries(patroni ?? {}).filter(([key]) => key !== 'addresses')),
-  port,
-});
+const atPort = (patroni: unknown, port: number): object => ({ ...omit(patroni ?? {}, 'addresses'), port });
 
 /** @returns a node that has answered */
 function requireEarlier({ name, system, nodes }: FoundCluster, major: number): { readonly address: string } {
@@ -167,9 +163,8 @@ function newNodes(
         'Give each target node a unique name and address with --target-hosts name=host:port,…',
       );
     }
-    let free = id ?? nameFrom(address);
-    for (let n = 2; taken.some((node) => node.id === free); n++) free = `${nameFrom(address)}-${n}`;
-    nodes.push({ id: free, address });
+    const names = taken.map((node) => node.id);
+    nodes.push({ id: id ?? unusedName(address, names), address });
   }
   return nodes;
 }
@@ -179,18 +174,9 @@ function newNodes(
  * little larger than a new one although it is empty.
  */
 function usageOf(sessions: Sessions, settings: FoundCluster['settings'], address: string) {
-  const node = NodeSpec.parse({ id: 'node', address, host: { kind: 'unknown' } });
-  const cluster: ClusterSpec = {
-    name: 'discovered',
-    system: 'postgres',
-    settings,
-    nodes: [node],
-    artifacts: {},
-    routing: { kind: 'none' },
-  };
   return sessions.on(
-    cluster,
-    node.id,
+    singleNode(settings, address),
+    'node',
     async (client) => ({
       databases: await columnOf<string>(
         client,
@@ -249,8 +235,6 @@ async function runningAt(
     };
     if (await isPatroni(url, tls, secrets)) return discoverPatroni(url, tls, secrets);
   }
-  const settings = Object.fromEntries(
-    Object.entries(login).filter(([key]) => key !== 'manager' && key !== 'patroni'),
-  );
+  const settings = omit(login, 'manager', 'patroni');
   return clusterAt(sessions, { address, settings, said: await ask(sessions, settings, address) });
 }

@@ -5,7 +5,7 @@ import { Name, NodeName, NodeSpec } from '../../core/spec.js';
 import { findRepmgr } from './upgrade/repmgr/metadata.js';
 import { senders } from './server/objects.js';
 import { type Conninfo, parseConninfo, targetsOf } from './server/conninfo.js';
-import { invalidAuthorization, sqlState } from './server/query.js';
+import { invalidAuthorization, queryRow, sqlState } from './server/query.js';
 import { readPidFile } from './server/same-server.js';
 import { causeMessageOf, createSessions, type Sessions } from './server/sessions.js';
 import { toName } from './upgrade/obstacles.js';
@@ -219,10 +219,10 @@ const isLoopback = (address: string): boolean => /^(localhost|127\.|\[?::1\b)/.t
 function upstreamOf({ senderHost, senderPort }: Said, address: string): string {
   const host =
     senderHost === null || senderHost.startsWith('/') || isLoopback(senderHost) ? undefined : senderHost;
-  return `${host ?? address.slice(0, address.lastIndexOf(':'))}:${senderPort ?? portable}`;
+  return `${host ?? hostOf(address)}:${senderPort ?? portable}`;
 }
 
-const singleNode = (settings: Record<string, unknown>, address: string): ClusterSpec => ({
+export const singleNode = (settings: Record<string, unknown>, address: string): ClusterSpec => ({
   name: 'discovered',
   system: 'postgres',
   settings,
@@ -232,13 +232,9 @@ const singleNode = (settings: Record<string, unknown>, address: string): Cluster
 });
 
 /** What a server says of itself. @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED */
-export async function ask(
-  sessions: Sessions,
-  settings: Record<string, unknown>,
-  address: string,
-): Promise<Said> {
-  const { rows } = await sessions
-    .on(singleNode(settings, address), 'node', (client) => client.query<Said>(statement))
+export function ask(sessions: Sessions, settings: Record<string, unknown>, address: string): Promise<Said> {
+  return sessions
+    .on(singleNode(settings, address), 'node', (client) => queryRow<Said>(client, statement))
     .catch((error: unknown): never => {
       if (error instanceof RollgateError) throw error;
       throw new RollgateError(
@@ -247,9 +243,6 @@ export async function ask(
         'Connect as a superuser. The upgrade itself also requires superuser privileges.',
       );
     });
-  const [row] = rows;
-  if (!row) throw new Error(`the status query on ${address} returned no rows`);
-  return row;
 }
 
 export const nodeAt = (address: string, said: Said): Omit<FoundNode, 'id' | 'decide'> => ({
@@ -278,11 +271,7 @@ async function replica(
   const isShared = primary.said.followers.filter((f) => f.name === id).length > 1;
   if (!NodeName.safeParse(id).success || id === 'walreceiver' || isShared) {
     const taken = [nameFrom(primary.address), ...primary.nodes.map((n) => n.id)];
-    const name = nameFrom(address);
-    for (let n = 2, next = name; ; next = `${name}-${n++}`) {
-      id = next;
-      if (!taken.includes(next)) break;
-    }
+    id = unusedName(address, taken);
     decide.push(
       `this replica connects to the primary with the application_name "${follower.name}"${isShared ? ', which another replica also uses' : ''}. Set application_name=${id} in its primary_conninfo. ${toName(id)}`,
     );
@@ -332,8 +321,8 @@ function parsed<T>(read: () => T): T | undefined {
 }
 
 /** `10.0.0.5:5432` → `pg-10-0-0-5`, `db-1.example:5432` → `db-1` */
-export const nameFrom = (address: string): string => {
-  const host = address.slice(0, address.lastIndexOf(':'));
+const nameFrom = (address: string): string => {
+  const host = hostOf(address);
   const name = /^[\d.:[\]a-f]+$/i.test(host)
     ? `pg-${host.replace(/[^0-9a-f]+/gi, '-')}`
     : (host.split('.')[0] ?? host);
@@ -342,3 +331,13 @@ export const nameFrom = (address: string): string => {
     .replace(/[^a-z0-9-]+/g, '-')
     .replace(/^-+|-+$/g, '');
 };
+
+/** Derives a node ID from an address, with a numeric suffix if the ID is already taken. */
+export function unusedName(address: string, taken: readonly string[]): string {
+  let name = nameFrom(address);
+  for (let n = 2; taken.includes(name); n++) name = `${nameFrom(address)}-${n}`;
+  return name;
+}
+
+/** Returns the host of `host:port`. An IPv6 address keeps its brackets. */
+export const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(':'));

@@ -1,8 +1,8 @@
 import type { ClientBase } from 'pg';
 import type { ClusterSpec, Direction } from '../../../core/index.js';
 import { bookkeeping, fenceSchema } from '../server/objects.js';
-import { primaryOf } from '../server/primary.js';
-import { finds, isOurSchema, scalar, transaction } from '../server/query.js';
+import { onPrimary } from '../server/primary.js';
+import { isOurSchema, relationExists, scalar, transaction } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 
 /** What a migration makes on either side has a name of this file or of `objects.ts`; `residue` lists what is left. */
@@ -19,7 +19,7 @@ export const markerTable = (direction: Direction): string => `${bookkeeping}.mar
 export const formerMarkerTable = `${bookkeeping}.marker`;
 
 export const isOfFormerKind = (client: ClientBase): Promise<boolean> =>
-  finds(client, 'SELECT WHERE to_regclass($1) IS NOT NULL', [formerMarkerTable]);
+  relationExists(client, formerMarkerTable);
 
 /** Where the markers of a direction are, on both sides. */
 export const markersOf = async (client: ClientBase, direction: Direction): Promise<string> =>
@@ -46,6 +46,10 @@ export const userTables = `pg_class c JOIN pg_namespace n ON n.oid = c.relnamesp
 /** SQL: the name of relation `c` in schema `n`, quoted where it must be. */
 export const relationName = "format('%I.%I', n.nspname, c.relname)";
 
+/** An SQL expression for a qualified name that is always quoted, so that all server versions spell it alike. */
+export const quotedName = (schema = 'n.nspname', table = 'c.relname'): string =>
+  `'"' || replace(${schema}, '"', '""') || '"."' || replace(${table}, '"', '""') || '"'`;
+
 /** Ranges that have been copied: on the side that receives the copy. */
 export const copiedTable = `${bookkeeping}.copied`;
 
@@ -62,12 +66,8 @@ export const mark = 'rollgate migration';
  * @param former the other side has {@link formerMarkerTable}
  * @throws SYSTEM_REFUSED when a schema of that name is not ours
  */
-export const makeBookkeeping = async (
-  sessions: Sessions,
-  cluster: ClusterSpec,
-  former = false,
-): Promise<void> =>
-  (await primaryOf(sessions, cluster)).on((client) =>
+export const makeBookkeeping = (sessions: Sessions, cluster: ClusterSpec, former = false): Promise<void> =>
+  onPrimary(sessions, cluster, (client) =>
     inTurn(client, async () => {
       if (await hasBookkeeping(client)) return;
       const markers = (former ? [formerMarkerTable] : [markerTable('forward'), markerTable('back')]).map(
@@ -96,8 +96,8 @@ export const makeBookkeeping = async (
   );
 
 /** Remove all of it from one side; idempotent. @throws SYSTEM_REFUSED when a schema of that name is not ours */
-export const dropBookkeeping = async (sessions: Sessions, cluster: ClusterSpec): Promise<void> =>
-  (await primaryOf(sessions, cluster)).on((client) =>
+export const dropBookkeeping = (sessions: Sessions, cluster: ClusterSpec): Promise<void> =>
+  onPrimary(sessions, cluster, (client) =>
     inTurn(client, async () => {
       if (await hasBookkeeping(client)) await client.query(`DROP SCHEMA ${bookkeeping} CASCADE`);
     }),

@@ -3,15 +3,15 @@ import type { ClusterSpec, EffectContext, MigrationFacet } from '../../../core/i
 import { RollgateError } from '../../../core/index.js';
 import { endSessions } from '../server/end-sessions.js';
 import { bookkeeping, fenceSchema, ourPublications, ourSlots, streamName } from '../server/objects.js';
-import { answeringNodes, primaryIfThere, primaryOf, type Server } from '../server/primary.js';
-import { columnOf, finds, transaction } from '../server/query.js';
+import { answeringNodes, onPrimary, primaryIfThere, primaryOf, type Server } from '../server/primary.js';
+import { columnOf, currentDatabaseOid, finds, transaction } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { ddlGuard, dropBookkeeping, hasBookkeeping, holdPrefix } from './bookkeeping.js';
 import { isFenced } from './cutover/database-fence.js';
 import { requireNoFencedWrites } from './cutover/fence-audit.js';
 import { dropFenceTriggers } from './cutover/fence-triggers.js';
 import { readSideState } from './cutover/side-state.js';
-import { createDdlGuard } from './ddl-guard.js';
+import { removeDdlGuard } from './ddl-guard.js';
 import { forceAgain } from './row-security.js';
 import { stopStream } from './stream/stream.js';
 
@@ -80,7 +80,7 @@ export async function removeOurs(sessions: Sessions, at: Server, ctx: EffectCont
   await at.on((client) => transaction(client, () => forceAgain(client)));
   // A retired source keeps its fence.
   if (!(await at.on((client) => finds(client, `SELECT WHERE ${isFenced}`)))) await dropFenceTriggers(at, ctx);
-  await createDdlGuard(sessions).remove(at.cluster, ctx);
+  await removeDdlGuard(sessions, at.cluster, ctx);
   await releaseAllHeld(at);
   await dropBookkeeping(sessions, at.cluster);
 }
@@ -131,8 +131,8 @@ export const residueOf = (client: ClientBase): Promise<string[]> =>
   ]);
 
 /** @throws SYSTEM_UNREACHABLE */
-export const readResidue = async (sessions: Sessions, cluster: ClusterSpec): Promise<string[]> =>
-  (await primaryOf(sessions, cluster)).on(residueOf);
+export const readResidue = (sessions: Sessions, cluster: ClusterSpec): Promise<string[]> =>
+  onPrimary(sessions, cluster, residueOf);
 
 /**
  * An origin of a subscription is named after its oid: https://www.postgresql.org/docs/18/replication-origins.html and
@@ -144,7 +144,7 @@ const statement = `
   SELECT 'slot ' || slot_name FROM pg_replication_slots WHERE slot_name = ANY ($6)
   UNION ALL
   SELECT 'subscription ' || subname FROM pg_subscription
-   WHERE subname = ANY ($1) AND subdbid = (SELECT oid FROM pg_database WHERE datname = current_database())
+   WHERE subname = ANY ($1) AND subdbid = ${currentDatabaseOid}
   UNION ALL
   SELECT 'origin ' || o.roname FROM pg_replication_origin o
    WHERE starts_with(o.roname, 'rollgate')

@@ -2,8 +2,8 @@ import type { Client, ClientBase } from 'pg';
 import type { ClusterSpec, EffectContext, ExportCut, Side } from '../../../core/index.js';
 import { messageOf, RollgateError } from '../../../core/index.js';
 import { streamName } from '../server/objects.js';
-import { isUnreachable, primaryOf, type Server } from '../server/primary.js';
-import { columnOf, scalar } from '../server/query.js';
+import { ifReachable, primaryOf, type Server } from '../server/primary.js';
+import { columnOf, currentDatabaseOid, scalar } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import {
   copiedTable,
@@ -17,17 +17,18 @@ import {
 import { dropCopiers, type Login, makeCopier } from './copier.js';
 import { openedFact } from './cutover/side-state.js';
 import { longSession } from './long-session.js';
+import type { Servers } from './servers.js';
 import { replicatedTables } from './stream/publication.js';
 import { subscribedFact } from './stream/subscription.js';
 
 /** A session on each side, through which one range after the other is copied. */
-type CopySessions = Readonly<Record<Side, Client>>;
+export type CopySessions = Readonly<Record<Side, Client>>;
 
 type SideSettings = Readonly<Record<Side, Readonly<Record<string, string>>>>;
 
 /** Lend two sessions to `body`, which leaves no transaction open in them. */
 type CopyLanes = <T>(
-  servers: Readonly<Record<Side, Server>>,
+  servers: Servers,
   /** By whose rights rows are written; `undefined`: by our own. */
   owner: string | undefined,
   ctx: EffectContext,
@@ -106,11 +107,7 @@ export function createCopyLanes(settings: SideSettings): CopyLanes {
   };
 }
 
-function openLane(
-  servers: Readonly<Record<Side, Server>>,
-  owner: string | undefined,
-  settings: SideSettings,
-): Lane {
+function openLane(servers: Servers, owner: string | undefined, settings: SideSettings): Lane {
   const aborted = new AbortController();
   let user: User | undefined;
   const ctx: EffectContext = {
@@ -157,11 +154,7 @@ async function withCopier(
     await body(login);
   } finally {
     // Where the server is gone its role is removed with all others once everything has been copied.
-    await server
-      .on((client) => dropCopiers(client, login.user))
-      .catch((error: unknown) => {
-        if (!isUnreachable(error)) throw error;
-      });
+    await ifReachable(server.on((client) => dropCopiers(client, login.user)));
   }
 }
 
@@ -225,7 +218,7 @@ async function refuseBeyondCopy(client: ClientBase, node: string): Promise<void>
   const found = await columnOf<string>(
     client,
     `SELECT 'the subscription ' || subname FROM pg_subscription
-      WHERE subname = $1 AND subdbid = (SELECT oid FROM pg_database WHERE datname = current_database())
+      WHERE subname = $1 AND subdbid = ${currentDatabaseOid}
      UNION ALL SELECT 'the publication ' || pubname FROM pg_publication WHERE pubname = $2
      UNION ALL SELECT 'the replication slot ' || slot_name FROM pg_replication_slots WHERE slot_name = $2`,
     [streamName('forward'), streamName('back')],

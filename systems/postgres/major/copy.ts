@@ -5,15 +5,15 @@ import { from as copyFrom, to as copyTo } from 'pg-copy-streams';
 import type { EffectContext, ExportCut, MigrationFacet, TableRange } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
 import { counted } from '../../../core/format.js';
-import { primaryOf } from '../server/primary.js';
-import { finds, scalar } from '../server/query.js';
+import { finds, queryRows } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
-import { copiedTable } from './bookkeeping.js';
+import { copiedTable, quotedName } from './bookkeeping.js';
 import { lesserOwner } from './copier.js';
-import { createCopyLanes, keepReceived } from './copy-lane.js';
+import { type CopySessions, createCopyLanes, keepReceived } from './copy-lane.js';
 import { requireExport, restart } from './export.js';
-import { isSnapshotGone } from './held-snapshot.js';
-import { rowsIn } from './pages.js';
+import { importSnapshot } from './held-snapshot.js';
+import { rowsIn, wasRewritten } from './pages.js';
+import { pairPrimaries } from './servers.js';
 
 /** Text in and text out must mean the same on both sides, whatever is set for role, database or server. */
 const asText = {
@@ -55,20 +55,15 @@ export function createCopyRange(sessions: Sessions): MigrationFacet['copyRange']
         'Report this as a bug in rollgate.',
       );
     }
-    const servers = {
-      source: await primaryOf(sessions, pair.source),
-      destination: await primaryOf(sessions, pair.destination),
-    };
-    const [{ node }, { node: receiver }] = [servers.source, servers.destination];
+    const servers = await pairPrimaries(sessions, pair);
+    const { node } = servers.source;
     await requireExport(servers.source, cut);
     const moved = { rows: 0, bytes: 0 };
     const progress = () => ({ table: range.table, from: range.from, ...moved });
     const owner = await servers.destination.on((client) => lesserOwner(client, range.table));
     return inLane(servers, owner, ctx, progress, async ({ source, destination }) => {
-      await destination.query('BEGIN READ WRITE');
-      await destination.query("SET LOCAL session_replication_role = 'replica'");
-      await keepReceived(destination, cut);
-      const into = await requireTable(destination, range.table, receiver);
+      await beginLoad(destination, cut);
+      const into = await requireTable(destination, range.table, servers.destination.node);
       // Before the source is looked at: who copies the whole table waits for us by this lock.
       await destination.query(`LOCK TABLE ONLY ${into.name} IN ROW EXCLUSIVE MODE`);
       const done = await recorded(destination, range);
@@ -80,9 +75,10 @@ export function createCopyRange(sessions: Sessions): MigrationFacet['copyRange']
       await readAt(source, node, cut);
       const of = await requireTable(source, range.table, node);
       await source.query(`LOCK TABLE ONLY ${of.name} IN ACCESS SHARE MODE`);
-      const sent = (await hasMoved(source, of))
-        ? await copyWhole(source, destination, { node, cut, of, into }, moved, ctx)
-        : await transfer(source, destination, { of, into, range }, moved, ctx);
+      const copy: TableCopy = { source, destination, of, into, moved, ctx };
+      const sent = (await wasRewritten(source, of.name))
+        ? await copyWhole(copy, node, cut)
+        : await transfer(copy, range);
       await destination.query('COMMIT');
       await source.query('ROLLBACK');
       return sent;
@@ -90,36 +86,39 @@ export function createCopyRange(sessions: Sessions): MigrationFacet['copyRange']
   };
 }
 
-/** All of a table whose rows are elsewhere now; at the snapshot they are the same ones. */
-async function copyWhole(
-  source: Client,
-  destination: Client,
-  { node, cut, of, into }: { node: string; cut: ExportCut; of: CopiedTable; into: CopiedTable },
-  moved: { rows: number; bytes: number },
-  ctx: EffectContext,
-): Promise<Amount> {
-  // Two of us would wait for each other with the locks that they have, also with one on each side.
-  await source.query('ROLLBACK');
-  await destination.query('ROLLBACK');
+/** The sessions and tables of one copy operation. `moved` is updated as the copy proceeds. */
+interface TableCopy extends CopySessions {
+  readonly of: CopiedTable;
+  readonly into: CopiedTable;
+  readonly moved: { rows: number; bytes: number };
+  readonly ctx: EffectContext;
+}
+
+/** Starts the transaction that loads rows from the snapshot `cut`, with the user's triggers disabled. */
+async function beginLoad(destination: Client, cut: ExportCut): Promise<void> {
   await destination.query('BEGIN READ WRITE');
   await destination.query("SET LOCAL session_replication_role = 'replica'");
   await keepReceived(destination, cut);
+}
+
+/** All of a table whose rows are elsewhere now; at the snapshot they are the same ones. */
+async function copyWhole(copy: TableCopy, node: string, cut: ExportCut): Promise<Amount> {
+  const { source, destination, of, into } = copy;
+  // Two of us would wait for each other with the locks that they have, also with one on each side.
+  await source.query('ROLLBACK');
+  await destination.query('ROLLBACK');
+  await beginLoad(destination, cut);
   await destination.query(`LOCK TABLE ONLY ${into.name} IN ACCESS EXCLUSIVE MODE`);
   if (await isWhole(destination, of.name)) return { rows: 0, bytes: 0 };
   await destination.query(`TRUNCATE ONLY ${into.name}`);
-  await forgetTable(destination, of.name);
+  await destination.query(`DELETE FROM ${copiedTable} WHERE "table" = $1`, [of.name]);
   await readAt(source, node, cut);
   await source.query(`LOCK TABLE ONLY ${of.name} IN ACCESS SHARE MODE`);
-  return transfer(source, destination, { of, into, range: { table: of.name, from: whole } }, moved, ctx);
+  return transfer(copy, { table: of.name, from: whole });
 }
 
-async function transfer(
-  source: Client,
-  destination: Client,
-  { of, into, range }: { of: CopiedTable; into: CopiedTable; range: TableRange },
-  moved: { rows: number; bytes: number },
-  ctx: EffectContext,
-): Promise<Amount> {
+async function transfer(copy: TableCopy, range: TableRange): Promise<Amount> {
+  const { source, destination, of, into, moved, ctx } = copy;
   const rows = await rowsIn(source, { ...range, table: of.name });
   // Without conversion: both databases have the same encoding.
   const options = `(FORMAT text, ENCODING ${source.escapeLiteral(of.encoding)})`;
@@ -144,25 +143,15 @@ async function transfer(
       'Check the target table for a trigger or rule that discards rows.',
     );
   }
-  await record(destination, { ...range, table: of.name }, moved);
+  await destination.query(
+    `INSERT INTO ${copiedTable} ("table", from_page, below_page, rows, bytes) VALUES ($1, $2, $3, $4, $5)`,
+    [of.name, range.from, range.below ?? null, moved.rows, moved.bytes],
+  );
   return { ...moved };
 }
 
-async function readAt(source: Client, node: string, cut: ExportCut): Promise<void> {
-  await source.query('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY');
-  try {
-    await source.query(`SET TRANSACTION SNAPSHOT ${source.escapeLiteral(cut.snapshot.id)}`);
-  } catch (error) {
-    if (!isSnapshotGone(error)) throw error;
-    throw restart(node, cut, error);
-  }
-}
-
-/** The catalog is read as of the snapshot, the function reports what is so now. */
-async function hasMoved(source: Client, { name }: CopiedTable): Promise<boolean> {
-  const moved = 'SELECT relfilenode <> pg_relation_filenode(oid) FROM pg_class WHERE oid = to_regclass($1)';
-  return (await scalar<boolean>(source, moved, [name])) !== false;
-}
+const readAt = (source: Client, node: string, cut: ExportCut): Promise<void> =>
+  importSnapshot(source, cut.snapshot.id, (cause) => restart(node, cut, cause));
 
 interface Amount {
   readonly rows: number;
@@ -177,18 +166,13 @@ const whole = -1;
  * @throws SYSTEM_REFUSED when a part of it has been copied as a part of another range
  */
 async function recorded(destination: ClientBase, range: TableRange): Promise<Amount | undefined> {
-  const { rows } = await destination.query<{
-    from: string;
-    below: string | null;
-    rows: string;
-    bytes: string;
-  }>(
+  const [row] = await queryRows<{ from: string; below: string | null; rows: string; bytes: string }>(
+    destination,
     `SELECT from_page AS from, below_page AS below, rows, bytes FROM ${copiedTable}
       WHERE "table" = $1 AND (from_page = ${whole} OR int8range(from_page, below_page) && int8range($2, $3))
       ORDER BY from_page LIMIT 1`,
     [range.table, range.from, range.below ?? null],
   );
-  const [row] = rows;
   if (!row) return undefined;
   const amount = { rows: Number(row.rows), bytes: Number(row.bytes) };
   if (Number(row.from) === whole) return { rows: 0, bytes: 0 };
@@ -202,22 +186,6 @@ async function recorded(destination: ClientBase, range: TableRange): Promise<Amo
 
 const isWhole = (destination: ClientBase, table: string): Promise<boolean> =>
   finds(destination, `SELECT FROM ${copiedTable} WHERE "table" = $1 AND from_page = ${whole}`, [table]);
-
-/** In the transaction that the rows are written in. */
-async function record(
-  destination: ClientBase,
-  { table, from, below }: TableRange,
-  { rows, bytes }: Amount,
-): Promise<void> {
-  await destination.query(
-    `INSERT INTO ${copiedTable} ("table", from_page, below_page, rows, bytes) VALUES ($1, $2, $3, $4, $5)`,
-    [table, from, below ?? null, rows, bytes],
-  );
-}
-
-async function forgetTable(destination: ClientBase, table: string): Promise<void> {
-  await destination.query(`DELETE FROM ${copiedTable} WHERE "table" = $1`, [table]);
-}
 
 interface CopiedTable {
   /** Schema and name, always quoted. */
@@ -234,13 +202,9 @@ interface CopiedTable {
  * @throws SYSTEM_REFUSED when there is no such table
  */
 async function requireTable(client: ClientBase, name: string, node: string): Promise<CopiedTable> {
-  const { rows } = await client.query<{
-    schema: string;
-    relation: string;
-    columns: string[];
-    encoding: string;
-  }>(
-    `SELECT n.nspname AS schema, c.relname AS relation, current_setting('server_encoding') AS encoding,
+  const [row] = await queryRows<CopiedTable>(
+    client,
+    `SELECT ${quotedName()} AS name, current_setting('server_encoding') AS encoding,
             ARRAY(SELECT a.attname::text FROM pg_attribute a
                    WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = ''
                    ORDER BY a.attnum) AS columns
@@ -248,11 +212,7 @@ async function requireTable(client: ClientBase, name: string, node: string): Pro
       WHERE c.oid = to_regclass($1) AND c.relkind = 'r'`,
     [name],
   );
-  const [row] = rows;
-  const quoted = row && `${escapeIdentifier(row.schema)}.${escapeIdentifier(row.relation)}`;
-  if (row && quoted === name) {
-    return { name: quoted, columns: row.columns.map((c) => escapeIdentifier(c)), encoding: row.encoding };
-  }
+  if (row?.name === name) return { ...row, columns: row.columns.map(escapeIdentifier) };
   throw new RollgateError(
     'SYSTEM_REFUSED',
     `table ${name} does not exist on ${node}`,

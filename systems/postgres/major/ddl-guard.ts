@@ -1,21 +1,14 @@
 import { type ClientBase, escapeIdentifier, escapeLiteral } from 'pg';
 import { type ClusterSpec, type EffectContext, RollgateError } from '../../../core/index.js';
 import { bookkeeping, guardPass, passGuard } from '../server/objects.js';
-import { primaryOf } from '../server/primary.js';
+import { onPrimary } from '../server/primary.js';
+import { queryRows } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { ddlGuard, inTurn, makeBookkeeping } from './bookkeeping.js';
 
-interface DdlGuard {
-  /**
-   * Refuse DDL in the database from now on. Idempotent, verified.
-   * @throws SYSTEM_REFUSED when it is not there afterwards; SYSTEM_UNREACHABLE
-   */
-  set(cluster: ClusterSpec, ctx: EffectContext): Promise<void>;
-  /** Let DDL through again. Idempotent, verified. @throws SYSTEM_REFUSED; SYSTEM_UNREACHABLE */
-  remove(cluster: ClusterSpec, ctx: EffectContext): Promise<void>;
-}
-
 /**
+ * Blocks DDL in the database. Idempotent. Throws SYSTEM_REFUSED if the triggers are missing afterward.
+ *
  * Event triggers that are ENABLE ALWAYS, so that `session_replication_role` is no way around them:
  * https://www.postgresql.org/docs/18/event-trigger-definition.html. Temporary objects go on as before (except triggers,
  * rules and policies on them, and CONCURRENTLY), TRUNCATE is no DDL, and REINDEX changes no definition.
@@ -24,38 +17,44 @@ interface DdlGuard {
  * not supported; VACUUM FULL and CLUSTER; a superuser with `event_triggers = off` (17); DDL of a transaction that was
  * open when the guard was set. A comparison of definitions finds what these have changed.
  */
-export function createDdlGuard(sessions: Sessions): DdlGuard {
-  return {
-    set: async (cluster, ctx) => {
-      ctx.signal.throwIfAborted();
-      await makeBookkeeping(sessions, cluster);
-      const primary = await primaryOf(sessions, cluster);
-      await primary.on(async (client) => {
-        if (await isSet(client, ctx.runId)) return;
-        await changing(client, async () => {
-          await drop(client);
-          for (const { name, event, body } of triggers) {
-            await client.query(
-              `CREATE FUNCTION ${functionOf(name)}() RETURNS event_trigger LANGUAGE plpgsql
-                 SET search_path = pg_catalog, pg_temp AS ${escapeLiteral(body(ctx.runId))};
+export async function setDdlGuard(
+  sessions: Sessions,
+  cluster: ClusterSpec,
+  ctx: EffectContext,
+): Promise<void> {
+  ctx.signal.throwIfAborted();
+  await makeBookkeeping(sessions, cluster);
+  await onPrimary(sessions, cluster, async (client) => {
+    if (await isSet(client, ctx.runId)) return;
+    await changing(client, async () => {
+      await drop(client);
+      for (const { name, event, forbidden } of triggers) {
+        await client.query(
+          `CREATE FUNCTION ${functionOf(name)}() RETURNS event_trigger LANGUAGE plpgsql
+                 SET search_path = pg_catalog, pg_temp AS ${escapeLiteral(bodyOf(ctx.runId, forbidden))};
                CREATE EVENT TRIGGER ${escapeIdentifier(name)} ON ${event} EXECUTE FUNCTION ${functionOf(name)}();
                ALTER EVENT TRIGGER ${escapeIdentifier(name)} ENABLE ALWAYS`,
-            );
-          }
-        });
-        if (!(await isSet(client, ctx.runId))) throw refused('install');
-      });
-    },
+        );
+      }
+    });
+    if (!(await isSet(client, ctx.runId))) throw refused('install');
+  });
+}
 
-    remove: async (cluster, ctx) => {
-      ctx.signal.throwIfAborted();
-      const primary = await primaryOf(sessions, cluster);
-      await primary.on(async (client) => {
-        await changing(client, () => drop(client));
-        if ((await guards(client)).length > 0) throw refused('remove');
-      });
-    },
-  };
+/**
+ * Allows DDL again. Idempotent.
+ * @throws SYSTEM_REFUSED if an event trigger remains
+ */
+export async function removeDdlGuard(
+  sessions: Sessions,
+  cluster: ClusterSpec,
+  ctx: EffectContext,
+): Promise<void> {
+  ctx.signal.throwIfAborted();
+  await onPrimary(sessions, cluster, async (client) => {
+    await changing(client, () => drop(client));
+    if ((await guards(client)).length > 0) throw refused('remove');
+  });
 }
 
 const refused = (what: string): RollgateError =>
@@ -68,7 +67,8 @@ const refused = (what: string): RollgateError =>
 interface Trigger {
   readonly name: string;
   readonly event: 'ddl_command_start' | 'ddl_command_end' | 'sql_drop';
-  readonly body: (runId: string) => string;
+  /** The SQL condition under which the trigger rejects a command. */
+  readonly forbidden: string;
 }
 
 const functionOf = (name: string): string => `${bookkeeping}.${escapeIdentifier(name)}`;
@@ -111,34 +111,22 @@ const triggers: readonly Trigger[] = [
   {
     name: ddlGuard,
     event: 'ddl_command_start',
-    body: (runId) =>
-      bodyOf(
-        runId,
-        `tg_tag <> 'REINDEX' AND (tg_tag !~ '${judgedLater}' OR ${nothingTemporary}
+    forbidden: `tg_tag <> 'REINDEX' AND (tg_tag !~ '${judgedLater}' OR ${nothingTemporary}
            OR current_query() ~* ${escapeLiteral(concurrently)})`,
-      ),
   },
   {
     name: `${ddlGuard}_end`,
     event: 'ddl_command_end',
     // GRANT and REVOKE have their object_type in capitals, and no schema.
-    body: (runId) =>
-      bodyOf(
-        runId,
-        `tg_tag <> 'REINDEX' AND (${unlisted} OR EXISTS (SELECT FROM pg_event_trigger_ddl_commands()
+    forbidden: `tg_tag <> 'REINDEX' AND (${unlisted} OR EXISTS (SELECT FROM pg_event_trigger_ddl_commands()
            WHERE schema_name IS DISTINCT FROM 'pg_temp' AND object_type NOT IN ('TABLE', 'SEQUENCE')))`,
-      ),
   },
   {
     name: `${ddlGuard}_drop`,
     event: 'sql_drop',
     // The rule of a temporary view and the cast of a temporary range do not count as temporary.
-    body: (runId) =>
-      bodyOf(
-        runId,
-        `EXISTS (SELECT FROM pg_event_trigger_dropped_objects()
+    forbidden: `EXISTS (SELECT FROM pg_event_trigger_dropped_objects()
            WHERE (is_temporary OR address_names[1] ~ '^pg_temp([.]|$)') IS NOT TRUE)`,
-      ),
   },
 ];
 
@@ -178,18 +166,19 @@ interface Guard {
   readonly body: string;
 }
 
-async function guards(client: ClientBase): Promise<Guard[]> {
-  const { rows } = await client.query<Guard>(
+const guards = (client: ClientBase): Promise<Guard[]> =>
+  queryRows(
+    client,
     `SELECT t.evtname AS name, t.evtevent AS event, t.evtenabled AS enabled, p.prosrc AS body
        FROM pg_event_trigger t JOIN pg_proc p ON p.oid = t.evtfoid WHERE starts_with(t.evtname, $1)`,
     [ddlGuard],
   );
-  return rows;
-}
 
 async function isSet(client: ClientBase, runId: string): Promise<boolean> {
   const there = await guards(client);
-  return triggers.every(({ name, event, body }) =>
-    there.some((g) => g.name === name && g.event === event && g.enabled === 'A' && g.body === body(runId)),
+  return triggers.every(({ name, event, forbidden }) =>
+    there.some(
+      (g) => g.name === name && g.event === event && g.enabled === 'A' && g.body === bodyOf(runId, forbidden),
+    ),
   );
 }

@@ -15,7 +15,7 @@ import { isUserObject } from './definitions/definition.js';
 import { longSession } from './long-session.js';
 import { databaseFact } from './role-settings.js';
 import { rolesFact } from './roles.js';
-import { isMade, preData } from './schema.js';
+import { isMade, postData, preData } from './schema.js';
 import { leaveStreams, stopStream } from './stream/stream.js';
 
 /**
@@ -61,12 +61,10 @@ export const createDiscard =
     await stopStream(sessions, pair, 'forward', ctx);
     await stopStream(sessions, pair, 'back', ctx);
     await removeOurs(sessions, source, ctx);
-    if (!(destination instanceof RollgateError)) {
-      await emptyDestination(destination, ctx);
-      await destination.on(endReadOnlySessions);
-      await removeOurs(sessions, destination, ctx);
-    }
     if (destination instanceof RollgateError) return requireClean(sessions, [pair.source], destination);
+    await emptyDestination(destination, ctx);
+    await destination.on(endReadOnlySessions);
+    await removeOurs(sessions, destination, ctx);
     await requireClean(sessions, [pair.source, pair.destination], undefined);
   };
 
@@ -81,7 +79,7 @@ async function isLeftBehind(source: Server, destination: Server): Promise<boolea
 }
 
 /** Made by the schema steps. */
-const madeFacts = [rolesFact, databaseFact, preData, 'post-data'];
+const madeFacts = [rolesFact, databaseFact, preData, postData];
 
 /**
  * Take away from B what the migration has made there, rows among it: B was empty when the definitions came, so everything

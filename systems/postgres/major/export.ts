@@ -1,21 +1,20 @@
-import { setTimeout as delay } from 'node:timers/promises';
-import type { Client } from 'pg';
+import { duration } from '../../../core/format.js';
 import type { EffectContext, ExportCut, MigrationFacet, Position, TableSize } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
-import { waitUntil } from '../../../util/poll.js';
+import { sleepUnlessAborted, waitUntil } from '../../../util/poll.js';
 import { bookkeeping, streamName } from '../server/objects.js';
 import { parseLsn, primaryOf, type Server } from '../server/primary.js';
-import { columnOf, scalar, sqlState } from '../server/query.js';
+import { columnOf, hasSqlState, queryRow } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { dropFacts, readFact, writeFact } from './bookkeeping.js';
 import { receiveOnly, requireCopy } from './copy-lane.js';
-import { findHeld, holdSnapshot, releaseHeld } from './held-snapshot.js';
+import { findHeld, holdSnapshot, releaseHeld, tryAdvisoryLock } from './held-snapshot.js';
 import { longSession } from './long-session.js';
 import { boundKeptWal, type RoomForWal } from './stream/kept-wal.js';
 import { dropSlot, makePublication, readSlot, replicatedTables } from './stream/publication.js';
 
 /** The snapshot of the export is held under this name, and recorded on the source as the fact of this name. */
-const exportName = 'export';
+export const exportName = 'export';
 /** Fact on the source: the tables of the export and their sizes at that time. */
 const tablesFact = 'exported-tables';
 
@@ -103,11 +102,7 @@ export const restart = (node: string, cut?: ExportCut, cause?: unknown): Rollgat
 /** Of two attempts the later one waits until the session of the earlier one has ended. */
 const oneAtATime = <T>(source: Server, ctx: EffectContext, body: () => Promise<T>): Promise<T> =>
   longSession(source, ctx, { name: 'export' }, async (client) => {
-    const lock = async (): Promise<boolean> =>
-      (await scalar<boolean>(client, 'SELECT pg_try_advisory_lock(hashtext($1), hashtext($2))', [
-        bookkeeping,
-        exportName,
-      ])) === true;
+    const lock = (): Promise<boolean> => tryAdvisoryLock(client, bookkeeping, exportName);
     if (await waitUntil(lock, { timeoutMs: 30_000, pollMs: 100 }, ctx)) return body();
     throw new RollgateError(
       'CUT_REFUSED',
@@ -123,7 +118,6 @@ interface SlotSnapshot {
   readonly snapshot: string;
 }
 
-const queryCanceled = '57014';
 const pollMs = 250;
 
 /**
@@ -141,8 +135,7 @@ export async function withSlotSnapshot<T>(
   body: (made: SlotSnapshot) => Promise<T>,
 ): Promise<T> {
   const session = { name: 'export', config: { replication: 'database' } };
-  return longSession(server, ctx, session, async (client) => {
-    const pid = await backendOf(client);
+  return longSession(server, ctx, session, async (client, pid) => {
     let inTheWay: readonly string[] = [];
     let late = false;
     const ends = Date.now() + timeoutMs;
@@ -152,37 +145,33 @@ export async function withSlotSnapshot<T>(
       late = true;
       await server.on((other) => other.query('SELECT pg_cancel_backend($1)', [pid]));
     };
-    const made = await whileWatched(
+    const row = await whileWatched(
       // The older way to say it, which every version takes.
-      client.query<{ consistent_point: string; snapshot_name: string }>(
+      queryRow<{ consistent_point: string; snapshot_name: string }>(
+        client,
         `CREATE_REPLICATION_SLOT ${slot} LOGICAL pgoutput EXPORT_SNAPSHOT`,
       ),
       watch,
     ).catch((error: unknown) => {
-      if (!late || sqlState(error) !== queryCanceled) throw error;
-      throw tooLate(server.node, timeoutMs, inTheWay, error);
+      if (!late || !hasSqlState(error, 'query_canceled')) throw error;
+      const who = inTheWay.length === 0 ? 'an unidentified transaction' : inTheWay.join(', ');
+      throw new RollgateError(
+        'CUT_REFUSED',
+        `could not create a replication slot on ${server.node} within ${duration(timeoutMs)}: blocked by ${who}`,
+        `Finish the long-running transactions or terminate them with pg_terminate_backend(), then retry. Read-only transactions do not block slot creation.`,
+        { cause: error },
+      );
     });
-    const [row] = made.rows;
-    if (!row) throw new Error(`the server returned no result after creating replication slot ${slot}`);
     return body({ position: parseLsn(row.consistent_point), snapshot: row.snapshot_name });
   });
-}
-
-async function backendOf(client: Client): Promise<number> {
-  const { rows } = await client.query<{ pid: number | string }>('SELECT pg_backend_pid() AS pid');
-  return Number(rows[0]?.pid);
 }
 
 /** `watch` has ended when this returns; when it fails so does this. */
 async function whileWatched<T>(work: Promise<T>, watch: () => Promise<void>): Promise<T> {
   const done = new AbortController();
   const watching = (async () => {
-    for (;;) {
-      // Aborted: the work is done, nobody is to be looked at any more.
-      const go = await delay(pollMs, true, { signal: done.signal }).catch(() => false);
-      if (!go) return work;
-      await watch();
-    }
+    while (await sleepUnlessAborted(pollMs, done.signal)) await watch();
+    return work;
   })();
   try {
     return await Promise.race([work, watching]);
@@ -210,18 +199,3 @@ const waitedFor = (server: Server, pid: number): Promise<string[]> =>
       [pid],
     ),
   );
-
-function tooLate(
-  node: string,
-  timeoutMs: number,
-  inTheWay: readonly string[],
-  cause: unknown,
-): RollgateError {
-  const who = inTheWay.length === 0 ? 'an unidentified transaction' : inTheWay.join(', ');
-  return new RollgateError(
-    'CUT_REFUSED',
-    `could not create a replication slot on ${node} within ${timeoutMs / 1000} s: blocked by ${who}`,
-    `Finish the long-running transactions or terminate them with pg_terminate_backend(), then retry. Read-only transactions do not block slot creation.`,
-    { cause },
-  );
-}

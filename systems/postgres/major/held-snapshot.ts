@@ -1,10 +1,10 @@
-import type { Client } from 'pg';
+import { type Client, type ClientBase, escapeLiteral } from 'pg';
 import { type EffectContext, RollgateError } from '../../../core/index.js';
-import { waitUntil } from '../../../util/poll.js';
+import { poll } from '../../../util/poll.js';
 import { endSessions } from '../server/end-sessions.js';
 import type { Server } from '../server/primary.js';
-import { scalar, sqlState } from '../server/query.js';
-import { answeredWithin, withoutTimeouts } from '../server/sessions.js';
+import { hasSqlState, scalar } from '../server/query.js';
+import { answeredWithin, type OpenOptions, withoutTimeouts } from '../server/sessions.js';
 import { holdPrefix } from './bookkeeping.js';
 
 interface HoldOptions {
@@ -31,18 +31,14 @@ export async function holdSnapshot(
   ctx: EffectContext,
   options: HoldOptions = {},
 ): Promise<string> {
-  let id: string | undefined;
   let asleep = false;
   // It counts once it is seen to sleep: until then it would end with the process that made it.
-  await waitUntil(
-    async () => {
-      id = await findHeld(server, name);
-      if (id === undefined && !asleep) asleep = await startHolding(server, name, options);
-      return id !== undefined;
-    },
-    { timeoutMs: 10_000, pollMs: 5 },
-    ctx,
-  );
+  const findOrStart = async (): Promise<string | undefined> => {
+    const held = await findHeld(server, name);
+    if (held === undefined && !asleep) asleep = await startHolding(server, name, options);
+    return held;
+  };
+  const id = await poll(findOrStart, (held) => held !== undefined, { timeoutMs: 10_000, pollMs: 5 }, ctx);
   if (id !== undefined) return id;
   throw new RollgateError(
     'CUT_LOST',
@@ -94,14 +90,8 @@ function applicationNameOf(name: string): string {
 const sleeping = { ...withoutTimeouts, client_connection_check_interval: '0', track_activities: 'on' };
 
 /** A session that can hold a snapshot under this name. Unless it sleeps, whoever opens it ends it. */
-export const openHolder = (server: Server, name: string, bounds: { statementTimeoutMs?: number } = {}) =>
-  server.open({
-    name: applicationNameOf(name),
-    settings: sleeping,
-    ...(bounds.statementTimeoutMs !== undefined && {
-      config: { query_timeout: bounds.statementTimeoutMs + 1000 },
-    }),
-  });
+export const openHolder = (server: Server, name: string, config?: OpenOptions['config']) =>
+  server.open({ name: applicationNameOf(name), settings: sleeping, config });
 
 /** Seconds; more than any migration takes, less than what the server's clock arithmetic can bear. */
 const withoutEnd = 1_000_000_000;
@@ -126,10 +116,10 @@ async function startHolding(server: Server, name: string, options: HoldOptions):
   try {
     asleep = await answeredWithin(answerMs, client, async () => {
       // Held as long as the session: of two attempts at the same time one holds and the other one finds it.
-      const lock = 'SELECT pg_try_advisory_lock(hashtext($1), hashtext($2))';
-      if ((await scalar<boolean>(client, lock, [holdPrefix, name])) !== true) return false;
-      await client.query('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY');
-      if (options.import !== undefined) await importSnapshot(client, server.node, options.import);
+      if (!(await tryAdvisoryLock(client, holdPrefix, name))) return false;
+      const id = options.import;
+      if (id === undefined) await client.query(beginSnapshot);
+      else await importSnapshot(client, id, (cause) => snapshotLost(server.node, id, cause));
       await sleepHolding(client, name);
       return true;
     });
@@ -139,20 +129,34 @@ async function startHolding(server: Server, name: string, options: HoldOptions):
   }
 }
 
-async function importSnapshot(client: Client, node: string, id: string): Promise<void> {
+/** Tries to take an advisory lock that lasts until the session ends. */
+export const tryAdvisoryLock = async (client: ClientBase, scope: string, name: string): Promise<boolean> =>
+  (await scalar(client, 'SELECT pg_try_advisory_lock(hashtext($1), hashtext($2))', [scope, name])) === true;
+
+export const beginSnapshot = 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY';
+
+/**
+ * Starts a read-only transaction that uses an exported snapshot.
+ * @param lost builds the error to throw if the snapshot or the transaction that exported it no longer exists
+ */
+export async function importSnapshot(
+  client: ClientBase,
+  id: string,
+  lost: (cause: unknown) => RollgateError,
+): Promise<void> {
   try {
-    await client.query(`SET TRANSACTION SNAPSHOT ${client.escapeLiteral(id)}`);
+    await client.query(`${beginSnapshot}; SET TRANSACTION SNAPSHOT ${escapeLiteral(id)}`);
   } catch (error) {
-    if (!isSnapshotGone(error)) throw error;
-    throw new RollgateError(
-      'CUT_LOST',
-      `snapshot ${id} no longer exists on ${node}`,
-      'Retry the run to take a new snapshot.',
-      { cause: error },
-    );
+    if (hasSqlState(error, 'invalid_parameter_value', 'undefined_object', 'object_not_in_prerequisite_state'))
+      throw lost(error);
+    throw error;
   }
 }
 
-/** What `SET TRANSACTION SNAPSHOT` answers when the snapshot or the transaction that exported it is gone. */
-export const isSnapshotGone = (error: unknown): boolean =>
-  ['22023', '42704', '55000'].includes(sqlState(error));
+const snapshotLost = (node: string, id: string, cause: unknown): RollgateError =>
+  new RollgateError(
+    'CUT_LOST',
+    `snapshot ${id} no longer exists on ${node}`,
+    'Retry the run to take a new snapshot.',
+    { cause },
+  );

@@ -8,6 +8,7 @@ import {
   type TableSize,
 } from '../../../core/index.js';
 import { primaryIfThere } from '../server/primary.js';
+import { queryRow } from '../server/query.js';
 import { type Sessions, settingsOf } from '../server/sessions.js';
 import { isUserSchema } from './bookkeeping.js';
 import { residueOf } from './closing-down.js';
@@ -18,7 +19,7 @@ import { configurationQuestions, otherSettingObstacles } from './obstacles/confi
 import { localeQuestions, missingDatabase, otherDatabases } from './obstacles/databases.js';
 import { destinationQuestions } from './obstacles/destination.js';
 import { archiveObstacles, receiverNotes, synchronousNotes } from './obstacles/durability.js';
-import { askAll, type Look, placeOf, type Question, rowsOf, withLook } from './obstacles/look.js';
+import { askAll, type Look, placeOf, type Question, withLooks } from './obstacles/look.js';
 import { objectQuestions } from './obstacles/objects.js';
 import { goneFrom, oldSourceQuestions } from './obstacles/old-source.js';
 import { probeQuestion } from './obstacles/probe.js';
@@ -35,10 +36,8 @@ import { tableQuestions } from './obstacles/tables.js';
 import { replicatedTables } from './stream/publication.js';
 import { moreSuperusers } from './superusers.js';
 
-type Inspect = MigrationFacet['inspect'];
-
 /** What both sides are seen to be; nothing is changed. Only their primaries are asked. */
-export function createInspect(sessions: Sessions): Inspect {
+export function createInspect(sessions: Sessions): MigrationFacet['inspect'] {
   return async (pair, ctx) => {
     const missing = [
       await databaseObstacle(sessions, 'source', pair.source),
@@ -46,37 +45,35 @@ export function createInspect(sessions: Sessions): Inspect {
     ].filter((o) => o !== undefined);
     ctx.heartbeat();
     if (missing.length > 0) return nothingMore(missing);
-    return withLook(sessions, 'source', pair.source, (source) =>
-      withLook(sessions, 'destination', pair.destination, async (destination) => {
-        const first = [...privileges(source), ...privileges(destination), ...versions(source, destination)];
-        const view = {
-          versions: { source: source.version, destination: destination.version },
-          residue: {
-            source: await residueOf(source.client),
-            destination: await residueOf(destination.client),
-          },
-        };
-        // Nobody but a superuser sees enough for the other answers to mean anything, and older servers lack what is asked.
-        if (first.length > 0) return { ...nothingMore(first), ...view };
-        const { tables, sequences, obstacles } = await contentOf(source);
-        ctx.heartbeat();
-        return {
-          ...view,
-          obstacles: [...obstacles, ...(await obstaclesOf(sessions, source, destination))],
-          goneFrom: goneFrom(source),
-          notes: [
-            ...(await notesOn(source, destination)),
-            ...(await receiverNotes(source)),
-            ...(await synchronousNotes(source, destination)),
-          ],
-          routineNotes: await fenceNotes(source, destination),
-          shortestWritePauseMs: await shortestWritePauseMs(source.client, destination.client),
-          tables,
-          sequences,
-          observedAt: new Date().toISOString(),
-        };
-      }),
-    );
+    return withLooks(sessions, pair, async (source, destination) => {
+      const first = [...privileges(source), ...privileges(destination), ...versions(source, destination)];
+      const view = {
+        versions: { source: source.version, destination: destination.version },
+        residue: {
+          source: await residueOf(source.client),
+          destination: await residueOf(destination.client),
+        },
+      };
+      // Nobody but a superuser sees enough for the other answers to mean anything, and older servers lack what is asked.
+      if (first.length > 0) return { ...nothingMore(first), ...view };
+      const { tables, sequences, obstacles } = await contentOf(source);
+      ctx.heartbeat();
+      return {
+        ...view,
+        obstacles: [...obstacles, ...(await obstaclesOf(sessions, source, destination))],
+        goneFrom: goneFrom(source),
+        notes: [
+          ...(await notesOn(source, destination)),
+          ...(await receiverNotes(source)),
+          ...(await synchronousNotes(source, destination)),
+        ],
+        routineNotes: await fenceNotes(source, destination),
+        shortestWritePauseMs: await shortestWritePauseMs(source.client, destination.client),
+        tables,
+        sequences,
+        observedAt: new Date().toISOString(),
+      };
+    });
   };
 }
 
@@ -180,12 +177,11 @@ export async function contentOf(
     {
       what: 'the sequences',
       async ask() {
-        const [row] = await rowsOf<{ count: number }>(
-          look,
+        const row = await queryRow<{ count: number }>(
+          look.client,
           `SELECT count(*)::int AS count FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
             WHERE c.relkind = 'S' AND c.relpersistence <> 't' AND ${isUserSchema('n.nspname')}`,
         );
-        if (!row) throw new Error(`${placeOf(look)} did not return a sequence count`);
         sequences = row.count;
         return [];
       },

@@ -1,6 +1,6 @@
-import { setTimeout as delay } from 'node:timers/promises';
-import { type Client, DatabaseError } from 'pg';
+import { type Client, type ClientBase, DatabaseError } from 'pg';
 import { type EffectContext, messageOf, RollgateError } from '../../../core/index.js';
+import { sleep } from '../../../util/poll.js';
 import { isUnreachable, type Server } from '../server/primary.js';
 import { finds } from '../server/query.js';
 import { applicationName, keepalives, type OpenOptions, withoutTimeouts } from '../server/sessions.js';
@@ -27,7 +27,7 @@ export async function longSession<T>(
   server: Server,
   ctx: EffectContext,
   { name, progress, config, settings }: LongSessionOptions,
-  body: (client: Client) => Promise<T>,
+  body: (client: Client, pid: number) => Promise<T>,
 ): Promise<T> {
   ctx.signal.throwIfAborted();
   const beat = setInterval(() => ctx.heartbeat(progress?.()), beatMs);
@@ -44,7 +44,8 @@ export async function longSession<T>(
       const dropped = new Promise<never>((_, reject) => {
         session.client.on('error', reject);
       });
-      return await Promise.race([body(session.client), watch(server, session.pid, ended.signal), dropped]);
+      const { client, pid } = session;
+      return await Promise.race([body(client, pid), watch(server, pid, ended.signal), dropped]);
     } catch (error) {
       ctx.signal.throwIfAborted();
       const lost = session.lost();
@@ -76,11 +77,9 @@ const isLost = (error: unknown): boolean =>
 async function watch(server: Server, pid: number, ended: AbortSignal): Promise<never> {
   let heard = Date.now();
   for (;;) {
-    await delay(lookMs, undefined, { signal: ended });
+    await sleep(lookMs, ended);
     const there = await server
-      .on((client) => finds(client, 'SELECT FROM pg_stat_activity WHERE pid = $1', [pid]), {
-        statementTimeoutMs: silentMs / 2,
-      })
+      .on((client) => backendExists(client, pid), { statementTimeoutMs: silentMs / 2 })
       .catch((error: unknown) => {
         if (!isUnreachable(error) || Date.now() - heard >= silentMs) throw error;
         return undefined;
@@ -97,3 +96,6 @@ const gone = (node: string, error: unknown): RollgateError =>
     `Check that ${node} is running and reachable. rollgate retries automatically.`,
     { cause: error },
   );
+
+export const backendExists = (client: ClientBase, pid: number): Promise<boolean> =>
+  finds(client, 'SELECT FROM pg_stat_activity WHERE pid = $1', [pid]);

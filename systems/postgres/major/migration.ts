@@ -1,5 +1,4 @@
 import {
-  type ClusterSpec,
   type EffectContext,
   type HostLookup,
   messageOf,
@@ -8,18 +7,20 @@ import {
   RollgateError,
   senderOf,
 } from '../../../core/index.js';
-import { primaryIfThere, primaryOf } from '../server/primary.js';
-import { columnOf, sqlState } from '../server/query.js';
+import { onPrimary, primaryIfThere, primaryOf } from '../server/primary.js';
+import { currentSettings, hasSqlState } from '../server/query.js';
 import { createProbeRole } from '../server/scratch.js';
 import type { Sessions } from '../server/sessions.js';
 import { isOfFormerKind, makeBookkeeping } from './bookkeeping.js';
 import { createAccept } from './closing-down.js';
 import { createCopyRange } from './copy.js';
+import { cutOver, openSides } from './cutover/cut-over.js';
 import { auditFence } from './cutover/fence-audit.js';
+import { fence } from './cutover/fence.js';
 import { openSurvivor } from './cutover/open-survivor.js';
 import { synchronousWith } from './cutover/side-state.js';
-import { createSwitch } from './cutover/switch.js';
-import { createDdlGuard } from './ddl-guard.js';
+import { unfence } from './cutover/unfence.js';
+import { setDdlGuard } from './ddl-guard.js';
 import { createCompareDefinitions } from './definitions/definitions.js';
 import { createDiscard } from './discard.js';
 import { createExport } from './export.js';
@@ -28,7 +29,7 @@ import { createObstacles } from './obstacles/again.js';
 import { requireEmpty } from './obstacles/destination.js';
 import { durabilityFollowUps } from './obstacles/durability.js';
 import { roomForWal, smallDisks, walOfSource } from './obstacles/server.js';
-import { createSchemaSteps, isMade } from './schema.js';
+import { createSchema, finishSchema, isMade } from './schema.js';
 import { restoreWalLimit } from './stream/kept-wal.js';
 import { createStream } from './stream/stream.js';
 import { rememberSuperusers } from './superusers.js';
@@ -43,13 +44,9 @@ import { createHashRange } from './validation/row-hash.js';
  */
 export function createMigration(sessions: Sessions, host?: HostLookup): MigrationFacet {
   const inspect = createInspect(sessions);
-  const schema = createSchemaSteps(sessions);
   const copyRange = createCopyRange(sessions);
-  const ddlGuard = createDdlGuard(sessions);
-  const prepare = createPrepare({ sessions, ddlGuard });
   const room = host && roomForWal(host);
   const stream = createStream(sessions, room);
-  const switches = createSwitch(sessions);
   return {
     async inspect(pair, ctx) {
       const view = await inspect(pair, ctx);
@@ -73,30 +70,27 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
       await on(async (client) => (await isMade(client)) || requireEmpty({ client, cluster, node }));
       // Before the guard is there: a role and its grants are definitions too.
       await createProbeRole(sessions, pair.source);
-      await prepare(pair, ctx);
+      await prepareClusters(sessions, pair, ctx);
     },
     exportAt: createExport({ sessions, room }),
     tables: createTables(sessions),
     createSchema: (pair, ctx) =>
       onItsDisk(pair, async () => {
-        await schema.createSchema(pair, ctx);
-        await ddlGuard.set(pair.destination, ctx);
+        await createSchema(sessions, pair, ctx);
+        await setDdlGuard(sessions, pair.destination, ctx);
       }),
-    finishSchema: (pair, ctx) => onItsDisk(pair, () => schema.finishSchema(pair, ctx)),
+    finishSchema: (pair, ctx) => onItsDisk(pair, () => finishSchema(sessions, pair, ctx)),
     copyRange: (pair, cut, range, ctx) => onItsDisk(pair, () => copyRange(pair, cut, range, ctx)),
     ...stream,
     async startStream(pair, direction, options, ctx) {
       await stream.startStream(pair, direction, options, ctx);
       // What reverse replication cannot carry is refused before anybody can do it.
-      if (direction === 'back') await ddlGuard.set(pair.destination, ctx);
+      if (direction === 'back') await setDdlGuard(sessions, pair.destination, ctx);
     },
     async synchronousRequest(pair, direction, ctx) {
       const { node, on } = await primaryOf(sessions, pair[senderOf(direction)]);
       const setting = 'synchronous_standby_names';
-      const current = 'SELECT current_setting(name) FROM unnest($1::text[]) name';
-      const [former = '', self = ''] = await on((client) =>
-        columnOf<string>(client, current, [[setting, 'cluster_name']]),
-      );
+      const [former = '', self = ''] = await on((client) => currentSettings(client, setting, 'cluster_name'));
       ctx.signal.throwIfAborted();
       const rule = synchronousWith(former, self);
       if (rule.kind === 'refused') throw new RollgateError('SYSTEM_REFUSED', rule.reason, rule.remedy);
@@ -106,7 +100,10 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
     hashRange: createHashRange({ sessions }),
     locate: createLocate({ sessions }),
     compareDefinitions: createCompareDefinitions(sessions),
-    ...switches,
+    fence: (...args) => fence(sessions, ...args),
+    unfence: (...args) => unfence(sessions, ...args),
+    cutOver: (...args) => cutOver(sessions, ...args),
+    open: (pair) => openSides(sessions, pair),
     async auditFence(pair, side, ctx) {
       // The audit is the one call that repeats for as long as replication runs. The limit matters most when it fails.
       for (const direction of ['forward', 'back'] as const) {
@@ -125,26 +122,15 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
   };
 }
 
-interface PrepareDeps {
-  readonly sessions: Sessions;
-  /** Refuses on the source what replication does not carry. */
-  readonly ddlGuard: { set(cluster: ClusterSpec, ctx: EffectContext): Promise<void> };
-}
-
 /** The bookkeeping of ours on both sides, and the guard on the source. */
-export const createPrepare =
-  ({ sessions, ddlGuard }: PrepareDeps): MigrationFacet['prepare'] =>
-  async (pair, ctx) => {
-    ctx.signal.throwIfAborted();
-    await makeBookkeeping(sessions, pair.source);
-    const former = await (await primaryOf(sessions, pair.source)).on(isOfFormerKind);
-    await makeBookkeeping(sessions, pair.destination, former);
-    await rememberSuperusers(sessions, pair.destination);
-    await ddlGuard.set(pair.source, ctx);
-  };
-
-/** `disk_full`: https://www.postgresql.org/docs/17/errcodes-appendix.html */
-const diskFull = '53100';
+export async function prepareClusters(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<void> {
+  ctx.signal.throwIfAborted();
+  await makeBookkeeping(sessions, pair.source);
+  const former = await onPrimary(sessions, pair.source, isOfFormerKind);
+  await makeBookkeeping(sessions, pair.destination, former);
+  await rememberSuperusers(sessions, pair.destination);
+  await setDdlGuard(sessions, pair.source, ctx);
+}
 
 /**
  * Do what writes to the destination alone. Tried again a full disk is as full as before, so it is reported at once. Where
@@ -156,7 +142,7 @@ async function onItsDisk<T>({ source, destination }: Pair, body: () => Promise<T
   try {
     return await body();
   } catch (error) {
-    if (sqlState(error) !== diskFull) throw error;
+    if (!hasSqlState(error, 'disk_full')) throw error;
     throw new RollgateError(
       'SYSTEM_REFUSED',
       `target cluster ${destination.name} ran out of disk space: ${messageOf(error)}`,

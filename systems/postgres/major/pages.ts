@@ -1,5 +1,6 @@
 import type { ClientBase } from 'pg';
-import type { TableRange } from '../../../core/index.js';
+import type { TableRange, TableSize } from '../../../core/index.js';
+import { queryRow, queryRows, scalar } from '../server/query.js';
 
 /**
  * SQL: the rows `t` of a range of pages. The server reads no page outside of it; without a bound it reads the whole table,
@@ -12,13 +13,12 @@ export async function rowsIn(client: ClientBase, { table, from, below }: TableRa
     ...(below === undefined ? [] : [`t.ctid < '(${below},0)'::tid`]),
   ];
   if (bounds.length === 0) return `ONLY ${table} AS t`;
-  const { rows } = await client.query<{ major: number; size: number; pages: string }>(
+  const server = await queryRow<{ major: number; size: number; pages: string }>(
+    client,
     `SELECT current_setting('server_version_num')::int / 10000 AS major, size, pg_relation_size(to_regclass($1)) / size AS pages
        FROM CAST(current_setting('block_size') AS int) size`,
     [table],
   );
-  const [server] = rows;
-  if (!server) throw new Error(`the server did not return the size of ${table}`);
   if (server.major >= 14) return `ONLY ${table} AS t WHERE ${bounds.join(' AND ')}`;
   // 13 has no TID range scan, and would read the whole table for each range: it is asked for every place of each page.
   const places = Array.from({ length: mostRows(server.size) }, (_, i) => `"(p,${i + 1})"`).join(',');
@@ -32,3 +32,32 @@ export async function rowsIn(client: ClientBase, { table, from, below }: TableRa
  * https://www.postgresql.org/docs/13/storage-page-layout.html
  */
 const mostRows = (pageSize: number): number => Math.floor((pageSize - 24) / 28);
+
+/**
+ * Whether a table was truncated, rewritten or created after the transaction's snapshot. `pg_class` shows the file as
+ * of the snapshot, while `pg_relation_filenode` returns the current one.
+ */
+export async function wasRewritten(client: ClientBase, table: string): Promise<boolean> {
+  const same = 'SELECT relfilenode = pg_relation_filenode(oid) FROM pg_class WHERE oid = to_regclass($1)';
+  return (await scalar<boolean | null>(client, same, [table])) !== true;
+}
+
+/**
+ * Returns the current sizes of tables. A missing table has a size of zero.
+ * @param from a FROM clause, in which the SQL expressions `name` and `oid` identify each table
+ */
+export async function queryTableSizes(
+  client: ClientBase,
+  { name, oid, from }: { name: string; oid: string; from: string },
+  values?: readonly unknown[],
+): Promise<TableSize[]> {
+  const rows = await queryRows<Record<keyof TableSize, string>>(
+    client,
+    `SELECT ${name} AS table,
+            coalesce(pg_relation_size(${oid}) / current_setting('block_size')::int, 0)::text AS pages,
+            coalesce(pg_table_size(${oid}), 0)::text AS bytes
+       FROM ${from}`,
+    values,
+  );
+  return rows.map(({ table, pages, bytes }) => ({ table, pages: Number(pages), bytes: Number(bytes) }));
+}

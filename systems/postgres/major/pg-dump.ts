@@ -1,12 +1,13 @@
 import { execFile } from 'node:child_process';
-import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { type EffectContext, messageOf, RollgateError, type Side } from '../../../core/index.js';
+import { type EffectContext, messageOf, RollgateError } from '../../../core/index.js';
+import { errorCode } from '../../../util/errors.js';
+import { poll } from '../../../util/poll.js';
 import { parseConninfo } from '../server/conninfo.js';
 import { bookkeeping } from '../server/objects.js';
-import type { Server } from '../server/primary.js';
 import { majorVersion } from '../server/query.js';
 import { applicationName, type Sessions, settingsOf } from '../server/sessions.js';
+import type { Servers } from './servers.js';
 import { subscriptionConninfo } from './stream/subscription.js';
 
 const run = promisify(execFile);
@@ -45,7 +46,7 @@ export type DumpSection = 'pre-data' | 'post-data';
  */
 export async function dumpSchema(
   sessions: Sessions,
-  servers: Readonly<Record<Side, Server>>,
+  servers: Servers,
   snapshot: string,
   section: DumpSection,
   ctx: EffectContext,
@@ -76,19 +77,16 @@ export async function dumpSchema(
     `--exclude-schema=${bookkeeping}`,
     '--no-password',
   ];
-  for (const end = performance.now() + patienceMs; ;) {
-    try {
-      return await execute(program, args, env, ctx);
-    } catch (error) {
-      if (
-        !messageOf(error).includes('canceling statement due to statement timeout') ||
-        performance.now() >= end
-      )
-        throw error;
-    }
-    ctx.heartbeat();
-    await delay(lockMs, undefined, { signal: ctx.signal });
-  }
+  const dump = await poll(
+    () => execute(program, args, env, ctx).catch((error: unknown) => ({ error })),
+    (result) =>
+      typeof result === 'string' ||
+      !messageOf(result.error).includes('canceling statement due to statement timeout'),
+    { timeoutMs: patienceMs, pollMs: lockMs },
+    ctx,
+  );
+  if (typeof dump === 'string') return dump;
+  throw dump.error;
 }
 
 async function execute(
@@ -97,15 +95,13 @@ async function execute(
   env: NodeJS.ProcessEnv,
   ctx: EffectContext,
 ): Promise<string> {
-  const beat = setInterval(() => {
-    ctx.heartbeat();
-  }, beatMs);
+  const beat = setInterval(() => ctx.heartbeat(), beatMs);
   try {
     const { stdout } = await run(program, args, { env, signal: ctx.signal, maxBuffer: 2 ** 29 - 1 });
     return stdout;
   } catch (error) {
     ctx.signal.throwIfAborted();
-    if ((error as { code?: unknown }).code === 'ENOENT') {
+    if (errorCode(error) === 'ENOENT') {
       throw new RollgateError(
         'SYSTEM_REFUSED',
         `could not dump the schema: ${program} was not found on the worker host`,
@@ -131,7 +127,7 @@ async function execute(
  * not know that a new schema public has another owner and other privileges since, and would leave these out.
  */
 async function requireVersion(
-  { source, destination }: Readonly<Record<Side, Server>>,
+  { source, destination }: Servers,
   program: string,
   env: NodeJS.ProcessEnv,
   ctx: EffectContext,

@@ -1,6 +1,6 @@
 import { type ClientBase, escapeIdentifier, escapeLiteral } from 'pg';
 import { messageOf, RollgateError } from '../../../core/index.js';
-import { majorVersion } from '../server/query.js';
+import { currentDatabaseOid, majorVersion, nullableLiteral, queryRow, queryRows } from '../server/query.js';
 import { readFact, writeFact } from './bookkeeping.js';
 import { withoutFenceSettings } from './cutover/database-fence.js';
 import { parameterAcl } from './definitions/definition.js';
@@ -66,9 +66,7 @@ export async function copySettings(
     // Those who copy the rows are no superusers.
     ...databaseStatements({ ...source.database, connections: -1 }, name, known),
     ...settingStatements(source.settings, name, names),
-    ...grants.map(
-      (g) => `GRANT ${g.privilege} ON ${g.on} TO ${grantee(g)}${g.grantable ? ' WITH GRANT OPTION' : ''}`,
-    ),
+    ...grants.map(grantStatement),
   ];
   for (const statement of statements) {
     try {
@@ -98,8 +96,9 @@ interface ServerGrant {
  * Those on configuration parameters, and on the tablespaces that the database uses.
  * https://www.postgresql.org/docs/18/catalog-pg-parameter-acl.html
  */
-export async function readServerGrants(client: ClientBase): Promise<ServerGrant[]> {
-  const { rows } = await client.query<ServerGrant>(
+export const readServerGrants = async (client: ClientBase): Promise<ServerGrant[]> =>
+  queryRows(
+    client,
     `SELECT o.on, x.privilege_type AS privilege, g.rolname AS to, x.is_grantable AS grantable
        FROM (SELECT 'PARAMETER ' || (SELECT string_agg(quote_ident(part), '.') FROM unnest(string_to_array(p.parname, '.')) part) AS on,
                     p.paracl AS acl, 10::oid AS owner FROM ${parameterAcl(await majorVersion(client))} p
@@ -110,8 +109,9 @@ export async function readServerGrants(client: ClientBase): Promise<ServerGrant[
       WHERE x.grantee <> o.owner AND (x.grantee = 0 OR g.rolname IS NOT NULL)
       ORDER BY 1, 2, 3`,
   );
-  return rows;
-}
+
+const grantStatement = (grant: ServerGrant): string =>
+  `GRANT ${grant.privilege} ON ${grant.on} TO ${grantee(grant)}${grant.grantable ? ' WITH GRANT OPTION' : ''}`;
 
 const grantee = ({ to }: ServerGrant): string => (to === null ? 'PUBLIC' : escapeIdentifier(to));
 
@@ -126,16 +126,15 @@ interface SettingsOf {
 }
 
 /** https://www.postgresql.org/docs/17/catalog-pg-db-role-setting.html */
-export async function readSettings(client: ClientBase): Promise<SettingsOf[]> {
-  const { rows } = await client.query<SettingsOf>(
+export const readSettings = (client: ClientBase): Promise<SettingsOf[]> =>
+  queryRows(
+    client,
     `SELECT r.rolname AS role, s.setdatabase <> 0 AS "inDatabase", ${withoutFenceSettings('s.setconfig')} AS settings
        FROM pg_db_role_setting s LEFT JOIN pg_roles r ON r.oid = s.setrole
-      WHERE s.setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
+      WHERE s.setdatabase IN (0, ${currentDatabaseOid})
         AND (s.setrole = 0 OR r.rolname IS NOT NULL)
       ORDER BY r.rolname COLLATE "C" NULLS FIRST, s.setdatabase`,
   );
-  return rows;
-}
 
 /**
  * Statements that make the settings of `roles`, and those for every role, the given ones and no others.
@@ -204,19 +203,13 @@ interface DatabaseProperties {
   readonly connections: number;
   readonly comment: string | null;
   /** `null`: the rights that a new database has. */
-  readonly grants:
-    | readonly {
-        /** `null`: everybody. */
-        readonly to: string | null;
-        readonly privilege: string;
-        readonly grantable: boolean;
-      }[]
-    | null;
+  readonly grants: readonly Omit<ServerGrant, 'on'>[] | null;
 }
 
 /** https://www.postgresql.org/docs/17/catalog-pg-database.html */
-export async function readDatabase(client: ClientBase): Promise<DatabaseProperties> {
-  const { rows } = await client.query<DatabaseProperties>(
+export const readDatabase = (client: ClientBase): Promise<DatabaseProperties> =>
+  queryRow(
+    client,
     `SELECT d.datname AS name, CASE WHEN d.datdba <> 10 THEN o.rolname END AS owner,
             d.datconnlimit AS connections, shobj_description(d.oid, 'pg_database') AS comment,
             CASE WHEN d.datacl IS NOT NULL THEN
@@ -227,10 +220,6 @@ export async function readDatabase(client: ClientBase): Promise<DatabaseProperti
             END AS grants
        FROM pg_database d LEFT JOIN pg_roles o ON o.oid = d.datdba WHERE d.datname = current_database()`,
   );
-  const [row] = rows;
-  if (!row) throw new Error('the current database was not found in pg_database');
-  return row;
-}
 
 /** Statements that give the database `name` these properties; what names a role that is not `known` is left out. */
 function databaseStatements(
@@ -244,18 +233,10 @@ function databaseStatements(
       ? [`ALTER DATABASE ${database} OWNER TO ${escapeIdentifier(owner)}`]
       : []),
     `ALTER DATABASE ${database} CONNECTION LIMIT ${connections}`,
-    `COMMENT ON DATABASE ${database} IS ${comment === null ? 'NULL' : escapeLiteral(comment)}`,
+    `COMMENT ON DATABASE ${database} IS ${nullableLiteral(comment)}`,
     `REVOKE ALL ON DATABASE ${database} FROM PUBLIC`,
-    ...(
-      grants ?? [
-        { to: null, privilege: 'CONNECT', grantable: false },
-        { to: null, privilege: 'TEMPORARY', grantable: false },
-      ]
-    )
+    ...(grants ?? ['CONNECT', 'TEMPORARY'].map((privilege) => ({ to: null, privilege, grantable: false })))
       .filter(({ to }) => to === null || known.has(to) || to.startsWith('pg_'))
-      .map(
-        ({ to, privilege, grantable }) =>
-          `GRANT ${privilege} ON DATABASE ${database} TO ${to === null ? 'PUBLIC' : escapeIdentifier(to)}${grantable ? ' WITH GRANT OPTION' : ''}`,
-      ),
+      .map((grant) => grantStatement({ ...grant, on: `DATABASE ${database}` })),
   ];
 }

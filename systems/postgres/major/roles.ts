@@ -1,6 +1,7 @@
 import { type ClientBase, escapeIdentifier, escapeLiteral } from 'pg';
 import type { EffectContext, Pair } from '../../../core/index.js';
-import { primaryOf } from '../server/primary.js';
+import { onPrimary, primaryOf } from '../server/primary.js';
+import { nullableLiteral, queryRows } from '../server/query.js';
 import { type Sessions, settingsOf } from '../server/sessions.js';
 import { inTurn, readFact, unlogged, writeFact } from './bookkeeping.js';
 import { endDatabaseClients, isForRewind } from './cutover/clients.js';
@@ -44,8 +45,7 @@ interface Role {
  */
 export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<void> {
   ctx.signal.throwIfAborted();
-  const from = await primaryOf(sessions, pair.source);
-  const source = await from.on(async (client) => ({
+  const source = await onPrimary(sessions, pair.source, async (client) => ({
     roles: await readRoles(client),
     memberships: await readMemberships(client),
     settings: await readSettings(client),
@@ -93,16 +93,16 @@ export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectConte
   await on((client) => endDatabaseClients(client, node, ctx));
 }
 
-async function readRoles(client: ClientBase): Promise<Role[]> {
+function readRoles(client: ClientBase): Promise<Role[]> {
   // Roles named pg_… come with the server.
-  const { rows } = await client.query<Role>(
+  return queryRows(
+    client,
     `SELECT rolname AS name, rolsuper AS superuser, rolinherit AS inherit, rolcreaterole AS createrole,
             rolcreatedb AS createdb, rolcanlogin AS login, rolreplication AS replication, ${isForRewind} AS rewind,
             rolbypassrls AS bypassrls, rolconnlimit AS connections, rolpassword AS verifier, rolvaliduntil::text AS until,
             shobj_description(oid, 'pg_authid') AS comment
        FROM pg_authid r WHERE rolname !~ '^pg_' ORDER BY rolname COLLATE "C"`,
   );
-  return rows;
 }
 
 function roleStatements(role: Role, now: Role | undefined): string[] {
@@ -160,11 +160,10 @@ const isOperational = ({ superuser, replication, rewind }: Role): boolean =>
 
 const namesOf = (roles: readonly Role[]): Set<string> => new Set(roles.map((role) => role.name));
 
-const passwordOf = ({ verifier }: Role): string =>
-  `PASSWORD ${verifier === null ? 'NULL' : escapeLiteral(verifier)}`;
+const passwordOf = ({ verifier }: Role): string => `PASSWORD ${nullableLiteral(verifier)}`;
 
 const commentOn = ({ name, comment }: Role): string =>
-  `COMMENT ON ROLE ${escapeIdentifier(name)} IS ${comment === null ? 'NULL' : escapeLiteral(comment)}`;
+  `COMMENT ON ROLE ${escapeIdentifier(name)} IS ${nullableLiteral(comment)}`;
 
 interface Membership {
   readonly role: string;
@@ -178,8 +177,9 @@ interface Membership {
 }
 
 /** https://www.postgresql.org/docs/17/catalog-pg-auth-members.html */
-async function readMemberships(client: ClientBase): Promise<Membership[]> {
-  const { rows } = await client.query<Membership>(
+const readMemberships = (client: ClientBase): Promise<Membership[]> =>
+  queryRows(
+    client,
     `SELECT r.rolname AS role, m.rolname AS member, CASE WHEN a.grantor <> 10 THEN g.rolname END AS grantor,
             a.admin_option AS admin, coalesce((to_jsonb(a) ->> 'inherit_option')::boolean, m.rolinherit) AS inherit,
             coalesce((to_jsonb(a) ->> 'set_option')::boolean, true) AS set
@@ -187,8 +187,6 @@ async function readMemberships(client: ClientBase): Promise<Membership[]> {
        LEFT JOIN pg_roles g ON g.oid = a.grantor
       ORDER BY r.rolname COLLATE "C", m.rolname COLLATE "C", g.rolname COLLATE "C"`,
   );
-  return rows;
-}
 
 /**
  * Grants of the memberships of `own` roles, in an order in which each grantor has been given the right to grant

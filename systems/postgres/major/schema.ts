@@ -1,5 +1,5 @@
 import { type Client, type ClientBase, DatabaseError } from 'pg';
-import { type EffectContext, type MigrationFacet, type Pair, RollgateError } from '../../../core/index.js';
+import { type EffectContext, type Pair, RollgateError } from '../../../core/index.js';
 import { passGuard } from '../server/objects.js';
 import { primaryOf } from '../server/primary.js';
 import { finds } from '../server/query.js';
@@ -20,24 +20,17 @@ import { unforce } from './row-security.js';
 
 /** Facts on the destination: the definitions are there; what is still to be run after the rows, and what of it has been. */
 export const preData = 'pre-data';
-const postData = 'post-data';
+export const postData = 'post-data';
 
 /** Triggers of the user on DDL are not for ours; the setting is there since 17. */
 const settings = { event_triggers: 'off' };
-
-export function createSchemaSteps(sessions: Sessions): Pick<MigrationFacet, 'createSchema' | 'finishSchema'> {
-  return {
-    createSchema: (pair, ctx) => createSchema(sessions, pair, ctx),
-    finishSchema: (pair, ctx) => finishSchema(sessions, pair, ctx),
-  };
-}
 
 /**
  * Everything that is to be there before the rows, in one transaction. What comes after them is read at the same
  * snapshot and kept, so that it is one schema, and the source is not asked again.
  * @throws MIGRATION_RESTART when the source does not hold the export; SYSTEM_REFUSED
  */
-async function createSchema(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<void> {
+export async function createSchema(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<void> {
   const destination = await primaryOf(sessions, pair.destination);
   if (await destination.on(isMade)) {
     // For an export that is made anew: no guard sees a change of a role. What else is defined stays as it was, and is
@@ -102,7 +95,7 @@ export const isMade = async (client: ClientBase): Promise<boolean> =>
   (await readFact(client, preData)) !== undefined;
 
 /** Statement by statement, each in one transaction with the record that it has been run; then statistics. */
-async function finishSchema(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<void> {
+export async function finishSchema(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<void> {
   const destination = await primaryOf(sessions, pair.destination);
   const { node } = destination;
   const progress = { statement: 0, of: 0, entry: '' };

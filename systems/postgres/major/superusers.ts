@@ -1,6 +1,6 @@
 import type { ClientBase } from 'pg';
 import type { ClusterSpec } from '../../../core/index.js';
-import { primaryOf } from '../server/primary.js';
+import { onPrimary } from '../server/primary.js';
 import { columnOf, transaction } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { readFact, writeFact } from './bookkeeping.js';
@@ -13,8 +13,8 @@ const superusers = (client: ClientBase): Promise<string[]> =>
   columnOf(client, 'SELECT quote_ident(rolname) FROM pg_roles WHERE rolsuper ORDER BY 1');
 
 /** Idempotent. */
-export const rememberSuperusers = async (sessions: Sessions, destination: ClusterSpec): Promise<void> =>
-  (await primaryOf(sessions, destination)).on((client) =>
+export const rememberSuperusers = (sessions: Sessions, destination: ClusterSpec): Promise<void> =>
+  onPrimary(sessions, destination, (client) =>
     transaction(client, async () => {
       if ((await readFact(client, superusersFact)) !== undefined) return;
       await writeFact(client, superusersFact, await superusers(client));

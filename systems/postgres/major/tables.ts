@@ -1,9 +1,11 @@
-import { type MigrationFacet, RollgateError, senderOf } from '../../../core/index.js';
+import type { ClientBase } from 'pg';
+import { type MigrationFacet, RollgateError, senderOf, type TableSize } from '../../../core/index.js';
 import { streamName } from '../server/objects.js';
 import { primaryOf } from '../server/primary.js';
 import type { Sessions } from '../server/sessions.js';
 import { exportedTables } from './export.js';
-import { publishedTables, tableSizes } from './validation/row-hash.js';
+import { queryTableSizes } from './pages.js';
+import { publishedTables } from './validation/row-hash.js';
 
 /** By what the stream carries, which is what both sides have; before it flows by what was exported. */
 export const createTables =
@@ -13,12 +15,8 @@ export const createTables =
     if (direction === undefined) {
       const exported = await exportedTables(await primaryOf(sessions, pair.source));
       if (side === 'source') return exported;
-      return server.on((client) =>
-        tableSizes(
-          client,
-          exported.map((t) => t.table),
-        ),
-      );
+      const tables = exported.map(({ table }) => table);
+      return server.on((client) => tableSizes(client, tables));
     }
     const sender = await primaryOf(sessions, pair[senderOf(direction)]);
     const names = await sender.on((client) => publishedTables(client, streamName(direction)));
@@ -29,3 +27,8 @@ export const createTables =
       'Find out why the publication was changed, then roll back and start the upgrade again.',
     );
   };
+
+function tableSizes(client: ClientBase, tables: readonly string[]): Promise<TableSize[]> {
+  const from = 'unnest($1::text[]) WITH ORDINALITY AS wanted (name, place) ORDER BY place';
+  return queryTableSizes(client, { name: 'name', oid: 'to_regclass(name)', from }, [tables]);
+}

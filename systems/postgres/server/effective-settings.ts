@@ -1,4 +1,5 @@
 import type { ClientBase } from 'pg';
+import { queryRow } from './query.js';
 
 export interface Setting {
   readonly value: string;
@@ -38,11 +39,7 @@ const statement = `
            'shown', CASE WHEN is_public OR value IN ('', '(disabled)') THEN value END)) AS settings
     FROM effective WHERE context IS DISTINCT FROM 'internal'`;
 
-export async function readSettings(client: ClientBase): Promise<NodeSettings> {
-  const [row] = (await client.query<NodeSettings>(statement)).rows;
-  if (!row) throw new Error('the node returned no settings');
-  return row;
-}
+export const readSettings = (client: ClientBase): Promise<NodeSettings> => queryRow(client, statement);
 
 export function describeValue(setting: Setting | undefined): string {
   if (!setting) return 'not defined';

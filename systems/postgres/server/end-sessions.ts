@@ -1,8 +1,5 @@
-import { setTimeout as delay } from 'node:timers/promises';
 import type { ClientBase } from 'pg';
-import { columnOf } from './query.js';
-
-const pollMs = 2;
+import { columnOf, pollUntilEmpty } from './query.js';
 
 /**
  * End the sessions `a` of pg_stat_activity that meet a condition, and wait until none does any more. The server waits by
@@ -11,20 +8,19 @@ const pollMs = 2;
  *
  * @returns the pids of those that were still there at the last look
  */
-export async function endSessions(
+export function endSessions(
   client: ClientBase,
   condition: string,
   values: readonly unknown[],
   withinMs: number,
 ): Promise<number[]> {
-  const until = performance.now() + withinMs;
   const end = `SELECT a.pid, pg_terminate_backend(a.pid) FROM pg_stat_activity a WHERE ${condition}`;
-  for (;;) {
-    const left = await columnOf<number>(client, end, values);
-    if (left.length === 0 || performance.now() >= until) return left;
-    await delay(pollMs);
-    await forgetActivity(client);
-  }
+  let attempts = 0;
+  const terminate = async (): Promise<number[]> => {
+    if (attempts++ > 0) await forgetActivity(client);
+    return columnOf(client, end, values);
+  };
+  return pollUntilEmpty(terminate, { timeoutMs: withinMs, pollMs: 2 }, {});
 }
 
 /** A transaction sees pg_stat_activity as it was at its first look, until it says this. */

@@ -1,6 +1,7 @@
 import type { ClientBase } from 'pg';
 import { identityKey, type ServerIdentity } from '../../../core/identity.js';
 import { type EffectContext, type NodeHost, type NodeSpec, RollgateError } from '../../../core/index.js';
+import { queryRow } from './query.js';
 import { describeProcess, processOnHost, readPidFile, whyNotOnHost } from './same-server.js';
 
 interface Server {
@@ -8,13 +9,11 @@ interface Server {
   readonly pidFile: string;
 }
 
-async function readServer(client: ClientBase): Promise<Server> {
-  const { rows } = await client.query<Server>(
+const readServer = (client: ClientBase): Promise<Server> =>
+  queryRow(
+    client,
     `SELECT system_identifier::text AS "systemIdentifier", ${readPidFile} AS "pidFile" FROM pg_control_system()`,
   );
-  if (!rows[0]) throw new Error('pg_control_system() returned no row');
-  return rows[0];
-}
 
 export async function identifyServer(
   client: ClientBase,

@@ -37,14 +37,12 @@ export const patiently = (options: ClientConfig): PatientConfig => ({
 });
 
 export class PatientClient extends Client {
-  readonly #patienceMs: number;
-
   constructor(options: PatientConfig = {}) {
     super(options);
-    this.#patienceMs = options.patienceMs ?? 0;
-    if (this.#patienceMs === 0) return;
+    const { patienceMs = 0 } = options;
+    if (patienceMs === 0) return;
     const late = (): void => void this.connection.stream.destroy(new Error('timeout expired'));
-    const stop = afterAwake(this.#patienceMs, late);
+    const stop = afterAwake(patienceMs, late);
     this.once('connect', stop);
     this.once('end', stop);
   }

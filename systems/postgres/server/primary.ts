@@ -1,8 +1,9 @@
 import type { ClientBase } from 'pg';
-import { type ClusterSpec, type Position, RollgateError } from '../../../core/index.js';
+import { type ClusterSpec, type NodeSpec, type Position, RollgateError } from '../../../core/index.js';
+import { errorCode } from '../../../util/errors.js';
 import { scalar } from './query.js';
-import type { OpenOptions, SessionOptions, Sessions } from './sessions.js';
-import { applicationName, connect } from './sessions.js';
+import { type OpenOptions, type SessionOptions, type Sessions, testConnection } from './sessions.js';
+import { applicationName } from './sessions.js';
 
 /** One node of a cluster, and sessions on it. */
 export interface Server {
@@ -23,7 +24,9 @@ export const serverOf = (sessions: Sessions, cluster: ClusterSpec, node: string)
 
 /** The node that takes writes now. @throws SYSTEM_UNREACHABLE unless it is exactly one */
 export async function primaryOf(sessions: Sessions, cluster: ClusterSpec): Promise<Server> {
-  const primaries = await primariesOf(sessions, cluster);
+  const primaries = await filterNodes(cluster, ({ id }) =>
+    ifReachable(sessions.on(cluster, id, takesWrites)),
+  );
   const [primary] = primaries;
   if (primary !== undefined && primaries.length === 1) return serverOf(sessions, cluster, primary);
   throw new RollgateError(
@@ -35,6 +38,13 @@ export async function primaryOf(sessions: Sessions, cluster: ClusterSpec): Promi
   );
 }
 
+/** Runs `body` in a session on the current primary. */
+export const onPrimary = async <T>(
+  sessions: Sessions,
+  cluster: ClusterSpec,
+  body: (client: ClientBase) => Promise<T>,
+): Promise<T> => (await primaryOf(sessions, cluster)).on(body);
+
 /** The primary, or why there is none to be had. Every other error is thrown. */
 export const primaryIfThere = (sessions: Sessions, cluster: ClusterSpec): Promise<Server | RollgateError> =>
   primaryOf(sessions, cluster).catch((error: unknown) => {
@@ -45,48 +55,41 @@ export const primaryIfThere = (sessions: Sessions, cluster: ClusterSpec): Promis
 export const isUnreachable = (error: unknown): error is RollgateError =>
   error instanceof RollgateError && error.code === 'SYSTEM_UNREACHABLE';
 
-/** Nodes that take writes now; those that do not answer are left out. */
-async function primariesOf(sessions: Sessions, cluster: ClusterSpec): Promise<string[]> {
-  const answers = await Promise.all(
-    cluster.nodes.map(async ({ id }) => {
-      try {
-        return (await sessions.on(cluster, id, takesWrites)) ? [id] : [];
-      } catch (error) {
-        if (isUnreachable(error)) return [];
-        throw error;
-      }
-    }),
-  );
-  return answers.flat();
+/** Resolves to `undefined` if the operation fails because the server is unreachable. */
+export const ifReachable = <T>(operation: Promise<T>): Promise<T | undefined> =>
+  operation.catch((error: unknown) => {
+    if (isUnreachable(error)) return undefined;
+    throw error;
+  });
+
+/** Tests all nodes concurrently, and returns the IDs of those that pass. */
+export async function filterNodes(
+  { nodes }: ClusterSpec,
+  test: (node: NodeSpec) => Promise<boolean | undefined>,
+): Promise<string[]> {
+  const passed = await Promise.all(nodes.map(test));
+  return nodes.filter((_, i) => passed[i]).map(({ id }) => id);
 }
 
 /**
  * Nodes whose server says anything at all. A standby may be promoted at any moment, and one that refuses a session, because it
  * starts up or has too many, may take the writes of others.
  */
-export async function answeringNodes(sessions: Sessions, cluster: ClusterSpec): Promise<string[]> {
-  const answers = await Promise.all(
-    cluster.nodes.map(async (node) => {
-      const config = await sessions.config(cluster, node, applicationName);
-      try {
-        await (await connect(config)).end();
-        return [node.id];
-      } catch (error) {
-        return isSilent(error) ? [] : [node.id];
-      }
-    }),
+export const answeringNodes = (sessions: Sessions, cluster: ClusterSpec): Promise<string[]> =>
+  filterNodes(cluster, async (node) =>
+    testConnection(await sessions.config(cluster, node, applicationName)).then(
+      () => true,
+      (error: unknown) => !isSilent(error),
+    ),
   );
-  return answers.flat();
-}
 
 /** Whether no server has answered. Other errors, such as a certificate that we do not trust, are a server's word. */
 const isSilent = (error: unknown): boolean =>
   error instanceof Error &&
   (error.message === 'timeout expired' ||
-    ('code' in error &&
-      ['ECONNREFUSED', 'EHOSTUNREACH', 'ENETUNREACH', 'ETIMEDOUT', 'ENOTFOUND'].includes(
-        String(error.code),
-      )));
+    ['ECONNREFUSED', 'EHOSTUNREACH', 'ENETUNREACH', 'ETIMEDOUT', 'ENOTFOUND'].includes(
+      errorCode(error) ?? '',
+    ));
 
 export const takesWrites = async (client: ClientBase): Promise<boolean> =>
   (await scalar<boolean>(client, 'SELECT NOT pg_is_in_recovery()')) === true;
@@ -115,3 +118,7 @@ export function formatLsn(offset: bigint): Position {
     text: `${high.toString(16).toUpperCase()}/${low.toString(16).toUpperCase()}`,
   };
 }
+
+/** Runs a query that returns one LSN. */
+export const queryLsn = async (client: ClientBase, statement: string): Promise<Position> =>
+  parseLsn((await scalar<string>(client, statement)) ?? '');

@@ -3,6 +3,7 @@ import type { ClusterSpec, ProbeClient, ProbeFacet, ProbeKey, WriteOutcome } fro
 import { messageOf } from '../../../core/index.js';
 import { fenceBypass } from './objects.js';
 import { primaryOf, takesWrites } from './primary.js';
+import { hasSqlState } from './query.js';
 import { hasScratchDatabase, locateScratch, scratchDatabase } from './scratch-database.js';
 import { probeConfig } from './scratch.js';
 import { connect, type Sessions, settingsOf } from './sessions.js';
@@ -138,7 +139,7 @@ function createProbeClient(nodes: readonly ProbedNode[]): ProbeClient {
       } catch (error) {
         const code = error instanceof DatabaseError ? error.code : undefined;
         if (code !== undefined && !outcomeOpen.test(code)) {
-          if (code === '25006') session.end();
+          if (hasSqlState(error, 'read_only_sql_transaction')) session.end();
           return { kind: 'refused', reason: messageOf(error) };
         }
         session.end();

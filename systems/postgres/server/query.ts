@@ -1,6 +1,7 @@
-import type { ClientBase } from 'pg';
+import { type ClientBase, escapeLiteral, type QueryResultRow } from 'pg';
 import { RollgateError } from '../../../core/index.js';
-import { isSilence } from './sessions.js';
+import { errorCode } from '../../../util/errors.js';
+import { poll, type PollContext, type PollOptions } from '../../../util/poll.js';
 
 /** One transaction: its effect and the record of it are there together or not at all. */
 export async function transaction<T>(client: ClientBase, body: () => Promise<T>): Promise<T> {
@@ -14,6 +15,24 @@ export async function transaction<T>(client: ClientBase, body: () => Promise<T>)
     if (!isSilence(error)) await client.query('ROLLBACK').catch(() => undefined);
     throw error;
   }
+}
+
+/** Returns all rows of a query. */
+export const queryRows = async <T extends QueryResultRow>(
+  client: ClientBase,
+  statement: string,
+  values: readonly unknown[] = [],
+): Promise<T[]> => (await client.query<T>(statement, [...values])).rows;
+
+/** Returns the first row of a query that always has one. */
+export async function queryRow<T extends QueryResultRow>(
+  client: ClientBase,
+  statement: string,
+  values?: readonly unknown[],
+): Promise<T> {
+  const [row] = await queryRows<T>(client, statement, values);
+  if (!row) throw new Error(`the server returned no row for this query: ${statement}`);
+  return row;
 }
 
 /** The first column of every row. */
@@ -44,8 +63,58 @@ export const finds = async (
   values: readonly unknown[] = [],
 ): Promise<boolean> => ((await client.query(statement, [...values])).rowCount ?? 0) > 0;
 
+export const relationExists = (client: ClientBase, name: string): Promise<boolean> =>
+  finds(client, 'SELECT WHERE to_regclass($1) IS NOT NULL', [name]);
+
+/** Returns the session's values of the given settings, in the same order. */
+export const currentSettings = (client: ClientBase, ...names: readonly string[]): Promise<string[]> =>
+  columnOf(client, 'SELECT current_setting(name) FROM unnest($1::text[]) name', [names]);
+
+/** Repeats `query` until its result is empty, and returns the rows that remain at the timeout. */
+export const pollUntilEmpty = <T>(
+  query: () => Promise<T[]>,
+  options: PollOptions,
+  ctx: PollContext,
+): Promise<T[]> => poll(query, (rows) => rows.length === 0, options, ctx);
+
+export const nullableLiteral = (text: string | null): string =>
+  text === null ? 'NULL' : escapeLiteral(text);
+
+/** An SQL expression for the OID of the current database. */
+export const currentDatabaseOid = '(SELECT oid FROM pg_database WHERE datname = current_database())';
+
+/** Whether the client's `query_timeout` expired. The statement may still be running, so the session is unusable. */
+export const isSilence = (error: unknown): boolean =>
+  error instanceof Error && error.message === 'Query read timeout';
+
 /** The SQLSTATE of an error: https://www.postgresql.org/docs/17/errcodes-appendix.html */
-export const sqlState = (error: unknown): string => (error as { code?: string } | undefined)?.code ?? '';
+export const sqlState = (error: unknown): string => errorCode(error) ?? '';
+
+const sqlStates = {
+  sqlclient_unable_to_establish_sqlconnection: '08001',
+  connection_failure: '08006',
+  protocol_violation: '08P01',
+  invalid_parameter_value: '22023',
+  read_only_sql_transaction: '25006',
+  idle_in_transaction_session_timeout: '25P03',
+  transaction_timeout: '25P04',
+  invalid_catalog_name: '3D000',
+  deadlock_detected: '40P01',
+  undefined_object: '42704',
+  disk_full: '53100',
+  configuration_limit_exceeded: '53400',
+  object_not_in_prerequisite_state: '55000',
+  object_in_use: '55006',
+  lock_not_available: '55P03',
+  query_canceled: '57014',
+  admin_shutdown: '57P01',
+  crash_shutdown: '57P02',
+  internal_error: 'XX000',
+};
+
+/** Whether an error matches one of the given PostgreSQL condition names. */
+export const hasSqlState = (error: unknown, ...conditions: readonly (keyof typeof sqlStates)[]): boolean =>
+  conditions.some((condition) => sqlStates[condition] === sqlState(error));
 
 /** The SQLSTATE of a connection that `pg_hba.conf` rejects. */
 export const invalidAuthorization = '28000';

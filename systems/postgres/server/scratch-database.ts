@@ -2,8 +2,8 @@ import type { ClientBase } from 'pg';
 import { type ClusterSpec, messageOf, notTried, type Obstacle } from '../../../core/index.js';
 import { ourPublications } from './objects.js';
 import type { Server } from './primary.js';
-import { columnOf, finds, sqlState } from './query.js';
-import { applicationName, connect, inDatabase, type Sessions, settingsOf } from './sessions.js';
+import { columnOf, finds, hasSqlState, sqlState } from './query.js';
+import { applicationName, inDatabase, type Sessions, settingsOf, testConnection } from './sessions.js';
 
 /*
  * A `FOR ALL TABLES` publication includes every table of its database, and a subscriber stops at a table that it lacks.
@@ -15,7 +15,6 @@ export const scratchDatabase = 'rollgate_temporary';
 
 /** `CREATE DATABASE` and `DROP DATABASE` can wait for a checkpoint. */
 const untilCheckpoint = { statementTimeoutMs: 300_000 };
-const undefinedDatabase = '3D000';
 /** A class of SQLSTATEs. */
 const invalidAuthorization = '28';
 
@@ -57,10 +56,10 @@ export async function scratchDatabaseObstacles(
   const found = cluster.nodes.map(async (node): Promise<Obstacle[]> => {
     try {
       const config = await sessions.config(inDatabase(cluster, scratchDatabase), node, applicationName);
-      await (await connect(config)).end();
+      await testConnection(config);
       return [];
     } catch (error) {
-      if (sqlState(error) === undefinedDatabase) return [];
+      if (hasSqlState(error, 'invalid_catalog_name')) return [];
       // A node that is down must not block a rollback, which repeats this check.
       if (!sqlState(error).startsWith(invalidAuthorization)) return [notTried(node.id, messageOf(error))];
       return [

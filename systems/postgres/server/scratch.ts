@@ -11,8 +11,8 @@ import {
 } from '../../../core/index.js';
 import { waitUntil } from '../../../util/poll.js';
 import { passGuard, probeRole } from './objects.js';
-import { primaryIfThere, primaryOf, serverOf } from './primary.js';
-import { finds, isOurSchema, sqlState } from './query.js';
+import { filterNodes, onPrimary, primaryIfThere, primaryOf, serverOf } from './primary.js';
+import { finds, hasSqlState, isOurSchema, nullableLiteral, pollUntilEmpty, relationExists } from './query.js';
 import {
   createScratchDatabase,
   dropScratchDatabase,
@@ -26,7 +26,6 @@ import { type Sessions, settingsOf } from './sessions.js';
 
 /** By this comment on the schema we know that it is ours to use and to drop. */
 const mark = 'rollgate scratch';
-const queryCanceled = '57014';
 
 export function createScratch(sessions: Sessions): ScratchFacet {
   return {
@@ -40,11 +39,12 @@ export function createScratch(sessions: Sessions): ScratchFacet {
         if (await exists(client, schema)) return;
         await client.query(`BEGIN; ${creation(schema)}; COMMIT`);
       });
-      const arrived = async (): Promise<boolean> => (await missing(sessions, cluster, place)).length === 0;
-      if (await waitUntil(arrived, { timeoutMs: 30_000, pollMs: 50 }, ctx)) return;
+      const options = { timeoutMs: 30_000, pollMs: 50 };
+      const lagging = await pollUntilEmpty(() => missing(sessions, cluster, place), options, ctx);
+      if (lagging.length === 0) return;
       throw new RollgateError(
         'CANARY_MISSING',
-        `rollgate's temporary test schema ${schema} was not replicated to ${(await missing(sessions, cluster, place)).join(', ')}`,
+        `rollgate's temporary test schema ${schema} was not replicated to ${lagging.join(', ')}`,
         'Find out why replication is stalled, then retry.',
       );
     },
@@ -69,17 +69,14 @@ export function createScratch(sessions: Sessions): ScratchFacet {
       const seenOn = new Set<string>();
       const isOn = (client: ClientBase): Promise<boolean> =>
         finds(client, `SELECT FROM ${canary} WHERE token = $1`, [token]);
-      await waitUntil(
-        async () => {
-          const looks = on.map(async (node) => {
-            if (!seenOn.has(node) && (await sessions.on(place, node, isOn))) seenOn.add(node);
-          });
-          await Promise.all(looks);
-          return seenOn.size === on.length;
-        },
-        { timeoutMs: Math.max(0, began + timeoutMs - Date.now()), pollMs, soon: true },
-        ctx,
-      );
+      const isOnAll = async (): Promise<boolean> => {
+        const looks = on.map(async (node) => {
+          if (!seenOn.has(node) && (await sessions.on(place, node, isOn))) seenOn.add(node);
+        });
+        await Promise.all(looks);
+        return seenOn.size === on.length;
+      };
+      await waitUntil(isOnAll, { timeoutMs: began + timeoutMs - Date.now(), pollMs, soon: true }, ctx);
       return { seenOn: on.filter((node) => seenOn.has(node)), ms: Date.now() - began };
     },
   };
@@ -136,18 +133,15 @@ export async function scratchNotes(sessions: Sessions, cluster: ClusterSpec): Pr
  * The nodes that do not have the scratch tables yet, except delayed replicas.
  * @param place see {@link locateScratch}
  */
-async function missing(sessions: Sessions, cluster: ClusterSpec, place: ClusterSpec): Promise<string[]> {
+function missing(sessions: Sessions, cluster: ClusterSpec, place: ClusterSpec): Promise<string[]> {
   const ledger = `${settingsOf(cluster).scratchSchema}.ledger`;
   const isDelayed = `SELECT FROM pg_settings WHERE name = 'recovery_min_apply_delay' AND setting <> '0' AND pg_is_in_recovery()`;
   const isReady = async (id: string): Promise<boolean> => {
     if (await sessions.on(cluster, id, (client) => finds(client, isDelayed))) return true;
     if (place !== cluster && !(await sessions.on(cluster, id, hasScratchDatabase))) return false;
-    return sessions.on(place, id, (client) =>
-      finds(client, 'SELECT WHERE to_regclass($1) IS NOT NULL', [ledger]),
-    );
+    return sessions.on(place, id, (client) => relationExists(client, ledger));
   };
-  const ready = await Promise.all(cluster.nodes.map(({ id }) => isReady(id)));
-  return cluster.nodes.filter((_, i) => ready[i] !== true).map(({ id }) => id);
+  return filterNodes(cluster, async ({ id }) => !(await isReady(id)));
 }
 
 /** False when the write was not acknowledged in time: no quorum, most likely. */
@@ -161,7 +155,7 @@ async function write(client: ClientBase, canary: string, token: string): Promise
     await client.query(`INSERT INTO ${canary} (token) VALUES ($1) ON CONFLICT DO NOTHING`, [token]);
     return !cancelled;
   } catch (error) {
-    if (sqlState(error) === queryCanceled) return false;
+    if (hasSqlState(error, 'query_canceled')) return false;
     throw error;
   } finally {
     client.off('notice', cancel);
@@ -203,12 +197,11 @@ export async function createProbeRole(sessions: Sessions, cluster: ClusterSpec):
   if (!first) return;
   const password = passwordOf(await sessions.config(cluster, first, 'rollgate'));
   const schema = settingsOf(cluster).scratchSchema;
-  const primary = await primaryOf(sessions, cluster);
-  await primary.on(async (client) =>
+  await onPrimary(sessions, cluster, async (client) =>
     client.query(
       `BEGIN;
        ${passGuard};
-       ${(await hasProbeRole(client)) ? 'ALTER' : 'CREATE'} ROLE ${probeRole} LOGIN PASSWORD ${password === undefined ? 'NULL' : client.escapeLiteral(password)};
+       ${(await hasProbeRole(client)) ? 'ALTER' : 'CREATE'} ROLE ${probeRole} LOGIN PASSWORD ${nullableLiteral(password ?? null)};
        COMMENT ON ROLE ${probeRole} IS 'rollgate: the probe of a migration';
        GRANT USAGE ON SCHEMA ${schema} TO ${probeRole};
        GRANT SELECT, INSERT ON ALL TABLES IN SCHEMA ${schema} TO ${probeRole};

@@ -1,5 +1,4 @@
 import { readFile } from 'node:fs/promises';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { type Client, type ClientBase, type ClientConfig, Pool } from 'pg';
 import type {
   ClusterSpec,
@@ -9,11 +8,13 @@ import type {
   SecretResolver,
 } from '../../../core/index.js';
 import { messageOf, nodeSpec, RollgateError } from '../../../core/index.js';
+import { waitUntil } from '../../../util/poll.js';
 import { PostgresSettings } from '../settings.js';
 import { endpointOf } from './conninfo.js';
 import { fenceBypass } from './objects.js';
 import { requirePinnedServer } from './identity.js';
 import { patiently, PatientClient } from './patience.js';
+import { finds, hasSqlState, isSilence } from './query.js';
 
 /**
  * Every session of rollgate has this in its application_name, because its transactions are not the user's. A session
@@ -184,9 +185,11 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
         failed = false;
         return answer;
       } catch (error) {
-        const cause = lost() ?? (isSilence(error) || isShutdown(error) ? error : undefined);
+        const isLost = isSilence(error) || hasSqlState(error, 'admin_shutdown', 'crash_shutdown');
+        const cause = lost() ?? (isLost ? error : undefined);
         if (cause !== undefined) throw unreachable(id, node.address, cause);
-        throw isRefusedByStandby(error)
+        // These sessions override `default_transaction_read_only`, so only a standby raises this error.
+        throw hasSqlState(error, 'read_only_sql_transaction')
           ? new RollgateError(
               'NOT_PRIMARY',
               `${id} does not accept writes: ${messageOf(error)}`,
@@ -257,21 +260,14 @@ const endMs = 5000;
  * later is refused. https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-ADMIN-SIGNAL
  */
 async function overtakeOlder(client: ClientBase, { token = 0 }: EffectContext): Promise<void> {
-  const deadline = performance.now() + endMs;
   const tokenOf = `substring(application_name FROM '^(?:${applicationName}|${fenceSessionName}) ([0-9]+)$')`;
-  for (;;) {
-    const { rowCount } = await client.query(
-      `SELECT pg_terminate_backend(pid) FROM pg_stat_activity
-        WHERE usename = current_user AND ${tokenOf}::numeric < $1`,
-      [token],
+  const terminate = `SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+        WHERE usename = current_user AND ${tokenOf}::numeric < $1`;
+  const areGone = async (): Promise<boolean> => !(await finds(client, terminate, [token]));
+  if (!(await waitUntil(areGone, { timeoutMs: endMs, pollMs: 2 })))
+    throw new Error(
+      'could not terminate a database session left by an earlier attempt of a rollgate operation',
     );
-    if (rowCount === 0) break;
-    if (performance.now() >= deadline)
-      throw new Error(
-        'could not terminate a database session left by an earlier attempt of a rollgate operation',
-      );
-    await sleep(2);
-  }
   alone.add(client);
 }
 
@@ -286,6 +282,9 @@ export async function connect(options: ClientConfig): Promise<OwnSession> {
   await client.connect();
   return { client, lost: () => lost, end: () => endSession(client) };
 }
+
+/** Opens a session and closes it again. Rejects with the driver's error if the login fails. */
+export const testConnection = async (options: ClientConfig): Promise<void> => (await connect(options)).end();
 
 /** Sessions that are kept for a moment; one that is ended as broken is closed at once. */
 function createPools() {
@@ -382,18 +381,3 @@ export const withoutTimeouts: Readonly<Record<string, string>> = {
   idle_in_transaction_session_timeout: '0',
   idle_session_timeout: '0',
 };
-
-/** The server ends the session, and says so: https://www.postgresql.org/docs/17/errcodes-appendix.html (57P01, 57P02) */
-const isShutdown = (error: unknown): boolean =>
-  error instanceof Error && 'code' in error && ['57P01', '57P02'].includes(String(error.code));
-
-/** Our sessions are never read-only by a setting: `read_only_sql_transaction` is the word of a standby. */
-const isRefusedByStandby = (error: unknown): boolean =>
-  error instanceof Error && 'code' in error && error.code === '25006';
-
-/**
- * Whether the server did not answer within the time that its client gives it. The statement may be under way still and
- * its session stands where nobody knows: it is of no more use, not even for a ROLLBACK.
- */
-export const isSilence = (error: unknown): boolean =>
-  error instanceof Error && error.message === 'Query read timeout';

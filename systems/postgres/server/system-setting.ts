@@ -1,7 +1,7 @@
 import type { ClientBase } from 'pg';
 import { type EffectContext, RollgateError } from '../../../core/index.js';
 import { waitUntil } from '../../../util/poll.js';
-import { columnOf, scalar } from './query.js';
+import { currentSettings, scalar } from './query.js';
 
 /** The value of a setting in postgresql.auto.conf; `undefined`: it is not there. */
 export const writtenSetting = (client: ClientBase, name: string): Promise<string | undefined> =>
@@ -43,19 +43,13 @@ export async function writeSettings(
   }
   await client.query('SELECT pg_reload_conf()');
   let other: readonly [string, string | undefined] | undefined;
-  const effective = await waitUntil(
-    async () => {
-      if ((await scalar<string>(client, 'SELECT pg_conf_load_time()::text')) === loaded) return false;
-      const shown = await columnOf<string>(client, 'SELECT current_setting(n) FROM unnest($1::text[]) n', [
-        all.map(([name]) => name),
-      ]);
-      other = all.find(([, value], i) => value !== undefined && value !== shown[i]);
-      return other === undefined;
-    },
-    { timeoutMs: 10_000, pollMs: 20 },
-    ctx,
-  );
-  if (effective) return;
+  const isInEffect = async (): Promise<boolean> => {
+    if ((await scalar<string>(client, 'SELECT pg_conf_load_time()::text')) === loaded) return false;
+    const shown = await currentSettings(client, ...Object.keys(settings));
+    other = all.find(([, value], i) => value !== undefined && value !== shown[i]);
+    return other === undefined;
+  };
+  if (await waitUntil(isInEffect, { timeoutMs: 10_000, pollMs: 20 }, ctx)) return;
   const [name, value] = other ?? all[0] ?? ['the configuration', undefined];
   throw new RollgateError(
     'SYSTEM_REFUSED',

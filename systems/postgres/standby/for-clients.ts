@@ -3,9 +3,9 @@ import { settingsAtRest } from '../growth/configuration.js';
 import { type HostRules, letsIn, linesFor, rulesIn, workerAt } from '../growth/host-rules.js';
 import type { Member } from '../clone/members.js';
 import { differingRules, differingSettings, noticedSettings } from '../major/obstacles/configuration.js';
-import { rowsOf } from '../major/obstacles/look.js';
 import { probeTurnedAway } from '../major/obstacles/probe.js';
 import { probeRole } from '../server/objects.js';
+import { queryRows } from '../server/query.js';
 import type { Site } from './site.js';
 
 // What both servers are asked before the cutover, as far as the files of one that is not there yet tell it.
@@ -66,7 +66,7 @@ export async function noticedSettingsAtRest(
   const here = await primary.on((client) => noticedSettings({ client }));
   const names = here.map((s) => s.name);
   const atRest = JSON.stringify(await settingsAtRest(machine, later, file, autoConf, names));
-  const there = await primary.on((client) => rowsOf<(typeof here)[number]>({ client }, withUnits, [atRest]));
+  const there = await primary.on((client) => queryRows<(typeof here)[number]>(client, withUnits, [atRest]));
   const found = differingSettings(here, there);
   if (found.length === 0) return [];
   return [

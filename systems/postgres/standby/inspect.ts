@@ -1,3 +1,4 @@
+import { counted } from '../../../core/format.js';
 import {
   type EffectContext,
   listed,
@@ -18,7 +19,6 @@ import { contentOf, databaseObstacle, fenceNotes, nothingMore, sourceQuestions }
 import { receiverNotes } from '../major/obstacles/durability.js';
 import {
   askAll,
-  counted,
   type Look,
   namesInTheWay,
   placeOf,

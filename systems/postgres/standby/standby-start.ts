@@ -1,6 +1,6 @@
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
 import { backupName } from '../clone/slot.js';
-import { createDdlGuard } from '../major/ddl-guard.js';
+import { setDdlGuard } from '../major/ddl-guard.js';
 import { longSession } from '../major/long-session.js';
 import { ourSlots } from '../server/objects.js';
 import { primaryIfThere, primaryOf } from '../server/primary.js';
@@ -34,7 +34,7 @@ export function createStandbyStart(deps: StandbyDependencies): StandbyStart {
       }
       // Before the guard is there: a role and its grants are definitions too.
       await createProbeRole(sessions, source);
-      await createDdlGuard(sessions).set(source, ctx);
+      await setDdlGuard(sessions, source, ctx);
     },
     follow: createFollow(deps),
     promote: createPromote(deps),

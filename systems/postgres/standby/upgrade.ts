@@ -13,7 +13,7 @@ import { standbyRoles } from '../major/cutover/clients.js';
 import { chooseFenceMethod, fenceIdleDatabase, fenceStatement } from '../major/cutover/database-fence.js';
 import { createTriggersStatement } from '../major/cutover/fence-triggers.js';
 import { loginsFact } from '../major/cutover/side-state.js';
-import { createDdlGuard } from '../major/ddl-guard.js';
+import { setDdlGuard } from '../major/ddl-guard.js';
 import { restart, withSlotSnapshot } from '../major/export.js';
 import { usedDatabases } from '../major/obstacles/databases.js';
 import { withLook } from '../major/obstacles/look.js';
@@ -230,5 +230,5 @@ export const createStart =
       }),
     );
     await rememberSuperusers(sessions, destination);
-    await createDdlGuard(sessions).set(destination, ctx);
+    await setDdlGuard(sessions, destination, ctx);
   };

@@ -1,8 +1,7 @@
-import { setTimeout as delay } from 'node:timers/promises';
 import type { ClientBase } from 'pg';
 import { type ClusterSpec, type EffectContext, RollgateError } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
-import { columnOf, sqlState } from '../../server/query.js';
+import { columnOf, currentDatabaseOid, hasSqlState, pollUntilEmpty } from '../../server/query.js';
 import { isManaged } from '../../server/sessions.js';
 import type { FenceFact } from './side-state.js';
 
@@ -54,12 +53,12 @@ export async function endEarlierClients(
      WHERE l.pid = ANY ($2) AND NOT EXISTS (SELECT FROM pg_stat_activity a WHERE a.pid = l.pid AND a.usesysid IS NOT NULL)`;
   const remaining = (): Promise<string[]> =>
     columnOf(client, terminate, [rows[0]?.at, rows[0]?.pids, scope === 'server']);
-  let left: string[] = [];
   // Query twice: a login that completes between the reads of the two views appears in neither.
-  const areGone = async (): Promise<boolean> =>
-    (left = await remaining()).length === 0 && (left = await remaining()).length === 0;
-  await waitUntil(areGone, { timeoutMs, pollMs: 2 }, ctx);
-  return left;
+  const confirmed = async (): Promise<string[]> => {
+    const left = await remaining();
+    return left.length > 0 ? left : remaining();
+  };
+  return pollUntilEmpty(confirmed, { timeoutMs, pollMs: 2 }, ctx);
 }
 
 /** The same for a database that has just been fenced and is not expected to have clients. @throws SYSTEM_REFUSED */
@@ -192,8 +191,9 @@ const oldWriterMs = 20;
 /** What the server waits beyond our own bound before it acts in our place, ms. */
 export const graceMs = 200;
 
-/** Errors after which the locks are tried for again: lock_not_available, query_canceled, deadlock_detected. */
-const again = ['55P03', '57014', '40P01'];
+/** An SQL condition: row `l` of `pg_locks` has a mode that conflicts with a SHARE lock. */
+export const blocksShareLock = `l.mode IN ('RowExclusiveLock', 'ShareUpdateExclusiveLock', 'ShareRowExclusiveLock',
+  'ExclusiveLock', 'AccessExclusiveLock')`;
 
 /**
  * Let the transactions that write now end, and those that come wait: SHARE locks on every table. Nobody waits
@@ -212,7 +212,8 @@ export async function lockOut(
 ): Promise<number> {
   const wait = Math.max(10, Math.min(100, Math.floor(limits.pauseMs / 4)));
   const list = tables.map((table) => `ONLY ${table}`).join(', ');
-  for (;;) {
+  let requestedAt = 0;
+  const tryLock = async (): Promise<boolean> => {
     await waitForOldWriters(client, tables, limits.end, ctx);
     // Also when nobody is in the way: we may have been frozen meanwhile.
     if (Date.now() >= limits.end) throw tooLong('timed out waiting for table locks');
@@ -221,18 +222,19 @@ export async function lockOut(
       `BEGIN; SET LOCAL idle_in_transaction_session_timeout = ${Math.ceil(limits.pauseMs) + graceMs};
        SET LOCAL lock_timeout = ${wait}; SET LOCAL statement_timeout = ${wait}`,
     );
-    const from = Date.now();
+    requestedAt = Date.now();
     try {
       if (tables.length > 0) await client.query(`LOCK TABLE ${list} IN SHARE MODE`);
       await client.query('SET LOCAL statement_timeout = 0');
-      return from;
+      return true;
     } catch (error) {
       await client.query('ROLLBACK');
-      if (!again.includes(sqlState(error))) throw error;
+      if (hasSqlState(error, 'lock_not_available', 'query_canceled', 'deadlock_detected')) return false;
+      throw error;
     }
-    ctx.heartbeat();
-    await delay(wait, undefined, { signal: ctx.signal });
-  }
+  };
+  await waitUntil(tryLock, { pollMs: wait }, ctx);
+  return requestedAt;
 }
 
 /** @throws FENCE_LATE */
@@ -242,16 +244,9 @@ export async function waitForOldWriters(
   end: number,
   ctx: EffectContext,
 ): Promise<void> {
-  let who: string[] = [];
-  const free = await waitUntil(
-    async () => {
-      who = await oldWriters(client, tables);
-      return who.length === 0;
-    },
-    { timeoutMs: Math.max(0, end - Date.now()), pollMs: 5 },
-    ctx,
-  );
-  if (!free) throw tooLong(`table locks are held by ${who.join(', ')}`);
+  const timeoutMs = end - Date.now();
+  const who = await pollUntilEmpty(() => oldWriters(client, tables), { timeoutMs, pollMs: 5 }, ctx);
+  if (who.length > 0) throw tooLong(`table locks are held by ${who.join(', ')}`);
 }
 
 /**
@@ -266,9 +261,9 @@ async function oldWriters(client: ClientBase, tables: readonly string[]): Promis
             a.backend_type = 'autovacuum worker' AND a.query NOT LIKE '%to prevent wraparound%' AS yields
        FROM pg_locks l JOIN pg_stat_activity a ON a.pid = l.pid
       WHERE l.locktype = 'relation' AND l.granted AND a.pid <> pg_backend_pid()
-        AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())
+        AND l.database = ${currentDatabaseOid}
         AND l.relation IN (SELECT to_regclass(name)::oid FROM unnest($1::text[]) AS name)
-        AND l.mode IN ('RowExclusiveLock', 'ShareUpdateExclusiveLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock')
+        AND ${blocksShareLock}
         AND a.xact_start < clock_timestamp() - make_interval(secs => $2)`,
     [tables, oldWriterMs / 1000],
   );
@@ -284,6 +279,3 @@ const tooLong = (seen: string): RollgateError =>
     `could not switch writes to the other cluster: ${seen}`,
     'The active cluster is still accepting writes. Wait for long-running transactions to finish or terminate them, then retry.',
   );
-
-/** Roles that may log in on a side though it is closed: there is none while its fence holds. */
-export const leaks = (client: ClientBase, { stay }: FenceFact): Promise<string[]> => mayLogIn(client, stay);

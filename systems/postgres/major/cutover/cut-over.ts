@@ -1,10 +1,10 @@
 import type { ClientBase } from 'pg';
+import { counted } from '../../../../core/format.js';
 import {
   type Direction,
   type EffectContext,
   known,
   listed,
-  type MigrationFacet,
   type Observed,
   type Opening,
   opposite,
@@ -21,20 +21,12 @@ import { primaryIfThere, primaryOf, type Server } from '../../server/primary.js'
 import { finds, scalar, transaction } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { dropFacts, factTable, hasBookkeeping, markerTable, readFact, writeFact } from '../bookkeeping.js';
-import { counted } from '../obstacles/look.js';
 import { largeObjectsRemedy } from '../obstacles/objects.js';
 import { forceAgain, unforce } from '../row-security.js';
+import { streamPrimaries } from '../servers.js';
 import { unmute } from '../stream/muting.js';
 import type { Clients } from './clients.js';
-import {
-  clientsOf,
-  leaks,
-  letIn,
-  mayLogIn,
-  sessionsWithoutLogin,
-  setLogIn,
-  standbyRoles,
-} from './clients.js';
+import { clientsOf, letIn, mayLogIn, sessionsWithoutLogin, setLogIn, standbyRoles } from './clients.js';
 import {
   endReadOnlySessions,
   fenceRepair,
@@ -85,10 +77,7 @@ export async function cutOver(
   { onStep = () => Promise.resolve(), lookMs, standbysMs }: CutOverOptions = {},
 ): Promise<Opening> {
   const identity: FenceIdentity = { position: held.position.text, from: held.from };
-  const [sender, receiver] = await Promise.all([
-    primaryOf(sessions, pair[senderOf(direction)]),
-    primaryOf(sessions, pair[receiverOf(direction)]),
-  ]);
+  const [sender, receiver] = await streamPrimaries(sessions, pair, direction, primaryOf);
   const side = receiverOf(direction);
   const state = receiver.on((client) => readSideState(client, side));
   const closed = sender.on(async (client) => {
@@ -109,13 +98,8 @@ export async function cutOver(
     const muted = await readyToReceive(client, sender.node, direction, fence, last);
     if (!muted) return;
     await onStep('muted');
-    const behind = await standbysBehind(
-      client,
-      sender,
-      direction,
-      standbysMs ?? Math.max(5000, fence.checkMs ?? 0),
-      ctx,
-    );
+    const timeoutMs = standbysMs ?? Math.max(5000, fence.checkMs ?? 0);
+    const behind = await standbysBehind(client, sender, direction, timeoutMs, ctx);
     if (behind !== undefined) throw voidFence(behind);
     await requireNoStrays(client, sender.node, direction, muted, held, lookMs);
   });
@@ -126,9 +110,7 @@ export async function cutOver(
     fence: identity,
     validation: validation.id,
   };
-  await receiver.on((client) =>
-    open(client, node, direction, opened, { sequences, clients, marker: fence.marker }),
-  );
+  await receiver.on((client) => open(client, node, direction, opened, { sequences, clients }, fence));
   const at = new Date();
   await onStep('opened');
   await Promise.all([requireOpen(receiver, direction), receiver.on(endReadOnlySessions)]);
@@ -148,7 +130,7 @@ async function requireClosed(
       `expected ${node} to be fenced at LSN ${held.position.text} since ${held.from}, but it ${fence ? `has a different fence (LSN ${fence.position?.text ?? 'not yet recorded'}, since ${fence.from})` : 'is not fenced'}`,
     );
   }
-  const open = await leaks(client, fence);
+  const open = await mayLogIn(client, fence.stay);
   if (open.length > 0)
     throw voidFence(`roles can still log in on the fenced node ${node} (${open.join(', ')})`);
   const there = await sessionsWithoutLogin(client);
@@ -227,11 +209,8 @@ async function open(
   node: string,
   direction: Direction,
   opened: Omit<OpenedFact, 'at'>,
-  {
-    sequences,
-    clients,
-    marker,
-  }: { sequences: readonly SequenceValue[]; clients: Clients; marker: string | undefined },
+  { sequences, clients }: { sequences: readonly SequenceValue[]; clients: Clients },
+  { marker }: FenceFact,
 ): Promise<void> {
   const side = receiverOf(direction);
   await transaction(client, async () => {
@@ -305,10 +284,7 @@ const voidFence = (seen: string): RollgateError =>
  * Whether each side lets clients in: what is written down, as far as the roles are so. A side without our
  * bookkeeping, before and after a migration, is open when a role other than ours may log in.
  */
-export async function openSides(
-  sessions: Sessions,
-  pair: Pair,
-): Promise<Awaited<ReturnType<MigrationFacet['open']>>> {
+export async function openSides(sessions: Sessions, pair: Pair): Promise<Record<Side, Observed<boolean>>> {
   const [source, destination] = await Promise.all([
     openSide(sessions, pair, 'source'),
     openSide(sessions, pair, 'destination'),

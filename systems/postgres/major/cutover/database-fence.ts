@@ -1,7 +1,7 @@
 import type { ClientBase } from 'pg';
 import type { ClusterSpec } from '../../../../core/index.js';
 import { fencedSetting } from '../../server/objects.js';
-import { finds, scalar } from '../../server/query.js';
+import { currentDatabaseOid, finds, scalar } from '../../server/query.js';
 import { isManaged } from '../../server/sessions.js';
 import { factTable, hasBookkeeping, readFact } from '../bookkeeping.js';
 import { isClientSession, ofPatroni } from './clients.js';
@@ -43,7 +43,7 @@ export const isFenced = `EXISTS (SELECT FROM ${databaseSettings} entry
 
 /** SQL: the login method would overwrite a setting of the user's, or be overridden by it. */
 const hasOwnLibraries = `EXISTS (SELECT FROM pg_db_role_setting s, unnest(s.setconfig) entry
-  WHERE s.setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
+  WHERE s.setdatabase IN (0, ${currentDatabaseOid})
     AND starts_with(entry, 'local_preload_libraries=') AND entry <> ${loginEntry})`;
 
 /**

@@ -2,13 +2,13 @@ import type { ClientBase } from 'pg';
 import { type EffectContext, listed, type Pair, RollgateError, type Side } from '../../../../core/index.js';
 import type { FenceAudit } from '../../../../core/kinds/major-upgrade/fence-audit.js';
 import { sideName } from '../../../../core/kinds/major-upgrade/words.js';
-import { waitUntil } from '../../../../util/poll.js';
 import { fenceBypass, guardPass, lookSlot } from '../../server/objects.js';
-import { primaryIfThere, primaryOf, type Server } from '../../server/primary.js';
-import { transaction } from '../../server/query.js';
+import { ifReachable, primaryOf, type Server } from '../../server/primary.js';
+import { pollUntilEmpty, transaction } from '../../server/query.js';
 import { type Sessions, settingsOf } from '../../server/sessions.js';
 import { factTable, hasBookkeeping, readFact, writeFact } from '../bookkeeping.js';
 import { longSession } from '../long-session.js';
+import { otherSide } from '../servers.js';
 import { endDatabaseClients } from './clients.js';
 import { fenceIdleDatabase, fenceRepair, recordedFenceMethod } from './database-fence.js';
 import { findForeignWrites, findUnpublishedData, isAudited, resolvedFact } from './foreign-writes.js';
@@ -23,8 +23,6 @@ const session = { name: 'fence audit', settings: { synchronous_commit: 'local', 
 /** Limits the list of tables in the state of a run. */
 const maxTables = 100;
 
-const otherSide = (side: Side): Side => (side === 'source' ? 'destination' : 'source');
-
 /** See `MigrationFacet.auditFence`. */
 export async function auditFence(
   sessions: Sessions,
@@ -34,14 +32,10 @@ export async function auditFence(
 ): Promise<FenceAudit | undefined> {
   const [server, peer] = await Promise.all([
     primaryOf(sessions, pair[side]),
-    primaryIfThere(sessions, pair[otherSide(side)]),
+    ifReachable(primaryOf(sessions, pair[otherSide(side)])),
   ]);
   // While both clusters are fenced, the cutover uses the slot.
-  if (
-    !(peer instanceof RollgateError) &&
-    !(await peer.on((client) => readSideState(client, otherSide(side)))).open
-  )
-    return undefined;
+  if (peer && !(await peer.on((client) => readSideState(client, otherSide(side)))).open) return undefined;
   return longSession(server, ctx, session, async (client) => {
     if (!(await (side === 'source' ? hasBookkeeping(client) : isAudited(client, side)))) return undefined;
     return audit(client, server, pair, side, ctx);
@@ -129,7 +123,8 @@ export const requireNoFencedWrites = (
     // The cutover was made by a release without the database fence, or a failover has lost the fence.
     if ((await recordedFenceMethod(client)) === undefined)
       await transaction(client, () => fenceIdleDatabase(client, source.cluster));
-    const writers = await lingeringWriters(client, ctx);
+    // Wait briefly, because a concurrent audit has short write transactions too.
+    const writers = await pollUntilEmpty(() => openWriters(client), { timeoutMs: 2000, pollMs: 50 }, ctx);
     // A session that has passed the fence could otherwise write after the last audit.
     if (writers.length === 0) await endDatabaseClients(client, source.node, ctx);
     const found = await audit(client, source, pair, 'source', ctx);
@@ -154,14 +149,3 @@ export const requireNoFencedWrites = (
     }
     await writeFact(client, verifiedFact, true);
   });
-
-/** Waits briefly, because a concurrent audit has short write transactions too. */
-async function lingeringWriters(client: ClientBase, ctx: EffectContext): Promise<string[]> {
-  let writers: string[] = [];
-  await waitUntil(
-    async () => (writers = await openWriters(client)).length === 0,
-    { timeoutMs: 2000, pollMs: 50 },
-    ctx,
-  );
-  return writers;
-}

@@ -9,7 +9,8 @@ import { primaryOf, type Server } from '../../server/primary.js';
 import { finds } from '../../server/query.js';
 import { fenceSessionName, ofEffect, type Sessions, withoutTimeouts } from '../../server/sessions.js';
 import { dropFacts, factTable, markersOf } from '../bookkeeping.js';
-import { openHolder, releaseHeld, sleepHolding } from '../held-snapshot.js';
+import { beginSnapshot, openHolder, releaseHeld, sleepHolding } from '../held-snapshot.js';
+import { streamPrimaries } from '../servers.js';
 import { publishedTables } from '../validation/row-hash.js';
 import { graceMs, standbyRoles } from './clients.js';
 import {
@@ -69,10 +70,7 @@ export async function openFenceSessions(
   ctx: EffectContext,
 ): Promise<Ready> {
   const statementTimeoutMs = Math.max(1000, limits.maxWritePauseMs);
-  const [sender, receiver] = await Promise.all([
-    primaryOf(sessions, pair[senderOf(direction)]),
-    primaryOf(sessions, pair[receiverOf(direction)]),
-  ]);
+  const [sender, receiver] = await streamPrimaries(sessions, pair, direction, primaryOf);
   const closed = await requireCloseable(sender, receiver, direction);
   const cutName = `fence-${direction}`;
   const [tables, stay, markers] = await sender.on(async (client) => [
@@ -215,11 +213,11 @@ interface Holder {
 }
 
 async function holderOn(server: Server, name: string, statementTimeoutMs: number): Promise<Holder> {
-  const { client, pid, end } = await openHolder(server, name, { statementTimeoutMs });
+  const { client, pid, end } = await openHolder(server, name, { query_timeout: statementTimeoutMs + 1000 });
   let holds = false;
   return {
     async take() {
-      await client.query('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY');
+      await client.query(beginSnapshot);
       const id = await sleepHolding(client, name);
       holds = true;
       return id;

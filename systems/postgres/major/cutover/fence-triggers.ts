@@ -1,9 +1,8 @@
 import type { ClientBase } from 'pg';
 import { type EffectContext, listed, RollgateError } from '../../../../core/index.js';
-import { waitUntil } from '../../../../util/poll.js';
 import { fencedSetting, fenceSchema, guardPass, passGuard } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
-import { columnOf, isOurSchema } from '../../server/query.js';
+import { columnOf, isOurSchema, pollUntilEmpty } from '../../server/query.js';
 import { isOfExtension, isUserSchema, mark, relationName } from '../bookkeeping.js';
 import { longSession } from '../long-session.js';
 
@@ -78,14 +77,13 @@ const session = {
  * Runs the statements that `pending` selects, each in its own transaction, and repeats those that did not get their lock.
  * @returns the tables that were still locked at the timeout
  */
-async function alterEachTable(
+function alterEachTable(
   client: ClientBase,
   pending: string,
   timeoutMs: number,
   ctx: EffectContext,
 ): Promise<string[]> {
-  let locked: string[] = [];
-  const isDone = async (): Promise<boolean> => {
+  const alter = async (): Promise<string[]> => {
     await client.query(`DO $$
       DECLARE pending record;
       BEGIN
@@ -97,11 +95,9 @@ async function alterEachTable(
           COMMIT;
         END LOOP;
       END $$`);
-    locked = await columnOf(client, pending);
-    return locked.length === 0;
+    return columnOf(client, pending);
   };
-  await waitUntil(isDone, { timeoutMs, pollMs: 500 }, ctx);
-  return locked;
+  return pollUntilEmpty(alter, { timeoutMs, pollMs: 500 }, ctx);
 }
 
 /** Creates the triggers while the database serves clients. Idempotent. @throws FENCE_LATE */

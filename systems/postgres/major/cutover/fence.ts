@@ -12,7 +12,7 @@ import { endEarlierClients, graceMs, lockOut, mayLogIn, setLogIn, waitForOldWrit
 import { fenceDatabase } from './database-fence.js';
 import { openFenceSessions, type Ready, requireHeld } from './fence-sessions.js';
 import { shortestWritePauseMs } from './fence-time.js';
-import { requireAllSent } from './mute-sender.js';
+import { lostChangesRemedy, requireAllSent } from './mute-sender.js';
 import type { FenceFact, FenceIdentity } from './side-state.js';
 import { fenceFact, newMarker, permitFact, seesMarker, writeMarker } from './side-state.js';
 import { standbysBehind } from './standbys.js';
@@ -90,9 +90,7 @@ async function requireSameReceiver({ across, receiver }: Ready, direction: Direc
   throw new RollgateError(
     'GATE_HELD',
     `${cluster.name} failed over to ${node} after subscription ${name} was created, so ${node} may be missing changes that the previous primary acknowledged`,
-    direction === 'forward'
-      ? 'The source cluster is still accepting writes. Roll back and start the upgrade again.'
-      : 'A rollback to the source is no longer possible. The target cluster has all the data and is still accepting writes. Run rollgate skip to stay on the target.',
+    lostChangesRemedy(direction),
   );
 }
 
@@ -176,11 +174,7 @@ async function holdClients(
 async function close(
   ready: Ready,
   direction: Direction,
-  {
-    maxWritePauseMs: pauseMs,
-    onStep = () => Promise.resolve(),
-    checkMs,
-  }: FenceOptions & Pick<FenceFact, 'checkMs'>,
+  { maxWritePauseMs: pauseMs, onStep, checkMs }: FenceOptions & Pick<FenceFact, 'checkMs'>,
   end: number,
   ctx: EffectContext,
 ): Promise<SideFence> {
@@ -193,13 +187,13 @@ async function close(
   };
   // A side that falls silent is not waited for any longer than writers wait.
   const of = <T>({ node }: Server, ask: () => Promise<T>): Promise<T> => inTime(node, left(), ask);
-  await onStep('locked');
+  await onStep?.('locked');
   const fact = await of(sender, () => closeRoles(ready, direction, new Date(began).toISOString(), left()));
-  await onStep('closed');
+  await onStep?.('closed');
   const remaining = await of(sender, () => endEarlierClients(control, 'server', left(), ctx));
   if (remaining.length > 0)
     throw late(`sessions on ${sender.node} did not terminate in time: ${remaining.join(', ')}`);
-  await onStep('gone');
+  await onStep?.('gone');
 
   const marker = newMarker(cutName);
   const [position, senderId] = await of(sender, () =>
@@ -208,7 +202,7 @@ async function close(
   if (!(await of(receiver, () => seesMarker(across, markers, marker, left(), ctx))))
     throw late(`${receiver.node} did not catch up with ${sender.node} within ${pauseMs} ms`);
   const receiverId = await of(receiver, () => holders.receiver.take());
-  await onStep('applied');
+  await onStep?.('applied');
 
   // Up to here nobody can open the receiver; from the record on, only a question to it shows whether somebody has.
   const reached = { position, checkMs, ...(markers !== formerMarkerTable && { marker }) };
@@ -217,13 +211,14 @@ async function close(
   const [held, heldAcross] = await Promise.all([
     of(sender, () => holders.sender.confirm(control, left(), ctx)),
     of(receiver, async () => {
-      await permit(across, direction, { position: position.text, from: fact.from });
+      const identity: FenceIdentity = { position: position.text, from: fact.from };
+      await writeFact(across, permitFact(receiverOf(direction)), identity);
       return holders.receiver.confirm(across, left(), ctx);
     }),
   ]);
   requireHeld(held, sender.node);
   requireHeld(heldAcross, receiver.node);
-  await onStep('permitted');
+  await onStep?.('permitted');
   left();
   const at = new Date().toISOString();
   const snapshots = { sender: { id: senderId }, receiver: { id: receiverId } };
@@ -354,9 +349,6 @@ async function inTime<T>(node: string, timeoutMs: number, ask: () => Promise<T>)
     over.abort();
   }
 }
-
-const permit = (across: ClientBase, direction: Direction, identity: FenceIdentity): Promise<void> =>
-  writeFact(across, permitFact(receiverOf(direction)), identity);
 
 /** After lost contact, a retry would interrupt the clients again. The workflow's compensation lifts the fence instead. */
 const notReverted = (

@@ -2,8 +2,8 @@ import type { ClientBase } from 'pg';
 import { type Direction, type EffectContext, opposite, type Side } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
 import { lookPublication, lookSlot, streamName } from '../../server/objects.js';
-import { parseLsn } from '../../server/primary.js';
-import { columnOf, scalar, sqlState } from '../../server/query.js';
+import { formatLsn, queryLsn } from '../../server/primary.js';
+import { columnOf, hasSqlState, queryRows } from '../../server/query.js';
 import { factTable, isOfExtension, relationName, userTables } from '../bookkeeping.js';
 import { readSlot } from '../stream/publication.js';
 import { readSubscription } from '../stream/subscription.js';
@@ -23,7 +23,6 @@ export const resolvedFact = 'fenced-writes-resolved';
 
 /** Limits the temporary file in which the server buffers decoded changes. */
 const batchBytes = 256 * 2 ** 20;
-const objectInUse = '55006';
 
 const incoming = (side: Side): Direction => (side === 'source' ? 'back' : 'forward');
 
@@ -50,9 +49,9 @@ export async function findForeignWrites(
   const isComplete = (await isAudited(client, side)) && (await readSlot(client, lookSlot))?.lost === false;
   if (isComplete) {
     await flush(client);
-    const end = await offsetOf(client, 'SELECT pg_current_wal_flush_lsn()::text');
+    const { offset: end } = await queryLsn(client, 'SELECT pg_current_wal_flush_lsn()::text');
     // The activity's timeout limits this loop. Progress is kept in the slot.
-    await waitUntil(() => auditBatch(client, side, since, end), { timeoutMs: Infinity, pollMs: 50 }, ctx);
+    await waitUntil(() => auditBatch(client, side, since, end), { pollMs: 50 }, ctx);
   }
   const tables = await columnOf<string>(
     client,
@@ -79,22 +78,14 @@ export const findUnpublishedData = (source: ClientBase): Promise<string[]> =>
 
 const lsnIn = (jsonb: string): string => `(${jsonb} #>> '{}')::pg_lsn`;
 
-const offsetOf = async (client: ClientBase, query: string): Promise<number> =>
-  parseLsn((await scalar<string>(client, query)) ?? '').offset;
-
 /** @returns whether the slot has reached the WAL offset `end` */
 async function auditBatch(client: ClientBase, side: Side, since: string, end: number): Promise<boolean> {
   const slot = `FROM pg_replication_slots WHERE slot_name = '${lookSlot}'`;
-  const offset = Math.min(
-    end,
-    (await offsetOf(client, `SELECT confirmed_flush_lsn::text ${slot}`)) + batchBytes,
-  );
-  const lsn = `${Math.floor(offset / 2 ** 32).toString(16)}/${(offset % 2 ** 32).toString(16)}`;
+  const confirmed = await queryLsn(client, `SELECT confirmed_flush_lsn::text ${slot}`);
+  const { offset, text: lsn } = formatLsn(BigInt(Math.min(end, confirmed.offset + batchBytes)));
   try {
-    const { rows } = await client.query<{ name: string; lsn: string }>(locallyChangedTables(incoming(side)), [
-      since,
-      lsn,
-    ]);
+    const statement = locallyChangedTables(incoming(side));
+    const rows = await queryRows<{ name: string; lsn: string }>(client, statement, [since, lsn]);
     for (const row of rows) {
       await client.query(
         `INSERT INTO ${factTable} AS fact VALUES ($1, to_jsonb($2::text)), ($3, '"0/0"')
@@ -108,7 +99,7 @@ async function auditBatch(client: ClientBase, side: Side, since: string, end: nu
     );
   } catch (error) {
     // Another audit is reading the slot.
-    if (sqlState(error) === objectInUse) return false;
+    if (hasSqlState(error, 'object_in_use')) return false;
     throw error;
   }
   return offset === end;

@@ -103,13 +103,7 @@ async function unsentChanges(
  */
 export async function requireAllSent(client: ClientBase, node: string, direction: Direction): Promise<void> {
   if (await isOpenAndMute(client, direction)) {
-    throw new RollgateError(
-      'GATE_HELD',
-      openAndMute(node, direction),
-      direction === 'forward'
-        ? 'The source cluster is still accepting writes. Roll back and start the upgrade again.'
-        : 'A rollback to the source is no longer possible. The target cluster has all the data and is still accepting writes. Run rollgate skip to stay on the target.',
-    );
+    throw new RollgateError('GATE_HELD', openAndMute(node, direction), lostChangesRemedy(direction));
   }
   const unsent = await readFact<Unsent>(client, unsentFact(direction));
   if (unsent === undefined) return;
@@ -120,3 +114,9 @@ export async function requireAllSent(client: ClientBase, node: string, direction
     `${node} is still accepting writes. Compare the clusters with rollgate major validate, and fix any mismatched rows. When the clusters match, run DELETE FROM ${factTable} WHERE name = '${unsentFact(direction)}'; on ${node}, then retry.`,
   );
 }
+
+/** The remedy if the subscriber may be missing changes that will never be sent again. */
+export const lostChangesRemedy = (direction: Direction): string =>
+  direction === 'forward'
+    ? 'The source cluster is still accepting writes. Roll back and start the upgrade again.'
+    : 'A rollback to the source is no longer possible. The target cluster has all the data and is still accepting writes. Run rollgate skip to stay on the target.';

@@ -1,17 +1,22 @@
 import type { ClientBase } from 'pg';
 import { type EffectContext, type Pair, RollgateError, type Survival } from '../../../../core/index.js';
 import { primaryOf } from '../../server/primary.js';
-import { scalar, transaction } from '../../server/query.js';
+import { queryRows, scalar, transaction } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
-import { dropFacts, hasBookkeeping, isUserSchema } from '../bookkeeping.js';
+import { hasBookkeeping, isUserSchema } from '../bookkeeping.js';
 import { readResidue, removeOurs, requireLost } from '../closing-down.js';
-import { forceAgain } from '../row-security.js';
 import { unmute } from '../stream/muting.js';
 import { stopStream } from '../stream/stream.js';
-import { setLogIn } from './clients.js';
-import { ahead, readSequences, type SequenceValue, writeSequences } from './sequences.js';
-import { endReadOnlySessions, unfenceDatabase } from './database-fence.js';
-import { fenceFact, readSideState } from './side-state.js';
+import {
+  ahead,
+  readSequences,
+  type SequenceBounds,
+  type SequenceValue,
+  writeSequences,
+} from './sequences.js';
+import { endReadOnlySessions } from './database-fence.js';
+import { readSideState } from './side-state.js';
+import { liftFence } from './unfence.js';
 
 /**
  * The destination is lost for good: the source takes the writes again without it, and keeps nothing of ours. First it
@@ -67,28 +72,23 @@ async function reopen(
       if (found !== undefined) values.set(one.sequence, beyond(one, found, values.get(one.sequence)));
     }
     await writeSequences(client, [...values.values()]);
-    await forceAgain(client);
-    await setLogIn(client, fence.logins, 'LOGIN');
-    await unfenceDatabase(client);
-    await dropFacts(client, [fenceFact('source')]);
+    await liftFence(client, 'source', fence);
     await unmute(client, 'forward');
   });
   await endReadOnlySessions(client);
 }
 
-interface OwnedSequence {
+interface OwnedSequence extends SequenceBounds {
   /** Quoted. */
   readonly sequence: string;
   readonly table: string;
   readonly column: string;
-  readonly increment: string;
-  readonly min: string;
-  readonly max: string;
 }
 
 /** https://www.postgresql.org/docs/17/catalog-pg-depend.html: `a` of serial columns, `i` of identity columns. */
-async function readOwned(client: ClientBase): Promise<OwnedSequence[]> {
-  const { rows } = await client.query<OwnedSequence>(
+const readOwned = (client: ClientBase): Promise<OwnedSequence[]> =>
+  queryRows(
+    client,
     `SELECT format('%I.%I', sn.nspname, c.relname) AS sequence, format('%I.%I', tn.nspname, t.relname) AS table,
             quote_ident(a.attname) AS column, s.seqincrement::text AS increment, s.seqmin::text AS min, s.seqmax::text AS max
        FROM pg_sequence s
@@ -99,8 +99,6 @@ async function readOwned(client: ClientBase): Promise<OwnedSequence[]> {
        JOIN pg_attribute a ON a.attrelid = t.oid AND a.attnum = d.refobjsubid
       WHERE ${isUserSchema('sn.nspname')} AND a.atttypid IN ('int2'::regtype, 'int4'::regtype, 'int8'::regtype)`,
   );
-  return rows;
-}
 
 /** The value of the column that lies furthest along the way of the sequence. */
 async function highest(client: ClientBase, one: OwnedSequence): Promise<bigint | undefined> {

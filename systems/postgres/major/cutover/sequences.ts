@@ -13,12 +13,10 @@ export interface SequenceValue {
 /** The number of values to skip, so that none is issued twice even if the fenced cluster loses its most recent WAL. */
 const headroom = 32n;
 
-interface Row {
-  readonly name: string;
+export interface SequenceBounds {
   readonly increment: string;
   readonly min: string;
   readonly max: string;
-  readonly last: string | null;
 }
 
 /**
@@ -27,7 +25,7 @@ interface Row {
  * https://www.postgresql.org/docs/17/logical-replication-restrictions.html
  */
 export async function readSequences(client: ClientBase): Promise<SequenceValue[]> {
-  const { rows } = await client.query<Row>(
+  const { rows } = await client.query<SequenceBounds & { name: string; last: string | null }>(
     `SELECT format('%I.%I', n.nspname, c.relname) AS name, s.seqincrement::text AS increment,
             s.seqmin::text AS min, s.seqmax::text AS max, pg_sequence_last_value(c.oid)::text AS last
        FROM pg_sequence s JOIN pg_class c ON c.oid = s.seqrelid JOIN pg_namespace n ON n.oid = c.relnamespace
@@ -64,7 +62,7 @@ async function readUncalled(client: ClientBase, names: readonly string[]): Promi
 }
 
 /** Adds the headroom, unless the result would be outside the range of the sequence. */
-export function ahead({ increment, min, max }: Pick<Row, 'increment' | 'min' | 'max'>, last: bigint): string {
+export function ahead({ increment, min, max }: SequenceBounds, last: bigint): string {
   const value = last + BigInt(increment) * headroom;
   return (value >= BigInt(min) && value <= BigInt(max) ? value : last).toString();
 }

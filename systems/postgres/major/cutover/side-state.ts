@@ -1,12 +1,12 @@
 import { randomUUID } from 'node:crypto';
-import type { ClientBase } from 'pg';
+import { type ClientBase, escapeIdentifier } from 'pg';
 import type { Direction, EffectContext, Position, Side } from '../../../../core/index.js';
 import { messageOf } from '../../../../core/index.js';
 import { counted } from '../../../../core/format.js';
 import { waitUntil } from '../../../../util/poll.js';
 import { bookkeeping, streamName } from '../../server/objects.js';
-import { parseLsn } from '../../server/primary.js';
-import { finds, scalar } from '../../server/query.js';
+import { queryLsn } from '../../server/primary.js';
+import { finds, queryRow } from '../../server/query.js';
 import { parseStandbyNames } from '../../server/standby-names.js';
 import { factTable, hasBookkeeping } from '../bookkeeping.js';
 
@@ -83,29 +83,25 @@ export interface SideState {
 
 /** @throws errors of statements as `pg` raises them */
 export async function readSideState(client: ClientBase, side: Side): Promise<SideState> {
+  if (!(await hasBookkeeping(client))) return { open: side === 'source' };
   // In one statement: the commit that opens a side changes both.
   const both = `SELECT (SELECT value FROM ${factTable} WHERE name = $1) AS fence,
                        (SELECT value FROM ${factTable} WHERE name = $2) AS opened`;
-  const { rows } = (await hasBookkeeping(client))
-    ? await client.query<{ fence: FenceFact | null; opened: OpenedFact | null }>(both, [
-        fenceFact(side),
-        openedFact(side),
-      ])
-    : { rows: [] };
-  const [fence, opened] = [rows[0]?.fence ?? undefined, rows[0]?.opened ?? undefined];
-  const open = fence === undefined && (side === 'source' || opened !== undefined);
+  const { fence, opened } = await queryRow<{ fence: FenceFact | null; opened: OpenedFact | null }>(
+    client,
+    both,
+    [fenceFact(side), openedFact(side)],
+  );
+  const open = fence === null && (side === 'source' || opened !== null);
   return { ...(fence && { fence }), ...(opened && { opened }), open };
 }
 
-export async function readParty(client: ClientBase): Promise<Party> {
-  const { rows } = await client.query<Party>(
+export const readParty = (client: ClientBase): Promise<Party> =>
+  queryRow(
+    client,
     `SELECT system_identifier::text AS server, to_regnamespace($1)::oid::text AS bookkeeping FROM pg_control_system()`,
     [bookkeeping],
   );
-  const [party] = rows;
-  if (!party) throw new Error('the server did not return its system identifier');
-  return party;
-}
 
 /**
  * What the server across has become since a fence was made for it. `ended`: it is in that migration no more. Only an acceptance
@@ -164,7 +160,7 @@ export function synchronousWith(former: string, self?: string): SynchronousRule 
 }
 
 const listOf = (names: readonly string[]): string =>
-  `FIRST ${names.length} (${names.map((name) => (/^[a-z_][a-z0-9_]*$/.test(name) ? name : `"${name.replaceAll('"', '""')}"`)).join(', ')})`;
+  `FIRST ${names.length} (${names.map((name) => (/^[a-z_][a-z0-9_]*$/.test(name) ? name : escapeIdentifier(name))).join(', ')})`;
 
 const refused = (former: string, why: string): SynchronousRule => ({
   kind: 'refused',
@@ -191,7 +187,7 @@ export async function writeMarker(client: ClientBase, table: string, name: strin
     `BEGIN; SET LOCAL synchronous_commit = local;
      INSERT INTO ${table} (name) VALUES (${client.escapeLiteral(name)}); COMMIT`,
   );
-  return parseLsn((await scalar<string>(client, 'SELECT pg_current_wal_lsn()::text')) ?? '');
+  return queryLsn(client, 'SELECT pg_current_wal_lsn()::text');
 }
 
 /** Whether the other side has applied it, and so everything before it. */

@@ -1,8 +1,7 @@
 import type { ClientBase } from 'pg';
 import type { Direction, EffectContext } from '../../../../core/index.js';
-import { waitUntil } from '../../../../util/poll.js';
 import type { Server } from '../../server/primary.js';
-import { columnOf, scalar } from '../../server/query.js';
+import { columnOf, pollUntilEmpty, scalar } from '../../server/query.js';
 import { isManaged } from '../../server/sessions.js';
 
 /**
@@ -23,11 +22,8 @@ export async function standbysBehind(
   const behind = `SELECT name FROM unnest($1::text[]) AS name LEFT JOIN pg_stat_replication r ON r.application_name = name
     WHERE CASE WHEN r.pid IS NULL THEN $3 ELSE r.flush_lsn IS NULL OR r.flush_lsn < $2::pg_lsn END`;
   const others = cluster.nodes.map((n) => n.id).filter((id) => id !== node);
-  let names: string[] = [];
-  const know = async (): Promise<boolean> => {
-    names = await columnOf(client, behind, [others, end, direction === 'forward']);
-    return names.length === 0;
-  };
-  if (await waitUntil(know, { timeoutMs, pollMs: 1 }, ctx)) return undefined;
+  const lagging = (): Promise<string[]> => columnOf(client, behind, [others, end, direction === 'forward']);
+  const names = await pollUntilEmpty(lagging, { timeoutMs, pollMs: 1 }, ctx);
+  if (names.length === 0) return undefined;
   return `${names.join(', ')} did not receive the latest WAL from ${node} within ${Math.round(timeoutMs)} ms`;
 }

@@ -1,7 +1,7 @@
 import type { ClientBase } from 'pg';
 import { type Direction, messageOf, RollgateError } from '../../../../core/index.js';
 import { lookPublication, lookSlot, streamName } from '../../server/objects.js';
-import { columnOf, finds, scalar, sqlState, transaction } from '../../server/query.js';
+import { columnOf, finds, hasSqlState, scalar, transaction } from '../../server/query.js';
 import { formerMarkerTable } from '../bookkeeping.js';
 import { isWriting } from '../stream/muting.js';
 import type { FenceFact } from './side-state.js';
@@ -11,11 +11,6 @@ import type { FenceFact } from './side-state.js';
  * receiver confirms at once that it is past it. So the log is read by a separate slot, with a publication that is never
  * mute. https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-REPLICATION
  */
-
-/** https://www.postgresql.org/docs/17/errcodes-appendix.html */
-const queryCanceled = '57014';
-const undefinedObject = '42704';
-const limitExceeded = '53400';
 
 const dropLook = 'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = $1';
 
@@ -37,7 +32,7 @@ export async function keepForLook(
       [streamName(direction), lookSlot],
     );
   } catch (error) {
-    if (sqlState(error) !== limitExceeded) throw error;
+    if (!hasSqlState(error, 'configuration_limit_exceeded')) throw error;
     throw new RollgateError(
       'SYSTEM_REFUSED',
       `could not create replication slot ${lookSlot} on ${node}, which is needed to detect writes that bypass the fence: ${messageOf(error)}`,
@@ -48,9 +43,9 @@ export async function keepForLook(
   const startedAt = performance.now();
   await count(client, { slot: lookSlot, publication: lookPublication(direction) }, '0/0', trialMs).catch(
     async (error: unknown) => {
-      if (sqlState(error) === queryCanceled) await shortenNextDecoding(client);
+      if (hasSqlState(error, 'query_canceled')) await shortenNextDecoding(client);
       // The real check reports a missing slot.
-      else if (sqlState(error) !== undefinedObject) throw error;
+      else if (!hasSqlState(error, 'undefined_object')) throw error;
     },
   );
   return performance.now() - startedAt;
@@ -105,7 +100,7 @@ export async function strayWrites(
       : count(client, { slot, publication: lookPublication(direction) }, behind, lookMs));
     return { kind: 'counted', ...changes, last };
   } catch (error) {
-    if (sqlState(error) !== queryCanceled) throw error;
+    if (!hasSqlState(error, 'query_canceled')) throw error;
     await shortenNextDecoding(client);
     return { kind: 'too-slow' };
   }
@@ -121,12 +116,8 @@ async function shortenNextDecoding(client: ClientBase): Promise<void> {
 export const flush = (client: ClientBase): Promise<string | null> =>
   transaction(client, async () => {
     await client.query('SET LOCAL synchronous_commit = local');
-    return (
-      (await scalar<string | null>(
-        client,
-        `SELECT ${idIfLast}, pg_logical_emit_message(true, 'rollgate', '')`,
-      )) ?? null
-    );
+    const emit = `SELECT ${idIfLast}, pg_logical_emit_message(true, 'rollgate', '')`;
+    return (await scalar<string | null>(client, emit)) ?? null;
   });
 
 const int32At = (index: string): string => `('x' || encode(substr(data, ${index}, 4), 'hex'))::bit(32)::int`;

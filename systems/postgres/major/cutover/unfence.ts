@@ -6,10 +6,11 @@ import {
   receiverOf,
   RollgateError,
   senderOf,
+  type Side,
 } from '../../../../core/index.js';
 import { lookSlot } from '../../server/objects.js';
 import { primaryIfThere, primaryOf } from '../../server/primary.js';
-import { transaction } from '../../server/query.js';
+import { scalar, transaction } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { dropFacts, factTable } from '../bookkeeping.js';
 import { releaseHeld } from '../held-snapshot.js';
@@ -74,12 +75,7 @@ export async function unfence(
     );
   }
   await sender.on((client) =>
-    unmuteSender(client, direction, async (now) => {
-      await forceAgain(client);
-      await setLogIn(client, now.logins, 'LOGIN');
-      await unfenceDatabase(client);
-      await dropFacts(client, [fenceFact(senderOf(direction))]);
-    }),
+    unmuteSender(client, direction, (now) => liftFence(client, senderOf(direction), now)),
   );
   await release();
   await releaseHeld(receiver, name);
@@ -90,14 +86,22 @@ export async function unfence(
 function openUnpermitted(client: ClientBase, direction: Direction): Promise<boolean> {
   return transaction(client, async () => {
     // Who gives the permit writes the position into this row first, and finds it gone.
-    const { rows } = await client.query<{ value: FenceFact }>(
+    const fence = await scalar<FenceFact>(
+      client,
       `DELETE FROM ${factTable} WHERE name = $1 AND value -> 'position' IS NULL RETURNING value`,
       [fenceFact(senderOf(direction))],
     );
-    const [fence] = rows;
     if (!fence) return false;
-    await setLogIn(client, fence.value.logins, 'LOGIN');
+    await setLogIn(client, fence.logins, 'LOGIN');
     await unfenceDatabase(client);
     return true;
   });
+}
+
+/** Restores the client access that a fence has removed. Runs in the caller's transaction. */
+export async function liftFence(client: ClientBase, side: Side, { logins }: FenceFact): Promise<void> {
+  await forceAgain(client);
+  await setLogIn(client, logins, 'LOGIN');
+  await unfenceDatabase(client);
+  await dropFacts(client, [fenceFact(side)]);
 }

@@ -1,11 +1,13 @@
 import { escapeLiteral } from 'pg';
 import { ourPublications } from '../../server/objects.js';
+import { currentDatabaseOid } from '../../server/query.js';
 import { ddlGuard, isOfExtension, isUserSchema } from '../bookkeeping.js';
 import { withoutFenceSettings } from '../cutover/database-fence.js';
 import {
   aspects,
   comment,
   type Family,
+  firingMode,
   hidden,
   inSchema,
   isPart,
@@ -14,11 +16,11 @@ import {
   parameterAcl,
   parsed,
   privileges,
+  sortedList,
   word,
   yesNo,
 } from './definition.js';
 
-const options = (list: string): string => `(SELECT string_agg(o, ', ' ORDER BY o) FROM unnest(${list}) o)`;
 const ourStreams = ourPublications.map((n) => escapeLiteral(n)).join(', ');
 
 /** SQL: objects of a catalog by the name that PostgreSQL itself gives each. */
@@ -38,7 +40,7 @@ const collationLocale = (major: number): string =>
   `quote_literal(o.${major >= 17 ? 'colllocale' : major >= 15 ? 'colliculocale' : 'collcollate'})`;
 
 /** What is rarely made, each as far as its catalog has it: https://www.postgresql.org/docs/18/catalogs.html */
-export const others: Family = (majors) =>
+const others: Family = (majors) =>
   [
     identified(
       'pg_cast',
@@ -118,13 +120,13 @@ export const others: Family = (majors) =>
   ].join('\nUNION ALL\n');
 
 /** Options may hold passwords: a difference is reported without them. */
-export const foreignServers: Family = (majors) =>
+const foreignServers: Family = (majors) =>
   [
     identified(
       'pg_foreign_data_wrapper',
       {
         '': "concat_ws(' ', nullif(o.fdwhandler, 0)::regproc, nullif(o.fdwvalidator, 0)::regproc)",
-        options: options('o.fdwoptions'),
+        options: sortedList('o.fdwoptions'),
         owner: owner('o.fdwowner'),
       },
       { acl: privileges(majors, { acl: 'o.fdwacl', kind: 'F', owner: 'o.fdwowner' }) },
@@ -135,29 +137,29 @@ export const foreignServers: Family = (majors) =>
         wrapper: 'SELECT w.fdwname FROM pg_foreign_data_wrapper w WHERE w.oid = o.srvfdw',
         type: 'o.srvtype',
         version: 'o.srvversion',
-        options: options('o.srvoptions'),
+        options: sortedList('o.srvoptions'),
         owner: owner('o.srvowner'),
       },
       { acl: privileges(majors, { acl: 'o.srvacl', kind: 'S', owner: 'o.srvowner' }) },
     ),
     identified('pg_user_mapping', {
-      options: `'${hidden}' || md5(${options('o.umoptions')})`,
+      options: `'${hidden}' || md5(${sortedList('o.umoptions')})`,
     }),
   ].join('\nUNION ALL\n');
 
-export const eventTriggers: Family = () =>
+const eventTriggers: Family = () =>
   identified(
     'pg_event_trigger',
     {
-      '': `concat_ws(' ', o.evtevent, 'executes', o.evtfoid::regprocedure, 'for ' || ${options('o.evttags')})`,
-      enabled: word('o.evtenabled', { O: 'yes', D: 'no', R: 'replica', A: 'always' }),
+      '': `concat_ws(' ', o.evtevent, 'executes', o.evtfoid::regprocedure, 'for ' || ${sortedList('o.evttags')})`,
+      enabled: firingMode('o.evtenabled'),
       owner: owner('o.evtowner'),
     },
     { where: `NOT starts_with(o.evtname, ${escapeLiteral(ddlGuard)})` },
   );
 
 /** The user's own: https://www.postgresql.org/docs/18/catalog-pg-publication.html */
-export const publications: Family = ({ own }) =>
+const publications: Family = ({ own }) =>
   identified(
     'pg_publication',
     {
@@ -187,7 +189,7 @@ export const publications: Family = ({ own }) =>
  * accepted, before anything began. What it is not to have is a third one. Their owner is not compared: nothing changes
  * it, and on the destination it is the role that has made the copy.
  */
-export const extensions: Family = () => `
+const extensions: Family = () => `
   SELECT NULL AS parent, 'extension ' || quote_ident(e.extname) AS object,
          ${aspects({
            schema: 'quote_ident(n.nspname)',
@@ -198,7 +200,7 @@ export const extensions: Family = () => `
          })} AS aspects
     FROM pg_extension e JOIN pg_namespace n ON n.oid = e.extnamespace WHERE e.extname <> 'plpgsql'`;
 
-export const defaultPrivileges: Family = (majors) => `
+const defaultPrivileges: Family = (majors) => `
   SELECT CASE WHEN n.oid IS NOT NULL THEN ${inSchema} END AS parent,
          concat_ws(' ', 'default privileges of', pg_get_userbyid(d.defaclrole), 'for', ${word(
            'd.defaclobjtype',
@@ -217,7 +219,7 @@ export const defaultPrivileges: Family = (majors) => `
 const routineKind = "CASE p.prokind WHEN 'p' THEN 'PROCEDURE' ELSE 'FUNCTION' END";
 
 /** https://www.postgresql.org/docs/18/catalog-pg-proc.html and …/catalog-pg-aggregate.html */
-export const routines: Family = (majors) => `
+const routines: Family = (majors) => `
   SELECT ${inSchema} AS parent,
          ${word('p.prokind', { f: 'function', p: 'procedure', a: 'aggregate', w: 'function' })} || ' ' || p.oid::regprocedure AS object,
          ${aspects({
@@ -238,7 +240,7 @@ export const routines: Family = (majors) => `
    WHERE ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_proc', 'p.oid')} AND NOT ${isPart('pg_proc', 'p.oid')}`;
 
 /** Composite types are relations; arrays and multiranges follow from their elements. */
-export const types: Family = (majors) => `
+const types: Family = (majors) => `
   SELECT ${inSchema} AS parent, ${word('t.typtype', { d: 'domain', e: 'type', r: 'type', b: 'type', p: 'type' })} || ' ' || t.oid::regtype AS object,
          ${aspects({
            labels: `SELECT string_agg(quote_literal(e.enumlabel), ', ' ORDER BY e.enumsortorder) FROM pg_enum e WHERE e.enumtypid = t.oid`,
@@ -265,7 +267,7 @@ export const types: Family = (majors) => `
  * what the migration opens and closes. Passwords of roles for replication are each side's own.
  * https://www.postgresql.org/docs/18/catalog-pg-authid.html
  */
-export const roles: Family = () => `
+const roles: Family = () => `
   SELECT NULL AS parent, 'role ' || quote_ident(r.rolname) AS object,
          ${aspects({
            superuser: yesNo('r.rolsuper'),
@@ -285,7 +287,7 @@ export const roles: Family = () => `
  * Before 16 a member may always take the role, and inherits as its own attribute says.
  * https://www.postgresql.org/docs/18/catalog-pg-auth-members.html
  */
-export const memberships: Family = ({ own }) => `
+const memberships: Family = ({ own }) => `
   SELECT 'role ' || quote_ident(m.rolname) AS parent,
          'role ' || quote_ident(m.rolname) || ', member of ' || quote_ident(g.rolname) AS object,
          ${aspects({
@@ -297,16 +299,16 @@ export const memberships: Family = ({ own }) => `
    WHERE m.rolname !~ '^pg_' GROUP BY m.rolname, g.rolname`;
 
 /** https://www.postgresql.org/docs/18/catalog-pg-db-role-setting.html */
-export const settings: Family = () => `
+const settings: Family = () => `
   SELECT CASE WHEN s.setrole <> 0 THEN 'role ' || quote_ident(pg_get_userbyid(s.setrole)) END AS parent,
          concat_ws(' in ', CASE WHEN s.setrole <> 0 THEN 'role ' || quote_ident(pg_get_userbyid(s.setrole)) END,
                    CASE WHEN s.setdatabase <> 0 THEN 'the database' END) || ', settings' AS object,
          (SELECT jsonb_object_agg(split_part(c, '=', 1), substr(c, strpos(c, '=') + 1)) FROM unnest(own.config) c) AS aspects
     FROM pg_db_role_setting s, LATERAL (SELECT ${withoutFenceSettings('s.setconfig')} AS config) own
-   WHERE own.config <> '{}' AND s.setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))`;
+   WHERE own.config <> '{}' AND s.setdatabase IN (0, ${currentDatabaseOid})`;
 
 /** Who may set a parameter, or use a tablespace that the database uses. */
-export const serverGrants: Family = (majors) => `
+const serverGrants: Family = (majors) => `
   SELECT NULL AS parent, 'parameter ' || p.parname AS object,
          ${privileges(majors, { acl: 'p.paracl', kind: undefined, owner: '10::oid' })} AS aspects
     FROM ${parameterAcl(majors.own)} p
@@ -316,7 +318,7 @@ export const serverGrants: Family = (majors) => `
          ${privileges(majors, { acl: 't.spcacl', kind: 't', owner: 't.spcowner' })}
     FROM pg_tablespace t WHERE t.oid IN (SELECT reltablespace FROM pg_class) AND t.spcname !~ '^pg_'`;
 
-export const database: Family = (majors) => `
+const database: Family = (majors) => `
   SELECT NULL AS parent, 'the database' AS object,
          ${aspects({
            'connection limit': 'd.datconnlimit',
@@ -326,7 +328,24 @@ export const database: Family = (majors) => `
     FROM pg_database d WHERE d.datname = current_database()`;
 
 /** Whose work a database is, is a matter of the server that made it, as long as it is a superuser. */
-export const databaseOwner: Family = () => `
+const databaseOwner: Family = () => `
   SELECT NULL AS parent, 'the database, ownership' AS object,
          ${aspects({ owner: `CASE WHEN r.rolsuper THEN 'a superuser' ELSE ${owner('d.datdba')} END` })} AS aspects
     FROM pg_database d JOIN pg_authid r ON r.oid = d.datdba WHERE d.datname = current_database()`;
+
+export const databaseFamilies: readonly Family[] = [
+  routines,
+  types,
+  others,
+  foreignServers,
+  eventTriggers,
+  publications,
+  extensions,
+  defaultPrivileges,
+  roles,
+  memberships,
+  settings,
+  serverGrants,
+  database,
+  databaseOwner,
+];

@@ -88,3 +88,11 @@ export const word = (column: string, words: Readonly<Record<string, string>>): s
   `CASE ${column} ${Object.entries(words)
     .map(([value, meaning]) => `WHEN '${value}' THEN '${meaning}'`)
     .join(' ')} ELSE ${column}::text END`;
+
+/** An SQL expression that joins the elements of an array in sorted order. */
+export const sortedList = (array: string): string =>
+  `(SELECT string_agg(o, ', ' ORDER BY o) FROM unnest(${array}) o)`;
+
+/** An SQL expression that describes when a trigger or rule fires. */
+export const firingMode = (column: string): string =>
+  word(column, { O: 'yes', D: 'no', R: 'replica', A: 'always' });

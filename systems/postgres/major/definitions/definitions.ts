@@ -2,69 +2,19 @@ import { isUtf8 } from 'node:buffer';
 import { isDeepStrictEqual } from 'node:util';
 import type { ClientBase } from 'pg';
 import type { EffectContext, MigrationFacet } from '../../../../core/index.js';
-import { primaryOf, type Server } from '../../server/primary.js';
-import { columnOf, majorVersion } from '../../server/query.js';
+import type { Server } from '../../server/primary.js';
+import { columnOf, majorVersion, queryRows } from '../../server/query.js';
 import { type Sessions, settingsOf } from '../../server/sessions.js';
 import { isForRewind } from '../cutover/clients.js';
+import { beginSnapshot } from '../held-snapshot.js';
 import { unforcedTables } from '../row-security.js';
-import {
-  database,
-  databaseOwner,
-  defaultPrivileges,
-  eventTriggers,
-  extensions,
-  foreignServers,
-  memberships,
-  others,
-  publications,
-  roles,
-  routines,
-  serverGrants,
-  settings,
-  types,
-} from './database-objects.js';
+import { pairPrimaries } from '../servers.js';
+import { databaseFamilies } from './database-objects.js';
 import { type Definition, type Family, hidden } from './definition.js';
-import {
-  columns,
-  constraints,
-  forcedRowSecurity,
-  indexes,
-  policies,
-  relations,
-  rules,
-  schemas,
-  sequences,
-  statistics,
-  triggers,
-} from './relations.js';
+import { forcedRowSecurity, relationFamilies } from './relations.js';
 import { keywords, respelled, unquoted } from './spelling.js';
 
-const families: readonly Family[] = [
-  schemas,
-  relations,
-  sequences,
-  columns,
-  constraints,
-  indexes,
-  triggers,
-  rules,
-  policies,
-  statistics,
-  routines,
-  types,
-  others,
-  foreignServers,
-  eventTriggers,
-  publications,
-  extensions,
-  defaultPrivileges,
-  roles,
-  memberships,
-  settings,
-  serverGrants,
-  database,
-  databaseOwner,
-];
+const families: readonly Family[] = [...relationFamilies, ...databaseFamilies];
 
 /**
  * Compare what is defined on both sides, by their catalogs: everything that `pg_dump` and `pg_dumpall` write, but not
@@ -74,8 +24,7 @@ const families: readonly Family[] = [
  */
 export function createCompareDefinitions(sessions: Sessions): MigrationFacet['compareDefinitions'] {
   return async (pair, ctx) => {
-    const source = await primaryOf(sessions, pair.source);
-    const destination = await primaryOf(sessions, pair.destination);
+    const { source, destination } = await pairPrimaries(sessions, pair);
     const lower = Math.min(await source.on(majorVersion), await destination.on(majorVersion));
     const read = async (server: Server): Promise<Definition[]> => {
       ctx.signal.throwIfAborted();
@@ -138,11 +87,11 @@ const spelledAlike = (
 const definitionsOf = (server: Server, lower: number): Promise<Definition[]> =>
   server.on(
     async (client) => {
-      await client.query(`BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; ${pinned}`);
+      await client.query(`${beginSnapshot}; ${pinned}`);
       const own = await majorVersion(client);
       const found: Definition[] = [];
       for (const family of families) {
-        found.push(...(await client.query<Definition>(family({ own, lower }))).rows);
+        found.push(...(await queryRows<Definition>(client, family({ own, lower }))));
       }
       // As long as the side is closed; it comes back with its clients.
       const unforced = new Set((await unforcedTables(client)).map((table) => `table ${table}`));

@@ -4,10 +4,12 @@ import {
   aspects,
   comment,
   type Family,
+  firingMode,
   inSchema,
   owner,
   parsed,
   privileges,
+  sortedList,
   word,
   yesNo,
 } from './definition.js';
@@ -29,13 +31,11 @@ const relationLabel = `${word('c.relkind', {
 const userRelations = `pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
   AND c.relpersistence <> 't' AND ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_class', 'c.oid')}`;
 
-export const schemas: Family = (majors) => `
+const schemas: Family = (majors) => `
   SELECT NULL AS parent, ${inSchema} AS object,
          ${aspects({ owner: owner('n.nspowner'), comment: comment('pg_namespace', 'n.oid') })}
          || ${privileges(majors, { acl: 'n.nspacl', kind: 'n', owner: 'n.nspowner' })} AS aspects
     FROM pg_namespace n WHERE ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_namespace', 'n.oid')}`;
-
-const options = (list: string): string => `(SELECT string_agg(o, ', ' ORDER BY o) FROM unnest(${list}) o)`;
 
 /** SQL: expressions over the columns of relation `c`. */
 const expressions = (texts: string): string => parsed('expression', relationName, texts);
@@ -49,13 +49,13 @@ const ofIndex = (oid: string): string => `ARRAY(
 export const forcedRowSecurity = 'forced row security';
 
 /** https://www.postgresql.org/docs/18/catalog-pg-class.html */
-export const relations: Family = (majors) => `
+const relations: Family = (majors) => `
   SELECT ${inSchema} AS parent, ${relationLabel} AS object,
          ${aspects({
            owner: owner('c.relowner'),
            comment: comment('pg_class', 'c.oid'),
-           options: options('c.reloptions'),
-           'toast options': `SELECT ${options('t.reloptions')} FROM pg_class t WHERE t.oid = c.reltoastrelid`,
+           options: sortedList('c.reloptions'),
+           'toast options': `SELECT ${sortedList('t.reloptions')} FROM pg_class t WHERE t.oid = c.reltoastrelid`,
            persistence: word('c.relpersistence', { p: 'logged', u: 'unlogged' }),
            'replica identity': `${word('c.relreplident', { d: 'default', n: 'nothing', f: 'full' })} ||
              coalesce((SELECT ': ' || i.indexrelid::regclass FROM pg_index i
@@ -72,7 +72,7 @@ export const relations: Family = (majors) => `
            definition: "CASE WHEN c.relkind IN ('v', 'm') THEN pg_get_viewdef(c.oid) END",
            'column order': `SELECT string_agg(quote_ident(a.attname), ', ' ORDER BY a.attnum) FROM pg_attribute a
              WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND c.relkind <> 'S'`,
-           server: `SELECT quote_ident(s.srvname) || coalesce(': ' || ${options('f.ftoptions')}, '')
+           server: `SELECT quote_ident(s.srvname) || coalesce(': ' || ${sortedList('f.ftoptions')}, '')
              FROM pg_foreign_table f JOIN pg_foreign_server s ON s.oid = f.ftserver WHERE f.ftrelid = c.oid`,
          })}
          || CASE c.relkind
@@ -84,7 +84,7 @@ export const relations: Family = (majors) => `
     FROM ${userRelations} WHERE c.relkind IN ('r', 'p', 'v', 'm', 'f', 'S', 'c')`;
 
 /** Parameters, not values: https://www.postgresql.org/docs/18/catalog-pg-sequence.html */
-export const sequences: Family = () => `
+const sequences: Family = () => `
   SELECT ${relationLabel} AS parent, ${relationLabel} || ', parameters' AS object,
          ${aspects({
            type: 'format_type(s.seqtypid, NULL)',
@@ -102,7 +102,7 @@ export const sequences: Family = () => `
     FROM ${userRelations} JOIN pg_sequence s ON s.seqrelid = c.oid`;
 
 /** https://www.postgresql.org/docs/18/catalog-pg-attribute.html */
-export const columns: Family = (majors) => `
+const columns: Family = (majors) => `
   SELECT ${relationLabel} AS parent, ${relationLabel} || ', column ' || quote_ident(a.attname) AS object,
          ${aspects({
            '': 'format_type(a.atttypid, a.atttypmod)',
@@ -116,10 +116,10 @@ export const columns: Family = (majors) => `
            compression: majors.own >= 14 ? word('a.attcompression', { p: 'pglz', l: 'lz4' }) : "''",
            statistics: 'nullif(a.attstattarget, -1)',
            // A server counts the versions of a column by itself.
-           options: options(
+           options: sortedList(
              "ARRAY(SELECT x FROM unnest(a.attoptions) x WHERE NOT starts_with(x, 'pg_attver='))",
            ),
-           'foreign options': options('a.attfdwoptions'),
+           'foreign options': sortedList('a.attfdwoptions'),
            comment: 'col_description(c.oid, a.attnum)',
          })}
          || CASE WHEN a.attacl IS NULL THEN '{}' ELSE
@@ -129,8 +129,6 @@ export const columns: Family = (majors) => `
     JOIN pg_type t ON t.oid = a.atttypid
     LEFT JOIN pg_attrdef d ON d.adrelid = c.oid AND d.adnum = a.attnum
    WHERE c.relkind IN ('r', 'p', 'v', 'm', 'f', 'c')`;
-
-const enabled = (column: string): string => word(column, { O: 'yes', D: 'no', R: 'replica', A: 'always' });
 
 const indexFacts = (oid: string): Record<string, string> => ({
   options: `SELECT string_agg(o, ', ' ORDER BY o) FROM pg_class own, unnest(own.reloptions) o WHERE own.oid = ${oid}`,
@@ -142,7 +140,7 @@ const indexFacts = (oid: string): Record<string, string> => ({
  * 18 stores NOT NULL as a constraint too; both versions report it with the column. A foreign key's rows for partitions
  * follow from the one that was declared. https://www.postgresql.org/docs/18/catalog-pg-constraint.html
  */
-export const constraints: Family = () => `
+const constraints: Family = () => `
   SELECT ${relationLabel} AS parent, ${relationLabel} || ', constraint ' || quote_ident(k.conname) AS object,
          ${aspects({
            '': 'pg_get_constraintdef(k.oid)',
@@ -160,7 +158,7 @@ export const constraints: Family = () => `
    WHERE k.contype = 'c' AND ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_type', 't.oid')}`;
 
 /** Those that a constraint has made are reported with it. */
-export const indexes: Family = () => `
+const indexes: Family = () => `
   SELECT ${relationLabel} AS parent, ${relationLabel} || ', index ' || quote_ident(x.relname) AS object,
          ${aspects({
            '': 'pg_get_indexdef(x.oid)',
@@ -171,27 +169,27 @@ export const indexes: Family = () => `
    WHERE NOT EXISTS (SELECT FROM pg_constraint k WHERE k.conindid = x.oid AND k.contype IN ('p', 'u', 'x'))`;
 
 /** A partition's copy of its parent's trigger follows from that one. */
-export const triggers: Family = () => `
+const triggers: Family = () => `
   SELECT ${relationLabel} AS parent, ${relationLabel} || ', trigger ' || quote_ident(t.tgname) AS object,
          ${aspects({
            '': 'pg_get_triggerdef(t.oid)',
-           enabled: enabled('t.tgenabled'),
+           enabled: firingMode('t.tgenabled'),
            comment: comment('pg_trigger', 't.oid'),
          })} AS aspects,
          ${parsed('expression', `format('%1$s old, %1$s new', ${relationName})`, "ARRAY[substring(pg_get_triggerdef(t.oid) FROM ' WHEN [(](.*)[)] EXECUTE FUNCTION ')]")} AS parsed
     FROM ${userRelations} JOIN pg_trigger t ON t.tgrelid = c.oid AND NOT t.tgisinternal AND t.tgparentid = 0 AND NOT ${isFenceTrigger}`;
 
-export const rules: Family = () => `
+const rules: Family = () => `
   SELECT ${relationLabel} AS parent, ${relationLabel} || ', rule ' || quote_ident(r.rulename) AS object,
          ${aspects({
            '': 'pg_get_ruledef(r.oid)',
-           enabled: enabled('r.ev_enabled'),
+           enabled: firingMode('r.ev_enabled'),
            comment: comment('pg_rewrite', 'r.oid'),
          })} AS aspects,
          ${parsed('rule', relationName, "ARRAY[substr(pg_get_ruledef(r.oid), length('CREATE RULE ' || quote_ident(r.rulename)) + 1)]")} AS parsed
     FROM ${userRelations} JOIN pg_rewrite r ON r.ev_class = c.oid AND r.rulename <> '_RETURN'`;
 
-export const policies: Family = () => `
+const policies: Family = () => `
   SELECT ${relationLabel} AS parent, ${relationLabel} || ', policy ' || quote_ident(p.polname) AS object,
          ${aspects({
            command: word('p.polcmd', { r: 'SELECT', a: 'INSERT', w: 'UPDATE', d: 'DELETE', '*': 'ALL' }),
@@ -205,7 +203,7 @@ export const policies: Family = () => `
          ${expressions('ARRAY[pg_get_expr(p.polqual, p.polrelid), pg_get_expr(p.polwithcheck, p.polrelid)]')} AS parsed
     FROM ${userRelations} JOIN pg_policy p ON p.polrelid = c.oid`;
 
-export const statistics: Family = () => `
+const statistics: Family = () => `
   SELECT ${inSchema} AS parent, 'statistics ' || format('%I.%I', n.nspname, s.stxname) AS object,
          ${aspects({
            '': 'pg_get_statisticsobjdef(s.oid)',
@@ -216,3 +214,16 @@ export const statistics: Family = () => `
          ${parsed('expression', 's.stxrelid::regclass', "ARRAY[substring(pg_get_statisticsobjdef(s.oid) FROM ' ON (.*) FROM ')]")} AS parsed
     FROM pg_statistic_ext s JOIN pg_namespace n ON n.oid = s.stxnamespace
    WHERE ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_statistic_ext', 's.oid')}`;
+
+export const relationFamilies: readonly Family[] = [
+  schemas,
+  relations,
+  sequences,
+  columns,
+  constraints,
+  indexes,
+  triggers,
+  rules,
+  policies,
+  statistics,
+];

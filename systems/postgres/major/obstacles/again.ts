@@ -1,7 +1,10 @@
+import { counted } from '../../../../core/format.js';
 import type { Direction, MigrationFacet, Obstacle, Side } from '../../../../core/index.js';
 import { listed, receiverOf, senderOf } from '../../../../core/index.js';
 import { guardPass, streamName } from '../../server/objects.js';
+import { columnOf } from '../../server/query.js';
 import { type Sessions, settingsOf } from '../../server/sessions.js';
+import { quotedName } from '../bookkeeping.js';
 import { isForRewind } from '../cutover/clients.js';
 import { replicatedTables } from '../stream/publication.js';
 import { newSuperusers } from '../superusers.js';
@@ -9,8 +12,8 @@ import { publishedTables } from '../validation/row-hash.js';
 import { applyQuestions, codeQuestions } from './code.js';
 import { configurationQuestions } from './configuration.js';
 import { localeQuestions, otherDatabases } from './databases.js';
-import type { Look, Question } from './look.js';
-import { askAll, counted, namesInTheWay, namesOf, obstaclesFrom, placeOf, withLook } from './look.js';
+import { type Look, type Question, questionFrom, withLooks } from './look.js';
+import { askAll, namesInTheWay, obstaclesFrom, placeOf } from './look.js';
 import { objectQuestions } from './objects.js';
 import { identityQuestion, privileges, serverQuestions, synchronousQuestions } from './server.js';
 import { tableQuestions } from './tables.js';
@@ -24,20 +27,18 @@ import { tableQuestions } from './tables.js';
 export const createObstacles =
   (sessions: Sessions): MigrationFacet['obstacles'] =>
   (pair, direction, ctx) =>
-    withLook(sessions, 'source', pair.source, (source) =>
-      withLook(sessions, 'destination', pair.destination, async (destination) => {
-        const first = [...privileges(source), ...privileges(destination)];
-        if (first.length > 0) return first;
-        const looks = { source, destination };
-        const found: Obstacle[] = [];
-        for (const side of [senderOf(direction), receiverOf(direction)]) {
-          ctx.signal.throwIfAborted();
-          found.push(...(await askAll(looks[side], questionsOf(sessions, looks, side, direction))));
-          ctx.heartbeat();
-        }
-        return found;
-      }),
-    );
+    withLooks(sessions, pair, async (source, destination) => {
+      const first = [...privileges(source), ...privileges(destination)];
+      if (first.length > 0) return first;
+      const looks = { source, destination };
+      const found: Obstacle[] = [];
+      for (const side of [senderOf(direction), receiverOf(direction)]) {
+        ctx.signal.throwIfAborted();
+        found.push(...(await askAll(looks[side], questionsOf(sessions, looks, side, direction))));
+        ctx.heartbeat();
+      }
+      return found;
+    });
 
 function questionsOf(
   sessions: Sessions,
@@ -99,9 +100,9 @@ const carriedQuestion = (sender: Look, receiver: Look): Question => ({
     const published = await publishedTables(sender.client, stream);
     // The reverse replication has ended with the cut-back: what it carried has been compared at the fence.
     if (sender.side === 'destination' && published.length === 0) return [];
-    const applied = await namesOf(
-      receiver,
-      `SELECT '"' || replace(n.nspname, '"', '""') || '"."' || replace(c.relname, '"', '""') || '"' AS name
+    const applied = await columnOf<string>(
+      receiver.client,
+      `SELECT ${quotedName()} AS name
          FROM pg_subscription s JOIN pg_subscription_rel r ON r.srsubid = s.oid AND r.srsubstate = 'r'
          JOIN pg_class c ON c.oid = r.srrelid JOIN pg_namespace n ON n.oid = c.relnamespace
         WHERE s.subname = $1`,
@@ -118,17 +119,17 @@ const carriedQuestion = (sender: Look, receiver: Look): Question => ({
 });
 
 /** Nobody gains such rights by a migration; whoever has them by now got them in another way. */
-const superusersQuestion = (source: Look, destination: Look): Question => ({
-  what: 'for new superusers',
-  ask: async () => {
-    const found = await newSuperusers(source.client, destination.client);
-    return obstaclesFrom(destination, found, (first) => ({
+const superusersQuestion = (source: Look, destination: Look): Question =>
+  questionFrom(
+    destination,
+    'for new superusers',
+    () => newSuperusers(source.client, destination.client),
+    (first, found) => ({
       code: 'PG_NEW_SUPERUSERS',
       message: `during the upgrade, ${counted(found.length, 'role')} gained superuser privileges on ${placeOf(destination)} but not on the source: ${listed(found)}`,
       remedy: `Investigate how the privileges were granted. Then run ALTER ROLE ${first} NOSUPERUSER; on the target, or make the role a superuser on the source as well.`,
-    }));
-  },
-});
+    }),
+  );
 
 /**
  * A role that was made by hand on the side that only receives is no client of it yet. Superusers and roles for

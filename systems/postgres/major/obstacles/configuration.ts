@@ -1,7 +1,8 @@
 import { listed, type Obstacle } from '../../../../core/index.js';
+import { columnOf, queryRows } from '../../server/query.js';
 import { mayDifferBetweenClusters } from '../../server/reviewed-settings.js';
 import { describeValue, readSettings } from '../../server/effective-settings.js';
-import { type Look, obstaclesFrom, placeOf, type Question, rowsOf } from './look.js';
+import { type Look, obstacleOn, obstaclesFrom, placeOf, type Question } from './look.js';
 
 /** What clients notice of a server's own configuration, although every row is the same. */
 export const configurationQuestions = (source: Look, destination: Look): Question[] => [
@@ -70,7 +71,7 @@ interface Setting {
 }
 
 export const noticedSettings = (look: Pick<Look, 'client'>): Promise<Setting[]> =>
-  rowsOf<Setting>(look, ofServer, [[...same, ...atLeast]]);
+  queryRows<Setting>(look.client, ofServer, [[...same, ...atLeast]]);
 
 export const differingSettings = (here: readonly Setting[], theirs: readonly Setting[]) => {
   const there = new Map(theirs.map((s) => [s.name, s.value]));
@@ -120,16 +121,13 @@ export async function otherSettingObstacles(source: Look, destination: Look): Pr
 async function hostRules(source: Look, destination: Look): Promise<Obstacle[]> {
   const [here, there] = [await rulesOf(source), await rulesOf(destination)];
   if (JSON.stringify(here) === JSON.stringify(there)) return [];
-  return [
-    {
-      code: 'PG_HOST_RULES',
-      node: destination.node,
-      message: `pg_hba.conf on ${placeOf(destination)} differs from the file on ${placeOf(source)}: ${differingRules(here, there)}`,
-      remedy:
-        'Update pg_hba.conf on every target node to match the source, then reload the configuration. If the rules already allow the same clients, acknowledge the difference with --accept host-rules.',
-      acceptAs: 'host-rules',
-    },
-  ];
+  return obstacleOn(destination, {
+    code: 'PG_HOST_RULES',
+    message: `pg_hba.conf on ${placeOf(destination)} differs from the file on ${placeOf(source)}: ${differingRules(here, there)}`,
+    remedy:
+      'Update pg_hba.conf on every target node to match the source, then reload the configuration. If the rules already allow the same clients, acknowledge the difference with --accept host-rules.',
+    acceptAs: 'host-rules',
+  });
 }
 
 /** In words, how the rules `there` differ from those `here`. */
@@ -143,15 +141,13 @@ export function differingRules(here: readonly string[], there: readonly string[]
   return seen.join('; ') || 'the rules are in a different order';
 }
 
-const rulesOf = async (look: Look): Promise<string[]> =>
-  (
-    await rowsOf<{ rule: string }>(
-      look,
-      `SELECT concat_ws(' ', type, array_to_string(database, ','), array_to_string(user_name, ','), address, netmask,
+const rulesOf = (look: Look): Promise<string[]> =>
+  columnOf(
+    look.client,
+    `SELECT concat_ws(' ', type, array_to_string(database, ','), array_to_string(user_name, ','), address, netmask,
                         auth_method, array_to_string(options, ' '), error) AS rule
          FROM pg_hba_file_rules
         WHERE database IS DISTINCT FROM '{replication}'
           AND (SELECT bool_and(u = current_user OR u ~ '^/?\\^?rollgate')  FROM unnest(user_name) u) IS NOT TRUE
         ORDER BY line_number`,
-    )
-  ).map(({ rule }) => rule);
+  );

@@ -1,10 +1,11 @@
+import { escapeIdentifier, escapeLiteral } from 'pg';
 import { type ClusterSpec, listed, messageOf, type Obstacle, type Side } from '../../../../core/index.js';
-import { isUnreachable, primaryOf, type Server } from '../../server/primary.js';
-import { columnOf, finds, scalar } from '../../server/query.js';
+import { ifReachable, isUnreachable, primaryOf, type Server } from '../../server/primary.js';
+import { columnOf, finds, queryRow, queryRows } from '../../server/query.js';
 import { inDatabase, type Sessions, settingsOf } from '../../server/sessions.js';
 import { isUserSchema } from '../bookkeeping.js';
 import { notUtf8 } from '../definitions/definitions.js';
-import { type Look, majorOf, namesOf, obstaclesFrom, placeOf, type Question, rowsOf } from './look.js';
+import { type Look, majorOf, obstacleOn, obstaclesFrom, placeOf, type Question } from './look.js';
 
 /** They exist on nearly every server: https://www.postgresql.org/docs/18/manage-ag-templatedbs.html */
 const maintenance = ['postgres', 'template1'];
@@ -20,20 +21,19 @@ export async function missingDatabase(
 ): Promise<Obstacle | undefined> {
   const { database } = settingsOf(cluster);
   for (const other of maintenance.filter((name) => name !== database)) {
-    const asked = inDatabase(cluster, other);
-    try {
-      const { node, on } = await primaryOf(sessions, asked);
-      const there = 'SELECT FROM pg_database WHERE datname = $1';
-      if (await on((client) => finds(client, there, [database]))) return undefined;
-      return {
-        code: 'PG_DATABASE_MISSING',
-        node,
-        message: `database ${database} (settings.database) does not exist on ${placeOf({ side, node })}`,
-        remedy: `Correct settings.database, or run CREATE DATABASE "${database.replaceAll('"', '""')}" TEMPLATE template0; with the same encoding and locale as on the ${side === 'source' ? 'target' : 'source'}.`,
-      };
-    } catch (error) {
-      if (!isUnreachable(error)) throw error;
-    }
+    const primary = await ifReachable(primaryOf(sessions, inDatabase(cluster, other)));
+    if (!primary) continue;
+    const { node, on } = primary;
+    const there = 'SELECT FROM pg_database WHERE datname = $1';
+    const exists = await ifReachable(on((client) => finds(client, there, [database])));
+    if (exists === undefined) continue;
+    if (exists) return undefined;
+    return {
+      code: 'PG_DATABASE_MISSING',
+      node,
+      message: `database ${database} (settings.database) does not exist on ${placeOf({ side, node })}`,
+      remedy: `Correct settings.database, or run CREATE DATABASE ${escapeIdentifier(database)} TEMPLATE template0; with the same encoding and locale as on the ${side === 'source' ? 'target' : 'source'}.`,
+    };
   }
   return undefined;
 }
@@ -44,26 +44,19 @@ const others = `SELECT datname FROM pg_database
 /** Those that stay behind, with something of the user's in them. */
 export async function usedDatabases(sessions: Sessions, look: Look): Promise<string[]> {
   const used: string[] = [];
-  for (const name of await namesOf(look, others))
+  for (const name of await columnOf<string>(look.client, others))
     if (await hasUserObjects(sessions, look, name)) used.push(name);
   return used;
 }
 
 /** The other databases of a server that store rows. */
-export async function otherDatabasesWithRows(
-  sessions: Sessions,
-  { cluster, node, on }: Server,
-): Promise<string[]> {
+export async function otherDatabasesWithRows(sessions: Sessions, server: Server): Promise<string[]> {
   const hasRows = `SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
                     WHERE c.relkind = 'r' AND c.relpersistence <> 't' AND ${isUserSchema('n.nspname')} AND pg_relation_size(c.oid) > 0
                    UNION ALL SELECT FROM pg_largeobject_metadata LIMIT 1`;
   const found: string[] = [];
-  for (const name of await on((client) => columnOf<string>(client, others))) {
-    if (
-      await sessions.on(inDatabase(cluster, name), node, (client) => finds(client, hasRows), { fresh: true })
-    )
-      found.push(name);
-  }
+  for (const name of await server.on((client) => columnOf<string>(client, others)))
+    if (await findsIn(sessions, server, name, hasRows)) found.push(name);
   return found;
 }
 
@@ -72,7 +65,7 @@ export function otherDatabases(sessions: Sessions, look: Look): Question {
   return {
     what: 'the other databases',
     async ask() {
-      const names = await namesOf(look, others);
+      const names = await columnOf<string>(look.client, others);
       const found: Obstacle[] = [];
       const used: string[] = [];
       for (const name of names) {
@@ -84,7 +77,7 @@ export function otherDatabases(sessions: Sessions, look: Look): Question {
             code: 'PG_UNKNOWN',
             node: look.node,
             message: `could not inspect database ${name} on ${placeOf(look)}: ${messageOf(error)}`,
-            remedy: `Allow rollgate's role to connect to the database. If the database is empty and unused, you can instead run: DROP DATABASE "${name.replaceAll('"', '""')}";`,
+            remedy: `Allow rollgate's role to connect to the database. If the database is empty and unused, you can instead run: DROP DATABASE ${escapeIdentifier(name)};`,
           });
         }
       }
@@ -103,18 +96,23 @@ export function otherDatabases(sessions: Sessions, look: Look): Question {
 }
 
 const hasUserObjects = (sessions: Sessions, look: Look, database: string): Promise<boolean> =>
-  sessions.on(
-    inDatabase(look.cluster, database),
-    look.node,
-    async (client) =>
-      (await scalar<boolean>(
-        client,
-        `SELECT EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE ${isUserSchema('n.nspname')})
+  findsIn(
+    sessions,
+    look,
+    database,
+    `SELECT WHERE EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE ${isUserSchema('n.nspname')})
              OR EXISTS (SELECT FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace WHERE ${isUserSchema('n.nspname')})
              OR EXISTS (SELECT FROM pg_largeobject_metadata)`,
-      )) === true,
-    { fresh: true },
   );
+
+/** Whether a query returns a row in another database of the same server. */
+const findsIn = (
+  sessions: Sessions,
+  { cluster, node }: Pick<Server, 'cluster' | 'node'>,
+  database: string,
+  statement: string,
+): Promise<boolean> =>
+  sessions.on(inDatabase(cluster, database), node, (client) => finds(client, statement), { fresh: true });
 
 /** Both sides must read the same bytes and order the same texts. */
 export function localeQuestions(source: Look, destination: Look): Question[] {
@@ -146,18 +144,16 @@ interface DatabaseLocale {
 }
 
 /** https://www.postgresql.org/docs/18/catalog-pg-database.html */
-async function localeOf(look: Look): Promise<DatabaseLocale> {
+function localeOf(look: Look): Promise<DatabaseLocale> {
   // As a document: before 15 the C library orders every database, and later columns come and change their names.
-  const [row] = await rowsOf<DatabaseLocale>(
-    look,
+  return queryRow(
+    look.client,
     `SELECT datname AS database, pg_encoding_to_char(encoding) AS encoding,
             CASE j ->> 'datlocprovider' WHEN 'i' THEN 'icu' WHEN 'b' THEN 'builtin' ELSE 'libc' END AS provider,
             datcollate AS collate, datctype AS ctype, coalesce(j ->> 'datlocale', j ->> 'daticulocale') AS locale,
             j ->> 'daticurules' AS rules
        FROM pg_database d, to_jsonb(d) j WHERE datname = current_database()`,
   );
-  if (!row) throw new Error('the current database was not found in pg_database');
-  return row;
 }
 
 async function databaseLocale(source: Look, destination: Look): Promise<Obstacle[]> {
@@ -173,22 +169,19 @@ async function databaseLocale(source: Look, destination: Look): Promise<Obstacle
     .map((n) => `${n} is ${a[n] ?? 'not set'} on the source and ${b[n] ?? 'not set'} on the target`)
     .join('; ');
   const options = [
-    `ENCODING '${a.encoding}'`,
+    `ENCODING ${escapeLiteral(a.encoding)}`,
     `LOCALE_PROVIDER ${a.provider}`,
-    `LC_COLLATE '${a.collate ?? ''}'`,
-    `LC_CTYPE '${a.ctype ?? ''}'`,
+    `LC_COLLATE ${escapeLiteral(a.collate ?? '')}`,
+    `LC_CTYPE ${escapeLiteral(a.ctype ?? '')}`,
     ...(a.provider === 'libc'
       ? []
-      : [`${a.provider === 'icu' ? 'ICU_LOCALE' : 'BUILTIN_LOCALE'} '${a.locale ?? ''}'`]),
+      : [`${a.provider === 'icu' ? 'ICU_LOCALE' : 'BUILTIN_LOCALE'} ${escapeLiteral(a.locale ?? '')}`]),
   ].join(' ');
-  return [
-    {
-      code: 'PG_LOCALE',
-      node: destination.node,
-      message: `database ${a.database} on ${placeOf(source)} and database ${b.database} on ${placeOf(destination)} differ in encoding or locale: ${seen}`,
-      remedy: `Drop the target database and recreate it to match the source: CREATE DATABASE "${b.database.replaceAll('"', '""')}" TEMPLATE template0 ${options};`,
-    },
-  ];
+  return obstacleOn(destination, {
+    code: 'PG_LOCALE',
+    message: `database ${a.database} on ${placeOf(source)} and database ${b.database} on ${placeOf(destination)} differ in encoding or locale: ${seen}`,
+    remedy: `Drop the target database and recreate it to match the source: CREATE DATABASE ${escapeIdentifier(b.database)} TEMPLATE template0 ${options};`,
+  });
 }
 
 interface CollationVersion {
@@ -207,8 +200,8 @@ const libcVersion = `(SELECT pg_collation_actual_version(l.oid) FROM pg_collatio
  * brings would take long. https://www.postgresql.org/docs/18/sql-altercollation.html
  */
 const versionsOf = (look: Look): Promise<CollationVersion[]> =>
-  rowsOf(
-    look,
+  queryRows(
+    look.client,
     `SELECT 'collation ' || l.oid::regcollation AS name, l.collversion AS recorded, pg_collation_actual_version(l.oid) AS actual
        FROM pg_collation l
       WHERE l.collprovider IN ('c', 'i') AND l.oid IN (SELECT attcollation FROM pg_attribute a JOIN pg_class c ON c.oid = a.attrelid
@@ -245,14 +238,11 @@ async function collationVersions(source: Look, destination: Look): Promise<Obsta
     );
   }
   if (found.length === 0) return [];
-  return [
-    {
-      code: 'PG_COLLATION_VERSION',
-      node: source.node,
-      message: `text may sort differently because of a collation version mismatch: ${listed(found)}`,
-      remedy:
-        'If the collation version recorded in the catalog differs from the installed one, REINDEX the affected indexes, then run ALTER DATABASE … REFRESH COLLATION VERSION or ALTER COLLATION … REFRESH VERSION. If the clusters differ, install the same collation library version on both, or acknowledge the risk with --accept collation-version.',
-      acceptAs: 'collation-version',
-    },
-  ];
+  return obstacleOn(source, {
+    code: 'PG_COLLATION_VERSION',
+    message: `text may sort differently because of a collation version mismatch: ${listed(found)}`,
+    remedy:
+      'If the collation version recorded in the catalog differs from the installed one, REINDEX the affected indexes, then run ALTER DATABASE … REFRESH COLLATION VERSION or ALTER COLLATION … REFRESH VERSION. If the clusters differ, install the same collation library version on both, or acknowledge the risk with --accept collation-version.',
+    acceptAs: 'collation-version',
+  });
 }

@@ -1,11 +1,12 @@
+import { escapeIdentifier } from 'pg';
 import { listed, type Obstacle, RollgateError } from '../../../../core/index.js';
 import { ourPublications } from '../../server/objects.js';
-import { scalar } from '../../server/query.js';
+import { columnOf, queryRows, scalar } from '../../server/query.js';
 import { settingsOf } from '../../server/sessions.js';
 import { ddlGuard, isOfExtension, isUserSchema, relationName } from '../bookkeeping.js';
 import { isUserObject, parameterAcl } from '../definitions/definition.js';
 import type { Look, Question } from './look.js';
-import { majorOf, namesOf, obstaclesFrom, placeOf, rowsOf } from './look.js';
+import { majorOf, obstaclesFrom, placeOf } from './look.js';
 import { roleObstacles } from './roles.js';
 
 /** Whether the destination can take what the source has, and has nothing of its own. */
@@ -22,17 +23,17 @@ export function destinationQuestions(source: Look, destination: Look): Question[
 
 /** https://www.postgresql.org/docs/18/manage-ag-tablespaces.html */
 async function tablespaces(source: Look, destination: Look): Promise<Obstacle[]> {
-  const used = await namesOf(
-    source,
+  const used = await columnOf<string>(
+    source.client,
     `SELECT spcname FROM pg_tablespace
       WHERE oid IN (SELECT reltablespace FROM pg_class) AND spcname !~ '^pg_' ORDER BY 1`,
   );
-  const there = new Set(await namesOf(destination, 'SELECT spcname FROM pg_tablespace'));
+  const there = new Set(await columnOf<string>(destination.client, 'SELECT spcname FROM pg_tablespace'));
   const missing = used.filter((name) => !there.has(name));
   return obstaclesFrom(destination, missing, (first) => ({
     code: 'PG_TABLESPACES',
     message: `tablespaces used by the source do not exist on ${placeOf(destination)}: ${listed(missing)}`,
-    remedy: `Create the tablespace directory on every target node, then run CREATE TABLESPACE "${first.replaceAll('"', '""')}" LOCATION '…'; on the target.`,
+    remedy: `Create the tablespace directory on every target node, then run CREATE TABLESPACE ${escapeIdentifier(first)} LOCATION '…'; on the target.`,
   }));
 }
 
@@ -40,8 +41,8 @@ async function tablespaces(source: Look, destination: Look): Promise<Obstacle[]>
 async function defaultTablespace(source: Look, destination: Look): Promise<Obstacle[]> {
   const statement = `SELECT quote_ident(t.spcname) FROM pg_database d JOIN pg_tablespace t ON t.oid = d.dattablespace
                       WHERE d.datname = current_database() AND t.spcname <> 'pg_default'`;
-  if ((await namesOf(destination, statement)).length > 0) return [];
-  return obstaclesFrom(destination, await namesOf(source, statement), (name) => ({
+  if ((await columnOf<string>(destination.client, statement)).length > 0) return [];
+  return obstaclesFrom(destination, await columnOf<string>(source.client, statement), (name) => ({
     code: 'PG_DEFAULT_TABLESPACE',
     message: `the source database is in the tablespace ${name}, but its tables would be created in the data directory of ${placeOf(destination)}`,
     remedy: `Run CREATE TABLESPACE ${name} LOCATION '…'; on the target. Then run ALTER DATABASE … SET TABLESPACE ${name}; while connected to a different database. To use the data directory instead, use --accept default-tablespace.`,
@@ -51,8 +52,8 @@ async function defaultTablespace(source: Look, destination: Look): Promise<Obsta
 
 /** Settings of roles and of the database are carried over; one that the new version has dropped cannot be. */
 async function settings(source: Look, destination: Look): Promise<Obstacle[]> {
-  const set = await rowsOf<{ name: string; owner: string; kind: 'ROLE' | 'DATABASE' | 'PARAMETER' }>(
-    source,
+  const set = await queryRows<{ name: string; owner: string; kind: 'ROLE' | 'DATABASE' | 'PARAMETER' }>(
+    source.client,
     `SELECT split_part(c, '=', 1) AS name,
             concat_ws(' in ', CASE WHEN s.setrole <> 0 THEN 'role ' || pg_get_userbyid(s.setrole) END,
                               CASE WHEN s.setdatabase <> 0 THEN 'database ' || d.datname END) AS owner,
@@ -61,8 +62,8 @@ async function settings(source: Look, destination: Look): Promise<Obstacle[]> {
       WHERE s.setdatabase = 0 OR d.datname = current_database()
      UNION ALL SELECT parname, 'parameter privilege', 'PARAMETER' FROM ${parameterAcl(majorOf(source))} p ORDER BY 2, 1`,
   );
-  const unknown = await namesOf(
-    destination,
+  const unknown = await columnOf<string>(
+    destination.client,
     `SELECT name FROM unnest($1::text[]) name WHERE name NOT LIKE '%.%' AND current_setting(name, true) IS NULL`,
     [set.map((s) => s.name)],
   );
@@ -113,8 +114,8 @@ export async function requireEmpty(at: Omit<Place, 'side'>): Promise<void> {
 
 /** A copy is made into a database that has nothing of its own. */
 async function notEmpty(look: Place): Promise<Obstacle[]> {
-  const names = await namesOf(
-    look,
+  const names = await columnOf<string>(
+    look.client,
     `SELECT name FROM (
        SELECT 1 AS rank, CASE c.relkind WHEN 'S' THEN 'sequence ' WHEN 'v' THEN 'view ' WHEN 'm' THEN 'materialized view '
                               WHEN 'f' THEN 'foreign table ' WHEN 'c' THEN 'type ' ELSE 'table ' END || ${relationName} AS name
@@ -163,12 +164,12 @@ interface Extension {
  * https://www.postgresql.org/docs/18/extend-extensions.html#EXTEND-EXTENSIONS-UPDATES
  */
 async function extensions(source: Look, destination: Look): Promise<Obstacle[]> {
-  const wanted = await rowsOf<Extension>(
-    source,
+  const wanted = await queryRows<Extension>(
+    source.client,
     'SELECT extname AS name, extversion AS version FROM pg_extension ORDER BY 1',
   );
-  const available = await rowsOf<Extension>(
-    destination,
+  const available = await queryRows<Extension>(
+    destination.client,
     'SELECT name, default_version AS version FROM pg_available_extensions',
   );
   const offered = new Map(available.map(({ name, version }) => [name, version]));
@@ -185,7 +186,7 @@ async function extensions(source: Look, destination: Look): Promise<Obstacle[]> 
     ...obstaclesFrom(destination, missing, (absent) => ({
       code: 'PG_EXTENSION_MISSING',
       message: `extensions used by the source are not available on ${placeOf(destination)}: ${listed(missing.map((e) => `${e.name} ${e.version}`))}`,
-      remedy: `Install the ${absent.name} package for PostgreSQL ${majorOf(destination)} on every target node, or run DROP EXTENSION "${absent.name}"; on the source.`,
+      remedy: `Install the ${absent.name} package for PostgreSQL ${majorOf(destination)} on every target node, or run DROP EXTENSION ${escapeIdentifier(absent.name)}; on the source.`,
     })),
     ...obstaclesFrom(destination, other, () => ({
       code: 'PG_EXTENSION_VERSION',

@@ -2,7 +2,8 @@ import type { ClientBase } from 'pg';
 import type { Obstacle, Pair } from '../../../../core/index.js';
 import { orAccept } from '../../../../core/plan/input.js';
 import type { FollowUp } from '../../../../core/ports/consumers.js';
-import { primaryOf } from '../../server/primary.js';
+import { onPrimary } from '../../server/primary.js';
+import { queryRow } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { type Look, placeOf } from './look.js';
 
@@ -16,8 +17,9 @@ interface Durability {
   readonly receivers: readonly string[];
 }
 
-async function readDurability(client: ClientBase): Promise<Durability> {
-  const { rows } = await client.query<Durability>(
+const readDurability = (client: ClientBase): Promise<Durability> =>
+  queryRow(
+    client,
     `SELECT CASE WHEN current_setting('archive_mode') = 'off'
                    OR current_setting('archive_command') ~ '^((/usr)?/bin/)?(true|:|cd \\.|exit 0)$' THEN ''
                  ELSE concat(current_setting('archive_library', true), current_setting('archive_command')) END AS archiver,
@@ -25,9 +27,6 @@ async function readDurability(client: ClientBase): Promise<Durability> {
             ARRAY(SELECT DISTINCT application_name FROM pg_stat_replication
                    WHERE state = 'streaming' AND replay_lsn IS NULL AND application_name !~ '^(rollgate|pg_basebackup)') AS receivers`,
   );
-  if (!rows[0]) throw new Error('the node returned no settings');
-  return rows[0];
-}
 
 export async function archiveObstacles(source: Look, destination: Look): Promise<Obstacle[]> {
   const [from, to] = [await readDurability(source.client), await readDurability(destination.client)];
@@ -35,28 +34,14 @@ export async function archiveObstacles(source: Look, destination: Look): Promise
   const { node } = destination;
   const remedy =
     "On every target node, set archive_mode = on and an archive_command that writes to a location separate from the source's archive.";
-  if (to.archiver === '') {
-    const message = `WAL archiving is enabled on ${placeOf(source)} but not on ${placeOf(destination)}, so point-in-time recovery would not cover writes after the cutover`;
-    return [
-      {
-        code: 'PG_NO_ARCHIVE',
-        node,
-        message,
-        remedy: orAccept(remedy, 'no-archive'),
-        acceptAs: 'no-archive',
-      },
-    ];
-  }
-  const message = `${placeOf(destination)} has the same archive command as ${placeOf(source)}, so their WAL file names would collide in a shared archive`;
-  return [
-    {
-      code: 'PG_SAME_ARCHIVE',
-      node,
-      message,
-      remedy: orAccept(remedy, 'same-archive'),
-      acceptAs: 'same-archive',
-    },
-  ];
+  const isDisabled = to.archiver === '';
+  const { code, acceptAs } = isDisabled
+    ? { code: 'PG_NO_ARCHIVE', acceptAs: 'no-archive' }
+    : { code: 'PG_SAME_ARCHIVE', acceptAs: 'same-archive' };
+  const message = isDisabled
+    ? `WAL archiving is enabled on ${placeOf(source)} but not on ${placeOf(destination)}, so point-in-time recovery would not cover writes after the cutover`
+    : `${placeOf(destination)} has the same archive command as ${placeOf(source)}, so their WAL file names would collide in a shared archive`;
+  return [{ code, node, message, remedy: orAccept(remedy, acceptAs), acceptAs }];
 }
 
 /** Only a note, because synchronous reverse replication can require an empty `synchronous_standby_names` until finalization. */
@@ -80,8 +65,8 @@ export async function durabilityFollowUps(
   sessions: Sessions,
   { source, destination }: Pair,
 ): Promise<FollowUp[]> {
-  const from = await (await primaryOf(sessions, source)).on(readDurability);
-  const to = await (await primaryOf(sessions, destination)).on(readDurability);
+  const from = await onPrimary(sessions, source, readDurability);
+  const to = await onPrimary(sessions, destination, readDurability);
   const found: FollowUp[] = from.receivers
     .filter((name) => !to.receivers.includes(name))
     .map((name) => ({

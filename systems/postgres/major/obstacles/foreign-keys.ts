@@ -1,8 +1,8 @@
 import { type ClusterSpec, type EffectContext, RollgateError } from '../../../../core/index.js';
-import { finds, sqlState } from '../../server/query.js';
+import { finds, hasSqlState, queryRows } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { isUserSchema, relationName } from '../bookkeeping.js';
-import { type Look, placeOf, rowsOf, withLook } from './look.js';
+import { type Look, placeOf, withLook } from './look.js';
 
 interface ForeignKey {
   readonly name: string;
@@ -36,8 +36,6 @@ const foreignKeys = `
 
 /** How long is looked for orphans in all, ms. */
 const lookMs = 60_000;
-/** `query_canceled` and `lock_not_available`: https://www.postgresql.org/docs/18/errcodes-appendix.html */
-const notSeen = ['57014', '55P03'];
 
 /**
  * Rows that refer to nothing, which a server has when its triggers were off: on the destination the key could not be made,
@@ -48,7 +46,7 @@ const notSeen = ['57014', '55P03'];
 export const refuseOrphans = (sessions: Sessions, source: ClusterSpec, ctx: EffectContext): Promise<void> =>
   withLook(sessions, 'source', source, async (look) => {
     const end = Date.now() + lookMs;
-    for (const key of await rowsOf<ForeignKey>(look, foreignKeys)) {
+    for (const key of await queryRows<ForeignKey>(look.client, foreignKeys)) {
       ctx.heartbeat();
       const left = end - Date.now();
       if (left <= 0) return;
@@ -69,7 +67,7 @@ async function has(look: Look, orphan: string): Promise<boolean> {
   try {
     return await finds(look.client, orphan);
   } catch (error) {
-    if (notSeen.includes(sqlState(error))) return false;
+    if (hasSqlState(error, 'query_canceled', 'lock_not_available')) return false;
     throw error;
   }
 }

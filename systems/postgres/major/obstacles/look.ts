@@ -1,8 +1,8 @@
 import type { ClientBase } from 'pg';
-import { type ClusterSpec, messageOf, type Obstacle, type Side } from '../../../../core/index.js';
+import { type ClusterSpec, messageOf, type Obstacle, type Pair, type Side } from '../../../../core/index.js';
 import { sideName } from '../../../../core/kinds/major-upgrade/words.js';
 import { primaryOf } from '../../server/primary.js';
-import { columnOf, sqlState } from '../../server/query.js';
+import { columnOf, queryRow, queryRows, sqlState } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 
 /** One side as it is looked at: a session on its primary, and what every question needs to know of it. */
@@ -25,24 +25,6 @@ export const placeOf = ({ side, node }: Pick<Look, 'side' | 'node'>): string =>
 
 export const majorOf = (look: Pick<Look, 'versionNumber'>): number => Math.floor(look.versionNumber / 10_000);
 
-export async function rowsOf<T extends object>(
-  { client }: Pick<Look, 'client'>,
-  statement: string,
-  values: readonly unknown[] = [],
-): Promise<T[]> {
-  return (await client.query<T>(statement, [...values])).rows;
-}
-
-/** The first column of every row. */
-export const namesOf = (
-  { client }: Pick<Look, 'client'>,
-  statement: string,
-  values?: readonly unknown[],
-): Promise<string[]> => columnOf(client, statement, values);
-
-export const counted = (count: number, one: string, many = `${one}s`): string =>
-  `${count} ${count === 1 ? one : many}`;
-
 /** A question and the obstacles that its answer makes. */
 export interface Question {
   /** Completes "could not check … on the source", for example "the replica identities". */
@@ -53,6 +35,14 @@ export interface Question {
 /** The obstacle that rows make; the first of them is the example in its remedy. */
 type ObstacleOf<T> = (first: T, all: readonly T[]) => Omit<Obstacle, 'node'>;
 
+/** Builds a check that reports one blocker if `find` returns any items. */
+export const questionFrom = <T>(
+  look: Look,
+  what: string,
+  find: () => readonly T[] | Promise<readonly T[]>,
+  obstacle: ObstacleOf<T>,
+): Question => ({ what, ask: async () => obstaclesFrom(look, await find(), obstacle) });
+
 /** A question that a statement answers: its rows are in the way. */
 export const rowsInTheWay = <T extends object>(
   look: Look,
@@ -60,10 +50,7 @@ export const rowsInTheWay = <T extends object>(
   statement: string,
   obstacle: ObstacleOf<T>,
   values?: readonly unknown[],
-): Question => ({
-  what,
-  ask: async () => obstaclesFrom(look, await rowsOf<T>(look, statement, values), obstacle),
-});
+): Question => questionFrom(look, what, () => queryRows<T>(look.client, statement, values), obstacle);
 
 /** The same for a statement that gives names. */
 export const namesInTheWay = (
@@ -72,10 +59,7 @@ export const namesInTheWay = (
   statement: string,
   obstacle: ObstacleOf<string>,
   values?: readonly unknown[],
-): Question => ({
-  what,
-  ask: async () => obstaclesFrom(look, await namesOf(look, statement, values), obstacle),
-});
+): Question => questionFrom(look, what, () => columnOf<string>(look.client, statement, values), obstacle);
 
 export function obstaclesFrom<T>(
   { node }: Pick<Look, 'node'>,
@@ -83,7 +67,12 @@ export function obstaclesFrom<T>(
   obstacle: ObstacleOf<T>,
 ): Obstacle[] {
   const [first] = rows;
-  return first === undefined ? [] : [{ node, ...obstacle(first, rows) }];
+  return first === undefined ? [] : obstacleOn({ node }, obstacle(first, rows));
+}
+
+/** Returns the result of a check that has found one blocker on a node. */
+export function obstacleOn({ node }: Pick<Look, 'node'>, obstacle: Omit<Obstacle, 'node'>): Obstacle[] {
+  return [{ node, ...obstacle }];
 }
 
 /**
@@ -143,13 +132,20 @@ export async function withLook<T>(
   );
 }
 
-async function serverOf(client: ClientBase): Promise<Pick<Look, 'version' | 'versionNumber' | 'superuser'>> {
-  const { rows } = await client.query<Pick<Look, 'version' | 'versionNumber' | 'superuser'>>(
+const serverOf = (client: ClientBase): Promise<Pick<Look, 'version' | 'versionNumber' | 'superuser'>> =>
+  queryRow(
+    client,
     `SELECT split_part(current_setting('server_version'), ' ', 1) AS version,
             current_setting('server_version_num')::int AS "versionNumber",
             (SELECT rolsuper FROM pg_roles WHERE rolname = current_user) AS superuser`,
   );
-  const [row] = rows;
-  if (!row) throw new Error('the node returned no version');
-  return row;
-}
+
+/** Opens an inspection session on the primary of each cluster. */
+export const withLooks = <T>(
+  sessions: Sessions,
+  pair: Pair,
+  body: (source: Look, destination: Look) => Promise<T>,
+): Promise<T> =>
+  withLook(sessions, 'source', pair.source, (source) =>
+    withLook(sessions, 'destination', pair.destination, (destination) => body(source, destination)),
+  );

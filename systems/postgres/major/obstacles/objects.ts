@@ -1,8 +1,10 @@
+import { escapeLiteral } from 'pg';
+import { counted } from '../../../../core/format.js';
 import { listed } from '../../../../core/index.js';
 import { ourPublications } from '../../server/objects.js';
 import { ddlGuard, isUserSchema, relationName } from '../bookkeeping.js';
 import { isFenceTrigger } from '../cutover/fence-triggers.js';
-import { counted, type Look, namesInTheWay, placeOf, type Question, rowsInTheWay } from './look.js';
+import { type Look, namesInTheWay, placeOf, type Question, rowsInTheWay } from './look.js';
 
 /**
  * The apply worker runs with session_replication_role = replica: an ALWAYS or REPLICA trigger would do its work there a
@@ -55,7 +57,7 @@ export function objectQuestions(look: Look): Question[] {
     namesInTheWay(look, 'for materialized views', relationsOfKind('m'), (first, names) => ({
       code: 'PG_MATERIALIZED_VIEWS',
       message: `${place} has ${counted(names.length, 'materialized view')}, which cannot be replicated: ${listed(names)}`,
-      remedy: `Save the view definition (SELECT pg_get_viewdef('${first.replaceAll("'", "''")}'::regclass);). Then run DROP MATERIALIZED VIEW ${first}; and recreate the view after finalization.`,
+      remedy: `Save the view definition (SELECT pg_get_viewdef(${escapeLiteral(first)}::regclass);). Then run DROP MATERIALIZED VIEW ${first}; and recreate the view after finalization.`,
     })),
     namesInTheWay(look, 'for foreign tables', relationsOfKind('f'), (first, names) => ({
       code: 'PG_FOREIGN_TABLES',

@@ -1,8 +1,9 @@
+import { counted } from '../../../../core/format.js';
 import { listed } from '../../../../core/index.js';
 import { settingsOf } from '../../server/sessions.js';
 import { isOfExtension, relationName, userTables } from '../bookkeeping.js';
-import type { Look, Question } from './look.js';
-import { counted, majorOf, namesInTheWay, obstaclesFrom, placeOf } from './look.js';
+import { type Look, type Question, questionFrom } from './look.js';
+import { majorOf, namesInTheWay, placeOf } from './look.js';
 
 /**
  * The releases of 8 May 2025. Before them logical decoding could go on with definitions that had been changed, and lose
@@ -25,40 +26,33 @@ export const goneFrom = (source: Look): Record<string, string> => ({ PG_SOURCE_M
 
 const leastRelease = (look: Look): string => `${majorOf(look)}.${leastMinor[majorOf(look)] ?? 0}`;
 
-const minorQuestion = (look: Look): Question => ({
-  what: 'the minor version',
-  ask() {
-    const least = leastMinor[majorOf(look)] ?? 0;
-    const needed = look.versionNumber % 10_000 < least ? [leastRelease(look)] : [];
-    return Promise.resolve(
-      obstaclesFrom(look, needed, (version) => ({
-        code: 'PG_SOURCE_MINOR',
-        message: `${placeOf(look)} runs ${look.version}, and in releases before ${version} logical replication can silently lose changes when a publication is created or altered`,
-        remedy: `First upgrade the source to the latest PostgreSQL ${majorOf(look)} release (at least ${version}) with rollgate upgrade <cluster file> --to <version>. Alternatively, acknowledge the risk with --accept old-minor and rely on validation to detect missing rows.`,
-        acceptAs: 'old-minor',
-      })),
-    );
-  },
-});
+const minorQuestion = (look: Look): Question =>
+  questionFrom(
+    look,
+    'the minor version',
+    () => (look.versionNumber % 10_000 < (leastMinor[majorOf(look)] ?? 0) ? [leastRelease(look)] : []),
+    (version) => ({
+      code: 'PG_SOURCE_MINOR',
+      message: `${placeOf(look)} runs ${look.version}, and in releases before ${version} logical replication can silently lose changes when a publication is created or altered`,
+      remedy: `First upgrade the source to the latest PostgreSQL ${majorOf(look)} release (at least ${version}) with rollgate upgrade <cluster file> --to <version>. Alternatively, acknowledge the risk with --accept old-minor and rely on validation to detect missing rows.`,
+      acceptAs: 'old-minor',
+    }),
+  );
 
 /**
  * The source subscribes to the destination at the cutover, when no file can be changed any more. `sslrootcert=system` is there since 16:
  * https://www.postgresql.org/docs/16/libpq-connect.html#LIBPQ-CONNECT-SSLROOTCERT
  */
-const authorityQuestion = (source: Look, { cluster }: Look): Question => ({
-  what: 'the TLS trust settings',
-  ask() {
-    const { tls } = settingsOf(cluster);
-    const unnamed = tls?.rejectUnauthorized === true && tls.ca === undefined ? [cluster.name] : [];
-    return Promise.resolve(
-      obstaclesFrom(source, unnamed, (name) => ({
-        code: 'PG_TLS_AUTHORITY',
-        message: `${placeOf(source)} must verify the TLS certificate of ${name} for reverse replication, but PostgreSQL ${majorOf(source)} may not be able to use the system trust store`,
-        remedy: `Set settings.tls.ca for ${name} to a CA bundle, such as /etc/ssl/certs/ca-certificates.crt. The file must exist at the same path on the workers and on the source nodes.`,
-      })),
-    );
-  },
-});
+const authorityQuestion = (source: Look, { cluster }: Look): Question => {
+  const { tls } = settingsOf(cluster);
+  const withoutCa = (): string[] =>
+    tls?.rejectUnauthorized === true && tls.ca === undefined ? [cluster.name] : [];
+  return questionFrom(source, 'the TLS trust settings', withoutCa, (name) => ({
+    code: 'PG_TLS_AUTHORITY',
+    message: `${placeOf(source)} must verify the TLS certificate of ${name} for reverse replication, but PostgreSQL ${majorOf(source)} may not be able to use the system trust store`,
+    remedy: `Set settings.tls.ca for ${name} to a CA bundle, such as /etc/ssl/certs/ca-certificates.crt. The file must exist at the same path on the workers and on the source nodes.`,
+  }));
+};
 
 /** An index is used for that since 16: https://www.postgresql.org/docs/16/logical-replication-publication.html */
 const scansQuestion = (look: Look): Question =>

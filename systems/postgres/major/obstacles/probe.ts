@@ -2,7 +2,7 @@ import { DatabaseError } from 'pg';
 import { type ClusterSpec, nodeSpec, type Obstacle } from '../../../../core/index.js';
 import { probeRole } from '../../server/objects.js';
 import { probeConfig } from '../../server/scratch.js';
-import { connect, type Sessions } from '../../server/sessions.js';
+import { type Sessions, testConnection } from '../../server/sessions.js';
 import { type Look, placeOf, type Question } from './look.js';
 
 export const probeTurnedAway = (node: string, message: string, place: string): Obstacle => ({
@@ -19,7 +19,7 @@ export const probeQuestion = (sessions: Sessions, source: ClusterSpec, look: Loo
     const { cluster, node } = look;
     const config = await probeConfig(sessions, source, cluster, nodeSpec(cluster, node), 'rollgate');
     try {
-      await (await connect(config)).end();
+      await testConnection(config);
       return [];
     } catch (error) {
       // Its words are in the language of the server. Any other refusal is about the role, which comes later.

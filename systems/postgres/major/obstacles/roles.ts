@@ -1,7 +1,9 @@
+import { counted } from '../../../../core/format.js';
 import { listed, type Obstacle } from '../../../../core/index.js';
+import { queryRows } from '../../server/query.js';
 import { settingsOf } from '../../server/sessions.js';
 import { isForRewind } from '../cutover/clients.js';
-import { counted, type Look, obstaclesFrom, placeOf, rowsOf } from './look.js';
+import { type Look, obstaclesFrom, placeOf } from './look.js';
 
 interface Role {
   /** Quoted if necessary. */
@@ -56,8 +58,8 @@ function conflictsOf(role: Role, original: Role | undefined): string[] {
 
 /** https://www.postgresql.org/docs/18/catalog-pg-authid.html */
 const readRoles = (look: Look, except: readonly string[]): Promise<Role[]> =>
-  rowsOf(
-    look,
+  queryRows(
+    look.client,
     `SELECT quote_ident(rolname) AS name, rolsuper OR rolreplication OR ${isForRewind} AS "isOperational",
             rolcanlogin AND EXISTS (
               SELECT FROM pg_database d WHERE d.datname NOT IN (current_database(), 'postgres') AND NOT d.datistemplate

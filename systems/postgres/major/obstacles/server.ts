@@ -1,4 +1,5 @@
 import { escapeIdentifier, escapeLiteral } from 'pg';
+import { counted, formatBytes } from '../../../../core/format.js';
 import type {
   DataDirectoryFacts,
   EffectContext,
@@ -12,27 +13,29 @@ import { listed, nodeSpec, RollgateError } from '../../../../core/index.js';
 import { sideName } from '../../../../core/kinds/major-upgrade/words.js';
 import { ourSlots, streamName } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
-import { columnOf, scalar } from '../../server/query.js';
+import {
+  columnOf,
+  currentDatabaseOid,
+  currentSettings,
+  queryRow,
+  queryRows,
+  scalar,
+} from '../../server/query.js';
 import { settingsOf } from '../../server/sessions.js';
 import { parseStandbyNames } from '../../server/standby-names.js';
 import { isOfFormerKind, isUserSchema } from '../bookkeeping.js';
 import { synchronousWith } from '../cutover/side-state.js';
 import type { RoomForWal } from '../stream/kept-wal.js';
 import {
-  counted,
   type Look,
   majorOf,
   namesInTheWay,
-  namesOf,
+  obstacleOn,
   obstaclesFrom,
   placeOf,
   type Question,
   rowsInTheWay,
-  rowsOf,
 } from './look.js';
-
-/** Subscriptions and their senders have the names of their slots. */
-const ours = ourSlots;
 
 /** What each of the two servers must have room for: it sends in one direction and applies in the other. */
 export function serverQuestions(look: Look): Question[] {
@@ -58,9 +61,9 @@ export function serverQuestions(look: Look): Question[] {
       (first, names) => ({
         code: 'PG_FOREIGN_SLOTS',
         message: `${place} has ${counted(names.length, 'logical replication slot')} that rollgate did not create and cannot migrate: ${listed(names)}`,
-        remedy: `Stop the slot's consumer, and run SELECT pg_drop_replication_slot('${first}'); to drop the slot. Set up the consumer on the target after finalization.`,
+        remedy: `Stop the slot's consumer, and run SELECT pg_drop_replication_slot(${escapeLiteral(first)}); to drop the slot. Set up the consumer on the target after finalization.`,
       }),
-      [ours],
+      [ourSlots],
     ),
     // What arrives from elsewhere has an origin, and the streams of a migration carry what has none.
     rowsInTheWay<{ name: string; database: string }>(
@@ -73,7 +76,7 @@ export function serverQuestions(look: Look): Question[] {
         message: `${place} has its own subscriptions, whose changes would not be forwarded to the other cluster: ${listed(found.map((s) => `${s.name} in database ${s.database}`))}`,
         remedy: `Run DROP SUBSCRIPTION ${first.name}; in database ${first.database}, and recreate the subscription after finalization.`,
       }),
-      [ours],
+      [ourSlots],
     ),
     namesInTheWay(
       look,
@@ -124,17 +127,17 @@ export const streamQuestion = (look: Look, source: Look): Question => ({
     const setFor = (roles: string): string => `
       SELECT split_part(c, '=', 1) AS name, split_part(c, '=', 2) AS value FROM pg_db_role_setting s, unnest(s.setconfig) c
        WHERE split_part(c, '=', 1) = ANY ($1) AND s.setrole = ${roles}
-         AND s.setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
+         AND s.setdatabase IN (0, ${currentDatabaseOid})
        ORDER BY s.setdatabase DESC`;
     const settings = [
-      ...(await rowsOf<StreamSetting>(
-        look,
+      ...(await queryRows<StreamSetting>(
+        look.client,
         setFor('(SELECT oid FROM pg_roles WHERE rolname = current_user)'),
         [names],
       )),
-      ...(await rowsOf<StreamSetting>(source, setFor('0'), [names])),
-      ...(await rowsOf<StreamSetting>(
-        look,
+      ...(await queryRows<StreamSetting>(source.client, setFor('0'), [names])),
+      ...(await queryRows<StreamSetting>(
+        look.client,
         `SELECT lower(name) AS name, setting AS value FROM pg_file_settings
           WHERE lower(name) = ANY ($1) AND applied ORDER BY seqno DESC`,
         [names],
@@ -151,26 +154,15 @@ export const streamQuestion = (look: Look, source: Look): Question => ({
   },
 });
 
-interface Room {
-  readonly setting: string;
-  readonly limit: number;
-  /** By others than us. */
-  readonly used: number;
-  readonly needed: number;
-  readonly purpose: string;
-}
-
 /**
  * https://www.postgresql.org/docs/18/logical-replication-config.html. As a sender each side needs a slot and two WAL
  * senders (the stream, and the one that makes the slot); as a receiver an origin and a worker that applies.
  */
 async function room(look: Look): Promise<Obstacle[]> {
-  const [row] = await rowsOf<Record<string, string | null>>(
-    look,
-    `SELECT current_setting('max_replication_slots') AS slots, current_setting('max_wal_senders') AS senders,
-            current_setting('max_active_replication_origins', true) AS origins,
-            current_setting('max_logical_replication_workers') AS workers,
-            current_setting('max_worker_processes') AS processes, current_setting('max_connections') AS connections,
+  const usage = await queryRow<{ limits: Record<string, string>; [column: string]: unknown }>(
+    look.client,
+    `SELECT (SELECT json_object_agg(name, setting) FROM pg_settings WHERE starts_with(name, 'max_')) AS limits,
+            current_setting('max_logical_replication_workers') AS "reservedProcesses",
             (SELECT count(*) FROM pg_stat_activity
               WHERE backend_type = 'client backend' AND application_name NOT LIKE 'rollgate%') AS "usedConnections",
             (SELECT count(*) FROM pg_replication_slots WHERE slot_name <> ALL ($1)) AS "usedSlots",
@@ -179,72 +171,40 @@ async function room(look: Look): Promise<Obstacle[]> {
             (SELECT count(*) FROM pg_replication_origin o WHERE NOT EXISTS (
                SELECT FROM pg_subscription s WHERE o.roname = 'pg_' || s.oid AND s.subname = ANY ($1))) AS "usedOrigins",
             (SELECT count(*) FROM pg_subscription WHERE subenabled AND subname <> ALL ($1)) AS "usedWorkers"`,
-    [ours],
+    [ourSlots],
   );
-  if (!row) throw new Error('the server did not return its replication limits');
-  const of = (name: string): number => Number(row[name]);
-  const places: Room[] = [
-    {
-      setting: 'max_connections',
-      limit: of('connections'),
-      used: of('usedConnections'),
-      needed: 12,
-      purpose: 'the copy, validation and cutover sessions',
-    },
-    {
-      setting: 'max_replication_slots',
-      limit: of('slots'),
-      used: of('usedSlots'),
-      needed: (await isOfFormerKind(look.client)) ? 1 : 2,
-      purpose: 'replication and for detecting writes that bypass the fence',
-    },
-    {
-      setting: 'max_wal_senders',
-      limit: of('senders'),
-      used: of('usedSenders'),
-      needed: 2,
-      purpose: 'replication and for creating its slot',
-    },
-    {
-      // Before 18 it was this setting that bounded origins as well.
-      setting: majorOf(look) >= 18 ? 'max_active_replication_origins' : 'max_replication_slots',
-      limit: of(majorOf(look) >= 18 ? 'origins' : 'slots'),
-      used: of('usedOrigins'),
-      needed: 1,
-      purpose: "the subscription's replication origin",
-    },
-    {
-      setting: 'max_logical_replication_workers',
-      limit: of('workers'),
-      used: of('usedWorkers'),
-      needed: 1,
-      purpose: 'the apply worker',
-    },
-    {
-      // The launcher, beside the workers it starts.
-      setting: 'max_worker_processes',
-      limit: of('processes'),
-      used: of('workers'),
-      needed: 1,
-      purpose: 'the logical replication launcher',
-    },
+  const slots = (await isOfFormerKind(look.client)) ? 1 : 2;
+  // Before PostgreSQL 18, `max_replication_slots` also limits the number of origins.
+  const originLimit = majorOf(look) >= 18 ? 'max_active_replication_origins' : 'max_replication_slots';
+  const requirements: [setting: string, usageColumn: string, needed: number, purpose: string][] = [
+    ['max_connections', 'usedConnections', 12, 'the copy, validation and cutover sessions'],
+    [
+      'max_replication_slots',
+      'usedSlots',
+      slots,
+      'replication and for detecting writes that bypass the fence',
+    ],
+    ['max_wal_senders', 'usedSenders', 2, 'replication and for creating its slot'],
+    [originLimit, 'usedOrigins', 1, "the subscription's replication origin"],
+    ['max_logical_replication_workers', 'usedWorkers', 1, 'the apply worker'],
+    ['max_worker_processes', 'reservedProcesses', 1, 'the logical replication launcher'],
   ];
-  const short = places.filter((p) => p.limit < p.used + p.needed);
-  // Slots and origins may share one setting; the higher need is reported.
-  const settings = [...new Set(short.map((p) => p.setting))];
-  return settings.map((setting) => {
-    const place = short
-      .filter((p) => p.setting === setting)
-      .reduce((a, b) => (b.used + b.needed > a.used + a.needed ? b : a));
-    const least = place.used + place.needed;
-    return {
+  const shortages = new Map<string, { least: number; obstacle: Obstacle }>();
+  for (const [setting, usageColumn, needed, purpose] of requirements) {
+    const [limit, used] = [Number(usage.limits[setting] ?? 0), Number(usage[usageColumn])];
+    const least = used + needed;
+    // If slots and origins share a setting, only the higher requirement is reported.
+    if (least <= (shortages.get(setting)?.least ?? limit)) continue;
+    const obstacle: Obstacle = {
       code: 'PG_NO_ROOM',
       node: look.node,
-      message: `${setting} on ${placeOf(look)} is ${place.limit}, but must be at least ${least} (${place.used} in use or reserved, plus ${place.needed} for ${place.purpose})`,
+      message: `${setting} on ${placeOf(look)} is ${limit}, but must be at least ${least} (${used} in use or reserved, plus ${needed} for ${purpose})`,
       remedy: `On every ${sideName(look.side)} node, run ALTER SYSTEM SET ${setting} = ${least}; (or a higher value) and restart the server. Alternatively, free up some of the resources that count toward this limit.`,
       usesAlterSystem: true,
     };
-  });
+    shortages.set(setting, { least, obstacle });
+  }
+  return [...shortages.values()].map(({ obstacle }) => obstacle);
 }
 
 /**
@@ -255,8 +215,8 @@ async function room(look: Look): Promise<Obstacle[]> {
 export const lockQuestion = (look: Look, source: Look): Question => ({
   what: 'the lock table size',
   async ask() {
-    const [row] = await rowsOf<{ each: number; sessions: number }>(
-      look,
+    const row = await queryRow<{ each: number; sessions: number }>(
+      look.client,
       `SELECT current_setting('max_locks_per_transaction')::int AS each, sum(setting::int)::int AS sessions FROM pg_settings
         WHERE name IN ('max_connections', 'max_prepared_transactions', 'max_worker_processes', 'max_wal_senders')`,
     );
@@ -267,23 +227,20 @@ export const lockQuestion = (look: Look, source: Look): Question => ({
          FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
         WHERE c.relkind IN (${kinds}) AND ${isUserSchema('n.nspname')}`,
     );
-    if (!row || row.each * row.sessions >= needed) return [];
-    return [
-      {
-        code: 'PG_NO_ROOM',
-        node: look.node,
-        message: `max_locks_per_transaction on ${placeOf(look)} is ${row.each}, which allows ${row.each * row.sessions} locks in total, but the upgrade needs ${needed} at the same time`,
-        remedy: `On every ${sideName(look.side)} node, run ALTER SYSTEM SET max_locks_per_transaction = ${Math.ceil((1.2 * needed) / row.sessions)}; (or a higher value) and restart the server.`,
-        usesAlterSystem: true,
-      },
-    ];
+    if (row.each * row.sessions >= needed) return [];
+    return obstacleOn(look, {
+      code: 'PG_NO_ROOM',
+      message: `max_locks_per_transaction on ${placeOf(look)} is ${row.each}, which allows ${row.each * row.sessions} locks in total, but the upgrade needs ${needed} at the same time`,
+      remedy: `On every ${sideName(look.side)} node, run ALTER SYSTEM SET max_locks_per_transaction = ${Math.ceil((1.2 * needed) / row.sessions)}; (or a higher value) and restart the server.`,
+      usesAlterSystem: true,
+    });
   },
 });
 
 /** https://www.postgresql.org/docs/18/runtime-config-replication.html#GUC-MAX-SLOT-WAL-KEEP-SIZE */
 async function slotLimits(look: Look): Promise<Obstacle[]> {
-  const found = await rowsOf<{ name: string; value: string }>(
-    look,
+  const found = await queryRows<{ name: string; value: string }>(
+    look.client,
     `SELECT name, current_setting(name) AS value FROM pg_settings
       WHERE (name = 'max_slot_wal_keep_size' AND setting <> '-1')
          OR (name = 'idle_replication_slot_timeout' AND setting <> '0') ORDER BY 1`,
@@ -301,15 +258,12 @@ async function slotLimits(look: Look): Promise<Obstacle[]> {
 /** What is asked before everything else: without these answers the other questions cannot be asked. */
 export function privileges(look: Look): Obstacle[] {
   if (look.superuser) return [];
-  return [
-    {
-      code: 'PG_PRIVILEGES',
-      node: look.node,
-      message: `rollgate's role is not a superuser on ${placeOf(look)}`,
-      remedy:
-        'Set settings.user to a superuser, or run ALTER ROLE … SUPERUSER. A major upgrade needs superuser privileges to publish all tables, create event triggers and read password hashes.',
-    },
-  ];
+  return obstacleOn(look, {
+    code: 'PG_PRIVILEGES',
+    message: `rollgate's role is not a superuser on ${placeOf(look)}`,
+    remedy:
+      'Set settings.user to a superuser, or run ALTER ROLE … SUPERUSER. A major upgrade needs superuser privileges to publish all tables, create event triggers and read password hashes.',
+  });
 }
 
 const oldest = 13;
@@ -344,8 +298,8 @@ export function versions(source: Look, destination: Look): Obstacle[] {
   return found;
 }
 
-const identifierOf = async (look: Look): Promise<string | undefined> =>
-  (await namesOf(look, 'SELECT system_identifier::text FROM pg_control_system()'))[0];
+const identifierOf = ({ client }: Look): Promise<string | undefined> =>
+  scalar(client, 'SELECT system_identifier::text FROM pg_control_system()');
 
 export function identityQuestion(source: Look, destination: Look): Question {
   return {
@@ -353,40 +307,20 @@ export function identityQuestion(source: Look, destination: Look): Question {
     async ask() {
       const [a, b] = [await identifierOf(source), await identifierOf(destination)];
       if (a !== b) return [];
-      return [
-        {
-          code: 'PG_SAME_CLUSTER',
-          node: destination.node,
-          message: `${placeOf(source)} and ${placeOf(destination)} have the same system identifier (${a ?? 'none'}), so they are the same cluster or one is a physical copy of the other`,
-          remedy:
-            "Create the target cluster with the new version's initdb, and check the addresses in its cluster file.",
-        },
-      ];
+      return obstacleOn(destination, {
+        code: 'PG_SAME_CLUSTER',
+        message: `${placeOf(source)} and ${placeOf(destination)} have the same system identifier (${a ?? 'none'}), so they are the same cluster or one is a physical copy of the other`,
+        remedy:
+          "Create the target cluster with the new version's initdb, and check the addresses in its cluster file.",
+      });
     },
   };
 }
 
 /** What `synchronous_standby_names` of a side means for the streams, which are standbys to it like any other. */
 export function synchronousQuestions(look: Look): Question[] {
-  return [
-    look.side === 'source'
-      ? { what: 'synchronous_standby_names', ask: () => countsEveryStandby(look) }
-      : { what: 'synchronous_standby_names', ask: () => cannotWait(look) },
-  ];
-}
-
-interface Rule {
-  readonly names: string;
-  readonly self: string;
-}
-
-async function ruleOf(look: Look): Promise<Rule> {
-  const [rule] = await rowsOf<Rule>(
-    look,
-    `SELECT current_setting('synchronous_standby_names') AS names, current_setting('cluster_name') AS self`,
-  );
-  if (!rule) throw new Error('the node returned no settings');
-  return rule;
+  const check = look.side === 'source' ? countsEveryStandby : cannotWait;
+  return [{ what: 'synchronous_standby_names', ask: () => check(look) }];
 }
 
 /**
@@ -394,41 +328,35 @@ async function ruleOf(look: Look): Promise<Rule> {
  * standby. https://www.postgresql.org/docs/18/runtime-config-replication.html#GUC-SYNCHRONOUS-STANDBY-NAMES
  */
 async function countsEveryStandby(look: Look): Promise<Obstacle[]> {
-  const { names } = await ruleOf(look);
+  const [names = ''] = await currentSettings(look.client, 'synchronous_standby_names');
   const rule = parseStandbyNames(names);
   if (rule?.names.includes('*') !== true) return [];
-  const standbys = await namesOf(
-    look,
+  const standbys = await columnOf<string>(
+    look.client,
     `SELECT quote_ident(application_name) FROM pg_stat_replication WHERE application_name <> ALL ($1)
       UNION SELECT quote_ident(unnest($2::text[])) ORDER BY 1`,
-    [ours, look.cluster.nodes.map(({ id }) => id)],
+    [ourSlots, look.cluster.nodes.map(({ id }) => id)],
   );
   const value = escapeLiteral(`ANY ${rule.count} (${standbys.join(', ')})`);
-  return [
-    {
-      code: 'PG_SYNCHRONOUS_STANDBYS',
-      node: look.node,
-      message: `synchronous_standby_names on ${placeOf(look)} is '${names}', so the logical replication connection ${streamName('forward')} would count as a synchronous standby`,
-      remedy: `List the standbys by name. On every ${sideName(look.side)} node, run: ALTER SYSTEM SET synchronous_standby_names = ${value}; SELECT pg_reload_conf();`,
-      usesAlterSystem: true,
-    },
-  ];
+  return obstacleOn(look, {
+    code: 'PG_SYNCHRONOUS_STANDBYS',
+    message: `synchronous_standby_names on ${placeOf(look)} is '${names}', so the logical replication connection ${streamName('forward')} would count as a synchronous standby`,
+    remedy: `List the standbys by name. On every ${sideName(look.side)} node, run: ALTER SYSTEM SET synchronous_standby_names = ${value}; SELECT pg_reload_conf();`,
+    usesAlterSystem: true,
+  });
 }
 
 /** The same as is asked for when the writes move: there it would be late to learn it. */
 async function cannotWait(look: Look): Promise<Obstacle[]> {
-  const { names, self } = await ruleOf(look);
+  const [names = '', self] = await currentSettings(look.client, 'synchronous_standby_names', 'cluster_name');
   const rule = synchronousWith(names, self);
   if (rule.kind === 'rule') return [];
-  return [
-    {
-      code: 'PG_SYNCHRONOUS_RULE',
-      node: look.node,
-      message: `cannot enable synchronous reverse replication on ${placeOf(look)}: ${rule.reason}`,
-      remedy: rule.remedy,
-      acceptAs: 'reverse-asynchronous',
-    },
-  ];
+  return obstacleOn(look, {
+    code: 'PG_SYNCHRONOUS_RULE',
+    message: `cannot enable synchronous reverse replication on ${placeOf(look)}: ${rule.reason}`,
+    remedy: rule.remedy,
+    acceptAs: 'reverse-asynchronous',
+  });
 }
 
 /**
@@ -451,7 +379,7 @@ export async function smallDisks(
         {
           code: 'PG_DISK_SMALL',
           node: node.id,
-          message: `${node.id} has ${mebibytes(facts.freeBytes)} of free disk space in ${facts.path}, but the source's tables need ${mebibytes(needed)} without indexes`,
+          message: `${node.id} has ${formatBytes(facts.freeBytes)} of free disk space in ${facts.path}, but the source's tables need ${formatBytes(needed)} without indexes`,
           remedy: `Free up disk space on ${node.id}, or use a larger disk. Allow for tables, indexes and the WAL generated by the copy.`,
         },
       ];
@@ -459,8 +387,6 @@ export async function smallDisks(
   );
   return found.flat();
 }
-
-const mebibytes = (bytes: number): string => `${(bytes / 1024 ** 2).toFixed(1)} MiB`;
 
 /** What a node's host tells of the disk of its data. `undefined`: nothing. */
 async function diskOf(
@@ -505,13 +431,13 @@ export async function walOfSource(
 ): Promise<{ obstacles: Obstacle[]; notes: string[]; routineNotes?: string[] }> {
   const most = await roomForWal(host)(source, ctx);
   if (!(await diskOf(host, nodeSpec(source.cluster, source.node), ctx, 'pg_wal'))) {
-    const note = `free disk space on ${source.node} is unknown, so make sure that the node can retain ${mebibytes(most)} of WAL for the target`;
+    const note = `free disk space on ${source.node} is unknown, so make sure that the node can retain ${formatBytes(most)} of WAL for the target`;
     return { obstacles: [], notes: [note] };
   }
   const usual = "SELECT pg_size_bytes(current_setting('max_wal_size'))::float8";
   const needed = (await source.on((client) => scalar<number>(client, usual))) ?? 0;
   if (most >= needed) {
-    const note = `${source.node} retains up to ${mebibytes(most)} of WAL for the target (half of its current free disk space), and the initial copy must start over if this limit is exceeded`;
+    const note = `${source.node} retains up to ${formatBytes(most)} of WAL for the target (half of its current free disk space), and the initial copy must start over if this limit is exceeded`;
     return { obstacles: [], notes: [], routineNotes: [note] };
   }
   return {
@@ -520,7 +446,7 @@ export async function walOfSource(
       {
         code: 'PG_WAL_ROOM',
         node: source.node,
-        message: `the WAL volume of ${source.node} has ${mebibytes(most / keptPart)} free, but needs at least twice max_wal_size (2 × ${mebibytes(needed)})`,
+        message: `the WAL volume of ${source.node} has ${formatBytes(most / keptPart)} free, but needs at least twice max_wal_size (2 × ${formatBytes(needed)})`,
         remedy: `Free up space on the WAL volume of ${source.node}. The source retains WAL until the target has received it.`,
       },
     ],

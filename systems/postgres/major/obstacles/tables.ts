@@ -1,8 +1,10 @@
+import { counted } from '../../../../core/format.js';
 import { listed } from '../../../../core/index.js';
+import { queryRows } from '../../server/query.js';
 import { relationName, userTables } from '../bookkeeping.js';
 import { typeParts, userColumns } from './code.js';
-import type { Look, Question } from './look.js';
-import { counted, majorOf, namesInTheWay, obstaclesFrom, placeOf, rowsInTheWay, rowsOf } from './look.js';
+import { type Look, type Question, questionFrom } from './look.js';
+import { majorOf, namesInTheWay, placeOf, rowsInTheWay } from './look.js';
 
 interface Column {
   /** With its table and schema. */
@@ -51,15 +53,16 @@ export function tableQuestions(look: Look, destination: Pick<Look, 'versionNumbe
         remedy: `Give each table a valid, non-deferrable primary key as its replica identity (ALTER TABLE ${first} ADD PRIMARY KEY (…);). If a table has no unique columns, run: ALTER TABLE ${first} REPLICA IDENTITY FULL;`,
       }),
     ),
-    {
-      what: 'the column types of tables with REPLICA IDENTITY FULL',
-      ask: async () =>
-        obstaclesFrom(look, await incomparable(look), ({ name }, found) => ({
-          code: 'PG_INCOMPARABLE_ROWS',
-          message: `tables with REPLICA IDENTITY FULL on ${place} have columns without a B-tree or hash equality operator, so UPDATE and DELETE cannot be replicated: ${listed(found.map(withType))}`,
-          remedy: `Run ALTER TABLE ${tableOf(name)} ADD PRIMARY KEY (…); ALTER TABLE ${tableOf(name)} REPLICA IDENTITY DEFAULT; to identify rows by a key. Alternatively, change the column type, for example from json to text.`,
-        })),
-    },
+    questionFrom(
+      look,
+      'the column types of tables with REPLICA IDENTITY FULL',
+      () => incomparable(look),
+      ({ name }, found) => ({
+        code: 'PG_INCOMPARABLE_ROWS',
+        message: `tables with REPLICA IDENTITY FULL on ${place} have columns without a B-tree or hash equality operator, so UPDATE and DELETE cannot be replicated: ${listed(found.map(withType))}`,
+        remedy: `Run ALTER TABLE ${tableOf(name)} ADD PRIMARY KEY (…); ALTER TABLE ${tableOf(name)} REPLICA IDENTITY DEFAULT; to identify rows by a key. Alternatively, change the column type, for example from json to text.`,
+      }),
+    ),
     // Generated columns are not published, so none may be part of the identity; 18 refuses them with FULL as well.
     // https://www.postgresql.org/docs/18/logical-replication-gencols.html
     namesInTheWay(
@@ -194,8 +197,8 @@ export function tableQuestions(look: Look, destination: Pick<Look, 'versionNumbe
  * catalogs: a value, even NULL, of a domain would run the functions of whoever made it.
  */
 const incomparable = (look: Look): Promise<Column[]> =>
-  rowsOf<Column>(
-    look,
+  queryRows<Column>(
+    look.client,
     `${typeParts},
      without AS (
        SELECT p.root FROM parts p JOIN pg_type t ON t.oid = p.oid

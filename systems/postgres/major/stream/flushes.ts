@@ -1,6 +1,6 @@
 import type { ClientBase } from 'pg';
 import type { EffectContext } from '../../../../core/index.js';
-import { isUnreachable, type Server, serverOf } from '../../server/primary.js';
+import { ifReachable, type Server, serverOf } from '../../server/primary.js';
 import { finds } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { writeSettings, writtenSetting } from '../../server/system-setting.js';
@@ -33,7 +33,7 @@ export async function flushAtOnce(
   const nodes = receiver.cluster.nodes.map(({ id }) => serverOf(sessions, receiver.cluster, id));
   const former: Record<string, Record<string, string | null>> = {};
   for (const { node, on } of nodes) {
-    const written = await ifItAnswers(() => on(readWritten));
+    const written = await ifReachable(on(readWritten));
     if (written === undefined) return false;
     former[node] = written;
   }
@@ -41,11 +41,8 @@ export async function flushAtOnce(
     writeFact(client, formerFact, { ...former, ...(await readFact<Former>(client, formerFact)) }),
   );
   for (const { node, on } of nodes) {
-    const done = await ifItAnswers(async () => {
-      await on((client) => writeSettings(client, node, atOnce, ctx));
-      return true;
-    });
-    if (done !== true) return false;
+    const writing = on((client) => writeSettings(client, node, atOnce, ctx));
+    if (!(await ifReachable(writing.then(() => true)))) return false;
   }
   return true;
 }
@@ -67,18 +64,8 @@ export async function flushAsBefore(sessions: Sessions, receiver: Server, ctx: E
     const written = former[id];
     if (written === undefined) continue;
     const values = Object.fromEntries(names.map((name) => [name, written[name] ?? undefined]));
-    const give = (): Promise<void> =>
-      sessions.on(receiver.cluster, id, (client) => writeSettings(client, id, values, ctx));
-    await (id === receiver.node ? give() : ifItAnswers(give));
+    const restoring = sessions.on(receiver.cluster, id, (client) => writeSettings(client, id, values, ctx));
+    await (id === receiver.node ? restoring : ifReachable(restoring));
   }
   await receiver.on((client) => dropFacts(client, [formerFact]));
-}
-
-async function ifItAnswers<T>(ask: () => Promise<T>): Promise<T | undefined> {
-  try {
-    return await ask();
-  } catch (error) {
-    if (isUnreachable(error)) return undefined;
-    throw error;
-  }
 }

@@ -1,6 +1,6 @@
-import { setTimeout as delay } from 'node:timers/promises';
 import type { ClientBase } from 'pg';
 import { type Direction, RollgateError, senderOf } from '../../../../core/index.js';
+import { poll } from '../../../../util/poll.js';
 import { endSessions, forgetActivity } from '../../server/end-sessions.js';
 import { passGuard, streamName } from '../../server/objects.js';
 import { finds, scalar } from '../../server/query.js';
@@ -51,12 +51,12 @@ const toldMs = 5000;
 /** On a side that is closed: see to it that no other transaction of this database is open that has written. */
 export async function endTransactions(client: ClientBase): Promise<void> {
   const until = performance.now() + byItselfMs;
-  for (;;) {
+  const check = async (): Promise<'expired' | 'busy' | 'idle'> => {
     await forgetActivity(client);
-    if (performance.now() >= until) break;
-    if (!(await finds(client, `SELECT FROM pg_stat_activity a WHERE ${isWriting}`))) return;
-    await delay(1);
-  }
+    if (performance.now() >= until) return 'expired';
+    return (await finds(client, `SELECT FROM pg_stat_activity a WHERE ${isWriting}`)) ? 'busy' : 'idle';
+  };
+  if ((await poll(check, (state) => state !== 'busy', { pollMs: 1 })) === 'idle') return;
   const left = await endSessions(client, isWriting, [], toldMs);
   if (left.length === 0) return;
   throw new RollgateError(

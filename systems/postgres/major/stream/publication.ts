@@ -3,8 +3,8 @@ import type { ClusterSpec, Direction, EffectContext, TableSize } from '../../../
 import { RollgateError, senderOf } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
 import { lookPublication, markerPublication, passGuard, streamName } from '../../server/objects.js';
-import { primaryOf } from '../../server/primary.js';
-import { scalar, sqlState } from '../../server/query.js';
+import { onPrimary } from '../../server/primary.js';
+import { hasSqlState, scalar, transaction } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import {
   formerMarkerTable,
@@ -12,37 +12,25 @@ import {
   isOfFormerKind,
   mark,
   markerTable,
+  quotedName,
   userTables,
 } from '../bookkeeping.js';
 import { readSideState } from '../cutover/side-state.js';
+import { queryTableSizes } from '../pages.js';
 import { operations } from './muting.js';
 
-/** SQL: the name of relation `c` in schema `n`, always quoted: one name for one table, whatever it is called. */
-const quotedName = `'"' || replace(n.nspname, '"', '""') || '"."' || replace(c.relname, '"', '""') || '"'`;
-const quoted = (table: string): string =>
-  table
-    .split('.')
-    .map((part) => escapeIdentifier(part))
-    .join('.');
+const quoted = (table: string): string => table.split('.').map(escapeIdentifier).join('.');
 
 /**
  * The tables that are copied, carried by the stream and compared: every table with rows of its own, partitions among
  * them. Left out are the tables of extensions, which `CREATE EXTENSION` makes and fills on the other side, and what
  * is not logged or temporary, which no replication carries. Pages and bytes are those of now.
  */
-export async function replicatedTables(client: ClientBase): Promise<TableSize[]> {
-  const { rows } = await client.query<{ table: string; pages: string; bytes: string }>(
-    `SELECT ${quotedName} AS table,
-            coalesce(pg_relation_size(c.oid) / current_setting('block_size')::int, 0)::text AS pages,
-            coalesce(pg_table_size(c.oid), 0)::text AS bytes
-       FROM ${userTables} AND c.relpersistence = 'p' AND NOT ${isOfExtension('pg_class', 'c.oid')}
-      ORDER BY n.nspname COLLATE "C", c.relname COLLATE "C"`,
-  );
-  return rows.map(({ table, pages, bytes }) => ({ table, pages: Number(pages), bytes: Number(bytes) }));
+export function replicatedTables(client: ClientBase): Promise<TableSize[]> {
+  const from = `${userTables} AND c.relpersistence = 'p' AND NOT ${isOfExtension('pg_class', 'c.oid')}
+      ORDER BY n.nspname COLLATE "C", c.relname COLLATE "C"`;
+  return queryTableSizes(client, { name: quotedName(), oid: 'c.oid', from });
 }
-
-/** `lock_not_available`: https://www.postgresql.org/docs/17/errcodes-appendix.html */
-const lockNotAvailable = '55P03';
 
 /**
  * The publications of a direction on its sender, in one commit. That of the rows has exactly the replicated tables, each under
@@ -60,23 +48,20 @@ export async function makePublication(
   only?: string,
 ): Promise<void> {
   ctx.signal.throwIfAborted();
-  const primary = await primaryOf(sessions, sender);
-  await primary.on(async (client) => {
-    await client.query('BEGIN');
-    await client.query(`SET LOCAL lock_timeout = '5s'; ${passGuard}`);
-    try {
+  await onPrimary(sessions, sender, (client) =>
+    transaction(client, async () => {
+      await client.query(`SET LOCAL lock_timeout = '5s'; ${passGuard}`);
       for (const wanted of await wantedPublications(client, direction))
         if (only === undefined || wanted.name === only) await publish(client, wanted);
-    } catch (error) {
-      if (sqlState(error) !== lockNotAvailable) throw error;
-      throw new RollgateError(
-        'CUT_REFUSED',
-        'could not create the publication: timed out after 5 s waiting for a table lock',
-        'Wait for maintenance commands such as VACUUM, ANALYZE or CREATE INDEX to finish. rollgate retries automatically.',
-        { cause: error },
-      );
-    }
-    await client.query('COMMIT');
+    }),
+  ).catch((error: unknown) => {
+    if (!hasSqlState(error, 'lock_not_available')) throw error;
+    throw new RollgateError(
+      'CUT_REFUSED',
+      'could not create the publication: timed out after 5 s waiting for a table lock',
+      'Wait for maintenance commands such as VACUUM, ANALYZE or CREATE INDEX to finish. rollgate retries automatically.',
+      { cause: error },
+    );
   });
 }
 
@@ -122,7 +107,7 @@ const sameTables = (some: readonly string[], others: readonly string[]): boolean
 async function readPublication(client: ClientBase, name: string): Promise<string[] | undefined> {
   const { rows } = await client.query<{ comment: string | null; tables: string[] }>(
     `SELECT obj_description(p.oid, 'pg_publication') AS comment,
-            ARRAY(SELECT ${quotedName} FROM pg_publication_rel r JOIN pg_class c ON c.oid = r.prrelid
+            ARRAY(SELECT ${quotedName()} FROM pg_publication_rel r JOIN pg_class c ON c.oid = r.prrelid
                     JOIN pg_namespace n ON n.oid = c.relnamespace
                    WHERE r.prpubid = p.oid) AS tables
        FROM pg_publication p WHERE p.pubname = $1`,
@@ -163,33 +148,26 @@ export async function createSlot(client: ClientBase, name: string): Promise<void
   await client.query("SELECT pg_create_logical_replication_slot($1, 'pgoutput')", [name]);
 }
 
-const objectInUse = '55006';
-const undefinedObject = '42704';
-
 /** Drop it, whoever reads it. Idempotent. @throws SYSTEM_REFUSED when its walsender does not leave */
 export async function dropSlot(client: ClientBase, name: string, ctx: EffectContext): Promise<void> {
-  const gone = await waitUntil(
-    async () => {
-      const reader = 'SELECT active_pid FROM pg_replication_slots WHERE slot_name = $1';
-      const pid = await scalar<number | null>(client, reader, [name]);
-      if (pid === undefined) return true;
-      if (pid !== null) {
-        await client.query('SELECT pg_terminate_backend($1)', [pid]);
-        return false;
-      }
-      try {
-        await client.query('SELECT pg_drop_replication_slot($1)', [name]);
-        return true;
-      } catch (error) {
-        // Somebody took it, or dropped it, in between: the next look shows it.
-        if ([objectInUse, undefinedObject].includes(sqlState(error))) return false;
-        throw error;
-      }
-    },
-    { timeoutMs: 30_000, pollMs: 20 },
-    ctx,
-  );
-  if (gone) return;
+  const tryDrop = async (): Promise<boolean> => {
+    const reader = 'SELECT active_pid FROM pg_replication_slots WHERE slot_name = $1';
+    const pid = await scalar<number | null>(client, reader, [name]);
+    if (pid === undefined) return true;
+    if (pid !== null) {
+      await client.query('SELECT pg_terminate_backend($1)', [pid]);
+      return false;
+    }
+    try {
+      await client.query('SELECT pg_drop_replication_slot($1)', [name]);
+      return true;
+    } catch (error) {
+      // Somebody took it, or dropped it, in between: the next look shows it.
+      if (hasSqlState(error, 'object_in_use', 'undefined_object')) return false;
+      throw error;
+    }
+  };
+  if (await waitUntil(tryDrop, { timeoutMs: 30_000, pollMs: 20 }, ctx)) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
     `could not drop replication slot ${name}: its WAL sender did not terminate`,

@@ -2,7 +2,7 @@ import type { ClientBase } from 'pg';
 import type { Direction, EffectContext, MigrationFacet, Observed, Pair } from '../../../../core/index.js';
 import { known, receiverOf, RollgateError, senderOf, unknown, valueOf } from '../../../../core/index.js';
 import { counted } from '../../../../core/format.js';
-import { waitUntil } from '../../../../util/poll.js';
+import { poll, waitUntil } from '../../../../util/poll.js';
 import {
   fenceBypass,
   lookPublication,
@@ -13,11 +13,12 @@ import {
   streamName,
 } from '../../server/objects.js';
 import { isUnreachable, primaryIfThere, primaryOf, type Server } from '../../server/primary.js';
-import { majorVersion, scalar } from '../../server/query.js';
+import { currentSettings, majorVersion, scalar } from '../../server/query.js';
 import { type Sessions, settingsOf } from '../../server/sessions.js';
 import { isOfFormerKind, readFact } from '../bookkeeping.js';
 import { isAudited } from '../cutover/foreign-writes.js';
 import { readSideState } from '../cutover/side-state.js';
+import { streamPrimaries } from '../servers.js';
 import { flushAsBefore, flushAtOnce } from './flushes.js';
 import { boundKeptWal, droppedFor, type RoomForWal } from './kept-wal.js';
 import { isOpenAndMute, openAndMute } from './muting.js';
@@ -48,7 +49,7 @@ export function createStream(sessions: Sessions, room?: RoomForWal): StreamFacet
       const most = await room?.(sender, ctx);
       if (most !== undefined) await boundKeptWal(sender, direction, most);
     },
-    stream: streamView(sessions),
+    stream: (pair, direction, ctx) => streamView(sessions, pair, direction, ctx),
     stopStream: (pair, direction, ctx) => stopStream(sessions, pair, direction, ctx),
   };
 }
@@ -89,10 +90,7 @@ async function startStream(
   ctx: EffectContext,
 ): Promise<Server> {
   const name = streamName(direction);
-  const [sender, receiver] = await Promise.all([
-    primaryOf(sessions, pair[senderOf(direction)]),
-    primaryOf(sessions, pair[receiverOf(direction)]),
-  ]);
+  const [sender, receiver] = await streamPrimaries(sessions, pair, direction, primaryOf);
   const sends = await sender.on(async (client) => ({
     version: await majorVersion(client),
     publications: (await isOfFormerKind(client)) ? [name] : [name, markerPublication(direction)],
@@ -115,19 +113,13 @@ async function startStream(
     else await createSubscription(client, receiver.node, wanted, sends);
   }, patient);
 
-  const flows = await waitUntil(
-    async () => {
-      const { flowing, lag } = await streamView(sessions)(pair, direction, ctx);
-      // A side that cannot be asked is another matter than a stream that does not flow: the call is repeated.
-      if (lag.kind === 'unknown') {
-        await Promise.all([primaryOf(sessions, sender.cluster), primaryOf(sessions, receiver.cluster)]);
-      }
-      return flowing.kind === 'known' && flowing.value;
-    },
-    { timeoutMs: 30_000, pollMs: 20 },
-    ctx,
-  );
-  if (flows) return sender;
+  const isFlowing = async (): Promise<boolean> => {
+    const { flowing, lag } = await streamView(sessions, pair, direction, ctx);
+    // A side that cannot be asked is another matter than a stream that does not flow: the call is repeated.
+    if (lag.kind === 'unknown') await streamPrimaries(sessions, pair, direction, primaryOf);
+    return flowing.kind === 'known' && flowing.value;
+  };
+  if (await waitUntil(isFlowing, { timeoutMs: 30_000, pollMs: 20 }, ctx)) return sender;
   throw new RollgateError(
     'SYSTEM_REFUSED',
     `subscription ${name} on ${receiver.node} is not streaming from ${sender.node}`,
@@ -176,10 +168,7 @@ export async function stopStream(
   ctx: EffectContext,
 ): Promise<void> {
   const name = streamName(direction);
-  const [sender, receiver] = await Promise.all([
-    primaryIfThere(sessions, pair[senderOf(direction)]),
-    primaryIfThere(sessions, pair[receiverOf(direction)]),
-  ]);
+  const [sender, receiver] = await streamPrimaries(sessions, pair, direction, primaryIfThere);
   if (sender instanceof RollgateError && receiver instanceof RollgateError) throw receiver;
   if (!(sender instanceof RollgateError)) await requireNotWaitedFor(sender, name);
   if (!(receiver instanceof RollgateError)) await stopReceiving(sessions, receiver, direction, ctx);
@@ -206,9 +195,7 @@ async function stopReceiving(
   direction: Direction,
   ctx: EffectContext,
 ): Promise<void> {
-  await receiver.on((client) => dropSubscription(client, streamName(direction)), {
-    statementTimeoutMs: 60_000,
-  });
+  await receiver.on((client) => dropSubscription(client, streamName(direction)), patient);
   await flushAsBefore(sessions, receiver, ctx);
   // The audit ends with the subscription. If a fence created the slot, reverting that fence still needs it.
   await receiver.on(async (client) => {
@@ -229,8 +216,7 @@ const stopSending = ({ on }: Server, direction: Direction, ctx: EffectContext): 
 
 /** Every commit on the sender would hang, ours first. */
 async function requireNotWaitedFor({ node, on }: Server, name: string): Promise<void> {
-  const rule = "SELECT current_setting('synchronous_standby_names')";
-  const names = (await on((client) => scalar<string>(client, rule))) ?? '';
+  const [names = ''] = await on((client) => currentSettings(client, 'synchronous_standby_names'));
   if (!names.includes(name)) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
@@ -250,45 +236,45 @@ const longestWait = `SELECT extract(epoch FROM max(clock_timestamp() - query_sta
  * The sender reports how far the receiver is behind, the receiver whether it fails. Counters:
  * https://www.postgresql.org/docs/18/monitoring-stats.html#MONITORING-PG-STAT-SUBSCRIPTION-STATS
  */
-const streamView =
-  (sessions: Sessions): MigrationFacet['stream'] =>
-  async (pair, direction, ctx) => {
-    const name = streamName(direction);
-    const [sender, receiver] = await Promise.all([
-      primaryIfThere(sessions, pair[senderOf(direction)]),
-      primaryIfThere(sessions, pair[receiverOf(direction)]),
-    ]);
-    const [slot, subscription] = await Promise.all([
-      observe(sender, (client) => readSlot(client, name)),
-      observe(receiver, (client) => readSubscription(client, name)),
-    ]);
-    const dropped =
-      slot.kind === 'known' && slot.value === undefined
-        ? await observe(sender, (client) => droppedFor(client, direction))
-        : undefined;
-    const replaced =
-      receiver instanceof RollgateError
-        ? known(false)
-        : await observe(receiver, (client) => isReplaced(client, receiver.node, name));
-    const waited = await observe(sender, async (client) => (await scalar<number>(client, longestWait)) ?? 0);
-    const hushed = valueOf(await observe(sender, (client) => isOpenAndMute(client, direction))) === true;
-    const error = hushed
-      ? openAndMute(pair[senderOf(direction)].name, direction)
-      : await errorOf(name, { sender, receiver, slot, subscription }, ctx);
-    return {
-      ...(waited.kind === 'known' && { commitWaitMs: waited.value }),
-      flowing: hushed ? known(false) : flowing(slot, subscription),
-      lag:
-        replaced.kind === 'unknown'
-          ? replaced
-          : replaced.value
-            ? unknown(
-                `${pair[receiverOf(direction)].name} failed over after subscription ${name} was created, so its new primary may be missing changes that the previous primary acknowledged`,
-              )
-            : lag(name, { sender, slot, subscription }, dropped && valueOf(dropped)),
-      ...(error !== undefined && { error }),
-    };
+async function streamView(
+  sessions: Sessions,
+  pair: Pair,
+  direction: Direction,
+  ctx: EffectContext,
+): ReturnType<MigrationFacet['stream']> {
+  const name = streamName(direction);
+  const [sender, receiver] = await streamPrimaries(sessions, pair, direction, primaryIfThere);
+  const [slot, subscription] = await Promise.all([
+    observe(sender, (client) => readSlot(client, name)),
+    observe(receiver, (client) => readSubscription(client, name)),
+  ]);
+  const dropped =
+    slot.kind === 'known' && slot.value === undefined
+      ? await observe(sender, (client) => droppedFor(client, direction))
+      : undefined;
+  const replaced =
+    receiver instanceof RollgateError
+      ? known(false)
+      : await observe(receiver, (client) => isReplaced(client, receiver.node, name));
+  const waited = await observe(sender, async (client) => (await scalar<number>(client, longestWait)) ?? 0);
+  const hushed = valueOf(await observe(sender, (client) => isOpenAndMute(client, direction))) === true;
+  const error = hushed
+    ? openAndMute(pair[senderOf(direction)].name, direction)
+    : await errorOf(name, { sender, receiver, slot, subscription }, ctx);
+  return {
+    ...(waited.kind === 'known' && { commitWaitMs: waited.value }),
+    flowing: hushed ? known(false) : flowing(slot, subscription),
+    lag:
+      replaced.kind === 'unknown'
+        ? replaced
+        : replaced.value
+          ? unknown(
+              `${pair[receiverOf(direction)].name} failed over after subscription ${name} was created, so its new primary may be missing changes that the previous primary acknowledged`,
+            )
+          : lag(name, { sender, slot, subscription }, dropped && valueOf(dropped)),
+    ...(error !== undefined && { error }),
   };
+}
 
 async function observe<T>(
   at: Server | RollgateError,
@@ -345,25 +331,19 @@ async function errorOf(name: string, seen: Seen, ctx: EffectContext): Promise<st
   if (receiver instanceof RollgateError || subscription.kind === 'unknown' || !subscription.value)
     return undefined;
   const before = subscription.value;
+  const read = (): Promise<StreamSubscription | undefined> =>
+    receiver.on((client) => readSubscription(client, name));
+  const briefly = { timeoutMs: watchMs, pollMs: 50 };
   if (before.errors === undefined) {
     // A worker that fails is begun again only after seconds. Where the sender has its slot, that is why there is none.
     if (!before.enabled || valueOf(slot) === undefined) return undefined;
-    const runs = async (): Promise<boolean> =>
-      (await receiver.on((client) => readSubscription(client, name)))?.running !== false;
-    if (before.running || (await waitUntil(runs, { timeoutMs: watchMs, pollMs: 50 }, ctx))) return undefined;
+    const runs = async (): Promise<boolean> => (await read())?.running !== false;
+    if (before.running || (await waitUntil(runs, briefly, ctx))) return undefined;
     return `the apply worker for subscription ${name} on ${receiver.node} exited (see the server log for the cause)`;
   }
   if (before.errors === 0) return undefined;
-  let now: StreamSubscription | undefined = before;
-  await waitUntil(
-    async () => {
-      now = await receiver.on((client) => readSubscription(client, name));
-      return now?.running !== true || now.errors !== before.errors;
-    },
-    { timeoutMs: watchMs, pollMs: 50 },
-    ctx,
-  );
-  if (now.running && now.errors === before.errors) return undefined;
+  const now = await poll(read, (s) => s?.running !== true || s.errors !== before.errors, briefly, ctx);
+  if (!now || (now.running && now.errors === before.errors)) return undefined;
   const conflicts = Object.entries(now.conflicts).map(([kind, count]) => `${kind} ${count}`);
   const detail = conflicts.length > 0 ? ` (conflicts: ${conflicts.join(', ')})` : '';
   return `subscription ${name} on ${receiver.node} had ${counted(now.errors ?? before.errors, 'apply error')}${detail}; see the server log for the cause`;

@@ -3,7 +3,7 @@ import { type ClusterSpec, messageOf, nodeSpec, RollgateError } from '../../../.
 import { formatConninfo } from '../../server/conninfo.js';
 import { passGuard } from '../../server/objects.js';
 import { timelineOf } from '../../server/primary.js';
-import { majorVersion, sqlState, transaction } from '../../server/query.js';
+import { currentDatabaseOid, hasSqlState, majorVersion, transaction } from '../../server/query.js';
 import { applicationName, type Sessions, settingsOf } from '../../server/sessions.js';
 import type { PostgresSettings } from '../../settings.js';
 import { dropFacts, hasBookkeeping, readFact, unlogged, writeFact } from '../bookkeeping.js';
@@ -38,7 +38,7 @@ export async function readSubscription(
                      WHERE w.subid = s.oid AND w.pid IS NOT NULL AND w.relid IS NULL 
                        AND to_jsonb(w) ->> 'leader_pid' IS NULL) AS running
        FROM pg_subscription s
-      WHERE s.subname = $1 AND s.subdbid = (SELECT oid FROM pg_database WHERE datname = current_database())`,
+      WHERE s.subname = $1 AND s.subdbid = ${currentDatabaseOid}`,
     [name],
   );
   const [row] = rows;
@@ -157,11 +157,15 @@ export async function forgetSubscription(client: ClientBase, name: string): Prom
 
 const levelOf = (waits: boolean): string => (waits ? 'on' : 'off');
 
-/** `connection_failure`, `sqlclient_unable_to_establish_sqlconnection`, and a publisher that refuses. */
-const connectionCodes = ['08006', '08001', '08P01'];
-
-const isUncoded = (error: unknown): boolean =>
-  sqlState(error) === 'XX000' && messageOf(error).includes('could not connect to the publisher');
+/** Before PostgreSQL 14, a failure to connect to the publisher has no specific SQLSTATE. */
+const isConnectionFailure = (error: unknown): boolean =>
+  hasSqlState(
+    error,
+    'connection_failure',
+    'sqlclient_unable_to_establish_sqlconnection',
+    'protocol_violation',
+  ) ||
+  (hasSqlState(error, 'internal_error') && messageOf(error).includes('could not connect to the publisher'));
 
 async function changing(client: ClientBase, body: () => Promise<void>): Promise<void> {
   try {
@@ -170,8 +174,7 @@ async function changing(client: ClientBase, body: () => Promise<void>): Promise<
       await body();
     });
   } catch (error) {
-    // Before 14 a sender that cannot be reached has no code of its own.
-    if (!connectionCodes.includes(sqlState(error)) && !isUncoded(error)) throw error;
+    if (!isConnectionFailure(error)) throw error;
     if (messageOf(error).includes('"system"')) {
       throw new RollgateError(
         'SYSTEM_REFUSED',

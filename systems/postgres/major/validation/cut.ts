@@ -6,36 +6,27 @@ import {
   type ExportCut,
   type HeldSnapshot,
   type MigrationFacet,
-  type Pair,
   RollgateError,
   type Side,
 } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
 import { streamName } from '../../server/objects.js';
-import { parseLsn, primaryOf, type Server } from '../../server/primary.js';
+import { parseLsn, type Server } from '../../server/primary.js';
 import { finds, scalar } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { dropFacts, hasBookkeeping, readFact, writeFact } from '../bookkeeping.js';
+import { exportName } from '../export.js';
 import { findHeld, holdSnapshot, releaseHeld } from '../held-snapshot.js';
+import { pairPrimaries, type Servers } from '../servers.js';
 import { type ExactCut, exactCut } from './exact-cut.js';
 import { cutLock, type Exported, openLockSession } from './locked-moment.js';
 import { readSnapshot } from './row-hash.js';
-
-/** The name under which the source holds the snapshot of the export. */
-const exportName = 'export';
-
-type Servers = Readonly<Record<Side, Server>>;
 
 /**
  * Cuts of a migration, and their release. A cut is what the destination has a record of: without it the snapshots of
  * that name are left over from an attempt that was broken off, and are released.
  */
 export function createCut({ sessions }: { sessions: Sessions }): Pick<MigrationFacet, 'cut' | 'releaseCut'> {
-  const serversOf = async (pair: Pair): Promise<Servers> => ({
-    source: await primaryOf(sessions, pair.source),
-    destination: await primaryOf(sessions, pair.destination),
-  });
-
   return {
     async cut(pair, options, ctx) {
       if (options.name === exportName) {
@@ -45,7 +36,7 @@ export function createCut({ sessions }: { sessions: Sessions }): Pick<MigrationF
           'Use a different snapshot name.',
         );
       }
-      const servers = await serversOf(pair);
+      const servers = await pairPrimaries(sessions, pair);
       const { name, direction, export: exported } = options;
       return asOneAttempt(servers.destination, options, ctx, async () => {
         const found = await heldCut(servers, name);
@@ -64,7 +55,7 @@ export function createCut({ sessions }: { sessions: Sessions }): Pick<MigrationF
     },
 
     async releaseCut(pair, { name }) {
-      const servers = await serversOf(pair);
+      const servers = await pairPrimaries(sessions, pair);
       await servers.destination.on((client) => forgetCut(client, name));
       await releaseBoth(servers, name);
     },

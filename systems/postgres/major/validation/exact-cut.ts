@@ -1,18 +1,20 @@
 import { randomInt } from 'node:crypto';
-import { setTimeout as delay } from 'node:timers/promises';
 import type { ClientBase } from 'pg';
+import { formatMs } from '../../../../core/format.js';
 import type { Direction, EffectContext, Side } from '../../../../core/index.js';
 import { receiverOf, RollgateError, senderOf } from '../../../../core/index.js';
-import { waitUntil } from '../../../../util/poll.js';
+import { poll, sleep, waitUntil } from '../../../../util/poll.js';
 import { forgetActivity } from '../../server/end-sessions.js';
 import { streamName } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
-import { finds, scalar } from '../../server/query.js';
+import { currentDatabaseOid, finds, scalar } from '../../server/query.js';
 import type { OwnSession } from '../../server/sessions.js';
 import { markersOf } from '../bookkeeping.js';
+import { blocksShareLock } from '../cutover/clients.js';
+import { beginSnapshot } from '../held-snapshot.js';
+import type { Servers } from '../servers.js';
 import { readSlot } from '../stream/publication.js';
 import {
-  beginSnapshot,
   cutLock,
   ensureCutTrigger,
   type Exported,
@@ -20,6 +22,7 @@ import {
   flushLog,
   lockAndMark,
   type LockedMoment,
+  type LockOptions,
   openCutSession,
   openLockSession,
 } from './locked-moment.js';
@@ -61,7 +64,7 @@ const forgottenMs = 10_000;
  * @throws CUT_REFUSED when there was no such moment in time; SYSTEM_UNREACHABLE
  */
 export async function exactCut<T>(
-  servers: Readonly<Record<Side, Server>>,
+  servers: Servers,
   options: CutOptions,
   ctx: EffectContext,
   keep: (cut: ExactCut) => Promise<T>,
@@ -80,11 +83,8 @@ export async function exactCut<T>(
     );
   const markers = await sender.on((client) => markersOf(client, direction));
   await receiver.on((client) => ensureCutTrigger(client, markers));
-  const flows = await waitUntil(
-    () => receiver.on((client) => isApplying(client, stream)),
-    { timeoutMs, pollMs: 20 },
-    ctx,
-  );
+  const isRunning = (): Promise<boolean> => receiver.on((client) => isApplying(client, stream));
+  const flows = await waitUntil(isRunning, { timeoutMs, pollMs: 20 }, ctx);
   if (!flows) throw refused(options, `subscription ${stream} is not applying changes on ${receiver.node}`);
   const tables = await sender.on(async (client) => {
     // Of cuts before, also of those that were given up.
@@ -118,7 +118,7 @@ export async function exactCut<T>(
     longestMs = Math.max(longestMs, attempt.pauseMs);
     if (performance.now() >= until) throw refused(options, attempt.why);
     // Whoever was in the way, and whoever has waited for us, goes first.
-    await delay(ordinaryMs + 5 * attempt.pauseMs * Math.random(), undefined, { signal: ctx.signal });
+    await sleep(ordinaryMs + 5 * attempt.pauseMs * Math.random(), ctx.signal);
   }
 }
 
@@ -131,23 +131,14 @@ type Attempt<T> =
 
 async function attemptCut<T>(
   { sender, receiver }: { sender: Server; receiver: Server },
-  options: {
-    tables: readonly string[];
-    markers: string;
-    maxWritePauseMs: number;
-    lockTimeoutMs: number;
-    until: number;
-  },
+  options: LockOptions & { maxWritePauseMs: number; until: number },
   ctx: EffectContext,
   keep: (moment: LockedMoment, stood: Exported, pauseMs: number) => Promise<T>,
 ): Promise<Attempt<T>> {
-  const { tables, markers, maxWritePauseMs, lockTimeoutMs, until } = options;
+  const { maxWritePauseMs, until } = options;
   const opened: OwnSession[] = [];
   const open = async (on: Server, bounds: Record<string, number>): Promise<OwnSession> => {
-    const values = Object.fromEntries(
-      Object.entries(bounds).map(([name, ms]) => [name, `${Math.ceil(ms)}ms`]),
-    );
-    const session = await openCutSession(on, values);
+    const session = await openCutSession(on, bounds);
     opened.push(session);
     return session;
   };
@@ -166,11 +157,12 @@ async function attemptCut<T>(
     const locker = await open(sender, lockBounds);
     // One name for each attempt: a marker of one that was given up holds up nobody.
     const marker = `${markerPrefix}${randomInt(2 ** 47).toString(36)}`;
-    await closeGate(gate, marker);
-    await beginSnapshot(exporter);
+    // The apply worker waits at this marker until the lock is released.
+    await gate.client.query('SELECT pg_advisory_lock($1, hashtext($2))', [cutLock, marker]);
+    await exporter.client.query(beginSnapshot);
 
     const began = performance.now();
-    const moment = await lockAndMark({ locker, exporter }, { tables, markers, marker, lockTimeoutMs });
+    const moment = await lockAndMark({ locker, exporter }, marker, options);
     const pauseMs = performance.now() - began;
     if (!moment) {
       return {
@@ -201,7 +193,7 @@ function refused({ name, timeoutMs }: CutOptions, why: string): RollgateError {
 
 function describe({ pid, application, ageMs }: Writer, node: string): string {
   const who = pid === null ? application : `pid ${pid} (${application})`;
-  return `${who} on ${node} holds a table lock in a transaction that has been open for ${(ageMs / 1000).toFixed(1)} s, and waiting for that lock would block other writes`;
+  return `${who} on ${node} holds a table lock in a transaction that has been open for ${formatMs(ageMs)}, and waiting for that lock would block other writes`;
 }
 
 /** A transaction that holds what a SHARE lock has to wait for. */
@@ -217,15 +209,6 @@ interface Writer {
 /** How long an automatic VACUUM is waited for before it is asked to go, ms: as PostgreSQL itself does by default. */
 const vacuumMs = 1000;
 
-/** https://www.postgresql.org/docs/17/explicit-locking.html#LOCKING-TABLES */
-const conflicting = [
-  'RowExclusiveLock',
-  'ShareUpdateExclusiveLock',
-  'ShareRowExclusiveLock',
-  'ExclusiveLock',
-  'AccessExclusiveLock',
-];
-
 /** The oldest transaction that a SHARE lock on any of the tables would have to wait for now. */
 async function oldestWriter(client: ClientBase, tables: readonly string[]): Promise<Writer | undefined> {
   const { rows } = await client.query<Writer>(
@@ -236,11 +219,11 @@ async function oldestWriter(client: ClientBase, tables: readonly string[]): Prom
        FROM pg_locks l
        LEFT JOIN pg_stat_activity a ON a.pid = l.pid
        LEFT JOIN pg_prepared_xacts p ON l.pid IS NULL AND l.virtualtransaction = '-1/' || p.transaction
-      WHERE l.locktype = 'relation' AND l.granted AND l.mode = ANY ($1)
-        AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())
-        AND l.relation = ANY (SELECT to_regclass(name) FROM unnest($2::text[]) AS name)
+      WHERE l.locktype = 'relation' AND l.granted AND ${blocksShareLock}
+        AND l.database = ${currentDatabaseOid}
+        AND l.relation = ANY (SELECT to_regclass(name) FROM unnest($1::text[]) AS name)
       ORDER BY coalesce(a.xact_start, p.prepared) LIMIT 1`,
-    [conflicting, tables],
+    [tables],
   );
   return rows[0];
 }
@@ -251,23 +234,24 @@ async function oldestWriter(client: ClientBase, tables: readonly string[]): Prom
  * moment.
  * @returns the writer that was still there at the end of the time, if any
  */
-async function waitForQuiet(
+function waitForQuiet(
   server: Server,
   tables: readonly string[],
   { patienceMs, mostMs, until }: { patienceMs: number; mostMs: number; until: number },
   ctx: EffectContext,
 ): Promise<Writer | undefined> {
   const began = performance.now();
-  for (;;) {
+  const findBlocker = async (): Promise<Writer | undefined> => {
     const writer = await server.on((client) => oldestWriter(client, tables));
     const now = performance.now();
     const patience = Math.min(mostMs, patienceMs * 2 ** Math.floor((now - began) / 500));
     if (writer === undefined || writer.ageMs <= patience) return undefined;
-    if (now >= until) return writer;
-    if (writer.yields && writer.ageMs > vacuumMs) await server.on((client) => endVacuum(client, writer));
-    ctx.heartbeat({ waitsFor: writer.pid });
-    await delay(5, undefined, { signal: ctx.signal });
-  }
+    if (now < until && writer.yields && writer.ageMs > vacuumMs)
+      await server.on((client) => endVacuum(client, writer));
+    return writer;
+  };
+  const details = (writer?: Writer): unknown => ({ waitsFor: writer?.pid });
+  return poll(findBlocker, (writer) => !writer, { timeoutMs: until - began, pollMs: 5, details }, ctx);
 }
 
 /**
@@ -292,11 +276,6 @@ const isApplying = (client: ClientBase, subscription: string): Promise<boolean> 
     [subscription],
   );
 
-/** From now on whoever applies that marker waits, until the gate is opened or its session ends. */
-async function closeGate({ client }: OwnSession, marker: string): Promise<void> {
-  await client.query('SELECT pg_advisory_lock($1, hashtext($2))', [cutLock, marker]);
-}
-
 /**
  * Wait until the receiver stands at the marker, take its snapshot there, and let it go on.
  * @returns `undefined` when it has not come to the marker in time
@@ -306,13 +285,18 @@ async function snapshotAtMarker(
   { marker, until }: { marker: string; until: number },
   ctx: EffectContext,
 ): Promise<Exported | undefined> {
-  await beginSnapshot(reader);
-  while (!(await isWaiting(gate, marker))) {
-    if (performance.now() >= until) return undefined;
-    ctx.heartbeat({ waitsFor: 'marker' });
-    await delay(2, undefined, { signal: ctx.signal });
-    await forgetActivity(gate.client);
-  }
+  await reader.client.query(beginSnapshot);
+  let attempts = 0;
+  const hasArrived = async (): Promise<boolean> => {
+    if (attempts++ > 0) await forgetActivity(gate.client);
+    return isWaiting(gate, marker);
+  };
+  const options = {
+    timeoutMs: until - performance.now(),
+    pollMs: 2,
+    details: () => ({ waitsFor: 'marker' }),
+  };
+  if (!(await waitUntil(hasArrived, options, ctx))) return undefined;
   const exported = await exportSnapshot(reader);
   const unlock = 'SELECT pg_advisory_unlock($1, hashtext($2))';
   const stood = await scalar<boolean>(gate.client, unlock, [cutLock, marker]);
@@ -327,7 +311,7 @@ const isWaiting = ({ client }: OwnSession, marker: string): Promise<boolean> =>
     `SELECT FROM pg_locks l JOIN pg_stat_activity a USING (pid)
       WHERE l.locktype = 'advisory' AND NOT l.granted AND l.objsubid = 2
         AND l.classid = $1::oid AND l.objid = (hashtext($2)::bigint & 4294967295)::oid
-        AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())
+        AND l.database = ${currentDatabaseOid}
         AND a.backend_type LIKE 'logical replication %'`,
     [cutLock, marker],
   );

@@ -1,10 +1,16 @@
-import type { ClientBase } from 'pg';
-import type { Cut, EffectContext, MigrationFacet, Mismatch, Pair, Side } from '../../../../core/index.js';
+import type { MigrationFacet, Mismatch, Side } from '../../../../core/index.js';
 import { RollgateError } from '../../../../core/index.js';
-import { primaryOf } from '../../server/primary.js';
-import { columnOf } from '../../server/query.js';
+import { columnOf, queryRows } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
-import { columnsOf, isReadable, readSnapshot, rowHash, type TableColumn } from './row-hash.js';
+import { otherSide, pairPrimaries } from '../servers.js';
+import {
+  columnsOf,
+  isReadable,
+  readSnapshot,
+  rowHash,
+  type TableColumn,
+  type TableScan,
+} from './row-hash.js';
 import { cutShort, rowsAt, rowsByKey, type ShownRow, tellApart } from './shown-row.js';
 
 /** How many rows of one side are taken into memory at once, unless one bucket has more. */
@@ -16,36 +22,37 @@ const rowsAtOnce = 200_000;
  */
 export function createLocate({ sessions }: { sessions: Sessions }): MigrationFacet['locate'] {
   return async (pair, cut, table, { limit, values }, ctx) => {
-    const readers = {
-      source: await readerOf(sessions, { pair, cut, table, side: 'source' }, ctx),
-      destination: await readerOf(sessions, { pair, cut, table, side: 'destination' }, ctx),
-    };
-    const onBoth = async <T>(
-      read: (client: ClientBase, columns: readonly TableColumn[]) => Promise<T>,
-    ): Promise<Record<Side, T>> => {
-      const [source, destination] = await Promise.all([
-        readers.source.read(read),
-        readers.destination.read(read),
-      ]);
+    const servers = await pairPrimaries(sessions, pair);
+    const read: TableReader = (side, body) =>
+      readSnapshot(servers[side], cut.snapshots[side].id, ctx, async (client) => {
+        if (await isReadable(client, table))
+          return body({ client, table, columns: await columnsOf(client, table) });
+        throw new RollgateError(
+          'CUT_LOST',
+          `cannot read table ${table} on ${servers[side].node} in validation snapshot ${cut.name}, because the table was truncated, rewritten or created after the snapshot was taken`,
+          'Retry the validation to compare the table using a new snapshot.',
+        );
+      });
+    const onBoth = async <T>(body: (scan: TableScan) => Promise<T>): Promise<Record<Side, T>> => {
+      const [source, destination] = await Promise.all([read('source', body), read('destination', body)]);
       return { source, destination };
     };
-
-    const key = await readers.source.read((client) => keyOf(client, table));
-    const by = keyedBy(key, await onBoth((_, columns) => Promise.resolve(columns)));
-    const buckets = await onBoth((client, columns) => bucketsOf(client, table, columns, by(columns)));
+    const key = await read('source', keyOf);
+    const by = keyedBy(key, await onBoth(({ columns }) => Promise.resolve(columns)));
+    const buckets = await onBoth((scan) => bucketsOf(scan, by(scan.columns)));
     const differ = differing(buckets.source, buckets.destination);
     const found: Mismatch[] = [];
     const seen: Record<Side, Set<string>> = { source: new Set(), destination: new Set() };
     const step = bucketsAtOnce(buckets, limit);
     for (let at = 0; at < differ.length && found.length < limit; at += step) {
       const batch = differ.slice(at, at + step);
-      const rows = await onBoth((client, columns) => rowsOf(client, table, columns, by(columns), batch));
+      const rows = await onBoth((scan) => rowsOf(scan, by(scan.columns), batch));
       const left = {
         source: surplus(rows.source, rows.destination),
         destination: surplus(rows.destination, rows.source),
       };
       found.push(
-        ...(await pairRows(readers, { table, key, values }, left, { limit: limit - found.length, seen })),
+        ...(await pairRows(read, { table, key, values }, left, { limit: limit - found.length, seen })),
       );
     }
     return found;
@@ -71,43 +78,23 @@ function bucketsAtOnce(buckets: Record<Side, ReadonlyMap<number, Bucket>>, limit
   return Math.max(1, Math.min(2 * limit, Math.floor(rowsAtOnce / rows)));
 }
 
-async function readerOf(
-  sessions: Sessions,
-  { pair, cut, table, side }: { pair: Pair; cut: Cut; table: string; side: Side },
-  ctx: EffectContext,
-): Promise<TableReader> {
-  const server = await primaryOf(sessions, pair[side]);
-  return {
-    read: (body) =>
-      readSnapshot(server, cut.snapshots[side].id, ctx, async (client) => {
-        if (await isReadable(client, table)) return body(client, await columnsOf(client, table));
-        throw new RollgateError(
-          'CUT_LOST',
-          `cannot read table ${table} on ${server.node} in validation snapshot ${cut.name}, because the table was truncated, rewritten or created after the snapshot was taken`,
-          'Retry the validation to compare the table using a new snapshot.',
-        );
-      }),
-  };
-}
-
 /** Reads one table of one side, each time in a transaction of its own. */
-interface TableReader {
-  read<T>(body: (client: ClientBase, columns: readonly TableColumn[]) => Promise<T>): Promise<T>;
-}
+type TableReader = <T>(side: Side, body: (scan: TableScan) => Promise<T>) => Promise<T>;
 
-const otherThan = (side: Side): Side => (side === 'source' ? 'destination' : 'source');
+interface Comparison {
+  readonly table: string;
+  readonly key: readonly string[];
+  /** Whether mismatches include column values. */
+  readonly values: boolean;
+}
 
 /**
  * Rows that one side has and the other has not, each reported as what it is: `differs` when the other one has a row of the
  * same key, wherever that is. `seen` has the places of rows that have been reported already, and is added to.
  */
 async function pairRows(
-  readers: Readonly<Record<Side, TableReader>>,
-  {
-    table,
-    key,
-    values,
-  }: { readonly table: string; readonly key: readonly string[]; readonly values: boolean },
+  read: TableReader,
+  comparison: Comparison,
   left: Readonly<Record<Side, readonly PlacedRow[]>>,
   { limit, seen }: { limit: number; seen: Readonly<Record<Side, Set<string>>> },
 ): Promise<Mismatch[]> {
@@ -118,15 +105,13 @@ async function pairRows(
       .filter((place) => !seen[side].has(place))
       .slice(0, limit - found.length);
     if (places.length === 0) continue;
-    const rows = await readers[side].read((client, columns) => rowsAt(client, table, columns, key, places));
-    const partners = await readers[otherThan(side)].read((client, columns) =>
-      rowsByKey(client, table, columns, key, rows),
-    );
+    const rows = await read(side, (scan) => rowsAt(scan, comparison.key, places));
+    const partners = await read(otherSide(side), (scan) => rowsByKey(scan, comparison.key, rows));
     for (const row of rows) {
       const partner = partners.get(row);
       seen[side].add(row.place);
-      if (partner) seen[otherThan(side)].add(partner.place);
-      found.push(describe({ table, key, values, [side]: row, [otherThan(side)]: partner }));
+      if (partner) seen[otherSide(side)].add(partner.place);
+      found.push(describe({ ...comparison, [side]: row, [otherSide(side)]: partner }));
     }
   }
   return found;
@@ -136,7 +121,7 @@ async function pairRows(
  * Columns of the replica identity where it is an index, else of the primary key; none: rows have no key.
  * https://www.postgresql.org/docs/17/sql-altertable.html#SQL-ALTERTABLE-REPLICA-IDENTITY
  */
-const keyOf = (client: ClientBase, table: string): Promise<string[]> =>
+const keyOf = ({ client, table }: TableScan): Promise<string[]> =>
   columnOf(
     client,
     `SELECT a.attname
@@ -150,13 +135,7 @@ const keyOf = (client: ClientBase, table: string): Promise<string[]> =>
     [table],
   );
 
-function describe(pair: {
-  table: string;
-  key: readonly string[];
-  values: boolean;
-  source?: ShownRow;
-  destination?: ShownRow;
-}): Mismatch {
+function describe(pair: Comparison & Partial<Record<Side, ShownRow>>): Mismatch {
   const { table, source, destination, values } = pair;
   const row = source ?? destination;
   const names = [...(row?.values.keys() ?? [])];
@@ -208,9 +187,7 @@ const bucketOf = (columns: readonly TableColumn[]): string =>
  * @param by the columns that say in which bucket a row is: few are hashed faster than all when its rows are fetched
  */
 async function bucketsOf(
-  client: ClientBase,
-  table: string,
-  columns: readonly TableColumn[],
+  { client, table, columns }: TableScan,
   by: readonly TableColumn[],
 ): Promise<ReadonlyMap<number, Bucket>> {
   // Without OFFSET the inner select is merged into the outer one, and every row is hashed twice.
@@ -223,20 +200,17 @@ async function bucketsOf(
 }
 
 /** The rows of some buckets, made by the same columns. */
-async function rowsOf(
-  client: ClientBase,
-  table: string,
-  columns: readonly TableColumn[],
+const rowsOf = (
+  { client, table, columns }: TableScan,
   by: readonly TableColumn[],
   buckets: readonly number[],
-): Promise<PlacedRow[]> {
-  const { rows } = await client.query<PlacedRow>(
+): Promise<PlacedRow[]> =>
+  queryRows(
+    client,
     `SELECT ${rowHash(columns)}::text AS hash, t.ctid::text AS place
        FROM ONLY ${table} AS t WHERE ${bucketOf(by)} = ANY ($1::int[])`,
     [buckets],
   );
-  return rows;
-}
 
 /** Buckets that are not the same on both sides, in their order. */
 function differing(one: ReadonlyMap<number, Bucket>, other: ReadonlyMap<number, Bucket>): readonly number[] {

@@ -1,7 +1,7 @@
-import { type ClientBase, escapeLiteral, type QueryResult } from 'pg';
+import { type ClientBase, escapeLiteral } from 'pg';
 import { bookkeeping, passGuard } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
-import { finds, sqlState } from '../../server/query.js';
+import { finds, hasSqlState, queryRow, sqlState } from '../../server/query.js';
 import { applicationName, keepalives, type OwnSession } from '../../server/sessions.js';
 
 /** A snapshot that a session of ours has exported and still holds. */
@@ -16,6 +16,13 @@ export interface LockedMoment extends Exported {
   readonly position: string;
 }
 
+export interface LockOptions {
+  readonly tables: readonly string[];
+  /** The table into which the marker is inserted. */
+  readonly markers: string;
+  readonly lockTimeoutMs: number;
+}
+
 /**
  * Lock all tables against writers, have the exporter take its snapshot, write the marker, and let go. What writers wait
  * for is in between; `exporter` is in a transaction already and has taken no snapshot.
@@ -23,12 +30,8 @@ export interface LockedMoment extends Exported {
  */
 export async function lockAndMark(
   { locker, exporter }: { locker: OwnSession; exporter: OwnSession },
-  {
-    tables,
-    markers,
-    marker,
-    lockTimeoutMs,
-  }: { tables: readonly string[]; markers: string; marker: string; lockTimeoutMs: number },
+  marker: string,
+  { tables, markers, lockTimeoutMs }: LockOptions,
 ): Promise<LockedMoment | undefined> {
   const { client } = locker;
   try {
@@ -43,27 +46,23 @@ export async function lockAndMark(
     );
     return moment;
   } catch (error) {
-    if (gaveUp.includes(sqlState(locker.lost()) || sqlState(error))) return undefined;
+    if (isLockFailure(sqlState(locker.lost()) ? locker.lost() : error)) return undefined;
     throw error;
   }
 }
 
-/** No lock in time, or not all at once, or the server ended the session at its bound: nobody is waiting any more. */
-const gaveUp = ['55P03', '57014', '40P01', '25P03', '25P04'];
+/** Each of these errors aborts the transaction or the session, so writers are no longer blocked. */
+const isLockFailure = (error: unknown): boolean =>
+  hasSqlState(error, 'lock_not_available', 'query_canceled', 'deadlock_detected') ||
+  hasSqlState(error, 'idle_in_transaction_session_timeout', 'transaction_timeout');
 
 /** One with the snapshot that its transaction takes now. */
-export async function exportSnapshot({ client }: OwnSession): Promise<LockedMoment> {
-  const { rows } = await client.query<{ id: string; sees: string; position: string }>(
+export const exportSnapshot = ({ client }: OwnSession): Promise<LockedMoment> =>
+  queryRow(
+    client,
     `SELECT pg_export_snapshot() AS id, pg_current_snapshot()::text AS sees,
             pg_current_wal_insert_lsn()::text AS position`,
   );
-  const [row] = rows;
-  if (!row) throw new Error('pg_export_snapshot() returned no result');
-  return row;
-}
-
-export const beginSnapshot = async ({ client }: OwnSession): Promise<QueryResult> =>
-  client.query('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY');
 
 /** Have the log written to disk up to here: until then a marker is not sent. */
 export async function flushLog({ client }: OwnSession): Promise<void> {
@@ -73,16 +72,15 @@ export async function flushLog({ client }: OwnSession): Promise<void> {
 /** A server that vanishes without a word must not be waited for longer than this, ms. */
 const answerMs = 15_000;
 
-/** @param bounds settings by which the server ends the session when we do not. @throws SYSTEM_UNREACHABLE */
-export const openCutSession = (
-  server: Server,
-  bounds: Readonly<Record<string, string>>,
-): Promise<OwnSession> =>
-  server.open({
-    name: `${applicationName} cut`,
-    config: { query_timeout: answerMs },
-    settings: { ...keepalives, ...bounds },
-  });
+/**
+ * @param timeouts the server's timeout settings in milliseconds, which release the locks of a stalled worker
+ * @throws SYSTEM_UNREACHABLE
+ */
+export function openCutSession(server: Server, timeouts: Record<string, number>): Promise<OwnSession> {
+  const settings = { ...keepalives };
+  for (const [name, ms] of Object.entries(timeouts)) settings[name] = `${Math.ceil(ms)}ms`;
+  return server.open({ name: `${applicationName} cut`, config: { query_timeout: answerMs }, settings });
+}
 
 /**
  * A session for advisory locks, which the server ends when we have not used it for so long. It is in a transaction: for a session
@@ -90,8 +88,8 @@ export const openCutSession = (
  */
 export async function openLockSession(server: Server, idleMs: number): Promise<OwnSession> {
   const session = await openCutSession(server, {
-    idle_in_transaction_session_timeout: `${Math.ceil(idleMs)}ms`,
-    transaction_timeout: '0',
+    idle_in_transaction_session_timeout: idleMs,
+    transaction_timeout: 0,
   });
   try {
     await session.client.query('BEGIN');

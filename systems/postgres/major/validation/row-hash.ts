@@ -1,19 +1,19 @@
-import { setTimeout as delay } from 'node:timers/promises';
 import { type ClientBase, escapeIdentifier, escapeLiteral, type QueryResult } from 'pg';
 import {
   type EffectContext,
   type MigrationFacet,
   type RangeHash,
   RollgateError,
-  type TableSize,
 } from '../../../../core/index.js';
+import { sleep } from '../../../../util/poll.js';
 import { bookkeeping } from '../../server/objects.js';
 import { primaryOf, type Server } from '../../server/primary.js';
-import { columnOf, finds, scalar } from '../../server/query.js';
+import { columnOf, queryRows, scalar } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
-import { holdPrefix } from '../bookkeeping.js';
-import { isSnapshotGone } from '../held-snapshot.js';
-import { rowsIn } from '../pages.js';
+import { holdPrefix, quotedName } from '../bookkeeping.js';
+import { importSnapshot } from '../held-snapshot.js';
+import { backendExists } from '../long-session.js';
+import { rowsIn, wasRewritten } from '../pages.js';
 
 /** One column as it is hashed, shown and looked up. */
 export interface TableColumn {
@@ -22,6 +22,13 @@ export interface TableColumn {
   readonly type: string;
   /** Its binary form is not the same on two servers, or it has none: it is hashed as its text. */
   readonly byText: boolean;
+}
+
+/** A table and its columns, in a session that has imported a validation snapshot. */
+export interface TableScan {
+  readonly client: ClientBase;
+  readonly table: string;
+  readonly columns: readonly TableColumn[];
 }
 
 /**
@@ -34,8 +41,9 @@ const firstOwnOid = 10_000;
  * The columns of a table by name, as the session's snapshot has them: generated ones too, dropped ones not. A text search
  * vector that is generated is each server's own: its dictionaries change with the version.
  */
-export async function columnsOf(client: ClientBase, table: string): Promise<TableColumn[]> {
-  const { rows } = await client.query<TableColumn>(
+export const columnsOf = (client: ClientBase, table: string): Promise<TableColumn[]> =>
+  queryRows(
+    client,
     `SELECT a.attname AS name, format_type(a.atttypid, -1) AS type,
             bool_or(t.oid >= $2 OR t.typtype NOT IN ('b', 'r', 'm') OR t.typsend = 0 OR t.typname LIKE 'reg%')
               AS "byText"
@@ -48,8 +56,6 @@ export async function columnsOf(client: ClientBase, table: string): Promise<Tabl
       ORDER BY a.attname`,
     [table, firstOwnOid],
   );
-  return rows;
-}
 
 /** What the type itself prints. A cast to text would not do: it may be the user's own, and trims `character`. */
 export const asText = (column: TableColumn): string => {
@@ -130,14 +136,7 @@ export async function readSnapshot<T>(
 
 /** @returns the server's number of the session */
 async function begin(client: ClientBase, node: string, snapshot: string): Promise<number> {
-  try {
-    await client.query(
-      `BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT ${escapeLiteral(snapshot)}`,
-    );
-  } catch (error) {
-    if (!isSnapshotGone(error)) throw error;
-    throw lost(node, snapshot, error);
-  }
+  await importSnapshot(client, snapshot, (cause) => lost(node, snapshot, cause));
   const settings = Object.entries(pinned).map(
     ([name, value]) => `SET LOCAL ${name} = ${escapeLiteral(value)};`,
   );
@@ -180,8 +179,8 @@ async function watch(
   const signal = AbortSignal.any([ctx.signal, done]);
   for (;;) {
     ctx.heartbeat();
-    await delay(watchMs, undefined, { signal });
-    if (await on((client) => finds(client, 'SELECT FROM pg_stat_activity WHERE pid = $1', [pid]))) continue;
+    await sleep(watchMs, signal);
+    if (await on((client) => backendExists(client, pid))) continue;
     throw new RollgateError(
       'SYSTEM_UNREACHABLE',
       `the validation session on ${node} (pid ${pid}) ended unexpectedly`,
@@ -221,27 +220,14 @@ export function createHashRange({ sessions }: { sessions: Sessions }): Migration
 export async function isReadable(client: ClientBase, table: string): Promise<boolean> {
   if (!(await scalar<boolean>(client, 'SELECT to_regclass($1) IS NOT NULL', [table]))) return false;
   await client.query(`LOCK TABLE ONLY ${table} IN ACCESS SHARE MODE`);
-  const same = 'SELECT relfilenode = pg_relation_filenode(oid) FROM pg_class WHERE oid = to_regclass($1)';
-  return (await scalar<boolean | null>(client, same, [table])) === true;
+  return !(await wasRewritten(client, table));
 }
 
 /** The user's tables that a stream carries, by its publication on the sender. */
 export const publishedTables = (client: ClientBase, publication: string): Promise<string[]> =>
   columnOf(
     client,
-    `SELECT '"' || replace(schemaname, '"', '""') || '"."' || replace(tablename, '"', '""') || '"'
+    `SELECT ${quotedName('schemaname', 'tablename')}
        FROM pg_publication_tables WHERE pubname = $1 AND schemaname <> $2 ORDER BY 1`,
     [publication, bookkeeping],
   );
-
-/** How large tables are now; one that is not there has no page. */
-export async function tableSizes(client: ClientBase, tables: readonly string[]): Promise<TableSize[]> {
-  const { rows } = await client.query<{ table: string; pages: string; bytes: string }>(
-    `SELECT name AS table,
-            coalesce(pg_relation_size(to_regclass(name)) / current_setting('block_size')::int, 0)::text AS pages,
-            coalesce(pg_table_size(to_regclass(name)), 0)::text AS bytes
-       FROM unnest($1::text[]) WITH ORDINALITY AS wanted (name, place) ORDER BY place`,
-    [tables],
-  );
-  return rows.map(({ table, pages, bytes }) => ({ table, pages: Number(pages), bytes: Number(bytes) }));
-}

@@ -1,5 +1,5 @@
-import { escapeIdentifier, type ClientBase } from 'pg';
-import { asText, rowHash, type TableColumn } from './row-hash.js';
+import { escapeIdentifier } from 'pg';
+import { asText, rowHash, type TableColumn, type TableScan } from './row-hash.js';
 
 /** A value as it is reported: what it prints, and what it is. */
 interface ShownValue {
@@ -23,9 +23,7 @@ export const cutShort = (text: string | null): string | null => text?.slice(0, s
 
 /** Rows by their place. */
 export async function rowsAt(
-  client: ClientBase,
-  table: string,
-  columns: readonly TableColumn[],
+  { client, table, columns }: TableScan,
   key: readonly string[],
   places: readonly string[],
 ): Promise<ShownRow[]> {
@@ -41,9 +39,7 @@ export async function rowsAt(
  * can be used and 1.10 finds 1.100; those of a user's type, whose operators are not to be relied on, by what they print.
  */
 export async function rowsByKey(
-  client: ClientBase,
-  table: string,
-  columns: readonly TableColumn[],
+  { client, table, columns }: TableScan,
   key: readonly string[],
   of: readonly ShownRow[],
 ): Promise<ReadonlyMap<ShownRow, ShownRow>> {
@@ -74,29 +70,26 @@ export async function rowsByKey(
 interface SelectedRow {
   readonly place: string;
   readonly texts: readonly (string | null)[];
-  readonly lengths: readonly (string | null)[];
+  readonly lengths: readonly (number | null)[];
   readonly hashes: readonly string[];
 }
 
 function shown(columns: readonly TableColumn[], key: readonly string[]): string {
-  const array = (of: (column: TableColumn) => string, as: string): string =>
-    `ARRAY[${columns.map(of).join(', ')}]::text[] AS ${as}`;
+  const array = (of: (column: TableColumn) => string, as: string, type = 'text'): string =>
+    `ARRAY[${columns.map(of).join(', ')}]::${type}[] AS ${as}`;
   return [
     't.ctid::text AS place',
     array((c) => (key.includes(c.name) ? asText(c) : `left(${asText(c)}, ${shownLength})`), 'texts'),
-    array((c) => `length(${asText(c)})::text`, 'lengths'),
+    array((c) => `length(${asText(c)})`, 'lengths', 'int'),
     array((c) => `${rowHash([c])}::text`, 'hashes'),
   ].join(', ');
 }
 
 function readRow({ place, texts, lengths, hashes }: SelectedRow, columns: readonly TableColumn[]): ShownRow {
-  const values = columns.map(({ name }, i): [string, ShownValue] => {
-    const length = lengths[i] ?? null;
-    return [
-      name,
-      { text: texts[i] ?? null, length: length === null ? null : Number(length), hash: hashes[i] ?? '' },
-    ];
-  });
+  const values = columns.map(({ name }, i): [string, ShownValue] => [
+    name,
+    { text: texts[i] ?? null, length: lengths[i] ?? null, hash: hashes[i] ?? '' },
+  ]);
   return { place, values: new Map(values) };
 }
 

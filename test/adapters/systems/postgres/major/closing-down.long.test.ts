@@ -5,7 +5,6 @@ import { loseNode, sampleLaunch, startAgain, until } from '../../../../../lab/po
 import { createLocalHost } from '../../../../../hosts/local/host.js';
 import { createAccept } from '../../../../../systems/postgres/major/closing-down.js';
 import { openSurvivor } from '../../../../../systems/postgres/major/cutover/open-survivor.js';
-import { createSwitch } from '../../../../../systems/postgres/major/cutover/switch.js';
 import { createDiscard } from '../../../../../systems/postgres/major/discard.js';
 import { createMigration } from '../../../../../systems/postgres/major/migration.js';
 import { createStream } from '../../../../../systems/postgres/major/stream/stream.js';
@@ -69,7 +68,7 @@ async function copied(): Promise<void> {
 
 async function cutOver(): Promise<void> {
   const { pair, ctx, sessions } = real;
-  const change = createSwitch(sessions);
+  const change = createMigration(sessions);
   await createStream(sessions).startStream(pair, 'back', { synchronous: true }, ctx);
   const fence = await change.fence(pair, 'forward', { maxWritePauseMs: 15_000, timeoutMs: 20_000 }, ctx);
   await change.cutOver(pair, 'forward', fence, validated('forward'), ctx);
@@ -106,7 +105,7 @@ const fenced = (source: Listing) => ({
 describe('R-MIG-5: discarded', () => {
   it('both sides are as they were, also when it is called twice and from the middle of a fence', async () => {
     await copied();
-    const change = createSwitch(real.sessions);
+    const change = createMigration(real.sessions);
     await createStream(real.sessions).startStream(real.pair, 'back', { synchronous: true }, real.ctx);
     await change.fence(real.pair, 'forward', { maxWritePauseMs: 15_000, timeoutMs: 20_000 }, real.ctx);
     expect(await listing('source')).not.toEqual(before.source);
@@ -126,7 +125,7 @@ describe('R-MIG-5: discarded', () => {
     await copied();
     await cutOver();
     const { pair, ctx, sessions } = real;
-    const change = createSwitch(sessions);
+    const change = createMigration(sessions);
     await createStream(sessions).startStream(pair, 'forward', { synchronous: false }, ctx);
     const fence = await change.fence(pair, 'back', { maxWritePauseMs: 15_000, timeoutMs: 20_000 }, ctx);
     await change.cutOver(pair, 'back', fence, validated('back'), ctx);
@@ -152,7 +151,9 @@ describe('R-MIG-5: discarded', () => {
     const accepted = await listing('destination');
     await startAgain(real.sample.source, nodeOf.source);
     await until('A answers', async () => (await listing('source')).roles !== undefined);
-    await expect(createSwitch(real.sessions).unfence(real.pair, 'forward', real.ctx)).rejects.toMatchObject({
+    await expect(
+      createMigration(real.sessions).unfence(real.pair, 'forward', real.ctx),
+    ).rejects.toMatchObject({
       code: 'PRIMARY_MOVED',
     });
     await discard();

@@ -14,10 +14,9 @@ import {
   type SamplePairOptions,
 } from '../../../../../lab/postgres/sample-pair.js';
 import { createCopyRange } from '../../../../../systems/postgres/major/copy.js';
-import { createDdlGuard } from '../../../../../systems/postgres/major/ddl-guard.js';
 import { createExport } from '../../../../../systems/postgres/major/export.js';
-import { createPrepare } from '../../../../../systems/postgres/major/migration.js';
-import { createSchemaSteps } from '../../../../../systems/postgres/major/schema.js';
+import { prepareClusters } from '../../../../../systems/postgres/major/migration.js';
+import { createSchema, finishSchema } from '../../../../../systems/postgres/major/schema.js';
 import { createTables } from '../../../../../systems/postgres/major/tables.js';
 import { createSessions, type Sessions } from '../../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../../registry/secrets.js';
@@ -42,11 +41,12 @@ export interface CopyingPair {
 }
 
 const stepsOf = (sessions: Sessions) => ({
-  prepare: createPrepare({ sessions, ddlGuard: createDdlGuard(sessions) }),
+  prepare: prepareClusters.bind(undefined, sessions),
   exportAt: createExport({ sessions }),
   impatientExportAt: createExport({ sessions, timeoutMs: 1000 }),
   copyRange: createCopyRange(sessions),
-  ...createSchemaSteps(sessions),
+  createSchema: createSchema.bind(undefined, sessions),
+  finishSchema: finishSchema.bind(undefined, sessions),
 });
 
 export async function createCopyingPair(options: SamplePairOptions = {}): Promise<CopyingPair> {

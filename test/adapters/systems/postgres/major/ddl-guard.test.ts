@@ -2,7 +2,7 @@ import { Client } from 'pg';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createSampleCluster } from '../../../../../lab/postgres/cluster.js';
 import { type SampleCluster, sampleContext } from '../../../../../lab/postgres/sample-cluster.js';
-import { createDdlGuard } from '../../../../../systems/postgres/major/ddl-guard.js';
+import { removeDdlGuard, setDdlGuard } from '../../../../../systems/postgres/major/ddl-guard.js';
 import { passGuard } from '../../../../../systems/postgres/server/objects.js';
 import { createSessions } from '../../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../../registry/secrets.js';
@@ -12,7 +12,7 @@ const ctx = { ...sampleContext, runId: "run-7'of-shop" };
 describe.each(['17.10', '18.4'] as const)('R-MIG-4: DDL in mid-migration is refused on %s', (version) => {
   let sample: SampleCluster;
   let client: Client;
-  const guard = createDdlGuard(createSessions(createSecretResolver()));
+  const sessions = createSessions(createSecretResolver());
 
   beforeAll(async () => {
     sample = await createSampleCluster({ nodes: 1, version, synchronous: null, artifacts: [version] });
@@ -27,7 +27,7 @@ describe.each(['17.10', '18.4'] as const)('R-MIG-4: DDL in mid-migration is refu
     await client.end();
     await sample.destroy();
   });
-  beforeEach(() => guard.set(sample.cluster, ctx));
+  beforeEach(() => setDdlGuard(sessions, sample.cluster, ctx));
 
   const refused = new RegExp(`^.+ is not allowed .*\\(rollgate run ${ctx.runId}\\)`);
 
@@ -174,22 +174,25 @@ describe.each(['17.10', '18.4'] as const)('R-MIG-4: DDL in mid-migration is refu
   });
 
   it('is set twice, set by two at once, set for another run and set again when half of it is gone', async () => {
-    await Promise.all([guard.set(sample.cluster, ctx), guard.set(sample.cluster, ctx)]);
-    await guard.set(sample.cluster, { ...ctx, runId: 'another' });
+    await Promise.all([
+      setDdlGuard(sessions, sample.cluster, ctx),
+      setDdlGuard(sessions, sample.cluster, ctx),
+    ]);
+    await setDdlGuard(sessions, sample.cluster, { ...ctx, runId: 'another' });
     await expect(client.query('CREATE TABLE t (id int)')).rejects.toThrow('run another)');
     await client.query('DROP EVENT TRIGGER rollgate_ddl_guard_end');
     await client.query('CREATE TABLE t (id int)');
-    await guard.set(sample.cluster, { ...ctx, runId: 'another' });
+    await setDdlGuard(sessions, sample.cluster, { ...ctx, runId: 'another' });
     await expect(client.query('DROP TABLE t')).rejects.toThrow('run another)');
     await client.query('ALTER EVENT TRIGGER rollgate_ddl_guard DISABLE');
-    await guard.set(sample.cluster, { ...ctx, runId: 'another' });
+    await setDdlGuard(sessions, sample.cluster, { ...ctx, runId: 'another' });
     await expect(client.query("COMMENT ON TABLE t IS 'x'")).rejects.toThrow('run another)');
     await client.query(`BEGIN; ${passGuard}; DROP TABLE t; COMMIT`);
   });
 
   it('lets DDL through again when it is removed, and may be removed twice', async () => {
-    await guard.remove(sample.cluster, ctx);
-    await guard.remove(sample.cluster, ctx);
+    await removeDdlGuard(sessions, sample.cluster, ctx);
+    await removeDdlGuard(sessions, sample.cluster, ctx);
     await client.query('CREATE TABLE t (id int); DROP TABLE t');
     expect((await client.query('SELECT FROM pg_event_trigger')).rowCount).toBe(0);
     expect(

@@ -949,7 +949,7 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
       { code: 'PG_WAL_ROOM', message: expect.stringContaining('× 256.0 MiB') as string },
     ]);
     const { obstacles, routineNotes } = await walOfSource(source, withFree(2 * 1024 ** 3), sampleContext);
-    expect([obstacles, routineNotes]).toEqual([[], [expect.stringContaining('up to 1024.0 MiB')]]);
+    expect([obstacles, routineNotes]).toEqual([[], [expect.stringContaining('up to 1.0 GiB')]]);
   });
 
   it('every code is made by a test', async () => {

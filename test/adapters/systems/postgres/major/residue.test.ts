@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createSampleCluster } from '../../../../../lab/postgres/cluster.js';
 import { type SampleCluster, sampleContext, until } from '../../../../../lab/postgres/sample-cluster.js';
 import { readResidue } from '../../../../../systems/postgres/major/closing-down.js';
-import { createDdlGuard } from '../../../../../systems/postgres/major/ddl-guard.js';
+import { removeDdlGuard, setDdlGuard } from '../../../../../systems/postgres/major/ddl-guard.js';
 import { holdSnapshot, releaseHeld } from '../../../../../systems/postgres/major/held-snapshot.js';
 import { passGuard } from '../../../../../systems/postgres/server/objects.js';
 import { serverOf } from '../../../../../systems/postgres/server/primary.js';
@@ -13,7 +13,6 @@ import { createSecretResolver } from '../../../../../registry/secrets.js';
 let sample: SampleCluster;
 let client: Client;
 const sessions = createSessions(createSecretResolver());
-const guard = createDdlGuard(sessions);
 const residue = (): Promise<string[]> => readResidue(sessions, sample.cluster);
 const run = async (...statements: string[]): Promise<void> => {
   for (const statement of statements) await client.query(statement);
@@ -67,7 +66,7 @@ describe('R-MIG-5: everything of ours on a side is told, and nothing of the user
       "SELECT oid FROM pg_subscription WHERE subname = 'rollgate_back'",
     );
     const origin = `origin pg_${rows[0]?.oid ?? 0}`;
-    await guard.set(sample.cluster, sampleContext);
+    await setDdlGuard(sessions, sample.cluster, sampleContext);
     await holdSnapshot(serverOf(sessions, sample.cluster, 'pg-1'), 'export', sampleContext);
     const objects = [
       'event trigger rollgate_ddl_guard',
@@ -91,7 +90,7 @@ describe('R-MIG-5: everything of ours on a side is told, and nothing of the user
       "SELECT pg_drop_replication_slot('rollgate_forward')",
       "SELECT pg_replication_origin_drop('rollgate_lost')",
     );
-    await guard.remove(sample.cluster, sampleContext);
+    await removeDdlGuard(sessions, sample.cluster, sampleContext);
     expect(await residue()).toEqual(['schema rollgate_migration']);
     await run('DROP SCHEMA rollgate_migration CASCADE');
     expect(await residue()).toEqual([]);

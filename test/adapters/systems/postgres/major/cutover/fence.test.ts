@@ -6,8 +6,8 @@ import { createLocalHost } from '../../../../../../hosts/local/host.js';
 import { lockOut } from '../../../../../../systems/postgres/major/cutover/clients.js';
 import { cutOver } from '../../../../../../systems/postgres/major/cutover/cut-over.js';
 import { fence, type FenceStep } from '../../../../../../systems/postgres/major/cutover/fence.js';
-import { createSwitch } from '../../../../../../systems/postgres/major/cutover/switch.js';
 import { findHeld } from '../../../../../../systems/postgres/major/held-snapshot.js';
+import { createMigration } from '../../../../../../systems/postgres/major/migration.js';
 import { serverOf } from '../../../../../../systems/postgres/server/primary.js';
 import { createSessions, type Sessions } from '../../../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../../../registry/secrets.js';
@@ -338,7 +338,7 @@ describe('R-MIG-2: a fence lets nobody write any more', () => {
         late = fence(sessions, two.pair, 'forward', { ...limits, hold: freeze }, older.ctx);
         late.catch(reject);
       });
-      await createSwitch(newer.sessions).unfence(two.pair, 'forward', newer.ctx);
+      await createMigration(newer.sessions).unfence(two.pair, 'forward', newer.ctx);
       thaw();
       await expect(late).rejects.toThrow();
     },

@@ -2,6 +2,7 @@ import { Client } from 'pg';
 import {
   type Direction,
   type EffectContext,
+  type MigrationFacet,
   type Pair,
   passedFrom,
   type PassedValidation,
@@ -9,10 +10,8 @@ import {
   type Side,
 } from '../../../../../../core/index.js';
 import { createSamplePair, type SamplePair } from '../../../../../../lab/postgres/sample-pair.js';
-import { createSwitch, type SwitchFacet } from '../../../../../../systems/postgres/major/cutover/switch.js';
-import { createDdlGuard } from '../../../../../../systems/postgres/major/ddl-guard.js';
 import { createExport } from '../../../../../../systems/postgres/major/export.js';
-import { createPrepare } from '../../../../../../systems/postgres/major/migration.js';
+import { createMigration, prepareClusters } from '../../../../../../systems/postgres/major/migration.js';
 import { copyRoles } from '../../../../../../systems/postgres/major/roles.js';
 import { createStream, type StreamFacet } from '../../../../../../systems/postgres/major/stream/stream.js';
 import { fenceBypass } from '../../../../../../systems/postgres/server/objects.js';
@@ -25,7 +24,7 @@ export interface TwoSides {
   readonly pair: Pair;
   readonly sessions: Sessions;
   readonly stream: StreamFacet;
-  readonly change: SwitchFacet;
+  readonly change: MigrationFacet;
   readonly ctx: EffectContext;
   /** As rollgate's superuser. */
   sql<T extends object>(side: Side, statement: string, values?: readonly unknown[]): Promise<T[]>;
@@ -107,7 +106,7 @@ export async function twoSides(options: Parameters<typeof createSamplePair>[0] =
     ctx,
     sql,
     stream: createStream(sessions),
-    change: createSwitch(sessions),
+    change: createMigration(sessions),
     async login(side, role) {
       const client = new Client({ ...connection(side), options: '', user: role, password: rolePassword });
       client.on('error', () => undefined);
@@ -115,7 +114,7 @@ export async function twoSides(options: Parameters<typeof createSamplePair>[0] =
       return client;
     },
     async exported() {
-      await createPrepare({ sessions, ddlGuard: createDdlGuard(sessions) })(pair, ctx);
+      await prepareClusters(sessions, pair, ctx);
       await createExport({ sessions })(pair, ctx);
       await copyRoles(sessions, pair, ctx);
       await sql('destination', owned);

@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Cut, type Direction, type ExportCut, RollgateError } from '../../../../../../core/index.js';
 import { until } from '../../../../../../lab/postgres/sample-cluster.js';
-import { createDdlGuard } from '../../../../../../systems/postgres/major/ddl-guard.js';
+import { setDdlGuard } from '../../../../../../systems/postgres/major/ddl-guard.js';
 import {
   findHeld,
   holdSnapshot,
@@ -351,7 +351,7 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
   describe('back, once the destination takes writes', () => {
     test('cuts under load on the destination, while the source is guarded against DDL', async () => {
       await real.flow('back');
-      await createDdlGuard(real.sessions).set(real.pair.source, real.ctx);
+      await setDdlGuard(real.sessions, real.pair.source, real.ctx);
       await real.sql('destination', "SELECT setval('number', 100000000)");
       const load = await startLoad(real, 'destination');
       try {

@@ -1,0 +1,30 @@
+import {
+  type ClusterSpec,
+  type Direction,
+  type Pair,
+  receiverOf,
+  senderOf,
+  type Side,
+} from '../../../core/index.js';
+import { primaryOf, type Server } from '../server/primary.js';
+import type { Sessions } from '../server/sessions.js';
+
+/** The primaries of the source and target clusters. */
+export type Servers = Readonly<Record<Side, Server>>;
+
+export const otherSide = (side: Side): Side => (side === 'source' ? 'destination' : 'source');
+
+/** @throws SYSTEM_UNREACHABLE unless each cluster has exactly one primary */
+export const pairPrimaries = async (sessions: Sessions, pair: Pair): Promise<Servers> => ({
+  source: await primaryOf(sessions, pair.source),
+  destination: await primaryOf(sessions, pair.destination),
+});
+
+/** Locates the publisher and the subscriber of a direction concurrently, with `primaryOf` or `primaryIfThere`. */
+export const streamPrimaries = <T>(
+  sessions: Sessions,
+  pair: Pair,
+  direction: Direction,
+  locate: (sessions: Sessions, cluster: ClusterSpec) => Promise<T>,
+): Promise<[sender: T, receiver: T]> =>
+  Promise.all([locate(sessions, pair[senderOf(direction)]), locate(sessions, pair[receiverOf(direction)])]);
