@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { formatMs } from '../../core/format.js';
 import { formatTime } from '../format.js';
 
@@ -21,8 +22,9 @@ export function html(strings: TemplateStringsArray, ...values: readonly Value[])
 export const join = (parts: readonly Markup[], separator = ''): Markup =>
   markup(parts.map((p) => p.text).join(separator));
 
-/** A style sheet: constant text, so there is nothing to escape. */
-export const css = (strings: TemplateStringsArray): Markup => markup(strings.join(''));
+/** Reads one of the bundled style sheets for inlining into a page. */
+export const styleSheet = (name: string): Markup =>
+  markup(readFileSync(new URL(`styles/${name}.css`, import.meta.url), 'utf8'));
 
 /** For text content and for attributes in double quotes. */
 function escapeHtml(text: string): string {

@@ -1,8 +1,4 @@
-import { html, type Markup } from './markup.js';
-import { boxes, pipeline } from './styles/boxes.js';
-import { charts, migration, milestones } from './styles/charts.js';
-import { media, theme, type } from './styles/theme.js';
-import { train } from './styles/train.js';
+import { html, type Markup, styleSheet } from './markup.js';
 
 /**
  * One file that asks nothing of any network and needs no script; its content security policy forbids both.
@@ -43,5 +39,5 @@ export const page = (
     </html> `.text;
 
 const styleElement = html`<style>
-  ${[theme, type, boxes, charts, milestones, migration, pipeline, train, media]}
+  ${['theme', 'status', 'layout', 'charts', 'media'].map(styleSheet)}
 </style>`;

@@ -101,7 +101,7 @@ function switchoverChart(h: Summary['switchovers'][number], summary: Summary): M
         (p) =>
           html`<li><i class="p-${p.kind}"></i>${p.name} <b>${formatMs(msBetween(p.from, p.to))}</b></li>`,
       )}
-      ${gap && html`<li><i class="l-gap"></i>Write gap <b>${Math.round(gap.ms)} ms</b></li>`}
+      ${gap && html`<li><i class="pause"></i>Write gap <b>${Math.round(gap.ms)} ms</b></li>`}
     </ul>`;
 }
 

@@ -3,10 +3,9 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { nodeStatuses } from '../../../core/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
-import type { Markup } from '../../../report/html/markup.js';
 import { pages } from './pages.js';
 
-const report = inCheckout('worker', 'report');
+const report = inCheckout('report');
 const sheets = join(report, 'html', 'styles');
 const styles = /<style>([^]*)<\/style>/.exec(pages['a run'])?.[1] ?? '';
 
@@ -30,12 +29,9 @@ const plain = {
 };
 
 describe('the styles of report.html', () => {
-  test('all of them are part of the page', async () => {
+  test('all of them are part of the page', () => {
     for (const file of readdirSync(sheets)) {
-      const parts = (await import(join(sheets, file))) as Readonly<Record<string, Markup>>;
-      for (const [name, { text }] of Object.entries(parts)) {
-        expect(styles.includes(text), `${name} of ${file}`).toBe(true);
-      }
+      expect(styles, file).toContain(readFileSync(join(sheets, file), 'utf8'));
     }
   });
 
