@@ -1,4 +1,4 @@
-import { counted } from '../core/format.js';
+import { counted, formatMs } from '../core/format.js';
 import type { Side } from '../core/index.js';
 import { kindNamed } from '../core/kinds/registry.js';
 import { stepName } from '../core/plan/step-name.js';
@@ -21,16 +21,22 @@ export const formatValue = (value: string): string => (value === '' ? '(empty)' 
 
 export const msBetween = (from: string, to: string): number => Math.max(0, Date.parse(to) - Date.parse(from));
 
+export const formatElapsed = (from: string, to: string): string => formatMs(msBetween(from, to));
+
+/** The times of a run, pipeline, train or step. `endedAt` is absent while it is in progress. */
+export type Period = Pick<Summary['run'], 'startedAt' | 'endedAt'>;
+
+/** Formats a gap with the step in which it occurred: `431 ms (during switchover/default)`. */
+export const formatGap = (ms: number | null, step: string | null, group?: string): string =>
+  ms === null ? 'unknown' : `${Math.round(ms)} ms (${formatDuring(step, group)})`;
+
+/** Names the step and the node of a failure, if they are known. */
+export const failureLocation = ({ step, node }: NonNullable<Summary['failure']>): string =>
+  [step && stepName(step), node].filter((part) => part !== undefined).join(', ');
+
 /** `during switchover/default`, `between steps`, `in shard b, during replace/b2`. */
 export const formatDuring = (step: string | null, group?: string): string =>
   `${group === undefined ? '' : `in shard ${group}, `}${step === null || step === betweenSteps ? betweenSteps : `during ${stepName(step)}`}`;
-
-/** `17.5 → 17.10`, the way the run really went; one version where it never was to change. */
-export function formatVersions(node: Summary['nodes'][number], direction: Summary['direction']): string {
-  if (node.from === node.to) return node.to;
-  if (direction === 'forward') return `${node.from} → ${node.to}`;
-  return node.swappedAt === undefined ? `remained on ${node.from}` : `back to ${node.from}`;
-}
 
 /** `primary → replica`. A node that was no member, and that nobody has touched, is none still. */
 export function formatRole(node: Summary['nodes'][number]): string {
@@ -116,12 +122,6 @@ export function formatLevels(s: Summary['switches'][number], summary: Summary): 
   return `${s.from} → ${s.to}${several ? ` in shard ${s.group}` : ''}`;
 }
 
-/** `reached`, `cleared`, `not cleared`. */
-export function switchStage(s: Summary['switches'][number]): 'reached' | 'cleared' | 'not cleared' {
-  if (s.at !== undefined) return 'reached';
-  return s.clearedAt === undefined ? 'not cleared' : 'cleared';
-}
-
 /** JSON output uses `destination` for what text output calls the target. */
 export const sideLabel = (side: string): string => (side === 'destination' ? 'target' : side);
 
@@ -138,14 +138,3 @@ export const switchoverLabels: Readonly<Record<Summary['switchovers'][number]['r
 
 /** The value of `during` in `summary.json` for an interval that overlaps no step. */
 export const betweenSteps = 'between steps';
-
-/** What is to be said of a node beside its status. */
-export const formatRemarks = ({ reason, storage, restartedAt, kept }: Summary['nodes'][number]): string =>
-  [
-    reason,
-    storage && `storage: ${storage}`,
-    restartedAt && 'restart verified',
-    kept && `previous data kept at ${kept}`,
-  ]
-    .filter((remark) => remark !== undefined)
-    .join('; ');

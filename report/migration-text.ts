@@ -1,11 +1,9 @@
+import { aligned, counted, formatBytes, formatCount, formatMs, plural } from '../core/format.js';
 import { receiverOf, senderOf, type Validation } from '../core/index.js';
 import { asynchronousText, indexesText } from '../core/kinds/major-upgrade/view.js';
-import { counted, formatBytes, formatCount, formatMs } from '../core/format.js';
-import { formatClock, formatTime, formatValue, msBetween, sideLabel } from './format.js';
+import { formatClock, formatElapsed, formatTime, formatValue, sideLabel } from './format.js';
 import { cutOf } from './summarize-writes.js';
-import type { Summary } from './summary-schema.js';
-
-type Migration = NonNullable<Summary['migration']>;
+import type { MigrationSummary, Summary } from './summary-schema.js';
 
 /** Where a migration stands, and each phase with what it took. */
 export function migrationLines({ migration, run, asOf }: Summary): string[] {
@@ -13,21 +11,17 @@ export function migrationLines({ migration, run, asOf }: Summary): string[] {
   const { phase, authority, copy, standby } = migration;
   const spans = phaseSpans(migration, run.endedAt ?? asOf);
   const lost = formatLossWindow(migration);
-  const width = Math.max(...spans.map((s) => s.phase.length));
   return [
     `phase ${phase}, active cluster ${migration[authority]} (${sideLabel(authority)})`,
     ...(lost === undefined ? [] : [lost]),
     ...(copy ? [copyLine(copy)] : []),
     ...(standby ? [`target cluster seeded from the physical standby on ${standby.node}`] : []),
     ...(standby?.indexes ? [`indexes: ${indexesText(standby.indexes)}`] : []),
-    ...spans.map(({ phase: name, from, to }) => {
-      const took = to === undefined ? '' : formatMs(msBetween(from, to));
-      return `  ${formatClock(from)}  ${name.padEnd(width)}  ${took}`.trimEnd();
-    }),
+    ...aligned(spans.map((s) => ['', formatClock(s.from), s.phase, s.to ? formatElapsed(s.from, s.to) : ''])),
   ];
 }
 
-function copyLine({ rows, bytes, ms, ranges, done }: NonNullable<Migration['copy']>): string {
+function copyLine({ rows, bytes, ms, ranges, done }: NonNullable<MigrationSummary['copy']>): string {
   const amount = `${counted(rows, 'row')}, ${formatBytes(bytes)}`;
   return ms === undefined
     ? `copied so far: ${amount}, ${done} of ${ranges} chunks`
@@ -74,7 +68,7 @@ export function evidenceOf({ migration, writes }: Summary): (readonly [string, s
 /** Every comparison, and what differs at it. */
 export const cutLines = ({ migration }: Summary): string[] => (migration?.cuts ?? []).flatMap(cutText);
 
-const cutText = (cut: Migration['cuts'][number]): string[] => [
+const cutText = (cut: MigrationSummary['cuts'][number]): string[] => [
   `${cut.name}  ${formatEquality(cut)}: compared ${counted(cut.rows, 'row')} in ${counted(cut.tables, 'table')} at ${cut.position}, writes paused for ${formatMs(cut.writePauseMs)}`,
   ...cut.differing.map(
     ({ table, rows }) =>
@@ -105,25 +99,21 @@ export function moveLines({ migration }: Summary): string[] {
 /** One comparison, as the text report tells it: what differs, to the row and column. */
 export const describeValidation = (found: Validation): string => cutText(cutOf(found)).join('\n');
 
-/** Whether the cluster of a node takes the writes of clients. */
-export function formatSide(side: string, { authority, phase }: Migration): string {
-  if (side === authority) return 'active cluster';
-  return phase === 'accepted' ? 'retired' : '';
-}
-
 /** `orders → orders-18`: from which cluster to which the writes move. */
-export const formatMove = ({ direction }: Migration['switches'][number], pair: Migration): string =>
-  `${pair[senderOf(direction)]} → ${pair[receiverOf(direction)]}`;
+export const formatMove = (
+  { direction }: MigrationSummary['switches'][number],
+  pair: MigrationSummary,
+): string => `${pair[senderOf(direction)]} → ${pair[receiverOf(direction)]}`;
 
 /** `done`, `given up`, `in progress`. */
-export const moveWords: Readonly<Record<Migration['switches'][number]['result'], string>> = {
+export const moveWords: Readonly<Record<MigrationSummary['switches'][number]['result'], string>> = {
   'in-progress': 'in progress',
   done: 'done',
   undone: 'canceled',
 };
 
 /** What went with a destination that was declared lost, and that the spec accepts such a loss by name. */
-export function formatLossWindow({ lossWindow, source, destination }: Migration): string | undefined {
+export function formatLossWindow({ lossWindow, source, destination }: MigrationSummary): string | undefined {
   if (!lossWindow) return undefined;
   const { window, from, to, lost } = lossWindow;
   const measured =
@@ -131,15 +121,13 @@ export function formatLossWindow({ lossWindow, source, destination }: Migration)
       ? `Any acknowledged writes that had not been replicated to ${source} are lost; their number was not measured`
       : lost === 0
         ? `No acknowledged probe writes are missing on ${source}`
-        : `${counted(lost, 'acknowledged probe write')} ${lost === 1 ? 'is' : 'are'} missing on ${source}`;
+        : `${counted(lost, 'acknowledged probe write')} ${plural(lost, 'is', 'are')} missing on ${source}`;
   return `Target cluster ${destination} was active from ${formatTime(from)} to ${formatTime(to)} UTC and was then declared lost (acknowledged risk: ${window}). ${measured}`;
 }
 
 /** How many rows differ, or that the copies are equal. */
-export const formatEquality = ({ mismatches }: Migration['cuts'][number]): string =>
-  mismatches === 0
-    ? 'no differences'
-    : `${counted(mismatches, 'row')} ${mismatches === 1 ? 'differs' : 'differ'}`;
+export const formatEquality = ({ mismatches }: MigrationSummary['cuts'][number]): string =>
+  mismatches === 0 ? 'no differences' : counted(mismatches, 'row differs', 'rows differ');
 
 /** `id=7, part=2`; without a key, the whole row. */
 export const formatKey = (key: Readonly<Record<string, string | null>>): string =>
@@ -152,7 +140,7 @@ export const formatCell = (value: string | null | undefined): string =>
   value === undefined ? 'not shown' : value === null ? 'NULL' : formatValue(value);
 
 export const differenceWords: Readonly<
-  Record<Migration['cuts'][number]['differences'][number]['kind'], string>
+  Record<MigrationSummary['cuts'][number]['differences'][number]['kind'], string>
 > = {
   missing: 'only on the source',
   extra: 'only on the target',
@@ -160,7 +148,7 @@ export const differenceWords: Readonly<
 };
 
 interface PhaseSpan {
-  readonly phase: Migration['phase'];
+  readonly phase: MigrationSummary['phase'];
   /** ISO 8601. */
   readonly from: string;
   /** Absent: it is the last one, which does not end. */
@@ -168,7 +156,7 @@ interface PhaseSpan {
 }
 
 /** Each phase with its end: the next one's beginning, or that of the run. */
-export const phaseSpans = ({ phases }: Migration, end: string): PhaseSpan[] =>
+export const phaseSpans = ({ phases }: MigrationSummary, end: string): PhaseSpan[] =>
   phases.map(({ phase, at }, i) => {
     const next = phases[i + 1]?.at;
     const lasts = phase === 'accepted' || phase === 'discarded';

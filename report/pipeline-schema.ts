@@ -3,7 +3,7 @@ import type { StageRunState } from '../core/index.js';
 import { runKinds } from '../core/kinds/registry.js';
 import { Count, type Frozen, Ms, Summary, Time } from './summary-schema.js';
 
-const Outcome = z.enum(['completed', 'rolled-back', 'aborted', 'failed', 'running']);
+const Outcome = Summary.shape.run.shape.outcome;
 
 const stageKinds = Object.entries(runKinds).flatMap(([kind, { stage }]) =>
   stage ? [kind as StageRunState['kind']] : [],
@@ -71,16 +71,10 @@ const Writes = z.strictObject({
  */
 export const PipelineSummary = z.strictObject({
   schemaVersion: z.literal(1),
-  run: z.strictObject({
-    id: z.string(),
-    workflowId: z.string(),
+  run: Summary.shape.run.extend({
     kind: z.literal('Pipeline'),
-    name: z.string(),
     cluster: z.string().describe('The cluster on which the first stage runs.'),
-    system: z.string(),
     target: z.string().describe('The target version, feature level or cluster of the last stage.'),
-    startedAt: Time,
-    endedAt: Time.optional(),
     outcome: Outcome.describe(
       'The outcome of the last stage or rollback, or `running` until the pipeline ends.',
     ),
@@ -88,7 +82,7 @@ export const PipelineSummary = z.strictObject({
   direction: z
     .enum(['forward', 'back'])
     .describe('The value is `back` if earlier stages are being rolled back or were rolled back.'),
-  asOf: Time.describe('The time of the latest information in this summary.'),
+  asOf: Summary.shape.asOf,
   onFailure: z
     .enum(['stay', 'rollback'])
     .describe('Whether earlier stages are also rolled back when a stage does not complete.'),

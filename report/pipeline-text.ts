@@ -1,9 +1,22 @@
+import { counted, formatMs } from '../core/format.js';
 import { stepName } from '../core/plan/step-name.js';
-import { aligned, counted, formatMs } from '../core/format.js';
-import { formatDuring, formatSpan, formatTime, kindTitle, msBetween } from './format.js';
+import { formatDuring, formatElapsed, formatTime, kindTitle } from './format.js';
 import type { PipelineSummary } from './pipeline-schema.js';
 import type { Summary } from './summary-schema.js';
-import { alarm, labelled, renderText } from './text.js';
+import { bold, chip, lostCount, type Row, textTable } from './table.js';
+import { alarm, joinBlocks, labelled, periodLine, renderText } from './text.js';
+
+const stageColumns = [
+  '',
+  'Stage',
+  'Kind',
+  'Target',
+  'Outcome',
+  'Duration',
+  'Acknowledged',
+  'Lost',
+  'Longest gap',
+];
 
 /** `summary.txt` of a pipeline: a head over all, then each chapter as a run of its own is told. */
 export function renderPipelineText(pipeline: PipelineSummary): string {
@@ -12,21 +25,17 @@ export function renderPipelineText(pipeline: PipelineSummary): string {
   const head = [
     alarms(rows),
     heading(pipeline),
-    aligned([
-      ['', 'STAGE', 'KIND', 'TARGET', 'OUTCOME', 'DURATION', 'ACKNOWLEDGED', 'LOST', 'LONGEST GAP'],
-      ...rows.map(cells),
-    ]),
+    textTable(stageTable(rows), stageColumns),
     labelled('Failure', rows.flatMap(failureOf)),
     labelled('Waiting', rows.flatMap(waitingOf)),
     labelled('Writes', totals(pipeline)),
     [formatOnFailure(pipeline)],
     pipeline.resumeHint === '' ? [] : labelled('Next', [pipeline.resumeHint]),
   ];
-  const blocks = head.filter((b) => b.length > 0).map((b) => b.join('\n'));
   const chapters = rows.flatMap((row) =>
     row.chapter ? [chapterText(row, row.chapter, pipeline, begun)] : [],
   );
-  return `${[...blocks, ...chapters.map((c) => c.trimEnd())].join('\n\n')}\n`;
+  return joinBlocks([...head, ...chapters]);
 }
 
 /** What must not be overlooked in any chapter, before anything else. */
@@ -38,28 +47,37 @@ const alarms = (rows: readonly StageRow[]): string[] =>
 
 function heading(pipeline: PipelineSummary): string[] {
   const { run, asOf, direction } = pipeline;
-  const span = formatMs(msBetween(run.startedAt, run.endedAt ?? asOf));
   return [
     `${run.cluster}: ${run.system} pipeline ${run.name} to ${run.target}  ${run.outcome.toUpperCase()}${run.outcome === 'running' && direction === 'back' ? ' (rolling back)' : ''}`,
     `Run ${run.id}  ${formatStages(pipeline)}`,
-    run.endedAt === undefined
-      ? `Started ${formatTime(run.startedAt)} UTC, last updated ${formatTime(asOf)} (${span})`
-      : `${formatSpan(run.startedAt, run.endedAt)} UTC (${span})`,
+    periodLine(run, asOf),
   ];
 }
 
-function cells({ number, name, kind, to, outcome, chapter }: StageRow): string[] {
-  const first = [String(number), name, kindTitle(kind), to, outcome];
-  if (!chapter) return first;
-  const { run, asOf, writes } = chapter.summary;
-  const gap = writes?.longestGapMs;
-  return [
-    ...first,
-    formatMs(msBetween(run.startedAt, run.endedAt ?? asOf)),
-    ...(writes ? [String(writes.acknowledged), String(writes.lost)] : ['-', '-']),
-    gap === undefined || gap === null ? '-' : `${Math.round(gap)} ms`,
-  ];
-}
+/** Anchors are numbered so that they never contain user input. */
+export const chapterAnchor = (number: number): string => `chapter-${number}`;
+
+export const outcomeClass = (outcome: StageRow['outcome']): string => `e-${outcome.replace(' ', '-')}`;
+
+/** Describes the stage table of the text and HTML reports. */
+export const stageTable = (stages: readonly StageRow[]): Row[] =>
+  stages.map(({ number, name, kind, to, outcome, chapter }) => {
+    const summary = chapter?.summary;
+    const writes = summary?.writes;
+    const unmeasured = chapter && '-';
+    return {
+      '': number,
+      Stage: { ...bold(name), anchor: chapter && chapterAnchor(chapter.number) },
+      Outcome: chip(outcomeClass(outcome), outcome),
+      Target: to,
+      Kind: kindTitle(kind),
+      Duration: summary && formatElapsed(summary.run.startedAt, summary.run.endedAt ?? summary.asOf),
+      Acknowledged: writes?.acknowledged ?? unmeasured,
+      Lost: writes ? lostCount(writes.lost) : unmeasured,
+      'Longest gap':
+        writes && writes.longestGapMs !== null ? `${Math.round(writes.longestGapMs)} ms` : unmeasured,
+    };
+  });
 
 const failureOf = ({ name, chapter }: StageRow): string[] => {
   const failure = chapter?.summary.failure ?? chapter?.summary.cause;
@@ -92,10 +110,10 @@ function chapterText(
   { number: chapter, summary }: NonNullable<StageRow['chapter']>,
   { stages }: PipelineSummary,
   chapters: number,
-): string {
+): string[] {
   const line = '='.repeat(72);
   const title = `Part ${chapter} of ${chapters}: stage ${number} of ${stages.length}, ${kindTitle(kind)} ${name}`;
-  return [line, title, line, '', renderText(summary)].join('\n');
+  return [line, title, line, '', renderText(summary).trimEnd()];
 }
 
 /** A line of the table of stages: one that was run, a rollback, or one that is still to come. */

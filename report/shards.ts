@@ -1,6 +1,6 @@
 import type { Summary } from './summary-schema.js';
 
-type Gap = NonNullable<Summary['writes']>['gaps'][number];
+export type WriteGap = NonNullable<Summary['writes']>['gaps'][number];
 
 /** The replication groups where there are several; otherwise none, and a report does not speak of them. */
 export function shardsOf({ nodes, migration }: Summary): string[] {
@@ -15,7 +15,7 @@ export function nodesByShard(summary: Summary): Summary['nodes'] {
 }
 
 /** The longest write gaps of one group; none where the clients of several were one crowd. */
-export function gapsOf(summary: Summary, group: string): readonly Gap[] {
+export function gapsOf(summary: Summary, group: string): readonly WriteGap[] {
   const { writes } = summary;
   if (shardsOf(summary).length === 0) return writes?.gaps ?? [];
   return writes?.groups?.find((g) => g.id === group)?.gaps ?? [];

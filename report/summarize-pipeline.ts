@@ -1,7 +1,15 @@
-import type { PipelineState, RunState } from '../core/index.js';
-import { chaptersOf, endedAtOf, isOver, outcomeOf, placeOf } from '../core/index.js';
+import {
+  chaptersOf,
+  endedAtOf,
+  isOver,
+  outcomeOf,
+  type PipelineState,
+  placeOf,
+  type RunState,
+} from '../core/index.js';
 import { msBetween } from './format.js';
 import type { PipelineSummary } from './pipeline-schema.js';
+import { longest } from './summarize-writes.js';
 import { summarize } from './summarize.js';
 import type { Summary } from './summary-schema.js';
 
@@ -68,31 +76,19 @@ function writesOver(chapters: readonly Summary[]): PipelineSummary['writes'] {
   if (measured.length === 0) return undefined;
   const sum = (of: 'acknowledged' | 'lost' | 'unknown' | 'resurrected'): number =>
     measured.reduce((n, { writes }) => n + writes[of], 0);
-  const gaps = measured.flatMap(({ chapter, writes }) =>
-    writes.longestGapMs === null || writes.longestGapDuring === null
-      ? []
-      : [
-          {
-            ms: writes.longestGapMs,
-            during: {
-              chapter,
-              step: writes.longestGapDuring,
-              ...(writes.longestGapGroup !== undefined && { group: writes.longestGapGroup }),
-            },
-          },
-        ],
-  );
-  const longest = gaps.reduce<(typeof gaps)[number] | undefined>(
-    (a, b) => (a && a.ms >= b.ms ? a : b),
-    undefined,
-  );
+  const gaps = measured.flatMap(({ chapter, writes }) => {
+    const { longestGapMs: ms, longestGapDuring: step, longestGapGroup: group } = writes;
+    if (ms === null || step === null) return [];
+    return { ms, during: { chapter, step, ...(group !== undefined && { group }) } };
+  });
+  const gap = longest(gaps);
   return {
     acknowledged: sum('acknowledged'),
     lost: sum('lost'),
     unknown: sum('unknown'),
     resurrected: sum('resurrected'),
-    longestGapMs: longest?.ms ?? null,
-    longestGapDuring: longest?.during ?? null,
+    longestGapMs: gap?.ms ?? null,
+    longestGapDuring: gap?.during ?? null,
     between: measured.slice(1).map(({ chapter, writes }, i) => {
       // `i` is that of the one before, because the first has been left out.
       const before = measured[i] ?? { chapter, writes };

@@ -13,7 +13,7 @@ import {
 } from '../core/index.js';
 import { checkedIndexes } from '../core/kinds/major-upgrade/state.js';
 import { betweenSteps, msBetween } from './format.js';
-import type { Summary } from './summary-schema.js';
+import type { MigrationSummary, Summary } from './summary-schema.js';
 
 /** Whether there are figures on writes, and if not, why. */
 export function measurementOf(state: RunState): Summary['measurement'] {
@@ -112,8 +112,8 @@ export function gapOfSwitchover(
 const isUnobserved = (span: Span, { unobserved = [] }: WriteLedger): boolean =>
   unobserved.some((g) => overlapMs(g, span) > 0);
 
-const longest = (gaps: readonly Gap[]): Gap | undefined =>
-  gaps.reduce<Gap | undefined>((best, gap) => (best && best.ms >= gap.ms ? best : gap), undefined);
+export const longest = <T extends Pick<Gap, 'ms'>>(gaps: readonly T[]): T | undefined =>
+  gaps.reduce<T | undefined>((best, gap) => (best && best.ms >= gap.ms ? best : gap), undefined);
 
 /**
  * The longest write gap that overlaps a switchover, or a move of the writes to the other side. The ledger keeps its
@@ -136,10 +136,8 @@ function gapDuring(
   return ended.length === 0 ? undefined : Math.max(...ended.map((b) => b.longestGapMs));
 }
 
-type Migration = NonNullable<Summary['migration']>;
-
 /** Where a storage migration stands, what was compared, and what each move of the writes has cost. */
-export function migrationOf(state: RunState, asOf: string): Migration | undefined {
+export function migrationOf(state: RunState, asOf: string): MigrationSummary | undefined {
   if (!('migration' in state)) return undefined;
   const { migration, spec } = state;
   return {
@@ -164,7 +162,7 @@ export function migrationOf(state: RunState, asOf: string): Migration | undefine
   };
 }
 
-function copyOf({ copy }: MigrationState): Migration['copy'] {
+function copyOf({ copy }: MigrationState): MigrationSummary['copy'] {
   return (
     copy && {
       rows: copy.rows,
@@ -176,7 +174,7 @@ function copyOf({ copy }: MigrationState): Migration['copy'] {
   );
 }
 
-export function cutOf(v: Validation): Migration['cuts'][number] {
+export function cutOf(v: Validation): MigrationSummary['cuts'][number] {
   return {
     name: v.cut,
     position: v.position.text,
@@ -191,7 +189,7 @@ export function cutOf(v: Validation): Migration['cuts'][number] {
   };
 }
 
-function moveOf(s: SideSwitch, { writes }: RunState, asOf: string): Migration['switches'][number] {
+function moveOf(s: SideSwitch, { writes }: RunState, asOf: string): MigrationSummary['switches'][number] {
   // Of one that is not over, or was given up, nobody has written down when its writers could go on.
   const span = s.openedAt === undefined ? undefined : { startedAt: s.startedAt, endedAt: s.openedAt };
   return {

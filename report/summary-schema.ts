@@ -609,6 +609,7 @@ export const Summary = z.strictObject({
   ),
 });
 export type Summary = Frozen<z.infer<typeof Summary>>;
+export type MigrationSummary = NonNullable<Summary['migration']>;
 
 /** A value of which nothing is changed, however deep. */
 export type Frozen<T> = T extends object ? { readonly [K in keyof T]: Frozen<T[K]> } : T;

@@ -1,43 +1,38 @@
+import { aligned, formatBytes, formatMs, plural } from '../core/format.js';
 import { comparisonsIn } from '../core/kinds/storage-change/kind.js';
 import { stepName } from '../core/plan/step-name.js';
 import { lostByGroup } from '../core/run/ledger.js';
 import { takeoverText } from '../core/run/view.js';
 import { describeChange, describeLeftUndone } from '../core/run/wording.js';
-import { aligned, formatBytes, formatMs } from '../core/format.js';
 import {
   byManager,
+  failureLocation,
   formatAim,
   formatClock,
   formatDuring,
+  formatElapsed,
+  formatGap,
   formatLevels,
   formatLinearizability,
-  formatRemarks,
-  formatRole,
   formatSpan,
   formatTime,
   formatValue,
-  formatVersions,
-  msBetween,
-  sideLabel,
+  type Period,
   switchoverLabels,
   switchWords,
   verdictLabels,
   wasFenced,
   whyNotMeasured,
 } from './format.js';
-import {
-  cutLines,
-  evidenceOf,
-  formatLossWindow,
-  formatSide,
-  migrationLines,
-  moveLines,
-} from './migration-text.js';
-import { formatGapOf, formatSwitchover, nodesByShard, shardsOf } from './shards.js';
+import { cutLines, evidenceOf, formatLossWindow, migrationLines, moveLines } from './migration-text.js';
+import { nodeTable, shardTable } from './run-tables.js';
+import { formatGapOf, formatSwitchover } from './shards.js';
 import type { Summary } from './summary-schema.js';
+import { textTable } from './table.js';
 import { windowLines } from './window-waits.js';
 
 const labelWidth = 11;
+const shardColumns = ['Shard', 'Acknowledged', 'Lost', 'Unknown', 'Longest write gap', 'Longest read gap'];
 
 /** A label, and its lines beside it. */
 export function labelled(label: string, lines: readonly string[]): string[] {
@@ -54,7 +49,7 @@ export function renderText(summary: Summary): string {
     failure('Cause', summary.cause),
     labelled('Waiting', waiting(summary)),
     labelled('Schedule', windowLines(summary)),
-    nodes(summary),
+    textTable(nodeTable(summary), ['Shard', 'Node', 'Cluster', 'Role', 'Version', 'Status', 'Duration', '']),
     labelled('Compared', comparisonsIn(summary.gates)),
     labelled('Formation', formationLines(summary)),
     labelled('Upgrade', migrationLines(summary)),
@@ -71,7 +66,7 @@ export function renderText(summary: Summary): string {
     labelled('Level', switchLines(summary)),
     labelled('Backups', backupLines(summary)),
     labelled('Writes', writes(summary)),
-    shards(summary),
+    textTable(shardTable(summary), shardColumns),
     labelled(
       'Gates',
       summary.gates
@@ -115,10 +110,20 @@ export function renderText(summary: Summary): string {
     labelled('To do', summary.followUps?.flatMap(({ what, command }) => [`${what}:`, `  ${command}`]) ?? []),
     summary.resumeHint === '' ? [] : labelled('Next', [summary.resumeHint]),
   ];
-  return `${blocks
-    .filter((b) => b.length > 0)
-    .map((b) => b.join('\n'))
-    .join('\n\n')}\n`;
+  return joinBlocks(blocks);
+}
+
+/** Joins blocks of lines, with a blank line between them. Empty blocks are skipped. */
+export function joinBlocks(blocks: readonly (readonly string[])[]): string {
+  const paragraphs = blocks.filter((lines) => lines.length > 0).map((lines) => lines.join('\n'));
+  return `${paragraphs.join('\n\n')}\n`;
+}
+
+export function periodLine({ startedAt, endedAt }: Period, asOf: string): string {
+  const elapsed = formatElapsed(startedAt, endedAt ?? asOf);
+  return endedAt === undefined
+    ? `Started ${formatTime(startedAt)} UTC, last updated ${formatTime(asOf)} (${elapsed})`
+    : `${formatSpan(startedAt, endedAt)} UTC (${elapsed})`;
 }
 
 /** What must not be overlooked: lost writes, and a history that has no order; empty when all is well. */
@@ -141,7 +146,7 @@ function lostWrites(measured: NonNullable<Summary['writes']>, migration: Summary
   if (measured.lost === 0) return [];
   const window = migration && formatLossWindow(migration);
   return [
-    `!! ${measured.lost} ACKNOWLEDGED ${measured.lost === 1 ? 'WRITE WAS' : 'WRITES WERE'} LOST (out of ${measured.acknowledged})`,
+    `!! ${measured.lost} ACKNOWLEDGED ${plural(measured.lost, 'WRITE WAS', 'WRITES WERE')} LOST (out of ${measured.acknowledged})`,
     ...(measured.groups ? [`!! ${lostByGroup(measured.groups)}`] : []),
     ...(measured.lostBetween
       ? [`!! acknowledged ${formatSpan(measured.lostBetween.from, measured.lostBetween.to)} UTC`]
@@ -154,11 +159,6 @@ function lostWrites(measured: NonNullable<Summary['writes']>, migration: Summary
 
 function heading(summary: Summary): string[] {
   const { run, asOf } = summary;
-  const span = formatMs(msBetween(run.startedAt, run.endedAt ?? asOf));
-  const times =
-    run.endedAt === undefined
-      ? `Started ${formatTime(run.startedAt)} UTC, last updated ${formatTime(asOf)} (${span})`
-      : `${formatSpan(run.startedAt, run.endedAt)} UTC (${span})`;
   const phase =
     run.outcome === 'running'
       ? ` (${summary.phase}${summary.direction === 'back' ? ', rolling back' : ''})`
@@ -166,14 +166,14 @@ function heading(summary: Summary): string[] {
   return [
     `${run.cluster}: ${run.system} ${formatAim(summary)}  ${run.outcome.toUpperCase()}${phase}`,
     `Run ${run.id}  plan ${summary.plan?.hash ?? 'none'}`,
-    times,
+    periodLine(run, asOf),
   ];
 }
 
 /** What stopped the run; or for what it turned back by itself. */
 function failure(label: 'Failure' | 'Cause', failed: Summary['failure']): string[] {
   if (!failed) return [];
-  const where = [failed.step && stepName(failed.step), failed.node].filter((t) => t !== undefined).join(', ');
+  const where = failureLocation(failed);
   return labelled(label, [
     `${failed.code}${where === '' ? '' : ` in ${where}`}: ${failed.message}`,
     `Fix: ${failed.remedy}`,
@@ -190,36 +190,6 @@ const stalled = ({ stall }: Summary): string[] =>
 
 const waiting = ({ waiting: w }: Summary): string[] =>
   w ? [`for approval of ${stepName(w.step)} (${w.title}) until ${formatTime(w.expiresAt)} UTC`] : [];
-
-function nodes(summary: Summary): string[] {
-  if (summary.nodes.length === 0) return [];
-  const { migration } = summary;
-  if (migration) {
-    return aligned([
-      ['NODE', 'CLUSTER', 'VERSION', ''],
-      ...summary.nodes.map((n) => [
-        n.id,
-        sideLabel(n.roleBefore),
-        formatVersions(n, 'forward'),
-        formatSide(n.roleBefore, migration),
-      ]),
-    ]);
-  }
-  const sharded = shardsOf(summary).length > 0;
-  const rows = nodesByShard(summary).map((n) => [
-    ...(sharded ? [n.group] : []),
-    n.id,
-    formatRole(n),
-    formatVersions(n, summary.direction),
-    n.status,
-    n.startedAt === undefined ? '' : formatMs(msBetween(n.startedAt, n.endedAt ?? summary.asOf)),
-    formatRemarks(n),
-  ]);
-  return aligned([
-    [...(sharded ? ['SHARD'] : []), 'NODE', 'ROLE', 'VERSION', 'STATUS', 'DURATION', ''],
-    ...rows,
-  ]);
-}
 
 function switchover(h: Summary['switchovers'][number], summary: Summary): string[] {
   const epoch = h.epochBefore === undefined ? '' : `  epoch ${h.epochBefore} → ${h.epochAfter ?? '?'}`;
@@ -245,30 +215,14 @@ function switchover(h: Summary['switchovers'][number], summary: Summary): string
   ];
 }
 
-const figure = (ms: number | null, step: string | null, group?: string): string =>
-  ms === null ? 'unknown' : `${Math.round(ms)} ms (${formatDuring(step, group)})`;
-
-function shards({ writes: measured }: Summary): string[] {
-  if (!measured?.groups) return [];
-  return aligned([
-    ['SHARD', 'ACKNOWLEDGED', 'LOST', 'UNKNOWN', 'LONGEST WRITE GAP', 'LONGEST READ GAP'],
-    ...measured.groups.map((g) => [
-      g.id,
-      ...[g.acknowledged, g.lost, g.unknown].map(String),
-      figure(g.longestGapMs, g.longestGapDuring),
-      g.longestReadGapMs === null ? 'unknown' : `${Math.round(g.longestReadGapMs)} ms`,
-    ]),
-  ]);
-}
-
 function writes(summary: Summary): string[] {
   const w = summary.writes;
   if (!w) return [whyNotMeasured(summary.measurement)];
   return [
-    `acknowledged ${w.acknowledged}, lost ${w.lost}, longest write gap ${figure(w.longestGapMs, w.longestGapDuring, w.longestGapGroup)}`,
+    `acknowledged ${w.acknowledged}, lost ${w.lost}, longest write gap ${formatGap(w.longestGapMs, w.longestGapDuring, w.longestGapGroup)}`,
     `outcome unknown ${w.unknown}, rejected but present ${w.resurrected}`,
-    `slowest probe write ${figure(w.longestWaitMs, w.longestWaitDuring, w.longestWaitGroup)}`,
-    `longest read gap ${figure(w.longestReadGapMs, w.longestReadGapDuring, w.longestReadGapGroup)}`,
+    `slowest probe write ${formatGap(w.longestWaitMs, w.longestWaitDuring, w.longestWaitGroup)}`,
+    `longest read gap ${formatGap(w.longestReadGapMs, w.longestReadGapDuring, w.longestReadGapGroup)}`,
     ...(w.linearizability ? [`linearizable: ${formatLinearizability(w.linearizability)}`] : []),
     ...w.unobserved.map(
       (g) =>
@@ -307,14 +261,11 @@ function formationLines(summary: Summary): string[] {
 
 /** Each version switch: where it stands, and what was true before it. */
 function switchLines(summary: Summary): string[] {
-  return summary.switches.flatMap((s) => {
-    const width = Math.max(0, ...s.predicates.map((p) => p.name.length));
-    return [
-      `${formatLevels(s, summary)}  ${levelStage(s, summary)}`,
-      `${switchWords[s.how]}, ${s.clearedAt === undefined ? 'preconditions not met' : `preconditions met at ${formatClock(s.clearedAt)}`}${s.position === undefined ? '' : `, log position ${s.position}`}`,
-      ...s.predicates.map((p) => `  ${formatClock(p.at)}  ${p.name.padEnd(width)}  ${p.observed}`),
-    ];
-  });
+  return summary.switches.flatMap((s) => [
+    `${formatLevels(s, summary)}  ${levelStage(s, summary)}`,
+    `${switchWords[s.how]}, ${s.clearedAt === undefined ? 'preconditions not met' : `preconditions met at ${formatClock(s.clearedAt)}`}${s.position === undefined ? '' : `, log position ${s.position}`}`,
+    ...aligned(s.predicates.map((p) => ['', formatClock(p.at), p.name, p.observed])),
+  ]);
 }
 
 function levelStage({ at, nodesAtLevel }: Summary['switches'][number], { run }: Summary): string {

@@ -1,6 +1,5 @@
 import { stepName } from '../core/plan/step-name.js';
-import { formatMs } from '../core/format.js';
-import { formatTime, msBetween } from './format.js';
+import { formatElapsed, formatTime } from './format.js';
 import type { Summary } from './summary-schema.js';
 
 /** Each time for which a window or a freeze has held a step, in a sentence. */
@@ -11,6 +10,6 @@ export const windowLines = ({ windowWaits = [], waitingForWindow, asOf, measurem
       rested && measurement !== 'off'
         ? '; the write probe was stopped during the wait, so availability was not measured'
         : '';
-    return `Step ${stepName(step)} waited ${formatMs(msBetween(from, to))} starting at ${formatTime(from)} UTC (${why})${unobserved}`;
+    return `Step ${stepName(step)} waited ${formatElapsed(from, to)} starting at ${formatTime(from)} UTC (${why})${unobserved}`;
   }),
 ];

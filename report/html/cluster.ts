@@ -1,94 +1,35 @@
+import { formatBytes } from '../../core/format.js';
 import { stepName } from '../../core/plan/step-name.js';
 import { describeLeftUndone } from '../../core/run/wording.js';
-import { formatBytes, formatMs } from '../../core/format.js';
-import {
-  formatClock,
-  formatRemarks,
-  formatRole,
-  formatValue,
-  formatVersions,
-  msBetween,
-  sideLabel,
-  verdictLabels,
-} from '../format.js';
-import { formatSide } from '../migration-text.js';
-import { nodesByShard, shardsOf } from '../shards.js';
+import { formatClock, formatValue, verdictLabels } from '../format.js';
+import { nodeTable, shardTable } from '../run-tables.js';
 import type { Summary } from '../summary-schema.js';
-import { html, type Markup, table, wrapping } from './markup.js';
+import { bold, chip, code } from '../table.js';
+import { caption, type Content, element, html, list, type Markup, section, table } from './markup.js';
 
-export function nodesSection(summary: Summary): Markup | undefined {
-  const { migration } = summary;
-  if (summary.nodes.length === 0) return undefined;
-  if (migration) return nodesOfBoth(summary.nodes, migration);
-  const sharded = shardsOf(summary).length > 0;
-  return html`<section>
-    <h2>Nodes</h2>
-    ${table(
-      [
-        ...(sharded ? ['Shard'] : []),
-        'Node',
-        'Role',
-        'Version',
-        'Reported version',
-        wrapping('Status'),
-        'Duration',
-      ],
-      nodesByShard(summary).map((n, i, all) => [
-        ...(sharded ? [html`${all[i - 1]?.group !== n.group && html`<b>${n.group}</b>`}`] : []),
-        html`<b>${n.id}</b>`,
-        html`${formatRole(n)}`,
-        html`${formatVersions(n, summary.direction)}`,
-        html`${n.version ?? (formatRole(n) === 'none' ? '' : 'unknown')}`,
-        html`<span class="chip s-${n.status}">${n.status}</span
-          >${formatRemarks(n) !== '' && html` <span class="reason">${formatRemarks(n)}</span>`}`,
-        html`${n.startedAt === undefined ? '' : formatMs(msBetween(n.startedAt, n.endedAt ?? summary.asOf))}`,
-      ]),
-    )}
-  </section>`;
+export const nodesSection = (summary: Summary): Content =>
+  summary.nodes.length > 0 && section('Nodes', table(nodeTable(summary), ['Status']));
+
+export function shardsSection(summary: Summary): Content {
+  const explanation =
+    'The probe uses separate writers and a separate reader for each shard, so gaps are measured per shard.';
+  return summary.writes?.groups && section('Shards', caption(explanation), table(shardTable(summary)));
 }
 
-/** The nodes of a migration: both clusters, and what each runs. */
-function nodesOfBoth(nodes: Summary['nodes'], migration: NonNullable<Summary['migration']>): Markup {
-  return html`<section>
-    <h2>Nodes</h2>
-    ${table(
-      ['Node', 'Cluster', 'Role', 'Version', 'Status'],
-      nodes.map((n) => {
-        const side = formatSide(n.roleBefore, migration);
-        return [
-          html`<b>${n.id}</b>`,
-          html`${n.roleBefore === 'source' ? migration.source : migration.destination}`,
-          html`${sideLabel(n.roleBefore)}`,
-          html`${formatVersions(n, 'forward')}`,
-          html`${side !== '' && html`<span class="chip ${n.roleBefore === migration.authority && 'takes-writes'}">${side}</span>`}`,
-        ];
-      }),
-    )}
-  </section>`;
-}
-
-export function gatesSection({ gates }: Summary): Markup | undefined {
-  if (gates.length === 0) return undefined;
+export function gatesSection({ gates }: Summary): Content {
   const order = { hold: 0, unknown: 1, pass: 2 };
-  const sorted = [...gates].sort((a, b) => order[a.verdict] - order[b.verdict]);
-  return html`<section>
-    <h2>Gates</h2>
-    <p class="meta">
-      A gate is a health condition that must pass before or after a step. The table shows the latest result of
-      each gate. A gate never passes on missing or stale data.
-    </p>
-    ${table(
-      ['Gate', 'Node', 'Result', wrapping('Observed'), wrapping('Required'), 'Time'],
-      sorted.map((g) => [
-        html`<code>${g.name}</code>`,
-        html`${g.node ?? ''}`,
-        html`<span class="chip v-${g.verdict}">${verdictLabels[g.verdict]}</span>`,
-        html`${g.observed}`,
-        html`${g.required}`,
-        html`${formatClock(g.at)}`,
-      ]),
-    )}
-  </section>`;
+  const sorted = gates.toSorted((a, b) => order[a.verdict] - order[b.verdict]);
+  const rows = sorted.map((gate) => ({
+    Gate: code(gate.name),
+    Node: gate.node,
+    Result: chip(`v-${gate.verdict}`, verdictLabels[gate.verdict]),
+    Observed: gate.observed,
+    Required: gate.required,
+    Time: formatClock(gate.at),
+  }));
+  const explanation =
+    'A gate is a health condition that must pass before or after a step. The table shows the latest result of each gate. A gate never passes on missing or stale data.';
+  return rows.length > 0 && section('Gates', caption(explanation), table(rows, ['Observed', 'Required']));
 }
 
 const rollbackMethods = {
@@ -113,32 +54,22 @@ export function planSection({ plan, steps, migration }: Summary): Markup | undef
     if (!last) return '';
     return `${last.result ?? 'in progress'}${done.length > 1 ? `, ${done.length} attempts` : ''}`;
   };
-  return html`<section>
-    <h2>Plan <code>${plan.hash}</code></h2>
-    ${
-      plan.steps.length > 0 &&
-      table(
-        ['Step', wrapping('Description'), wrapping('Rollback'), 'Approval', 'Result'],
-        plan.steps.map((s) => [
-          html`<code>${stepName(s.id)}</code>`,
-          html`${s.title}`,
-          html`${rollbackMethods[s.reversibility]}${s.id === plan.pointOfNoReturn && ' (point of no return)'}`,
-          html`${s.approval ? 'required' : ''}`,
-          html`${resultOf(s.id)}`,
-        ]),
-      )
-    }${
-      plan.refusals.length > 0 &&
-      html`<ul>
-        ${plan.refusals.map((r) => html`<li><b>${r.code}</b> ${r.message} <br />${r.remedy}</li>`)}
-      </ul>`
-    }${
-      plan.notes.length > 0 &&
-      html`<ul>
-        ${plan.notes.map((n) => html`<li>${n}</li>`)}
-      </ul>`
-    }
-  </section>`;
+  const rows = plan.steps.map((step) => ({
+    Step: code(stepName(step.id)),
+    Description: step.title,
+    Rollback: [
+      rollbackMethods[step.reversibility],
+      step.id === plan.pointOfNoReturn && ' (point of no return)',
+    ],
+    Approval: step.approval && 'required',
+    Result: resultOf(step.id),
+  }));
+  return section(
+    html`Plan <code>${plan.hash}</code>`,
+    table(rows, ['Description', 'Rollback']),
+    list(plan.refusals.map((r) => html`<b>${r.code}</b> ${r.message} <br />${r.remedy}`)),
+    list(plan.notes),
+  );
 }
 
 export function borrowedSection({ borrowed, leftUndone, run }: Summary): Markup {
@@ -146,53 +77,36 @@ export function borrowedSection({ borrowed, leftUndone, run }: Summary): Markup 
   const nothing = settled
     ? 'None. Any settings that the run changed temporarily have been restored.'
     : 'No temporary changes are in effect.';
-  return html`<section>
-    <h2>Temporary changes</h2>
-    ${
-      borrowed.length === 0
-        ? html`<p>${nothing}</p>`
-        : table(
-            ['Name', 'Node', 'Current value', wrapping('Original value'), wrapping('How to restore')],
-            borrowed.map((b) => [
-              html`<b>${b.name}</b>`,
-              html`${b.node ?? ''}`,
-              html`<code>${formatValue(b.value)}</code>`,
-              html`${b.formerValue === undefined ? 'not set' : html`<code>${formatValue(b.formerValue)}</code>`}`,
-              html`${b.giveBack}`,
-            ]),
-          )
-    }${
-      leftUndone.length > 0 &&
-      html`<div class="failure-box">
-        <h3>Action required</h3>
-        <ul>
-          ${leftUndone.map((l) => html`<li><b>${describeLeftUndone(l.what)}</b>${l.error !== '' && `: ${l.error}`}<br />Fix: ${l.command}</li>`)}
-        </ul>
-      </div>`
-    }
-  </section>`;
+  const rows = borrowed.map(({ name, node, value, formerValue, giveBack }) => ({
+    Name: bold(name),
+    Node: node,
+    'Current value': code(formatValue(value)),
+    'Original value': formerValue === undefined ? 'not set' : code(formatValue(formerValue)),
+    'How to restore': giveBack,
+  }));
+  const actions = leftUndone.map(
+    ({ what, error, command }) =>
+      html`<b>${describeLeftUndone(what)}</b>${error !== '' && `: ${error}`}<br />Fix: ${command}`,
+  );
+  return section(
+    'Temporary changes',
+    table(rows, ['Original value', 'How to restore']) ?? html`<p>${nothing}</p>`,
+    actions.length > 0 &&
+      element('div', { class: 'failure-box' }, html`<h3>Action required</h3>`, list(actions)),
+  );
 }
 
-export function backupsSection({ backups }: Summary): Markup | undefined {
+export function backupsSection({ backups }: Summary): Content {
   if (backups.length === 0) return undefined;
-  return html`<section>
-    <h2>Backups</h2>
-    <p class="meta">
-      ${
-        backups.some((b) => b.restored === false)
-          ? 'The adapter created these backups. No test restore was performed.'
-          : 'Each backup was restored to a temporary directory and verified before the run continued.'
-      }
-    </p>
-    ${table(
-      ['Backup', wrapping('Contents'), 'Size', wrapping('File and SHA-256'), 'Time'],
-      backups.map((b) => [
-        html`<b>${b.name}</b>`,
-        html`${b.content}`,
-        html`${formatBytes(b.bytes)}`,
-        html`<code>${b.path}</code><br /><code class="reason">${b.sha256}</code>`,
-        html`${formatClock(b.at)}`,
-      ]),
-    )}
-  </section>`;
+  const verification = backups.some((backup) => backup.restored === false)
+    ? 'The adapter created these backups. No test restore was performed.'
+    : 'Each backup was restored to a temporary directory and verified before the run continued.';
+  const rows = backups.map((backup) => ({
+    Backup: bold(backup.name),
+    Contents: backup.content,
+    Size: formatBytes(backup.bytes),
+    'File and SHA-256': html`<code>${backup.path}</code><br /><code class="reason">${backup.sha256}</code>`,
+    Time: formatClock(backup.at),
+  }));
+  return section('Backups', caption(verification), table(rows, ['Contents', 'File and SHA-256']));
 }

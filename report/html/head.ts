@@ -1,12 +1,22 @@
+import { counted, formatCount, formatMs, plural } from '../../core/format.js';
 import { kindNamed } from '../../core/kinds/registry.js';
 import { stepName } from '../../core/plan/step-name.js';
 import { lostByGroup } from '../../core/run/ledger.js';
-import { counted, formatCount, formatMs } from '../../core/format.js';
-import { formatAim, formatClock, formatDuring, formatSpan, msBetween, whyNotMeasured } from '../format.js';
+import {
+  failureLocation,
+  formatAim,
+  formatClock,
+  formatDuring,
+  formatElapsed,
+  formatSpan,
+  type Period,
+  whyNotMeasured,
+} from '../format.js';
 import { formatLossWindow } from '../migration-text.js';
-import type { Summary } from '../summary-schema.js';
+import type { MigrationSummary, Summary } from '../summary-schema.js';
+import { bold } from '../table.js';
 import { windowLines } from '../window-waits.js';
-import { html, join, type Markup, ms, time } from './markup.js';
+import { callout, type Content, html, type Markup, ms, time } from './markup.js';
 
 export const outcomeWords: Readonly<Record<Summary['run']['outcome'], string>> = {
   completed: 'Completed',
@@ -37,7 +47,7 @@ export function howItEnded(summary: Summary): Markup {
 }
 
 /** From when to when, or since when. */
-export const span = (run: { readonly startedAt: string; readonly endedAt?: string }, asOf: string): Markup =>
+export const span = (run: Period, asOf: string): Markup =>
   run.endedAt === undefined
     ? html`Started ${time(run.startedAt)}, last updated ${time(asOf)} UTC`
     : html`${formatSpan(run.startedAt, run.endedAt)} UTC`;
@@ -47,61 +57,53 @@ const linearizableMood = { linearizable: 'good', violated: 'bad', unchecked: '' 
 
 export function figures(summary: Summary): Markup {
   const { writes, run, switchovers, migration } = summary;
-  const gap = switchovers.map((h) => h.writeGapMs).filter((ms) => ms !== undefined);
-  const held = switchovers.flatMap((h) => h.clientsWaitedMs ?? []);
-  const tiles: (Markup | undefined)[] = [
-    writes &&
-      tile(
-        'Acknowledged writes',
-        formatCount(writes.acknowledged),
-        `from ${counted(writes.writers, 'probe writer')}${writes.groups ? ` on ${writes.groups.length} shards` : ''}`,
-      ),
-    writes &&
-      tile(
-        'Lost writes',
-        formatCount(writes.lost),
-        writes.lost === 0 ? 'checked after the run' : 'see above',
-        writes.lost === 0 ? 'good' : 'bad',
-      ),
-    writes?.linearizability &&
+  const gaps = switchovers.flatMap((h) => h.writeGapMs ?? []);
+  const pauses = switchovers.flatMap((h) => h.clientsWaitedMs ?? []);
+  return keyFigures([
+    writes && probeTiles(writes),
+    pauses.length > 0 && tile('Client pause at the proxy', ms(Math.max(...pauses)), 'upper bound'),
+    !writes && tile('Writes', '—', whyNotMeasured(summary.measurement)),
+    !writes && gaps.length > 0 && tile('Switchover write gap', ms(Math.max(...gaps)), ''),
+    migration && migrationTiles(migration, writes?.longestGapMs),
+    durationTile(run, summary.asOf),
+  ]);
+}
+
+export const keyFigures = (tiles: Content, label = 'Key figures'): Markup =>
+  html`<section class="figures" aria-label="${label}">${tiles}</section>`;
+
+export const durationTile = ({ startedAt, endedAt }: Period, asOf: string, finalNote = ''): Markup =>
+  tile('Duration', formatElapsed(startedAt, endedAt ?? asOf), endedAt === undefined ? 'so far' : finalNote);
+
+/** Shows the number of lost writes. If there are any, the tile refers to the alarm at the top of the page. */
+export const lostTile = (lost: number, note: string): Markup =>
+  tile('Lost writes', formatCount(lost), lost === 0 ? note : 'see above', lost === 0 ? 'good' : 'bad');
+
+function probeTiles(writes: NonNullable<Summary['writes']>): Content {
+  const { groups, linearizability } = writes;
+  const origin = `from ${counted(writes.writers, 'probe writer')}${groups ? ` on ${groups.length} shards` : ''}`;
+  const gapTile = (name: string, gapMs: number | null, step: string | null, group?: string): Markup =>
+    tile(name, ms(gapMs), gapMs === null ? '' : formatDuring(step, group));
+  return [
+    tile('Acknowledged writes', formatCount(writes.acknowledged), origin),
+    lostTile(writes.lost, 'checked after the run'),
+    linearizability &&
       tile(
         'Linearizable',
-        linearizableWord[writes.linearizability.verdict],
-        `${formatCount(writes.linearizability.operations)} operations`,
-        linearizableMood[writes.linearizability.verdict],
+        linearizableWord[linearizability.verdict],
+        counted(linearizability.operations, 'operation'),
+        linearizableMood[linearizability.verdict],
       ),
-    writes &&
-      tile(
-        'Longest write gap',
-        ms(writes.longestGapMs),
-        writes.longestGapMs === null ? '' : formatDuring(writes.longestGapDuring, writes.longestGapGroup),
-      ),
-    writes &&
-      tile(
-        'Slowest probe write',
-        ms(writes.longestWaitMs),
-        writes.longestWaitMs === null ? '' : formatDuring(writes.longestWaitDuring, writes.longestWaitGroup),
-      ),
-    held.length > 0 && tile('Client pause at the proxy', ms(Math.max(...held)), 'upper bound'),
-    !writes && tile('Writes', '—', whyNotMeasured(summary.measurement)),
-    !writes && gap.length > 0 ? tile('Switchover write gap', ms(Math.max(...gap)), '') : undefined,
-    ...(migration ? migrationTiles(migration, writes?.longestGapMs) : []),
-    tile(
-      'Duration',
-      formatMs(msBetween(run.startedAt, run.endedAt ?? summary.asOf)),
-      run.endedAt === undefined ? 'so far' : '',
-    ),
-  ].map((t) => (t === false ? undefined : t));
-  return html`<section class="figures" aria-label="Key figures">
-    ${tiles.filter((t) => t !== undefined)}
-  </section>`;
+    gapTile('Longest write gap', writes.longestGapMs, writes.longestGapDuring, writes.longestGapGroup),
+    gapTile('Slowest probe write', writes.longestWaitMs, writes.longestWaitDuring, writes.longestWaitGroup),
+  ];
 }
 
 /** Whether both copies were the same wherever they were compared, and the dearest move of the writes. */
 function migrationTiles(
-  { cuts, switches }: NonNullable<Summary['migration']>,
+  { cuts, switches }: MigrationSummary,
   longestGapMs: number | null | undefined,
-): Markup[] {
+): Content {
   const rows = cuts.reduce((n, c) => n + c.rows, 0);
   const differ = cuts.reduce((n, c) => n + c.mismatches, 0);
   const gaps = switches.map((s) => s.measuredGapMs ?? s.writeGapMs).filter((g) => g !== undefined);
@@ -110,18 +112,12 @@ function migrationTiles(
     differ === 0
       ? tile('Rows compared', formatCount(rows), `no differences in ${at}`, 'good')
       : tile('Rows that differ', formatCount(differ), `out of ${formatCount(rows)} compared in ${at}`, 'bad');
+  const gapMs = Math.max(...gaps);
+  const gapNote = gaps.length === 1 ? '' : `longest of ${gaps.length}, including any rollbacks`;
   return [
-    ...(cuts.length === 0 ? [] : [compared]),
-    // The longest gap of all has a tile of its own, which says in which step it was.
-    ...(gaps.length === 0 || Math.max(...gaps) === longestGapMs
-      ? []
-      : [
-          tile(
-            'Cutover write gap',
-            ms(Math.max(...gaps)),
-            gaps.length === 1 ? '' : `longest of ${gaps.length}, including any rollbacks`,
-          ),
-        ]),
+    cuts.length > 0 && compared,
+    // The longest gap of the run already has a tile.
+    gaps.length > 0 && gapMs !== longestGapMs && tile('Cutover write gap', ms(gapMs), gapNote),
   ];
 }
 
@@ -137,52 +133,47 @@ export function tile(name: string, value: string, note: string, mood = ''): Mark
 export function violationAlarm({ writes }: Summary): Markup | undefined {
   const checked = writes?.linearizability;
   if (checked?.verdict !== 'violated') return undefined;
-  return html`<section class="alarm" role="alert">
-    <h2>The history of writes and reads is not linearizable</h2>
-    <p>
-      The results of the ${formatCount(checked.operations)} probe operations are inconsistent: at least one
-      read returned a stale value or a value that was never written. Preserve all data directories and the
-      probe journals for analysis.
-    </p>
-    ${checked.reason !== undefined && html`<p>${checked.reason}</p>`}
-  </section>`;
+  return callout(
+    'alarm',
+    'The history of writes and reads is not linearizable',
+    `The results of the ${formatCount(checked.operations)} probe operations are inconsistent: at least one read returned a stale value or a value that was never written. Preserve all data directories and the probe journals for analysis.`,
+    checked.reason,
+  );
 }
 
 export function lossAlarm({ writes, migration }: Summary): Markup | undefined {
   if (!writes || writes.lost === 0) return undefined;
   const { lostBetween } = writes;
   const window = migration && formatLossWindow(migration);
-  return html`<section class="alarm" role="alert">
-    <h2>${formatCount(writes.lost)} acknowledged ${writes.lost === 1 ? 'write was' : 'writes were'} lost</h2>
-    ${writes.groups && html`<p><b>${lostByGroup(writes.groups)}.</b></p>`}
-    <p>
-      The cluster acknowledged ${writes.lost === 1 ? 'a probe write' : 'probe writes'} that it no longer
-      contains. Preserve all data directories for analysis.
-    </p>
-    ${lostBetween && html`<p>The lost data was acknowledged between ${time(lostBetween.from)} and ${time(lostBetween.to)} UTC.</p>`}
-    ${window !== undefined && html`<p>${window}.</p>`}
-    ${writes.lostKeys.length > 0 && html`<p>Lost keys (up to 20): ${writes.lostKeys.slice(0, 20).join(', ')}</p>`}
-  </section>`;
+  return callout(
+    'alarm',
+    `${counted(writes.lost, 'acknowledged write was', 'acknowledged writes were')} lost`,
+    writes.groups && bold(`${lostByGroup(writes.groups)}.`),
+    `The cluster acknowledged ${plural(writes.lost, 'a probe write', 'probe writes')} that it no longer contains. Preserve all data directories for analysis.`,
+    lostBetween &&
+      html`The lost data was acknowledged between ${time(lostBetween.from)} and ${time(lostBetween.to)} UTC.`,
+    window && `${window}.`,
+    writes.lostKeys.length > 0 && `Lost keys (up to 20): ${writes.lostKeys.slice(0, 20).join(', ')}`,
+  );
 }
 
 export function stallAlarm({ stall }: Summary): Markup | undefined {
   if (!stall) return undefined;
-  return html`<section class="alarm" role="alert">
-    <h2>Writes are blocked</h2>
-    <p>Since ${time(stall.since)} UTC: ${stall.what}.</p>
-    ${stall.causes.map(
-      ({ code, message, remedy }) =>
-        html`<p><b>${code}</b>: ${message}</p>
-          <p><b>Fix:</b> ${remedy}</p>`,
-    )}
-  </section>`;
+  const causes = stall.causes.flatMap((c) => [
+    html`<b>${c.code}</b>: ${c.message}`,
+    html`<b>Fix:</b> ${c.remedy}`,
+  ]);
+  return callout(
+    'alarm',
+    'Writes are blocked',
+    html`Since ${time(stall.since)} UTC: ${stall.what}.`,
+    ...causes,
+  );
 }
 
 export function failureBox({ failure }: Summary): Markup | undefined {
   if (!failure) return undefined;
-  const where = [failure.step && stepName(failure.step), failure.node]
-    .filter((t) => t !== undefined)
-    .join(', ');
+  const where = failureLocation(failure);
   return html`<section class="failure-box">
     <h2>${failure.code}</h2>
     <p>${failure.message}</p>
@@ -194,7 +185,7 @@ export function failureBox({ failure }: Summary): Markup | undefined {
 /** For what the run has turned back by itself; what stopped it then has a box of its own. */
 export function causeBox({ cause }: Summary): Markup | undefined {
   if (!cause) return undefined;
-  const where = [cause.step && stepName(cause.step), cause.node].filter((t) => t !== undefined).join(', ');
+  const where = failureLocation(cause);
   return html`<section class="notice">
     <h2>Automatic rollback triggered by ${cause.code}</h2>
     <p>${cause.message}</p>
@@ -232,22 +223,15 @@ export function waitingBox({ waiting, plan }: Summary, stage?: Markup): Markup |
 export function windowsBox(summary: Summary): Markup | undefined {
   const lines = windowLines(summary);
   if (lines.length === 0) return undefined;
-  return html`<section class="notice">
-    <h2>${summary.waitingForWindow ? 'Waiting' : 'Waited'} for a maintenance window</h2>
-    ${join(lines.map((line) => html`<p>${line}</p>`))}
-  </section>`;
+  const title = `${summary.waitingForWindow ? 'Waiting' : 'Waited'} for a maintenance window`;
+  return callout('notice', title, ...lines);
 }
 
 export function unobservedBox({ writes }: Summary): Markup | undefined {
   if (!writes || writes.unobserved.length === 0) return undefined;
-  return html`<section class="notice">
-    <h2>Measurements are incomplete</h2>
-    <p>
-      The write probe was not running for
-      ${writes.unobserved
-        .map((g) => `${formatMs(g.ms)} starting at ${formatClock(g.from)} UTC ${formatDuring(g.during)}`)
-        .join('; ')}.
-      This report does not include write gaps that occurred while the probe was stopped.
-    </p>
-  </section>`;
+  const periods = writes.unobserved.map(
+    (gap) => `${formatMs(gap.ms)} starting at ${formatClock(gap.from)} UTC ${formatDuring(gap.during)}`,
+  );
+  const text = `The write probe was not running for ${periods.join('; ')}. This report does not include write gaps that occurred while the probe was stopped.`;
+  return callout('notice', 'Measurements are incomplete', text);
 }

@@ -1,30 +1,34 @@
 import { readFileSync } from 'node:fs';
-import { formatMs } from '../../core/format.js';
+import { formatCount, formatMs } from '../../core/format.js';
 import { formatTime } from '../format.js';
+import type { Cell, StyledText } from '../table.js';
 
-declare const trusted: unique symbol;
+/** HTML that is already escaped. Only this module can create it. */
+class Markup {
+  readonly #source: string;
 
-/** Markup that is complete and escaped. Only {@link html} and {@link join} make it. */
-export interface Markup {
-  readonly [trusted]: true;
-  readonly text: string;
+  constructor(source: string) {
+    this.#source = source;
+  }
+
+  get text(): string {
+    return this.#source;
+  }
 }
+export type { Markup };
 
-type Value = Markup | string | number | undefined | false | readonly Markup[];
+export type Content = Markup | Cell | readonly Content[];
 
 /** A template in which every value is escaped that is not markup itself; `undefined` and `false` are nothing. */
-export function html(strings: TemplateStringsArray, ...values: readonly Value[]): Markup {
-  return markup(
+export function html(strings: TemplateStringsArray, ...values: readonly Content[]): Markup {
+  return new Markup(
     strings.reduce((text, part, i) => text + part + (i < values.length ? write(values[i]) : ''), ''),
   );
 }
 
-export const join = (parts: readonly Markup[], separator = ''): Markup =>
-  markup(parts.map((p) => p.text).join(separator));
-
 /** Reads one of the bundled style sheets for inlining into a page. */
 export const styleSheet = (name: string): Markup =>
-  markup(readFileSync(new URL(`styles/${name}.css`, import.meta.url), 'utf8'));
+  new Markup(readFileSync(new URL(`styles/${name}.css`, import.meta.url), 'utf8'));
 
 /** For text content and for attributes in double quotes. */
 function escapeHtml(text: string): string {
@@ -36,45 +40,92 @@ function escapeHtml(text: string): string {
     .replaceAll("'", '&#39;');
 }
 
-const markup = (text: string): Markup => ({ text }) as Markup;
-
-function write(value: Value): string {
+function write(value: Content): string {
   if (value === undefined || value === false) return '';
-  if (typeof value === 'string') return escapeHtml(value);
-  if (typeof value === 'number') return String(value);
-  return 'text' in value ? value.text : join(value).text;
+  if (typeof value !== 'object') return escapeHtml(String(value));
+  if (value instanceof Markup) return value.text;
+  return 'tag' in value ? styled(value).text : value.map(write).join('');
 }
 
-/** Marks a table column whose text may wrap. Other columns stay on one line, and the table scrolls horizontally. */
-export const wrapping = (label: string): Column => ({ label });
+function styled({ text, tag, classes, anchor, note }: StyledText): Markup {
+  const content = anchor === undefined ? text : html`<a href="#${anchor}">${text}</a>`;
+  return html`${element(tag, { class: classes }, content)}${note && html` <span class="reason">${note}</span>`}`;
+}
 
-type Column = string | { readonly label: string };
+type Attributes = Readonly<Record<string, string | number | undefined>>;
 
-export function table(head: readonly Column[], rows: readonly (readonly Markup[])[]): Markup {
+/** Builds an element, omitting undefined attributes. Tag and attribute names must be constants. */
+export function element(tag: string, attributes: Attributes, ...children: Content[]): Markup {
+  const pairs = Object.entries(attributes).map(([name, value]) =>
+    value === undefined ? '' : ` ${name}="${write(value)}"`,
+  );
+  return new Markup(`<${tag}${pairs.join('')}>${write(children)}</${tag}>`);
+}
+
+/**
+ * Renders rows, keyed by column title, as a table. Without rows, it renders nothing. Only the columns in `wrapping`
+ * may wrap; the others stay on one line, and the table scrolls horizontally.
+ */
+export function table<T extends Readonly<Record<string, Content>>>(
+  rows: readonly T[],
+  wrapping: readonly (keyof T)[] = [],
+): Content {
+  if (!rows[0]) return undefined;
+  const titles = Object.keys(rows[0]);
+  const cells = (row: T): Markup[] =>
+    titles.map((title) => {
+      const cell: Content = row[title];
+      const content = typeof cell === 'number' ? formatCount(cell) : cell;
+      return html`<td class="${wrapping.includes(title) && 'wide'}">${content}</td>`;
+    });
   return html`<div class="scroll">
     <table>
       <thead>
         <tr>
-          ${head.map((h) => html`<th scope="col">${typeof h === 'string' ? h : h.label}</th>`)}
+          ${titles.map((title) => html`<th scope="col">${title}</th>`)}
         </tr>
       </thead>
       <tbody>
-        ${rows.map(
-          (r) =>
-            html`<tr>
-              ${r.map((c, i) => html`<td class="${typeof head[i] === 'object' && 'wide'}">${c}</td>`)}
-            </tr>`,
-        )}
+        ${rows.map((row) => element('tr', {}, cells(row)))}
       </tbody>
     </table>
   </div>`;
 }
 
-export const fact = (name: string, value: string): Markup =>
-  html`<div>
-    <dt>${name}</dt>
-    <dd>${value}</dd>
-  </div>`;
+export const section = (title: Content, ...body: Content[]): Markup =>
+  element('section', {}, html`<h2>${title}</h2>`, body);
+
+/** A highlighted section. Each item that has content becomes a paragraph. */
+export function callout(kind: 'alarm' | 'notice', title: Content, ...items: Content[]): Markup {
+  const paragraphs = items.filter(Boolean).map((item) => html`<p>${item}</p>`);
+  const role = kind === 'alarm' ? 'alert' : undefined;
+  return element('section', { class: kind, role }, html`<h2>${title}</h2>`, paragraphs);
+}
+
+export const card = (title: string, status: StyledText, ...body: Content[]): Markup =>
+  element('article', { class: 'card' }, html`<h3>${title} ${status}</h3>`, body);
+
+export const details = (summary: string, body: Content, isOpen = false): Markup =>
+  html`<details${isOpen && ' open'}><summary>${summary}</summary>${body}</details>`;
+
+export const caption = (content: Content): Markup => html`<p class="meta">${content}</p>`;
+
+/** Renders the items that have content as a list, or nothing if there are none. */
+export function list(items: readonly Content[], classes?: string): Content {
+  const entries = items.filter(Boolean).map((item) => html`<li>${item}</li>`);
+  return entries.length > 0 && element('ul', { class: classes }, entries);
+}
+
+/** Renders labeled values, omitting those that are undefined or false. */
+export function facts(
+  values: Readonly<Record<string, string | undefined | false>>,
+  classes = 'facts',
+): Markup {
+  const entries = Object.entries(values)
+    .filter(([, value]) => typeof value === 'string')
+    .map(([name, value]) => element('div', {}, html`<dt>${name}</dt>`, html`<dd>${value}</dd>`));
+  return element('dl', { class: classes }, entries);
+}
 
 export const time = (iso: string): Markup => html`<time datetime="${iso}">${formatTime(iso)}</time>`;
 

@@ -1,6 +1,6 @@
-import { indexesText } from '../../core/kinds/major-upgrade/view.js';
 import { counted, formatBytes, formatCount, formatMs } from '../../core/format.js';
-import { formatClock, msBetween, sideLabel } from '../format.js';
+import { indexesText } from '../../core/kinds/major-upgrade/view.js';
+import { formatClock, formatElapsed, sideLabel } from '../format.js';
 import {
   differenceWords,
   evidenceOf,
@@ -12,190 +12,122 @@ import {
   moveWords,
   phaseSpans,
 } from '../migration-text.js';
-import type { Summary } from '../summary-schema.js';
-import { fact, html, type Markup, table, wrapping } from './markup.js';
-
-type Migration = NonNullable<Summary['migration']>;
+import type { MigrationSummary, Summary } from '../summary-schema.js';
+import { bold, chip, code } from '../table.js';
+import { caption, card, type Content, facts, html, list, type Markup, section, table } from './markup.js';
 
 /** Where a storage migration stands, what was compared, what each move of the writes cost, and what differs. */
-export function migrationSection(summary: Summary): Markup | undefined {
+export function migrationSection(summary: Summary): Content {
   const { migration, run, asOf } = summary;
   if (!migration) return undefined;
   const { phase, authority, source, destination, copy, standby, cuts, switches } = migration;
-  const spans = phaseSpans(migration, run.endedAt ?? asOf);
   const lost = formatLossWindow(migration);
-  const evidence = evidenceOf(summary).map(([scope, statement]) => [
-    html`<b>${scope}</b>`,
-    html`${statement}`,
-  ]);
-  return html`${
-      evidence.length > 0 &&
-      html`<section>
-        <h2>Evidence</h2>
-        ${table(['Scope', wrapping('Finding')], evidence)}
-      </section>`
-    }
-    <section>
-      <h2>Major upgrade</h2>
-      <dl class="facts">
-        ${fact('Phase', phase)} ${fact('Active cluster', `${migration[authority]} (${sideLabel(authority)})`)}
-        ${fact('Source', source)}
-        ${fact('Target', destination)}${copy && fact('Copied', copied(copy))}${standby && fact('Seeded from', `physical standby on ${standby.node}`)}${standby?.indexes && fact('Indexes', indexesText(standby.indexes))}
-      </dl>
-      ${lost !== undefined && html`<p><b>Target lost:</b> ${lost}.</p>`}
-      ${table(
-        ['Phase', 'Started', 'Duration'],
-        spans.map(({ phase: name, from, to }) => [
-          html`<span class="chip m-${name}">${name}</span>`,
-          html`${formatClock(from)}`,
-          html`${to === undefined ? '' : formatMs(msBetween(from, to))}`,
-        ]),
-      )}
-    </section>
-    ${cuts.length > 0 && cutsSection(cuts)} ${switches.length > 0 && movesSection(migration)}
-    ${differencesSection(cuts)}`;
+  const evidence = evidenceOf(summary).map(([scope, finding]) => ({ Scope: bold(scope), Finding: finding }));
+  const overview = facts({
+    Phase: phase,
+    'Active cluster': `${migration[authority]} (${sideLabel(authority)})`,
+    Source: source,
+    Target: destination,
+    Copied: copy && copied(copy),
+    'Seeded from': standby && `physical standby on ${standby.node}`,
+    Indexes: standby?.indexes && indexesText(standby.indexes),
+  });
+  const phases = phaseSpans(migration, run.endedAt ?? asOf).map((span) => ({
+    Phase: chip(`m-${span.phase}`, span.phase),
+    Started: formatClock(span.from),
+    Duration: span.to && formatElapsed(span.from, span.to),
+  }));
+  const mismatched = cuts.filter((cut) => cut.mismatches > 0);
+  return [
+    evidence.length > 0 && section('Evidence', table(evidence, ['Finding'])),
+    section('Major upgrade', overview, lost && html`<p><b>Target lost:</b> ${lost}.</p>`, table(phases)),
+    cuts.length > 0 && validationsSection(cuts),
+    switches.length > 0 && cutoversSection(migration),
+    mismatched.length > 0 && section('Data differences', mismatched.map(differencesCard)),
+  ];
 }
 
-function copied({ rows, bytes, ms, ranges, done }: NonNullable<Migration['copy']>): string {
+function copied({ rows, bytes, ms, ranges, done }: NonNullable<MigrationSummary['copy']>): string {
   const amount = `${counted(rows, 'row')}, ${formatBytes(bytes)}`;
   return ms === undefined ? `${amount} so far, ${done} of ${ranges} chunks` : `${amount} in ${formatMs(ms)}`;
 }
 
-const cutsSection = (cuts: Migration['cuts']): Markup =>
-  html`<section>
-    <h2>Validations</h2>
-    <p class="meta">
-      Each validation compares every replicated row on the source and the target, using consistent snapshots.
-    </p>
-    ${table(
-      ['Validation', 'Result', 'Rows', 'Tables', 'Position', 'Write pause', 'Started', 'Duration'],
-      cuts.map((c) => [
-        html`<b>${c.name}</b>`,
-        html`<span class="chip v-${c.mismatches === 0 ? 'pass' : 'hold'}">${formatEquality(c)}</span>`,
-        html`${formatCount(c.rows)}`,
-        html`${formatCount(c.tables)}`,
-        html`<code>${c.position}</code>`,
-        html`${formatMs(c.writePauseMs)}`,
-        html`${formatClock(c.at)}`,
-        html`${formatMs(msBetween(c.at, c.endedAt))}`,
-      ]),
-    )}
-  </section>`;
+function validationsSection(validations: MigrationSummary['cuts']): Markup {
+  const rows = validations.map((v) => ({
+    Validation: bold(v.name),
+    Result: chip(v.mismatches === 0 ? 'v-pass' : 'v-hold', formatEquality(v)),
+    Rows: v.rows,
+    Tables: v.tables,
+    Position: code(v.position),
+    'Write pause': formatMs(v.writePauseMs),
+    Started: formatClock(v.at),
+    Duration: formatElapsed(v.at, v.endedAt),
+  }));
+  const explanation =
+    'Each validation compares every replicated row on the source and the target, using consistent snapshots.';
+  return section('Validations', caption(explanation), table(rows));
+}
 
-const movesSection = (migration: Migration): Markup =>
-  html`<section>
-    <h2>Cutovers and rollbacks</h2>
-    ${table(
-      [
-        'Direction',
-        'Result',
-        'Write pause',
-        'Probe write gap',
-        'Writes resumed',
-        'Final position',
-        'Validation',
-      ],
-      migration.switches.map((s) => [
-        html`<b>${formatMove(s, migration)}</b>`,
-        html`<span class="chip h-${s.result === 'undone' ? 'restored' : s.result}"
-          >${moveWords[s.result]}</span
-        >`,
-        html`${gap(s.writeGapMs)}`,
-        html`${gap(s.measuredGapMs)}`,
-        html`${s.openedAt === undefined ? '' : formatClock(s.openedAt)}`,
-        html`${s.position !== undefined && html`<code>${s.position}</code>`}`,
-        html`<code>${s.validation}</code>`,
-      ]),
-    )}
-    <p class="meta">
-      The write pause starts when writes are blocked on one cluster and ends when the other cluster accepts
-      writes. The probe write gap is the longest interval between two acknowledged probe writes during the
-      operation, including the time to reconnect.
-    </p>
-  </section>`;
+function cutoversSection(migration: MigrationSummary): Markup {
+  const rows = migration.switches.map((cutover) => ({
+    Direction: bold(formatMove(cutover, migration)),
+    Result: chip(`h-${cutover.result === 'undone' ? 'restored' : cutover.result}`, moveWords[cutover.result]),
+    'Write pause': gap(cutover.writeGapMs),
+    'Probe write gap': gap(cutover.measuredGapMs),
+    'Writes resumed': cutover.openedAt && formatClock(cutover.openedAt),
+    'Final position': cutover.position && code(cutover.position),
+    Validation: code(cutover.validation),
+  }));
+  const explanation =
+    'The write pause starts when writes are blocked on one cluster and ends when the other cluster accepts writes. The probe write gap is the longest interval between two acknowledged probe writes during the operation, including the time to reconnect.';
+  return section('Cutovers and rollbacks', table(rows), caption(explanation));
+}
 
 const gap = (figure: number | undefined): string =>
   figure === undefined ? 'not measured' : `${Math.round(figure)} ms`;
 
-function differencesSection(cuts: Migration['cuts']): Markup | undefined {
-  const found = cuts.filter((c) => c.mismatches > 0);
-  if (found.length === 0) return undefined;
-  return html`<section>
-    <h2>Data differences</h2>
-    ${found.map(
-      (cut) =>
-        html`<article class="card">
-          <h3>${cut.name} <span class="chip v-hold">${formatEquality(cut)}</span></h3>
-          <ul>
-            ${cut.differing.map(
-              ({ table: name, rows }) =>
-                html`<li>
-                  <code>${name}</code>: ${counted(rows.source, 'row')} on the source,
-                  ${formatCount(rows.destination)} on the target
-                </li>`,
-            )}
-          </ul>
-          ${
-            cut.differences.length > 0 &&
-            table(
-              [
-                'Table',
-                wrapping('Row'),
-                'Difference',
-                'Column',
-                wrapping('Source value'),
-                wrapping('Target value'),
-              ],
-              cut.differences.flatMap(differenceRows),
-            )
-          }
-        </article>`,
-    )}
-  </section>`;
-}
-
-/** A line for each column; one that is missing or extra has none. */
-function differenceRows(d: Migration['cuts'][number]['differences'][number]): Markup[][] {
-  const row = [
-    html`<code>${d.table}</code>`,
-    html`<code>${formatKey(d.key)}</code>`,
-    html`${differenceWords[d.kind]}`,
-  ];
-  const same = row.map(() => html``);
-  if (d.columns.length === 0) return [[...row, ...same]];
-  return d.columns.map((c, i) => [
-    ...(i === 0 ? row : same),
-    ...[c.name, formatCell(c.source), formatCell(c.destination)].map((text) => html`<code>${text}</code>`),
+function differencesCard(validation: MigrationSummary['cuts'][number]): Markup {
+  const counts = validation.differing.map(({ table: name, rows }) => [
+    code(name),
+    `: ${counted(rows.source, 'row')} on the source, ${formatCount(rows.destination)} on the target`,
   ]);
+  // Each differing column gets a line. A missing or extra row has no such columns and gets one line.
+  const lines = validation.differences.flatMap(({ table: name, key, kind, columns }) =>
+    (columns.length > 0 ? columns : [undefined]).map((column, i) => ({
+      Table: i === 0 && code(name),
+      Row: i === 0 && code(formatKey(key)),
+      Difference: i === 0 && differenceWords[kind],
+      Column: column && code(column.name),
+      'Source value': column && code(formatCell(column.source)),
+      'Target value': column && code(formatCell(column.destination)),
+    })),
+  );
+  const result = chip('v-hold', formatEquality(validation));
+  return card(validation.name, result, list(counts), table(lines, ['Row', 'Source value', 'Target value']));
 }
 
 /** Where a formation stands, what it has reached and when, and what its seed came from. */
 export function formationSection(summary: Summary): Markup | undefined {
   const { seed, stages = [], mode, checkpoint, checkpoints = [], snapshot, keptStandalone, run } = summary;
   if (seed === undefined) return undefined;
-  return html`<section>
-    <h2>Cluster formation</h2>
-    <dl class="facts">
-      ${fact('Seed node', seed)} ${fact('Mode', mode ?? 'unknown')}
-      ${fact('Checkpoint', checkpoint ?? 'none')} ${fact('Requested stages', stages.join(', '))}
-      ${snapshot && fact('Snapshot', `${snapshot.content}, ${formatBytes(snapshot.bytes)}`)}
-      ${snapshot && fact('Content hash', snapshot.hash)}
-    </dl>
-    ${
-      checkpoints.length > 0 &&
-      table(
-        ['Checkpoint', 'Time', 'Duration'],
-        checkpoints.map((c, i) => [
-          html`<code>${c.name}</code>`,
-          html`${formatClock(c.at)}`,
-          html`${formatMs(msBetween(checkpoints[i - 1]?.at ?? run.startedAt, c.at))}`,
-        ]),
-      )
-    }${snapshot && html`<p class="meta">Snapshot SHA-256: <code>${snapshot.sha256}</code></p>`}${
-      keptStandalone !== undefined &&
-      html`<p class="meta">
-        The original data of the standalone node is kept at <code>${keptStandalone}</code>.
-      </p>`
-    }
-  </section>`;
+  const rows = checkpoints.map(({ name, at }, i) => ({
+    Checkpoint: code(name),
+    Time: formatClock(at),
+    Duration: formatElapsed(checkpoints[i - 1]?.at ?? run.startedAt, at),
+  }));
+  return section(
+    'Cluster formation',
+    facts({
+      'Seed node': seed,
+      Mode: mode ?? 'unknown',
+      Checkpoint: checkpoint ?? 'none',
+      'Requested stages': stages.join(', '),
+      Snapshot: snapshot && `${snapshot.content}, ${formatBytes(snapshot.bytes)}`,
+      'Content hash': snapshot?.hash,
+    }),
+    table(rows),
+    snapshot && caption(html`Snapshot SHA-256: ${code(snapshot.sha256)}`),
+    keptStandalone &&
+      caption(html`The original data of the standalone node is kept at ${code(keptStandalone)}.`),
+  );
 }

@@ -1,58 +1,55 @@
-import { scaleLinear } from 'd3-scale';
+import { capitalized, formatCount } from '../../core/format.js';
 import { chaptersOf, type RunState } from '../../core/index.js';
 import { kindNamed } from '../../core/kinds/registry.js';
 import { stepName } from '../../core/plan/step-name.js';
-import { formatCount, formatMs } from '../../core/format.js';
-import { formatAim, formatClock, msBetween } from '../format.js';
+import { formatAim, formatClock, formatElapsed } from '../format.js';
 import type { PipelineSummary } from '../pipeline-schema.js';
 import {
+  chapterAnchor,
   formatLongestGap,
   formatOnFailure,
   formatStages,
   nameOfChapter,
+  outcomeClass,
   type StageRow,
   stageRows,
+  stageTable,
   unmeasuredLines,
 } from '../pipeline-text.js';
 import type { StageState } from '../summarize-pipeline.js';
 import type { Summary } from '../summary-schema.js';
-import { howItEnded, outcomeWords, span, tile, waitingBox } from './head.js';
-import { html, type Markup, ms, table } from './markup.js';
+import {
+  durationTile,
+  howItEnded,
+  keyFigures,
+  lostTile,
+  outcomeWords,
+  span,
+  tile,
+  waitingBox,
+} from './head.js';
+import { type Content, html, list, type Markup, ms, table } from './markup.js';
 import { page } from './page.js';
 import { runSections } from './run.js';
+import { rect, stripChart, stripScale, svgGroup, swatch } from './svg.js';
 
 /** Where the page goes back to. */
 const stagesAnchor = 'stages';
 
-/** Of a chapter, by its number, so that no text of a user is in it. */
-const chapterAnchor = (number: number): string => `chapter-${number}`;
-
 /** More chapters than these are folded away where nothing is to be told but that all went well. */
 const allOpen = 4;
 
-/**
- * One chapter: what the page of a single run tells, under a heading that says which stage it was.
- *
- * @param of how many stages and chapters there are
- */
-function chapterSection(
-  {
-    number,
-    name,
-    kind,
-    to,
-    isRollback,
-    chapter,
-  }: StageRow & { readonly chapter: NonNullable<StageRow['chapter']> },
-  state: RunState,
-  of: { readonly stages: number; readonly chapters: number },
-): Markup {
+/** Renders the report of one stage or rollback, if it has started. */
+function chapterSection(row: StageRow, states: readonly RunState[], stageCount: number): Content {
+  const { number, name, kind, to, isRollback, chapter } = row;
+  const state = chapter && states[chapter.number - 1];
+  if (!state) return undefined;
   const { summary } = chapter;
-  const open = of.chapters <= allOpen || chapter.number === of.chapters || !wentWell(summary);
+  const open = states.length <= allOpen || chapter.number === states.length || !wentWell(summary);
   return html`<article class="chapter" id="${chapterAnchor(chapter.number)}">
     <details${open && html` open`}>
       <summary>
-        <span class="kicker">Part ${chapter.number} · stage ${number} of ${of.stages} · ${kindNamed(kind)?.title}</span>
+        <span class="kicker">Part ${chapter.number} · stage ${number} of ${stageCount} · ${kindNamed(kind)?.title}</span>
         <h2>${name} <span class="versions">${isRollback ? to : formatAim(summary)}</span></h2>
       </summary>
       ${howItEnded(summary)} ${runSections(summary, state)}
@@ -89,24 +86,19 @@ function pipelineHeading(pipeline: PipelineSummary): Markup {
 /** What no reader may overlook: chapters that lost writes, or whose history has no order. */
 function pipelineAlarm(rows: readonly StageRow[]): Markup | undefined {
   const found = rows.flatMap((row) => {
-    if (!row.chapter) return [];
-    const { writes } = row.chapter.summary;
-    const told = [
-      ...(writes && writes.lost > 0
-        ? [`${formatCount(writes.lost)} of ${formatCount(writes.acknowledged)} acknowledged writes lost`]
-        : []),
-      ...(writes?.linearizability?.verdict === 'violated'
-        ? ['probe reads and writes were not linearizable']
-        : []),
+    const writes = row.chapter?.summary.writes;
+    if (!writes) return [];
+    const problems = [
+      writes.lost > 0 &&
+        `${formatCount(writes.lost)} of ${formatCount(writes.acknowledged)} acknowledged writes lost`,
+      writes.linearizability?.verdict === 'violated' && 'probe reads and writes were not linearizable',
     ];
-    return told.map((text) => html`<li>${linkTo(row)}: ${text}</li>`);
+    return problems.filter(Boolean).map((text) => html`${linkTo(row)}: ${text}`);
   });
   if (found.length === 0) return undefined;
   return html`<section class="alarm" role="alert">
     <h2>Data loss or inconsistency detected</h2>
-    <ul>
-      ${found}
-    </ul>
+    ${list(found)}
     <p>Preserve all data directories for analysis.</p>
   </section>`;
 }
@@ -118,29 +110,17 @@ const pipelineWaiting = (rows: readonly StageRow[]): Markup[] =>
 function pipelineFigures(pipeline: PipelineSummary): Markup {
   const { writes, run, asOf } = pipeline;
   const during = writes?.longestGapDuring;
-  return html`<section class="figures" aria-label="Key figures of the pipeline">
-    ${
-      writes
-        ? [
-            tile('Acknowledged writes', formatCount(writes.acknowledged), 'in all finished stages'),
-            tile(
-              'Lost writes',
-              formatCount(writes.lost),
-              writes.lost === 0 ? 'verified at the end of each stage' : 'see above',
-              writes.lost === 0 ? 'good' : 'bad',
-            ),
-            tile(
-              'Longest write gap',
-              ms(writes.longestGapMs),
-              during
-                ? `${nameOfChapter(pipeline, during.chapter)}, ${during.group === undefined ? '' : `shard ${during.group}, `}${stepName(during.step)}`
-                : '',
-            ),
-          ]
-        : [tile('Writes', '—', unmeasuredLines(pipeline)[0] ?? 'no steps were executed')]
-    }
-    ${tile('Duration', formatMs(msBetween(run.startedAt, run.endedAt ?? asOf)), run.endedAt === undefined ? 'so far' : 'all stages')}
-  </section>`;
+  const gapNote = during
+    ? `${nameOfChapter(pipeline, during.chapter)}, ${during.group === undefined ? '' : `shard ${during.group}, `}${stepName(during.step)}`
+    : '';
+  const tiles = writes
+    ? [
+        tile('Acknowledged writes', formatCount(writes.acknowledged), 'in all finished stages'),
+        lostTile(writes.lost, 'verified at the end of each stage'),
+        tile('Longest write gap', ms(writes.longestGapMs), gapNote),
+      ]
+    : tile('Writes', '—', unmeasuredLines(pipeline)[0] ?? 'no steps were executed');
+  return keyFigures([tiles, durationTile(run, asOf, 'all stages')], 'Key figures of the pipeline');
 }
 
 /** What the figures over all are made of, and what they leave out. */
@@ -150,7 +130,7 @@ function pipelineLimits(pipeline: PipelineSummary): Markup {
     <h2>How to interpret the pipeline totals</h2>
     <ul>
       ${writes && html`<li>Longest write gap: ${formatLongestGap(pipeline, writes)}.</li>`}
-      ${unmeasuredLines(pipeline).map((line) => html`<li>${line.charAt(0).toUpperCase()}${line.slice(1)}.</li>`)}
+      ${unmeasuredLines(pipeline).map((line) => html`<li>${capitalized(line)}.</li>`)}
       <li>
         Probe writes are verified once, at the end of the stage that wrote them. The sections below explain
         the measurements for each stage.
@@ -165,100 +145,40 @@ const linkTo = ({ name, chapter }: StageRow): Markup =>
 
 /** Every stage in one line, and when each was run. */
 function stagesSection(pipeline: PipelineSummary, rows: readonly StageRow[]): Markup {
-  const failures = rows.flatMap(failureOf);
+  const failures = rows.map((row) => {
+    const failure = row.chapter?.summary.failure ?? row.chapter?.summary.cause;
+    return failure && html`${linkTo(row)}: <b>${failure.code}</b> ${failure.message}`;
+  });
   return html`<section id="${stagesAnchor}">
     <h2>Stages</h2>
-    ${strip(pipeline, rows)}
-    ${table(
-      ['', 'Stage', 'Outcome', 'Target', 'Kind', 'Duration', 'Acknowledged', 'Lost', 'Longest gap'],
-      rows.map(cells),
-    )}
-    ${
-      failures.length > 0 &&
-      html`<ul class="why">
-        ${failures}
-      </ul>`
-    }
+    ${stagesChart(pipeline, rows)} ${table(stageTable(rows))} ${list(failures, 'why')}
     <p class="meta">${formatOnFailure(pipeline)}.</p>
   </section>`;
 }
 
-function cells(row: StageRow): Markup[] {
-  const { number, kind, to, outcome, chapter } = row;
-  const first = [
-    html`${number}`,
-    html`<b>${linkTo(row)}</b>`,
-    html`<span class="chip ${outcomeClass(outcome)}">${outcome}</span>`,
-    html`${to}`,
-    html`${kindNamed(kind)?.title}`,
-  ];
-  if (!chapter) return [...first, html``, html``, html``, html``];
-  const { run, asOf, writes } = chapter.summary;
-  const gap = writes?.longestGapMs;
-  return [
-    ...first,
-    html`${formatMs(msBetween(run.startedAt, run.endedAt ?? asOf))}`,
-    html`${writes ? formatCount(writes.acknowledged) : '–'}`,
-    html`${writes && writes.lost > 0 ? html`<b class="bad">${formatCount(writes.lost)}</b>` : writes ? '0' : '–'}`,
-    html`${gap === undefined || gap === null ? '–' : formatMs(gap)}`,
-  ];
-}
-
-const failureOf = (row: StageRow): Markup[] => {
-  const failure = row.chapter?.summary.failure ?? row.chapter?.summary.cause;
-  return failure ? [html`<li>${linkTo(row)}: <b>${failure.code}</b> ${failure.message}</li>`] : [];
-};
-
-const outcomeClass = (outcome: StageRow['outcome']): string => `e-${outcome.replace(' ', '-')}`;
-
-/** The chapters in proportion to the time that they took. */
-function strip({ run, asOf }: PipelineSummary, rows: readonly StageRow[]): Markup {
-  const end = Date.parse(run.endedAt ?? asOf);
-  const start = Date.parse(run.startedAt);
-  const x = scaleLinear()
-    .domain([start, Math.max(end, start + 1)])
-    .range([0, 1000])
-    .clamp(true);
-  const bars = rows.flatMap(({ name, outcome, chapter }) => {
-    if (!chapter) return [];
-    const { startedAt, endedAt } = chapter.summary.run;
-    const to = endedAt ?? asOf;
-    const from = x(Date.parse(startedAt));
-    const wide = Math.max(3, x(Date.parse(to)) - from - 1.5);
-    const told = `${name}: ${outcome}, ${formatMs(msBetween(startedAt, to))} from ${formatClock(startedAt)}`;
-    return [
-      html`<g class="${outcomeClass(outcome)}"
-        ><rect x="${from.toFixed(1)}" y="0" width="${wide.toFixed(1)}" height="22"
-          ><title>${told}</title></rect
-        ></g
-      >`,
-    ];
+/** Draws each stage and rollback in proportion to its duration. */
+function stagesChart({ run, asOf }: PipelineSummary, rows: readonly StageRow[]): Content {
+  const x = stripScale(run.startedAt, run.endedAt ?? asOf);
+  const bars = rows.map(({ name, outcome, chapter }) => {
+    if (!chapter) return undefined;
+    const { startedAt: from, endedAt: to = asOf } = chapter.summary.run;
+    const title = `${name}: ${outcome}, ${formatElapsed(from, to)} from ${formatClock(from)}`;
+    const box = { x: x(from), y: 0, width: Math.max(3, x(to) - x(from) - 1.5), height: 22 };
+    return svgGroup(outcomeClass(outcome), rect(box, title));
   });
   const outcomes = new Set(rows.flatMap((row) => (row.chapter ? [row.outcome] : [])));
-  return html`<svg
-      class="strip"
-      viewBox="0 0 1000 22"
-      preserveAspectRatio="none"
-      role="img"
-      aria-label="Timeline of the pipeline stages"
-    >
-      ${bars}
-    </svg>
-    <ul class="legend">
-      ${[...outcomes].map((outcome) => html`<li><i class="${outcomeClass(outcome)}"></i>${outcome}</li>`)}
-      <li>Each bar is a stage or rollback. The width shows its duration.</li>
-    </ul>`;
+  const swatches = [...outcomes].map((outcome) => swatch(outcomeClass(outcome), outcome));
+  return [
+    stripChart('strip', 'Timeline of the pipeline stages', 22, bars),
+    list([...swatches, 'Each bar is a stage or rollback. The width shows its duration.'], 'legend'),
+  ];
 }
 
 /** `report.html` of a pipeline: what is true of the whole, then each chapter as the page of a single run has it. */
 export function renderPipelineHtml(pipeline: PipelineSummary, state: StageState): string {
   const rows = stageRows(pipeline);
   const states = chaptersOf(state);
-  const of = { stages: pipeline.stages.length, chapters: states.length };
-  const chapters = rows.flatMap(({ chapter, ...row }) => {
-    const ran = chapter && states[chapter.number - 1];
-    return ran ? [chapterSection({ ...row, chapter }, ran, of)] : [];
-  });
+  const chapters = rows.map((row) => chapterSection(row, states, pipeline.stages.length));
   return page(
     `${pipeline.run.cluster}: pipeline ${pipeline.run.name} ${pipeline.run.outcome} – rollgate`,
     pipeline.asOf,

@@ -1,6 +1,13 @@
 import type { RunState } from '../../core/index.js';
 import type { Summary } from '../summary-schema.js';
-import { backupsSection, borrowedSection, gatesSection, nodesSection, planSection } from './cluster.js';
+import {
+  backupsSection,
+  borrowedSection,
+  gatesSection,
+  nodesSection,
+  planSection,
+  shardsSection,
+} from './cluster.js';
 import {
   causeBox,
   failureBox,
@@ -17,7 +24,6 @@ import { eventsSection, guaranteesSection, logSection } from './log.js';
 import { html, type Markup } from './markup.js';
 import { formationSection, migrationSection } from './migration.js';
 import { page } from './page.js';
-import { shardsSection } from './shards.js';
 import { switchesSection, switchoversSection, writesSection } from './switchovers.js';
 import { timelineSection } from './timeline/timeline.js';
 

@@ -1,32 +1,44 @@
-import type { scaleUtc } from 'd3-scale';
+import { type ScaleTime, scaleUtc } from 'd3-scale';
 import { stepName } from '../../../core/plan/step-name.js';
-import { formatMs } from '../../../core/format.js';
-import { formatClock, msBetween, switchoverLabels, wasFenced } from '../../format.js';
+import { formatClock, formatElapsed, formatTime, switchoverLabels, wasFenced } from '../../format.js';
 import type { Summary } from '../../summary-schema.js';
-import { html, join, type Markup } from '../markup.js';
+import { type Content, html, type Markup } from '../markup.js';
+import {
+  extent,
+  labeledBar,
+  legendEntry,
+  marker,
+  rect,
+  svgGroup,
+  svgText,
+  type Time,
+  tooltip,
+  verticalLine,
+} from '../svg.js';
 
-export function axis(scale: ReturnType<typeof scaleUtc<number, number>>, bottom: number): Markup {
-  const found = scale.ticks(9);
-  const seconds = found.filter((t) => t.getTime() % 1000 === 0);
-  // The labels end at seconds: two within one would read the same.
-  const all = seconds.length > 1 ? seconds : found;
-  // d3 chooses a round number near the request, which may be twice as many.
-  const ticks = all.filter((_, i) => i % Math.ceil(all.length / 11) === 0);
-  const first = ticks[0]?.getTime() ?? 0;
-  const short = (ticks[1]?.getTime() ?? 0) - first < 60_000;
-  return join(
-    ticks.map((t) => {
-      const at = scale(t).toFixed(1);
-      const text = t.toISOString().slice(11, short ? 19 : 16);
-      return html`<line class="grid" x1="${at}" x2="${at}" y1="${stepsTop}" y2="${bottom + 4}" /><text
-          class="tick"
-          x="${at}"
-          y="${bottom + 20}"
-          text-anchor="${scale(t) < left + 24 ? 'start' : scale(t) > right - 10 ? 'end' : 'middle'}"
-          >${text}</text
-        >`;
-    }),
-  );
+/** Returns the scale of a timeline that starts at `leftEdge`. It covers at least one second. */
+export function timeScale(from: string, to: string, leftEdge: number): ScaleTime<number, number> {
+  const start = Date.parse(from);
+  return scaleUtc([start, Math.max(Date.parse(to), start + 1000)], [leftEdge, right]).clamp(true);
+}
+
+/** Draws grid lines and time labels for a period of seconds to weeks. */
+export function axis(scale: ScaleTime<number, number>, top: number, bottom: number): Content {
+  const proposed = scale.ticks(9);
+  // Labels have a resolution of one second, so ticks within a second would look the same.
+  const seconds = proposed.filter((tick) => tick.getTime() % 1000 === 0);
+  const distinct = seconds.length > 1 ? seconds : proposed;
+  // d3 may return twice as many ticks as requested.
+  const ticks = distinct.filter((_, i) => i % Math.ceil(distinct.length / 11) === 0);
+  const stepMs = (ticks[1]?.getTime() ?? 0) - (ticks[0]?.getTime() ?? 0);
+  const [from, to] =
+    stepMs < 60_000 ? [11, 19] : stepMs < 3_600_000 ? [11, 16] : stepMs < 86_400_000 ? [5, 16] : [0, 10];
+  return ticks.map((tick) => {
+    const x = scale(tick);
+    const anchor = x < left + 24 ? 'start' : x > right - 20 ? 'end' : 'middle';
+    const label = formatTime(tick.toISOString()).slice(from, to);
+    return [verticalLine(x, top, bottom + 4, 'grid'), svgText(label, x, bottom + 20, anchor, 'tick')];
+  });
 }
 
 /** Width of the drawing in its own units; it scales with the page. */
@@ -46,27 +58,40 @@ export const lanesTop = 68;
 
 export const writesHeight = 96;
 
-export type Time = (iso: string) => number;
-
-export const px = (n: number): string => n.toFixed(1);
-
-/** The text if it fits into `wide`, shortened if most of it does, otherwise nothing. */
-export function fit(text: string, wide: number): string {
-  const room = Math.floor((wide - 6) / 6.4);
-  if (text.length <= room) return text;
-  return room >= 5 ? `${text.slice(0, room - 1)}…` : '';
-}
+export const separator = (y: number, classes = 'lane'): Markup =>
+  html`<line class="${classes}" x1="0" x2="${right}" y1="${y}" y2="${y}" />`;
 
 export function stepBar(step: Summary['steps'][number], x: Time, end: string): Markup {
-  const from = x(step.startedAt);
-  const wide = Math.max(2, x(step.endedAt ?? end) - from - 1.5);
-  const label = fit(stepName(step.id), wide);
-  const took = formatMs(msBetween(step.startedAt, step.endedAt ?? end));
-  return html`<g class="step ${step.result ?? 'running'}"
-    ><rect x="${px(from)}" y="${stepsTop}" width="${px(wide)}" height="20" rx="4"
-      ><title>${stepName(step.id)}: ${step.title}, ${step.result ?? 'in progress'}, ${took}</title></rect
-    >${label !== '' && html`<text x="${px(from + wide / 2)}" y="${stepsTop + 14}" text-anchor="middle">${label}</text>`}</g
-  >`;
+  const { id, startedAt: from, endedAt: to = end, result } = step;
+  const box = {
+    x: x(from),
+    y: stepsTop,
+    width: Math.max(2, x(to) - x(from) - 1.5),
+    height: barHeight,
+    rx: 4,
+  };
+  const title = `${stepName(id)}: ${step.title}, ${result ?? 'in progress'}, ${formatElapsed(from, to)}`;
+  return labeledBar(`step ${result ?? 'running'}`, box, stepName(id), title);
+}
+
+interface StatusSpan {
+  readonly from: string;
+  readonly to: string;
+  readonly label: string;
+  /** A class from `styles/status.css`. */
+  readonly color: string;
+  /** Replaces the label in the tooltip. */
+  readonly title?: string;
+}
+
+/** Draws a lane of consecutive statuses or phases. */
+export function statusLane(spans: readonly StatusSpan[], x: Time, top: number): Content {
+  const bars = spans.map((span) => {
+    const box = { ...extent(x, span, span.color === 's-failed' ? 4 : 1.5), y: top + 4, height: barHeight };
+    const title = `${span.title ?? span.label}, ${formatElapsed(span.from, span.to)} from ${formatClock(span.from)}`;
+    return labeledBar(`span ${span.color}`, box, span.label, title);
+  });
+  return [separator(top - 4), bars];
 }
 
 export function switchoverBand(
@@ -88,27 +113,20 @@ export function switchoverBand(
       label: 'Switchover finished',
       at: h.result === 'done' ? h.endedAt : undefined,
     },
-  ].flatMap((m) => (m.at === undefined ? [] : [{ ...m, at: m.at }]));
-  const from = x(h.startedAt);
-  const wide = Math.max(3, x(h.endedAt ?? end) - from);
-  return html`<g class="switchover"
-    ><rect x="${px(from)}" y="${top}" width="${px(wide)}" height="${bottom - top}"
-      ><title>Switchover ${h.from} → ${h.to ?? '?'}: ${switchoverLabels[h.result]}</title></rect
-    >${marks.map(
-      (m) =>
-        html`<line class="${m.name}" x1="${px(x(m.at))}" x2="${px(x(m.at))}" y1="${top}" y2="${bottom}"
-          ><title>${m.label} at ${formatClock(m.at)}</title></line
-        >`,
-    )}${
-      named &&
-      html`<text x="${px(Math.min(right - 60, from + wide / 2))}" y="${top - 3}" text-anchor="middle"
-        >switchover</text
-      >`
-    }</g
-  >`;
+  ];
+  const box = { ...extent(x, { from: h.startedAt, to: h.endedAt ?? end }, 3), y: top, height: bottom - top };
+  return svgGroup(
+    'switchover',
+    rect(box, `Switchover ${h.from} → ${h.to ?? '?'}: ${switchoverLabels[h.result]}`),
+    marks.map(
+      (m) => m.at && verticalLine(x(m.at), top, bottom, m.name, `${m.label} at ${formatClock(m.at)}`),
+    ),
+    named && svgText('switchover', Math.min(right - 60, box.x + box.width / 2), top - 3, 'middle'),
+  );
 }
 
-export const eventShapes = {
+/** Each kind of event has its own shape, so that it is recognizable without color. */
+const eventShapes = {
   fault: 'M-5-5L5 5M-5 5L5-5',
   decision: 'M0-6.5L6.5 0L0 6.5L-6.5 0Z',
   failure: 'M0-6.5L6.5 5H-6.5Z',
@@ -118,42 +136,27 @@ export const eventShapes = {
 export const failuresOf = ({ timeline }: Summary): Summary['timeline'] =>
   timeline.filter((e) => e.kind === 'failure' && e.outcome === undefined);
 
-/** Faults are crosses and decisions are diamonds, so that they differ without colour as well. */
-export function events(summary: Summary, x: Time, top: number, bottom: number): Markup {
-  const y = top + 9;
-  const faults = summary.faults.map((f) => {
-    const at = px(x(f.at));
-    return html`<g class="fault"
-      ><line x1="${at}" x2="${at}" y1="${y}" y2="${bottom}" /><path
-        transform="translate(${at} ${y})"
-        d="${eventShapes.fault}"
-      /><title>${f.kind} during ${f.during}, ${formatClock(f.at)}</title></g
-    >`;
-  });
-  const decisions = summary.decisions.map((d) => {
-    const at = px(x(d.at));
-    return html`<g class="decision"
-      ><path transform="translate(${at} ${y})" d="${eventShapes.decision}" /><title>
-        ${d.action} by ${d.by}: ${d.reason}, ${formatClock(d.at)}
-      </title></g
-    >`;
-  });
-  const failures = failuresOf(summary).map((e) => {
-    const at = px(x(e.at));
-    return html`<g class="failure"
-      ><line x1="${at}" x2="${at}" y1="${lanesTop}" y2="${bottom}" /><path
-        transform="translate(${at} ${y})"
-        d="${eventShapes.failure}"
-      /><title>${e.text}, ${formatClock(e.at)}</title></g
-    >`;
-  });
-  return html`<g
-    ><line
-      class="lane"
-      x1="0"
-      x2="${right}"
-      y1="${top - 10}"
-      y2="${top - 10}"
-    />${failures}${faults}${decisions}</g
-  >`;
+type EventKind = keyof typeof eventShapes;
+
+export const eventLegendEntry = (kind: EventKind, label: string): Markup =>
+  legendEntry(kind, label, html`<path d="${eventShapes[kind]}" />`);
+
+/** Returns a function that draws an event at height `y`. Faults and failures get a line down to `bottom`. */
+export function eventMarker(x: Time, y: number, bottom: number) {
+  return (kind: EventKind, at: string, title: string): Markup => {
+    const line = kind !== 'decision' && verticalLine(x(at), kind === 'failure' ? lanesTop : y, bottom);
+    return svgGroup(kind, line, marker(eventShapes[kind], x(at), y), tooltip(title));
+  };
+}
+
+export function events(summary: Summary, x: Time, top: number, bottom: number): Content {
+  const mark = eventMarker(x, top + 9, bottom);
+  return [
+    separator(top - 10),
+    failuresOf(summary).map((e) => mark('failure', e.at, `${e.text}, ${formatClock(e.at)}`)),
+    summary.faults.map((f) => mark('fault', f.at, `${f.kind} during ${f.during}, ${formatClock(f.at)}`)),
+    summary.decisions.map((d) =>
+      mark('decision', d.at, `${d.action} by ${d.by}: ${d.reason}, ${formatClock(d.at)}`),
+    ),
+  ];
 }

@@ -2,9 +2,11 @@ import { nodeStatuses, type RunState } from '../../../core/index.js';
 import { sideLabel, wasFenced } from '../../format.js';
 import { gapsOf, shardsOf } from '../../shards.js';
 import type { Summary } from '../../summary-schema.js';
-import { html, type Markup } from '../markup.js';
-import { eventShapes, failuresOf } from './axis.js';
-import { milestoneIcon, milestonesOf } from './milestones.js';
+import { bold } from '../../table.js';
+import { type Content, html, list, type Markup } from '../markup.js';
+import { legendEntry } from '../svg.js';
+import { eventLegendEntry, failuresOf } from './axis.js';
+import { milestoneShapes, milestonesOf } from './milestones.js';
 import { nodeSpans } from './nodes.js';
 import { authoritySpans, noticeable, noticeableMs } from './writes.js';
 
@@ -15,7 +17,7 @@ export function timelineLegend(summary: Summary, state: RunState): Markup {
     Steps: stepEntries(summary),
     Nodes: migration ? [] : nodeEntries(summary, state),
     Phases: unique(migration?.phases.map((p) => p.phase) ?? []).map((phase) =>
-      entry(`span m-${phase}`, phaseLabels[phase] ?? phase),
+      legendEntry(`span m-${phase}`, phaseLabels[phase] ?? phase),
     ),
     Switchover: switchoverEntries(summary),
     Events: eventEntries(summary),
@@ -23,13 +25,7 @@ export function timelineLegend(summary: Summary, state: RunState): Markup {
   };
   const rows = Object.entries(groups)
     .filter(([, entries]) => entries.length > 0)
-    .map(
-      ([name, entries]) =>
-        html`<b>${name}</b>
-          <ul class="legend">
-            ${entries}
-          </ul>`,
-    );
+    .map(([name, entries]) => [bold(name), list(entries, 'legend')]);
   return html`<div class="legend-groups" role="group" aria-label="Legend">${rows}</div>`;
 }
 
@@ -43,36 +39,30 @@ const phaseLabels: Readonly<Partial<Record<string, string>>> = {
 
 const unique = <T>(values: readonly T[]): T[] => [...new Set(values)];
 
-const box = html`<rect x="-6.5" y="-5.5" width="13" height="11" rx="2" />`;
-
-/** A swatch has the same CSS classes as the chart element that it explains, so their colors always match. */
-const entry = (classes: string, label: string, shape: Markup = box): Markup =>
-  html`<li><svg viewBox="-7 -7 14 14" class="${classes}">${shape}</svg>${label}</li>`;
-
 function stepEntries({ steps }: Summary): Markup[] {
   const labels = { done: 'Finished', failed: 'Failed', running: 'In progress' };
   // Skipped and interrupted steps look the same as completed steps.
   const styles = steps.map(({ result }) =>
     result === undefined ? 'running' : result === 'failed' ? result : 'done',
   );
-  return unique(styles).map((style) => entry(`step ${style}`, labels[style]));
+  return unique(styles).map((style) => legendEntry(`step ${style}`, labels[style]));
 }
 
 function nodeEntries({ nodes, run, asOf }: Summary, state: RunState): Markup[] {
   const drawn = nodes.flatMap(({ id }) =>
     nodeSpans(state, id, run.endedAt ?? asOf).map((span) => span.status),
   );
-  const statuses = nodeStatuses.filter((s) => drawn.includes(s)).map((s) => entry(`span s-${s}`, s));
+  const statuses = nodeStatuses.filter((s) => drawn.includes(s)).map((s) => legendEntry(`span s-${s}`, s));
   if (state.samples.length === 0) return statuses;
   const curve = html`<path d="M-7 4C-3 4-3-4 0-4S3 4 7 4" />`;
-  return [...statuses, entry('lag-line', 'Replication lag (same scale for all nodes)', curve)];
+  return [...statuses, legendEntry('lag-line', 'Replication lag (same scale for all nodes)', curve)];
 }
 
 function switchoverEntries({ switchovers }: Summary): Markup[] {
   if (switchovers.length === 0) return [];
   const line = (kind: string, label: string): Markup =>
-    entry('switchover', label, html`<line class="${kind}" y1="-7" y2="7" />`);
-  const entries = [entry('switchover', 'Switchover in progress')];
+    legendEntry('switchover', label, html`<line class="${kind}" y1="-7" y2="7" />`);
+  const entries = [legendEntry('switchover', 'Switchover in progress')];
   if (switchovers.some((s) => s.fencedAt !== undefined))
     entries.push(line('fence', 'Fencing of the old primary started'));
   if (switchovers.some((s) => s.promotedAt !== undefined || s.result === 'done')) {
@@ -93,24 +83,22 @@ const milestoneLabels = {
   differs: 'Validation found differences',
 } as const;
 
-function eventEntries(summary: Summary): Markup[] {
-  const mark = (kind: keyof typeof eventShapes, events: readonly unknown[], label: string): Markup[] =>
-    events.length === 0 ? [] : [entry(kind, label, html`<path d="${eventShapes[kind]}" />`)];
+function eventEntries(summary: Summary): Content[] {
   return [
-    ...unique(milestonesOf(summary).map((m) => m.kind)).map(
-      (kind) => html`<li>${milestoneIcon(kind)}${milestoneLabels[kind]}</li>`,
+    ...unique(milestonesOf(summary).map((m) => m.kind)).map((kind) =>
+      legendEntry(`milestone ${kind}`, milestoneLabels[kind], html`<path d="${milestoneShapes[kind]}" />`),
     ),
-    ...mark('decision', summary.decisions, 'Request, such as an approval or a pause'),
-    ...mark('failure', failuresOf(summary), 'Failure'),
-    ...mark('fault', summary.faults, 'Injected fault'),
-  ];
+    summary.decisions.length > 0 && eventLegendEntry('decision', 'Request, such as an approval or a pause'),
+    failuresOf(summary).length > 0 && eventLegendEntry('failure', 'Failure'),
+    summary.faults.length > 0 && eventLegendEntry('fault', 'Injected fault'),
+  ].filter(Boolean);
 }
 
 function rateEntries({ migration, run, asOf }: Summary, { writes }: RunState): Markup[] {
   const hasRate = writes !== undefined && writes.buckets.length > 0;
-  if (!migration) return hasRate ? [entry('rate', 'Acknowledged probe writes per second')] : [];
+  if (!migration) return hasRate ? [legendEntry('rate', 'Acknowledged probe writes per second')] : [];
   return unique(authoritySpans(migration, run.startedAt, asOf).map((span) => span.side)).map((side) =>
-    entry(`span a-${side}`, `Writes go to ${migration[side]} (${sideLabel(side)})`),
+    legendEntry(`span a-${side}`, `Writes go to ${migration[side]} (${sideLabel(side)})`),
   );
 }
 
@@ -120,7 +108,7 @@ function gapEntries(summary: Summary): Markup[] {
   const lanes = writes.groups ? shardsOf(summary).map((id) => gapsOf(summary, id)) : [writes.gaps];
   const count = Math.max(0, ...lanes.map((gaps) => noticeable(gaps).length));
   return [
-    entry('gap', `Longest write gap${writes.groups ? ' per shard' : ''} (no probe write acknowledged)`),
-    entry('gap shorter', `Next-longest write gaps (${noticeableMs} ms or more)`),
+    legendEntry('gap', `Longest write gap${writes.groups ? ' per shard' : ''} (no probe write acknowledged)`),
+    legendEntry('gap shorter', `Next-longest write gaps (${noticeableMs} ms or more)`),
   ].slice(0, count);
 }

@@ -1,16 +1,17 @@
-import { counted } from '../../../core/format.js';
+import { capitalized, counted } from '../../../core/format.js';
 import { formatClock } from '../../format.js';
 import { formatEquality, formatMove } from '../../migration-text.js';
-import type { Summary } from '../../summary-schema.js';
-import { html, type Markup } from '../markup.js';
-import { lanesTop, px, right, type Time } from './axis.js';
+import type { MigrationSummary, Summary } from '../../summary-schema.js';
+import type { Content } from '../markup.js';
+import { marker, svgGroup, svgText, type Time, tooltip, verticalLine } from '../svg.js';
+import { lanesTop, right, separator } from './axis.js';
 
 interface Milestone {
   readonly at: string;
   readonly kind:
     'cleared' | 'reached' | 'checkpoint' | 'cutover' | 'cut-back' | 'given-up' | 'equal' | 'differs';
   readonly name: string;
-  readonly told: string;
+  readonly title: string;
 }
 
 const clearedNames = {
@@ -25,74 +26,55 @@ const clearedNames = {
  * comparisons of a migration and the moments in which its writes moved.
  */
 export function milestonesOf({ switches, checkpoints = [], migration }: Summary): Milestone[] {
-  const found = [
-    ...switches.flatMap(({ clearedAt, at, to, from, how, nodesAtLevel }): Milestone[] => [
-      ...(clearedAt === undefined
-        ? []
-        : [
-            {
-              at: clearedAt,
-              kind: 'cleared' as const,
-              name: clearedNames[how](to),
-              told: `Preconditions met for the version switch ${from} → ${to}`,
-            },
-          ]),
-      ...(at === undefined
-        ? []
-        : [
-            {
-              at,
-              kind: 'reached' as const,
-              name: `feature level ${to}`,
-              told: `Feature level ${to} reported by ${nodesAtLevel.join(', ')}`,
-            },
-          ]),
-    ]),
+  const candidates: OptionalMilestone[] = [
+    ...switches.flatMap(switchMilestones),
     ...checkpoints.map(({ at, name }): Milestone => ({
       at,
       kind: 'checkpoint',
       name,
-      told: `Checkpoint ${name}`,
+      title: `Checkpoint ${name}`,
     })),
-    ...(migration ? [...movesOf(migration), ...cutsOf(migration)] : []),
+    ...(migration ? [...cutoverMilestones(migration), ...cutsOf(migration)] : []),
   ];
-  return found.sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
+  return candidates
+    .filter((m): m is Milestone => m.at !== undefined)
+    .sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
 }
 
-type Migration = NonNullable<Summary['migration']>;
+/** A milestone that has not been reached has no time. */
+type OptionalMilestone = Omit<Milestone, 'at'> & { readonly at: string | undefined };
 
-const movesOf = (migration: Migration): Milestone[] =>
-  migration.switches.flatMap((s): Milestone[] => {
-    const move = formatMove(s, migration);
-    if (s.result === 'undone') {
-      return [
-        {
-          at: s.startedAt,
-          kind: 'given-up',
-          name: 'canceled',
-          told: `${s.direction === 'forward' ? 'Cutover' : 'Rollback'} ${move} canceled`,
-        },
-      ];
-    }
-    if (s.openedAt === undefined) return [];
+function switchMilestones(change: Summary['switches'][number]): OptionalMilestone[] {
+  const { clearedAt, at, from, to, how, nodesAtLevel } = change;
+  const cleared = `Preconditions met for the version switch ${from} → ${to}`;
+  const reached = `Feature level ${to} reported by ${nodesAtLevel.join(', ')}`;
+  return [
+    { at: clearedAt, kind: 'cleared', name: clearedNames[how](to), title: cleared },
+    { at, kind: 'reached', name: `feature level ${to}`, title: reached },
+  ];
+}
+
+const cutoverMilestones = (migration: MigrationSummary): OptionalMilestone[] =>
+  migration.switches.map((s) => {
+    const name = s.direction === 'forward' ? 'cutover' : 'rollback';
+    const title = `${capitalized(name)} ${formatMove(s, migration)}`;
+    if (s.result === 'undone')
+      return { at: s.startedAt, kind: 'given-up', name: 'canceled', title: `${title} canceled` };
     const gap = s.measuredGapMs ?? s.writeGapMs;
-    const waited = gap === undefined ? '' : `, ${Math.round(gap)} ms`;
-    return [
-      {
-        at: s.openedAt,
-        kind: s.direction === 'forward' ? 'cutover' : 'cut-back',
-        name: `${s.direction === 'forward' ? 'cutover' : 'rollback'}${waited}`,
-        told: `${s.direction === 'forward' ? 'Cutover' : 'Rollback'} ${move}${gap === undefined ? '' : `, write gap ${Math.round(gap)} ms`}`,
-      },
-    ];
+    return {
+      at: s.openedAt,
+      kind: s.direction === 'forward' ? 'cutover' : 'cut-back',
+      name: gap === undefined ? name : `${name}, ${Math.round(gap)} ms`,
+      title: gap === undefined ? title : `${title}, write gap ${Math.round(gap)} ms`,
+    };
   });
 
-const cutsOf = ({ cuts }: Migration): Milestone[] =>
+const cutsOf = ({ cuts }: MigrationSummary): Milestone[] =>
   cuts.map((cut): Milestone => ({
     at: cut.endedAt,
     kind: cut.mismatches === 0 ? 'equal' : 'differs',
     name: formatEquality(cut),
-    told: `Validation ${cut.name} compared ${counted(cut.rows, 'row')}: ${formatEquality(cut)}`,
+    title: `Validation ${cut.name} compared ${counted(cut.rows, 'row')}: ${formatEquality(cut)}`,
   }));
 
 const maxRows = 6;
@@ -123,7 +105,7 @@ export function placed(milestones: readonly Milestone[], x: Time): PlacedMilesto
 }
 
 const circle = 'M-4.5 0A4.5 4.5 0 1 0 4.5 0A4.5 4.5 0 1 0-4.5 0Z';
-const shapes: Readonly<Record<Milestone['kind'], string>> = {
+export const milestoneShapes: Readonly<Record<Milestone['kind'], string>> = {
   cleared: circle,
   reached: circle,
   checkpoint: 'M-3.5-5.5H3.5V5.5L0 2.5L-3.5 5.5Z',
@@ -137,37 +119,22 @@ const shapes: Readonly<Record<Milestone['kind'], string>> = {
 /** What happens at one moment to every node. */
 const crossing: readonly Milestone['kind'][] = ['cleared', 'reached', 'cutover', 'cut-back', 'given-up'];
 
-export const milestoneIcon = (kind: Milestone['kind']): Markup =>
-  html`<svg viewBox="-7 -7 14 14" class="milestone ${kind}"><path d="${shapes[kind]}" /></svg>`;
-
 /** A mark each; that of a switch stands on a line through all lanes, which goes below every name. */
-export function milestonesLane(marks: readonly PlacedMilestone[], x: Time, top: number): Markup {
+export function milestonesLane(marks: readonly PlacedMilestone[], x: Time, top: number): Content {
   const heightAt = (row: number): number => top + 5 + row * rowHeight;
   const lines = marks
     .filter(({ kind }) => crossing.includes(kind))
-    .map(({ at, kind, row }) => {
-      const middle = px(x(at));
-      return html`<g class="milestone ${kind}"
-        ><line x1="${middle}" x2="${middle}" y1="${lanesTop - 4}" y2="${heightAt(row)}"
-      /></g>`;
-    });
-  return html`<g
-    ><line class="lane" x1="0" x2="${right}" y1="${top - 10}" y2="${top - 10}" />${lines}${marks.map(
-      ({ at, kind, name, told, row, side }) => {
-        const middle = x(at);
-        const y = heightAt(row);
-        const start = side === 'left' ? middle - 8 : middle + 8;
-        return html`<g class="milestone ${kind}"
-          ><path transform="translate(${px(middle)} ${y})" d="${shapes[kind]}" /><title>
-            ${told}, ${formatClock(at)}</title
-          >${
-            side !== undefined &&
-            html`<text x="${px(start)}" y="${y + 4}" text-anchor="${side === 'left' ? 'end' : 'start'}"
-              >${name}</text
-            >`
-          }</g
-        >`;
-      },
-    )}</g
-  >`;
+    .map(({ at, kind, row }) =>
+      svgGroup(`milestone ${kind}`, verticalLine(x(at), lanesTop - 4, heightAt(row))),
+    );
+  const markers = marks.map(({ at, kind, name, title, row, side }) =>
+    svgGroup(
+      `milestone ${kind}`,
+      marker(milestoneShapes[kind], x(at), heightAt(row)),
+      tooltip(`${title}, ${formatClock(at)}`),
+      side === 'left' && svgText(name, x(at) - 8, heightAt(row) + 4, 'end'),
+      side === 'right' && svgText(name, x(at) + 8, heightAt(row) + 4),
+    ),
+  );
+  return [separator(top - 10), lines, markers];
 }

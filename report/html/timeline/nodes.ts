@@ -1,38 +1,25 @@
 import { scaleLinear } from 'd3-scale';
-import { area, curveMonotoneX, line } from 'd3-shape';
+import { area, curveMonotoneX } from 'd3-shape';
 import type { NodeStatus, RunState } from '../../../core/index.js';
-import { formatMs } from '../../../core/format.js';
-import { formatClock, msBetween } from '../../format.js';
+import { msBetween } from '../../format.js';
 import { withStructuredFields } from '../../legacy-events.js';
-import { html, type Markup } from '../markup.js';
-import { barHeight, fit, laneHeight, left, px, right, type Time } from './axis.js';
+import { type Content, html, type Markup } from '../markup.js';
+import { svgText, type Time } from '../svg.js';
+import { barHeight, laneHeight, left, right, statusLane } from './axis.js';
 
 export function lane(
   state: RunState,
   node: string,
   at: { top: number; x: Time; end: string; maxLag: number },
-): Markup {
-  const { top, x, end } = at;
-  const spans = nodeSpans(state, node, end).map((span) => {
-    const from = x(span.from);
-    const wide = Math.max(span.status === 'failed' ? 4 : 1.5, x(span.to) - from);
-    const label = fit(span.status, wide);
-    const took = formatMs(msBetween(span.from, span.to));
-    return html`<g class="span s-${span.status}"
-      ><rect x="${px(from)}" y="${top + 4}" width="${px(wide)}" height="${barHeight}"
-        ><title>${node} ${span.status}, ${took} from ${formatClock(span.from)}</title></rect
-      >${label !== '' && html`<text x="${px(from + wide / 2)}" y="${top + 18}" text-anchor="middle">${label}</text>`}</g
-    >`;
-  });
-  return html`<g
-    ><line
-      class="lane"
-      x1="0"
-      x2="${right}"
-      y1="${top - 4}"
-      y2="${top - 4}"
-    />${spans}${lagCurve(state, node, at)}</g
-  >`;
+): Content {
+  const spans = nodeSpans(state, node, at.end).map(({ status, from, to }) => ({
+    from,
+    to,
+    label: status,
+    color: `s-${status}`,
+    title: `${node} ${status}`,
+  }));
+  return [statusLane(spans, at.x, at.top), lagCurve(state, node, at)];
 }
 
 /** Lag is a distance; its scale is the same in every lane, and pauses in observation are pauses in the curve. */
@@ -40,7 +27,7 @@ function lagCurve(
   state: RunState,
   node: string,
   { top, x, maxLag }: { top: number; x: Time; maxLag: number },
-): Markup {
+): Content {
   const samples = state.samples.filter((s) => s.node === node);
   const floor = top + laneHeight - 12;
   const y = scaleLinear()
@@ -65,29 +52,19 @@ function lagCurve(
     .y0(floor)
     .y1((s) => y(s.lag))
     .curve(curveMonotoneX);
-  const outline = line<{ at: string; lag: number }>()
-    .x((s) => x(s.at))
-    .y((s) => y(s.lag))
-    .curve(curveMonotoneX);
-  const peakLabel =
-    peak && peak.lag > maxLag * 0.15
-      ? html`<text
-          class="note halo"
-          x="${px(Math.min(right - 70, x(peak.at) + 14))}"
-          y="${px(y(peak.lag) + 9)}"
-          >lag ${formatLag(peak.lag)}</text
-        >`
-      : undefined;
-  return html`<g
-    ><line class="floor" x1="${left}" x2="${right}" y1="${floor}" y2="${floor}" />${runs.map(
-      (r) =>
-        html`<path class="lag-area" d="${shape(r) ?? ''}" /><path
-            class="lag-line"
-            d="${outline(r) ?? ''}"
-          />`,
-    )}${peakLabel}</g
-  >`;
+  const outline = shape.lineY1();
+  return [
+    html`<line class="floor" x1="${left}" x2="${right}" y1="${floor}" y2="${floor}" />`,
+    runs.map((run) => [
+      html`<path class="lag-area" d="${shape(run) ?? ''}" />`,
+      html`<path class="lag-line" d="${outline(run) ?? ''}" />`,
+    ]),
+    peak && peak.lag > maxLag * 0.15 && peakLabel(peak.lag, x(peak.at), y(peak.lag)),
+  ];
 }
+
+const peakLabel = (lag: number, x: number, y: number): Markup =>
+  svgText(`lag ${formatLag(lag)}`, Math.min(right - 70, x + 14), y + 9, 'start', 'note halo');
 
 function formatLag(lag: number): string {
   if (lag < 1000) return String(lag);

@@ -1,9 +1,9 @@
-import { formatClock, formatDuring } from '../../format.js';
 import { gapsOf, nodesByShard, shardsOf } from '../../shards.js';
 import type { Summary } from '../../summary-schema.js';
-import { html, type Markup } from '../markup.js';
-import { laneHeight, lanesTop, left, px, right, type Time } from './axis.js';
-import { noticeable } from './writes.js';
+import type { Content } from '../markup.js';
+import type { Time } from '../svg.js';
+import { laneHeight, lanesTop, separator } from './axis.js';
+import { gapBars } from './writes.js';
 
 const headHeight = 28;
 
@@ -30,19 +30,6 @@ export function lanesOf(summary: Summary): Lanes {
 }
 
 /** The head of a shard: when it took no writes. */
-export function shardHead(summary: Summary, { id, top }: Lanes['shards'][number], x: Time): Markup {
-  const gaps = noticeable(gapsOf(summary, id)).map((gap, i) => {
-    const from = x(gap.from);
-    const wide = Math.max(2, x(gap.to) - from);
-    const flip = from + wide > right - 150;
-    return html`<g class="gap${i > 0 && ' shorter'}"
-      ><rect x="${px(from)}" y="${top + 5}" width="${px(wide)}" height="${headHeight - 10}"
-        ><title>
-          Write gap of ${Math.round(gap.ms)} ms in shard ${id} ${formatDuring(gap.during)}, starting at
-          ${formatClock(gap.from)}
-        </title></rect
-      >${i === 0 && html`<text x="${px(flip ? Math.max(left + 130, from - 6) : from + wide + 6)}" y="${top + 18}" text-anchor="${flip ? 'end' : 'start'}">longest gap ${Math.round(gap.ms)} ms</text>`}</g
-    >`;
-  });
-  return html`<g><line class="shard" x1="0" x2="${right}" y1="${top}" y2="${top}" />${gaps.reverse()}</g>`;
+export function shardHead(summary: Summary, { id, top }: Lanes['shards'][number], x: Time): Content {
+  return [separator(top, 'shard'), gapBars(gapsOf(summary, id), x, top + 5, headHeight - 10)];
 }

@@ -1,18 +1,17 @@
-import { scaleUtc } from 'd3-scale';
 import type { RunState } from '../../../core/index.js';
 import { formatRole } from '../../format.js';
 import type { Summary } from '../../summary-schema.js';
 import { html, type Markup } from '../markup.js';
+import type { Time } from '../svg.js';
 import {
   axis,
   events,
   lanesTop,
   left,
-  right,
   stepBar,
   stepsTop,
   switchoverBand,
-  type Time,
+  timeScale,
   width,
   writesHeight,
 } from './axis.js';
@@ -28,13 +27,8 @@ import { migrationLaneHeight, migrationLanes, writesLane } from './writes.js';
  */
 function timeline(summary: Summary, state: RunState): Markup {
   const end = summary.run.endedAt ?? summary.asOf;
-  const scale = scaleUtc()
-    .domain([
-      Date.parse(summary.run.startedAt),
-      Math.max(Date.parse(end), Date.parse(summary.run.startedAt) + 1000),
-    ])
-    .range([left, right]);
-  const x: Time = (iso) => Math.min(right, Math.max(left, scale(Date.parse(iso))));
+  const scale = timeScale(summary.run.startedAt, end, left);
+  const x: Time = (iso) => scale(Date.parse(iso));
   const { migration } = summary;
   const { nodes, shards, end: nodesEnd } = lanesOf(summary);
   const lanesEnd = nodesEnd + (migration ? 2 * migrationLaneHeight : 0);
@@ -75,11 +69,11 @@ function timeline(summary: Summary, state: RunState): Markup {
         role="img"
         aria-label="Timeline of the run: ${summary.nodes.map((n) => n.id).join(', ')}"
       >
-        ${axis(scale, bottom)}
+        ${axis(scale, stepsTop, bottom)}
         ${summary.switchovers.map((h) => switchoverBand(h, x, end, bandOf(h.group)))}${shards.map((shard) => shardHead(summary, shard, x))}
         ${summary.steps.map((s) => stepBar(s, x, end))}
         ${nodes.map(({ node, top }) => lane(state, node.id, { top, x, end, maxLag }))}
-        ${migration && migrationLanes(migration, summary.run, { x, end, top: lanesTop })}
+        ${migration && migrationLanes(migration, x, summary.run.startedAt, end)}
         ${milestones.length > 0 && milestonesLane(milestones, x, milestonesTop)}
         ${events(summary, x, eventsTop, bottom)} ${writesLane(summary, state, x, writesTop)}
       </svg>

@@ -1,12 +1,13 @@
 import { scaleLinear } from 'd3-scale';
 import { area, curveStepAfter } from 'd3-shape';
 import { type ProbeBucket, receiverOf, type RunState, type Side } from '../../../core/index.js';
-import { formatMs } from '../../../core/format.js';
 import { formatClock, formatDuring, msBetween } from '../../format.js';
 import { phaseSpans } from '../../migration-text.js';
-import type { Summary } from '../../summary-schema.js';
-import { html, type Markup } from '../markup.js';
-import { barHeight, fit, left, px, right, type Time, writesHeight } from './axis.js';
+import type { WriteGap } from '../../shards.js';
+import type { MigrationSummary, Summary } from '../../summary-schema.js';
+import { type Content, html, type Markup } from '../markup.js';
+import { extent, rect, svgGroup, svgText, type Time } from '../svg.js';
+import { lanesTop, left, right, separator, statusLane, writesHeight } from './axis.js';
 
 export const noticeableMs = 50;
 
@@ -16,7 +17,7 @@ export const noticeable = <T extends { readonly ms: number }>(gaps: readonly T[]
 
 export function writesLane(summary: Summary, state: RunState, x: Time, top: number): Markup {
   const { writes } = state;
-  const rule = html`<line class="lane" x1="0" x2="${right}" y1="${top - 6}" y2="${top - 6}" />`;
+  const rule = separator(top - 6);
   if (!writes || writes.buckets.length === 0) {
     return html`<g>${rule}<text class="note" x="${left + 14}" y="${top + 14}">No probe data</text></g>`;
   }
@@ -37,27 +38,26 @@ export function writesLane(summary: Summary, state: RunState, x: Time, top: numb
         (span) => html`<path class="rate a-${span.side}" d="${shape(pointsWithin(points, span)) ?? ''}" />`,
       )
     : html`<path class="rate" d="${shape(points) ?? ''}" />`;
-  // The longest is drawn last, for its name's sake. Those of shards stand at their heads: this lane is the sum of all.
-  const shown = writes.groups ? [] : noticeable(summary.writes?.gaps ?? []);
-  const gaps = shown.map((gap, i) => {
-    const from = x(gap.from);
-    const wide = Math.max(2, x(gap.to) - from);
-    const named = i === 0;
-    const flip = from > right - 150;
-    return html`<g class="gap${i > 0 && ' shorter'}"
-      ><rect x="${px(from)}" y="${top}" width="${px(wide)}" height="${floor - top}"
-        ><title>
-          Write gap of ${Math.round(gap.ms)} ms ${formatDuring(gap.during)}, starting at
-          ${formatClock(gap.from)}
-        </title></rect
-      >${named && html`<text x="${px(flip ? from - 6 : from + wide + 6)}" y="${top + 12}" text-anchor="${flip ? 'end' : 'start'}">longest gap ${Math.round(gap.ms)} ms</text>`}</g
-    >`;
+  // This lane sums all shards, so gaps of individual shards are drawn in their own lanes.
+  const gaps = writes.groups ? [] : (summary.writes?.gaps ?? []);
+  const peak = svgText(`peak ${Math.round(most)}/s`, left + 14, y(most) - 3, 'start', 'note');
+  return html`<g>${rule}${areas}${peak}${gapBars(gaps, x, top, floor - top)}</g>`;
+}
+
+/** Draws the noticeable write gaps. The longest is drawn last, so that no other gap covers its label. */
+export function gapBars(gaps: readonly WriteGap[], x: Time, y: number, height: number): Markup[] {
+  const bars = noticeable(gaps).map((gap, i) => {
+    const box = { ...extent(x, gap, 2), y, height };
+    const title = `Write gap of ${Math.round(gap.ms)} ms ${formatDuring(gap.during, gap.group)}, starting at ${formatClock(gap.from)}`;
+    if (i > 0) return svgGroup('gap shorter', rect(box, title));
+    const text = `longest gap ${Math.round(gap.ms)} ms`;
+    const label =
+      box.x + box.width > right - 150
+        ? svgText(text, Math.max(left + 130, box.x - 6), y + 12, 'end')
+        : svgText(text, box.x + box.width + 6, y + 12);
+    return svgGroup('gap', rect(box, title), label);
   });
-  return html`<g
-    >${rule}${areas}<text class="note" x="${left + 14}" y="${px(y(most) - 3)}"
-      >peak ${Math.round(most)}/s</text
-    >${gaps.reverse()}</g
-  >`;
+  return bars.reverse();
 }
 
 interface RatePoint {
@@ -86,57 +86,26 @@ function ratesOf(buckets: readonly ProbeBucket[], end: string): RatePoint[] {
   });
 }
 
-type Migration = NonNullable<Summary['migration']>;
-
 /** Of each of the two lanes of a migration. */
 export const migrationLaneHeight = 36;
 
 /** The phases of a migration, and below them the side that takes the writes. */
-export function migrationLanes(migration: Migration, run: Summary['run'], at: LanesAt): Markup {
-  const { x, end, top } = at;
+export function migrationLanes(migration: MigrationSummary, x: Time, start: string, end: string): Content {
   const phases = phaseSpans(migration, end).map((span) => ({
     from: span.from,
     to: span.to ?? end,
-    name: span.phase,
-    kind: `m-${span.phase}`,
+    label: span.phase,
+    color: `m-${span.phase}`,
   }));
-  const sides = authoritySpans(migration, run.startedAt, end).map(({ side, from, to }) => ({
+  const sides = authoritySpans(migration, start, end).map(({ side, from, to }) => ({
     from,
     to,
-    name: migration[side],
-    kind: `a-${side}`,
-    told: `${migration[side]} is the active cluster`,
+    label: migration[side],
+    color: `a-${side}`,
+    title: `${migration[side]} is the active cluster`,
   }));
-  return html`<g>${bars(phases, x, top)}${bars(sides, x, top + migrationLaneHeight)}</g>`;
+  return [statusLane(phases, x, lanesTop), statusLane(sides, x, lanesTop + migrationLaneHeight)];
 }
-
-interface LanesAt {
-  readonly x: Time;
-  readonly end: string;
-  readonly top: number;
-}
-
-interface Bar {
-  readonly from: string;
-  readonly to: string;
-  readonly name: string;
-  readonly kind: string;
-  readonly told?: string;
-}
-
-const bars = (shown: readonly Bar[], x: Time, top: number): Markup =>
-  html`<line class="lane" x1="0" x2="${right}" y1="${top - 4}" y2="${top - 4}" />${shown.map(
-      ({ from, to, name, kind, told }) => {
-        const start = x(from);
-        const wide = Math.max(1.5, x(to) - start);
-        const label = fit(name, wide);
-        return html`<g class="span ${kind}"
-          ><rect x="${px(start)}" y="${top + 4}" width="${px(wide)}" height="${barHeight}"
-            ><title>${told ?? name}, ${formatMs(msBetween(from, to))} from ${formatClock(from)}</title></rect
-          >${label !== '' && html`<text x="${px(start + wide / 2)}" y="${top + 18}" text-anchor="middle">${label}</text>`}</g
-        >`;
-      },
-    )}`;
 
 interface AuthoritySpan {
   readonly side: Side;
@@ -146,7 +115,7 @@ interface AuthoritySpan {
 }
 
 /** Who took the writes when: the source at first, and from every opening on the side that was opened. */
-export function authoritySpans({ switches }: Migration, start: string, end: string): AuthoritySpan[] {
+export function authoritySpans({ switches }: MigrationSummary, start: string, end: string): AuthoritySpan[] {
   const turns = switches.flatMap((s): { side: Side; at: string }[] =>
     s.openedAt === undefined ? [] : [{ side: receiverOf(s.direction), at: s.openedAt }],
   );

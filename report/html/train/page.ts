@@ -1,3 +1,4 @@
+import { counted, formatCount, formatMs } from '../../../core/format.js';
 import type { RunState } from '../../../core/index.js';
 import type { Tone, ViewLine } from '../../../core/run/view-block.js';
 import { type Train, type TrainStatus, whyOf } from '../../../core/train/state.js';
@@ -17,10 +18,19 @@ import {
   writesOf,
 } from '../../../core/train/view.js';
 import { clusterStatusLabels, some } from '../../../core/train/words.js';
-import { counted, formatCount, formatMs } from '../../../core/format.js';
-import { msBetween } from '../../format.js';
-import { span, tile } from '../head.js';
-import { html, type Markup, table, time, wrapping } from '../markup.js';
+import { chip } from '../../table.js';
+import { durationTile, keyFigures, lostTile, span, tile } from '../head.js';
+import {
+  callout,
+  caption,
+  type Content,
+  details,
+  html,
+  type Markup,
+  section,
+  table,
+  time,
+} from '../markup.js';
 import { page } from '../page.js';
 import { trainTimeline } from './timeline.js';
 
@@ -71,16 +81,8 @@ function lossAlarm({ progress: { lost = 0 } }: Train, clusters: readonly ShownCl
     losers.length > 0
       ? `Writes were lost on ${some(losers, 9)}`
       : 'Writes were lost in an earlier run on a cluster that has since been retried';
-  return (
-    lost > 0 &&
-    html`<section class="alarm" role="alert">
-      <h2>${counted(lost, 'acknowledged write')} lost</h2>
-      <p>
-        ${where}. Preserve all data directories for analysis. The report of each affected run lists the lost
-        writes.
-      </p>
-    </section>`
-  );
+  const text = `${where}. Preserve all data directories for analysis. The report of each affected run lists the lost writes.`;
+  return lost > 0 && callout('alarm', `${counted(lost, 'acknowledged write')} lost`, text);
 }
 
 const paragraph = ({ text }: ViewLine): Markup =>
@@ -113,41 +115,30 @@ function figures(train: Train, clusters: readonly ShownCluster[], asOf: string):
           formatCount(writes.acknowledged),
           `probe writes in ${counted(writes.runs, 'run')} (latest run per cluster)`,
         ),
-        tile(
-          'Lost writes',
-          formatCount(writes.lost),
-          'verified at the end of each run',
-          writes.lost === 0 ? 'good' : 'bad',
-        ),
+        lostTile(writes.lost, 'verified at the end of each run'),
         tile('Longest write gap', formatMs(writes.gapMs), writes.gapOf),
       ]
     : tile('Writes', '—', 'not measured: no run with a write probe has finished');
-  return html`<section class="figures" aria-label="Key figures">
-    ${tile(`Clusters on ${spec.to}`, `${there} of ${clusters.length}`, behind, there === clusters.length ? 'good' : '')}
-    ${measured}
-    ${tile('Duration', formatDays(msBetween(startedAt, progress.endedAt ?? asOf)), progress.endedAt === undefined ? 'so far' : '')}
-  </section>`;
+  const mood = there === clusters.length ? 'good' : '';
+  const upgraded = tile(`Clusters on ${spec.to}`, `${there} of ${clusters.length}`, behind, mood);
+  return keyFigures([upgraded, measured, durationTile({ startedAt, endedAt: progress.endedAt }, asOf)]);
 }
-
-const dayMs = 86_400_000;
-const formatDays = (ms: number): string =>
-  ms < dayMs ? formatMs(ms) : `${Math.floor(ms / dayMs)} d ${Math.floor((ms % dayMs) / 3_600_000)} h`;
-
-const cells = (...texts: (string | Markup | undefined)[]): Markup[] => texts.map((text) => html`${text}`);
-const timeOf = (iso: string | undefined): Markup | undefined => (iso === undefined ? undefined : time(iso));
 
 function wavesSection(train: Train, clusters: readonly ShownCluster[]): Markup {
   const waves = new Map(Object.entries(train.progress.waves));
   const rows = train.spec.waves.map((wave) => {
     const members = clusters.filter((c) => c.wave === wave.name);
     const { begunAt, doneAt } = waves.get(wave.name) ?? {};
-    const state = waveState(train, wave, members).text;
-    return cells(wave.name, state, waveTally(members), waveTerms(wave), timeOf(begunAt), timeOf(doneAt));
+    return {
+      Wave: wave.name,
+      Status: waveState(train, wave, members).text,
+      Clusters: waveTally(members),
+      Settings: waveTerms(wave),
+      Started: begunAt && time(begunAt),
+      Finished: doneAt && time(doneAt),
+    };
   });
-  return html`<section>
-    <h2>Waves</h2>
-    ${table(['Wave', 'Status', 'Clusters', wrapping('Settings'), 'Started', 'Finished'], rows)}
-  </section>`;
+  return section('Waves', table(rows, ['Settings']));
 }
 
 const chips: Readonly<Record<Tone, string>> = {
@@ -169,82 +160,53 @@ function statusDetail(train: Train, cluster: ShownCluster): string {
   return waits?.why ?? why ?? '';
 }
 
-function clusterRow(train: Train, cluster: ShownCluster): Markup[] {
+function clusterRow(train: Train, cluster: ShownCluster): Record<string, Content> {
   const { name, wave, status, attempt = 1, startedAt, tookMs, acknowledged, lost, gapMs, runId } = cluster;
   const { tone } = standingOf(train, cluster);
   const why = [statusDetail(train, cluster), attempt > 1 ? `attempt ${attempt}` : '']
     .filter((part) => part !== '')
     .join('; ');
-  const figure = (n: number | undefined, as: (n: number) => string) => (n === undefined ? '' : as(n));
-  return cells(
-    name,
-    wave,
-    html`<span class="chip e-${chips[tone]}">${clusterStatusLabels[status]}</span> ${why}`,
-    timeOf(startedAt),
-    figure(tookMs, formatMs),
-    figure(acknowledged, formatCount),
-    figure(lost, formatCount),
-    figure(gapMs, formatMs),
-    runId && html`<code title="rollgate report ${name} --run-id ${runId}">${runId.slice(-8)}</code>`,
-  );
+  return {
+    Cluster: name,
+    Wave: wave,
+    Status: html`${chip(`e-${chips[tone]}`, clusterStatusLabels[status])} ${why}`,
+    Started: startedAt && time(startedAt),
+    Duration: tookMs !== undefined && formatMs(tookMs),
+    Acknowledged: acknowledged,
+    Lost: lost,
+    'Longest write gap': gapMs !== undefined && formatMs(gapMs),
+    Run: runId && html`<code title="rollgate report ${name} --run-id ${runId}">${runId.slice(-8)}</code>`,
+  };
 }
 
 /** With more clusters each wave is folded, unless something in it needs a look. */
 const mostUnfolded = 30;
 
 function clustersSection(train: Train, clusters: readonly ShownCluster[]): Markup {
-  const head = [
-    'Cluster',
-    'Wave',
-    wrapping('Status'),
-    'Started',
-    'Duration',
-    'Acknowledged',
-    'Lost',
-    'Longest write gap',
-    'Run',
-  ];
-  const tableOf = (of: readonly ShownCluster[]): Markup =>
-    table(
-      head,
-      of.map((c) => clusterRow(train, c)),
-    );
+  const tableOf = (members: readonly ShownCluster[]): Content => {
+    const rows = members.map((cluster) => clusterRow(train, cluster));
+    return table(rows, ['Status']);
+  };
+  const hint = caption(html`For a detailed report on one cluster, run <code>rollgate report CLUSTER</code>.`);
+  if (clusters.length <= mostUnfolded) return section('Clusters', tableOf(clusters), hint);
   const notable = clusters.filter((c) => !isOnTarget(c) && c.status !== 'pending');
-  const folded = (): Markup[] => [
-    ...(notable.length === 0
-      ? []
-      : [
-          html`<details open>
-            <summary>In progress, failed, refused or skipped: ${notable.length}</summary>
-            ${tableOf(notable)}
-          </details>`,
-        ]),
-    ...train.spec.waves.map(({ name }) => {
-      const members = clusters.filter((c) => c.wave === name);
-      return html`<details>
-        <summary>${name}: ${waveTally(members)}</summary>
-        ${tableOf(members)}
-      </details>`;
-    }),
-  ];
-  return html`<section>
-    <h2>Clusters</h2>
-    ${clusters.length > mostUnfolded ? folded() : tableOf(clusters)}
-    <p class="meta">For a detailed report on one cluster, run <code>rollgate report CLUSTER</code>.</p>
-  </section>`;
+  const title = `In progress, failed, refused or skipped: ${notable.length}`;
+  const waves = train.spec.waves.map(({ name }) => {
+    const members = clusters.filter((c) => c.wave === name);
+    return details(`${name}: ${waveTally(members)}`, tableOf(members));
+  });
+  return section('Clusters', notable.length > 0 && details(title, tableOf(notable), true), waves, hint);
 }
 
-function requestsSection({ requests }: Train): Markup | false {
-  const rows = requests.map((r) =>
-    cells(time(r.at), r.by, r.action, r.reason, `${r.accepted ? '' : 'rejected: '}${r.what}`),
-  );
-  return (
-    rows.length > 0 &&
-    html`<section>
-      <h2>Operator requests</h2>
-      ${table(['Time', 'Requested by', 'Request', wrapping('Reason'), wrapping('Result')], rows)}
-    </section>`
-  );
+function requestsSection({ requests }: Train): Content {
+  const rows = requests.map(({ at, by, action, reason, accepted, what }) => ({
+    Time: time(at),
+    'Requested by': by,
+    Request: action,
+    Reason: reason,
+    Result: accepted ? what : `rejected: ${what}`,
+  }));
+  return rows.length > 0 && section('Operator requests', table(rows, ['Reason', 'Result']));
 }
 
 function eventsSection({ progress }: Train, faults: RunState['faults']): Markup | false {
@@ -254,14 +216,7 @@ function eventsSection({ progress }: Train, faults: RunState['faults']): Markup 
   ];
   const rows = events
     .sort((a, b) => Date.parse(a.at) - Date.parse(b.at))
-    .map(({ at, text }) => cells(time(at), text));
-  return (
-    rows.length > 0 &&
-    html`<section>
-      <details ${rows.length <= 40 && 'open'}>
-        <summary>Recent events (${rows.length})</summary>
-        ${table(['Time', wrapping('Event')], rows)}
-      </details>
-    </section>`
-  );
+    .map(({ at, text }) => ({ Time: time(at), Event: text }));
+  const log = details(`Recent events (${rows.length})`, table(rows, ['Event']), rows.length <= 40);
+  return rows.length > 0 && html`<section>${log}</section>`;
 }

@@ -1,11 +1,10 @@
-import { scaleUtc } from 'd3-scale';
 import type { RunState } from '../../../core/index.js';
 import { isInProgress, own, type Train, type TrainSpan } from '../../../core/train/state.js';
 import type { ShownCluster } from '../../../core/train/view.js';
-import { formatMs } from '../../../core/format.js';
-import { formatSpan, formatTime, msBetween } from '../../format.js';
-import { html, type Markup } from '../markup.js';
-import { fit, px, right, type Time, width } from '../timeline/axis.js';
+import { formatElapsed, formatSpan, formatTime } from '../../format.js';
+import { type Content, html, list, type Markup } from '../markup.js';
+import { extent, fit, rect, svgText, swatch, type Time } from '../svg.js';
+import { axis, eventLegendEntry, eventMarker, separator, timeScale, width } from '../timeline/axis.js';
 
 interface Bar extends Omit<TrainSpan, 'kind'> {
   readonly kind: TrainSpan['kind'] | 'done' | 'running' | 'soak';
@@ -45,10 +44,7 @@ export function trainTimeline(
   faults: RunState['faults'],
 ): Markup {
   const end = train.progress.endedAt ?? asOf;
-  const scale = scaleUtc(
-    [Date.parse(train.startedAt), Math.max(Date.parse(end), Date.parse(train.startedAt) + 1000)],
-    [left, right],
-  ).clamp(true);
+  const scale = timeScale(train.startedAt, end, left);
   const x: Time = (iso) => scale(Date.parse(iso));
   const lanes = lanesOf(train, clusters);
   const bottom = lanes.reduce((y, lane) => y + lane.height, top);
@@ -56,17 +52,17 @@ export function trainTimeline(
   const drawn = lanes.map((lane) => drawLane(lane, (y += lane.height) - lane.height, x, end));
   const across = (train.progress.spans ?? [])
     .filter((span) => span.cluster === undefined)
-    .map(
-      ({ kind, from, to = end }) =>
-        html`<rect
-          class="t-${kind} across"
-          x="${px(x(from))}"
-          y="${top}"
-          width="${px(x(to) - x(from))}"
-          height="${bottom - top}"
-        />`,
+    .map(({ kind, from, to = end }) =>
+      rect({ class: `t-${kind} across`, ...extent(x, { from, to }, 0), y: top, height: bottom - top }),
     );
-  const kinds = new Set(lanes.flatMap((lane) => lane.bars.map((bar) => bar.kind)));
+  const kinds = new Set<string>(lanes.flatMap((lane) => lane.bars.map((bar) => bar.kind)));
+  const legend = [
+    ...Object.entries(words).map(([kind, label]) => kinds.has(kind) && swatch(`t-${kind}`, label)),
+    train.requests.some((r) => r.accepted) && eventLegendEntry('decision', 'Operator request'),
+    ...[...new Set(faults.map((f) => f.kind))].map((kind) =>
+      eventLegendEntry('fault', `Injected fault: ${kind}`),
+    ),
+  ];
   return html`<section>
     <h2>Timeline</h2>
     <div class="chart" tabindex="0">
@@ -76,25 +72,11 @@ export function trainTimeline(
           role="img"
           aria-label="Timeline of the runs in this train. The tables below list the same runs."
         >
-          ${ticks(scale, bottom)}${across}${drawn}${marks(train, faults, x, bottom)}
+          ${axis(scale, top, bottom)}${across}${drawn}${marks(train, faults, x, bottom)}
         </svg>
       </div>
     </div>
-    <ul class="legend">
-      ${Object.entries(words).flatMap(([kind, word]) => (kinds.has(kind as Bar['kind']) ? [html`<li><i class="t-${kind}"></i>${word}</li>`] : []))}
-      ${
-        train.requests.some((r) => r.accepted) &&
-        html`<li>
-          <svg viewBox="-7 -7 14 14" class="decision"><path d="${diamond}" /></svg>Operator request
-        </li>`
-      }
-      ${[...new Set(faults.map((f) => f.kind))].map(
-        (kind) =>
-          html`<li>
-            <svg viewBox="-7 -7 14 14" class="fault"><path d="${cross}" /></svg>Injected fault: ${kind}
-          </li>`,
-      )}
-    </ul>
+    ${list(legend, 'legend')}
     <p class="meta">
       ${across.length > 0 && 'A shaded column marks a period in which the train was waiting. Its color shows the reason.'}
       Times are in UTC. Hover over a bar or mark for details.
@@ -147,37 +129,25 @@ function runOf(cluster: ShownCluster): Bar[] {
   ];
 }
 
-function drawLane({ name, isHeading, height, bars }: Lane, y: number, x: Time, end: string): Markup {
+function drawLane({ name, isHeading, height, bars }: Lane, y: number, x: Time, end: string): Content {
   const isThin = height < laneHeight;
   const drawn = bars.map(({ kind, from, to = end }) => {
-    const title = `${name === words[kind] ? '' : `${name}: `}${words[kind]}, ${formatSpan(from, to)}, ${formatMs(msBetween(from, to))}`;
-    return html`<rect
-      class="t-${kind}"
-      x="${px(x(from))}"
-      y="${y + (isThin ? 0 : 4)}"
-      width="${px(Math.max(3, x(to) - x(from)))}"
-      height="${isThin ? height : height - 8}"
-      rx="${isThin ? 0 : 3}"
-      ><title>${title}</title></rect
-    >`;
+    const title = `${name === words[kind] ? '' : `${name}: `}${words[kind]}, ${formatSpan(from, to)}, ${formatElapsed(from, to)}`;
+    const shape = isThin ? { y, height } : { y: y + 4, height: height - 8, rx: 3 };
+    return rect({ class: `t-${kind}`, ...extent(x, { from, to }, 3), ...shape }, title);
   });
-  return html`${isHeading === true && html`<line class="lane" x1="0" x2="${right}" y1="${y}" y2="${y}" />`}${
-    !isThin &&
-    html`<text class="${isHeading === true && 'heading'}" x="${isHeading ? 6 : 16}" y="${y + 16}"
-      >${fit(name, left - 12)}</text
-    >`
-  }${drawn}`;
+  const label = fit(name, left - 12);
+  if (isHeading) return [separator(y), svgText(label, 6, y + 16, 'start', 'heading'), drawn];
+  return [!isThin && svgText(label, 16, y + 16), drawn];
 }
 
-const diamond = 'M0-6.5L6.5 0L0 6.5L-6.5 0Z';
-const cross = 'M-5-5L5 5M-5 5L5-5';
-
-function marks({ requests }: Train, faults: RunState['faults'], x: Time, bottom: number): Markup {
+function marks({ requests }: Train, faults: RunState['faults'], x: Time, bottom: number): Content {
+  const accepted = requests.filter((r) => r.accepted);
   const y = top - 12;
   // Requests that lie close together share a label.
   const groups: { readonly at: number; readonly words: string[] }[] = [];
   const named = [
-    ...requests.filter((r) => r.accepted).map((r) => ({ at: x(r.at), word: r.action })),
+    ...accepted.map((r) => ({ at: x(r.at), word: r.action })),
     ...faults.map((f) => ({ at: x(f.at), word: f.kind })),
   ];
   for (const { at, word } of named.sort((a, b) => a.at - b.at)) {
@@ -185,41 +155,13 @@ function marks({ requests }: Train, faults: RunState['faults'], x: Time, bottom:
     if (!last || at > last.at + last.words.join(', ').length * 6.4 + 8) groups.push({ at, words: [word] });
     else if (!last.words.includes(word)) last.words.push(word);
   }
-  return html`${groups.map(({ at, words: said }) => html`<text class="note" x="${px(Math.min(at - 6, width - said.join(', ').length * 6.4))}" y="${y - 12}">${said.join(', ')}</text>`)}${faults.map(
-    (f) =>
-      html`<g class="fault"
-        ><line x1="${px(x(f.at))}" x2="${px(x(f.at))}" y1="${y}" y2="${bottom}" /><path
-          transform="translate(${px(x(f.at))} ${y})"
-          d="${cross}"
-        /><title>${f.kind} during ${f.during}, ${formatTime(f.at)}</title></g
-      >`,
-  )}${requests
-    .filter((r) => r.accepted)
-    .map(
-      (r) =>
-        html`<g class="decision"
-          ><path transform="translate(${px(x(r.at))} ${y})" d="${diamond}" /><title>
-            ${r.action} by ${r.by}, ${formatTime(r.at)}
-          </title></g
-        >`,
-    )}`;
-}
-
-/** A train lasts minutes or weeks. */
-function ticks(scale: ReturnType<typeof scaleUtc<number, number>>, bottom: number): Markup[] {
-  const found = scale.ticks(8);
-  const shown = found.filter((_, i) => i % Math.ceil(found.length / 10) === 0);
-  const step = (shown[1]?.getTime() ?? 0) - (shown[0]?.getTime() ?? 0);
-  const [from, to] =
-    step < 60_000 ? [11, 19] : step < 3_600_000 ? [11, 16] : step < 86_400_000 ? [5, 16] : [0, 10];
-  return shown.map((tick) => {
-    const at = px(scale(tick));
-    return html`<line class="grid" x1="${at}" x2="${at}" y1="${top}" y2="${bottom + 4}" /><text
-        class="tick"
-        x="${at}"
-        y="${bottom + 20}"
-        text-anchor="${scale(tick) > right - 20 ? 'end' : 'middle'}"
-        >${formatTime(tick.toISOString()).slice(from, to)}</text
-      >`;
-  });
+  const mark = eventMarker(x, y, bottom);
+  return [
+    groups.map((group) => {
+      const label = group.words.join(', ');
+      return svgText(label, Math.min(group.at - 6, width - label.length * 6.4), y - 12, 'start', 'note');
+    }),
+    faults.map((f) => mark('fault', f.at, `${f.kind} during ${f.during}, ${formatTime(f.at)}`)),
+    accepted.map((r) => mark('decision', r.at, `${r.action} by ${r.by}, ${formatTime(r.at)}`)),
+  ];
 }

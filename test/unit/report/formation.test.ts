@@ -148,7 +148,7 @@ describe('R-FORM-3: report.html of a formation', () => {
 });
 
 describe('R-FORM-3: names in the timeline', () => {
-  const mark = (at: string, name: string) => ({ at, name, kind: 'checkpoint', told: name }) as const;
+  const mark = (at: string, name: string) => ({ at, name, kind: 'checkpoint', title: name }) as const;
   const spot = (iso: string): number => Number(iso);
 
   test('no name covers another', () => {

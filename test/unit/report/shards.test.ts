@@ -71,7 +71,7 @@ describe('R-OWN-3: the report tells of each shard', () => {
   test('report.html', () => {
     const words = wordsOf(shardedRun(14));
     expect(words).toContain('14 acknowledged writes were lost 14 in shard b');
-    expect(words).toContain('b 2 16,071 14 1 5.0 s during replace/c2 61 ms');
+    expect(words).toContain('b 2 16,071 14 1 5000 ms (during replace/c2) 61 ms');
     expect(words).toContain('5000 ms in shard b');
     const labels = [...pageOf(shardedRun()).matchAll(/top:([\d.]+)%">\s*<b>([^<]+)/g)];
     expect(
