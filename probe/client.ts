@@ -2,6 +2,7 @@ import { closeSync, constants, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { messageOf, type ProbeClient, type WriteOutcome } from '../core/index.js';
+import { sleepUnlessAborted } from '../util/poll.js';
 import { type ProbeLayout, textOf } from './files.js';
 import type { Journal, Saw } from './journal.js';
 
@@ -56,7 +57,7 @@ export async function runClient(loop: ClientLoop): Promise<void> {
       }
       waitingSince = undefined;
       backoff = 0;
-      await pause(loop.interval, stop);
+      await sleepUnlessAborted(loop.interval, stop);
     } else {
       if (waitingSince === undefined) {
         const reason = outcome === 'stuck' ? 'the request timed out' : `${outcome.kind}: ${outcome.reason}`;
@@ -64,7 +65,7 @@ export async function runClient(loop: ClientLoop): Promise<void> {
       }
       waitingSince ??= sentAt;
       backoff = backoff === 0 ? firstBackoff : Math.min(backoff * 1.5, longestBackoff);
-      await pause(backoff, stop);
+      await sleepUnlessAborted(backoff, stop);
     }
   }
   journal.end(now());
@@ -77,7 +78,7 @@ export async function withinTime(
   ms: number,
 ): Promise<AttemptOutcome | 'stuck'> {
   const timer = new AbortController();
-  const late = pause(ms, timer.signal).then(() => 'stuck' as const);
+  const late = sleepUnlessAborted(ms, timer.signal).then(() => 'stuck' as const);
   try {
     return await Promise.race([attempt, late]);
   } catch (error) {
@@ -122,23 +123,6 @@ export function openBeat(layout: ProbeLayout, session: number) {
 export async function readBeat(layout: ProbeLayout, session: number): Promise<Beat | undefined> {
   const match = /^(opens|works|ended) (\d+\.\d{3})\n/.exec((await textOf(beatPath(layout, session))) ?? '');
   return match ? { stage: match[1] as Stage, at: Number(match[2]) } : undefined;
-}
-
-/** Wait, but not longer than until the signal comes. */
-function pause(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) {
-      resolve();
-      return;
-    }
-    const done = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener('abort', done);
-      resolve();
-    };
-    const timer = setTimeout(done, ms);
-    signal.addEventListener('abort', done, { once: true });
-  });
 }
 
 /**

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { RollgateError } from '../core/index.js';
 import { ClusterSpec } from '../core/spec.js';
+import { ifExists } from '../util/errors.js';
 import type { Assignment } from './groups.js';
 
 /** Where the probe of one run keeps what it is told and what it has seen. */
@@ -92,15 +93,5 @@ export async function readConfig(layout: ProbeLayout): Promise<ProbeConfig> {
   }
 }
 
-export const isAbsent = (error: unknown): boolean =>
-  error instanceof Error && 'code' in error && error.code === 'ENOENT';
-
-/** The text of a file, or `undefined` when there is none. */
-export async function textOf(path: string): Promise<string | undefined> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    if (isAbsent(error)) return undefined;
-    throw error;
-  }
-}
+/** Returns the text of a file, or undefined if the file does not exist. */
+export const textOf = (path: string): Promise<string | undefined> => ifExists(readFile(path, 'utf8'));

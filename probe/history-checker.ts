@@ -3,6 +3,7 @@ import { Readable, type Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { z } from 'zod';
 import { type Linearizability, messageOf } from '../core/index.js';
+import { jsonIn } from '../util/json.js';
 import type { History, HistoryChecker, Operation } from './history.js';
 
 interface HistoryCheckerOptions {
@@ -43,7 +44,7 @@ export function createHistoryChecker(options: HistoryCheckerOptions = {}): Histo
     ctx.heartbeat({ probe: 'checking linearizability' });
     const ended = await runOn(program, { timeoutMs, history, signal: ctx.signal });
     if (ended.kind === 'failed') return unchecked(`${program} ${ended.reason}`);
-    const answer = parse(ended.output);
+    const answer = Answer.safeParse(jsonIn(ended.output)).data;
     if (!answer) return unchecked(`could not parse the output of ${program}`);
     if (answer.operations !== ended.sent) {
       return unchecked(`${program} checked ${answer.operations} of ${ended.sent} operations`);
@@ -158,17 +159,6 @@ function endOf(
       resolve({ kind: 'failed', reason: said === '' ? how : `${how}: ${said}` });
     });
   });
-}
-
-function parse(output: string): z.infer<typeof Answer> | undefined {
-  let value: unknown;
-  try {
-    value = JSON.parse(output);
-  } catch (error) {
-    if (error instanceof SyntaxError) return undefined;
-    throw error;
-  }
-  return Answer.safeParse(value).data;
 }
 
 async function count({ operations }: History): Promise<number> {

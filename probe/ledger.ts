@@ -1,3 +1,4 @@
+import { counted } from '../core/format.js';
 import {
   type Gap,
   type GroupId,
@@ -9,7 +10,7 @@ import {
 import { createSessionClock, type History, historyOf, type Journals } from './history.js';
 import type { Step } from './journal.js';
 import { createKeyTable, inOrder, type KeyTable, type Tally } from './keys.js';
-import { createBuckets, createPauses, gapOf, kept, type Span } from './pauses.js';
+import { createBuckets, createPauses, gapOf, kept, lengthOf, type Span } from './pauses.js';
 
 /** What the probe has left behind, and what the cluster holds. */
 export interface ProbeRecord extends Journals {
@@ -64,7 +65,7 @@ export async function computeLedger(record: ProbeRecord): Promise<WriteLedger> {
   if (foreign > 0 && !record.running) {
     throw new RollgateError(
       'PROBE_FAILED',
-      `the probe journal of run ${record.runId} is incomplete: the cluster contains ${foreign} unrecorded probe ${foreign === 1 ? 'write' : 'writes'}`,
+      `the probe journal of run ${record.runId} is incomplete: the cluster contains ${counted(foreign, 'unrecorded probe write')}`,
       'Check whether the probe host crashed, which can truncate the journal. rollgate cannot check this run for lost writes.',
     );
   }
@@ -143,7 +144,6 @@ function crowdOf(crowds: readonly Crowd[], client: number): Crowd {
   return crowd;
 }
 
-const lengthOf = ({ from, to }: Span): number => to - from;
 const waitOf = (wait: Wait) => ({ ...gapOf(wait), client: `writer-${wait.client}` });
 const named = ({ group }: Crowd): Pick<Gap, 'group'> => (group === undefined ? {} : { group });
 

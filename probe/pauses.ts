@@ -12,18 +12,19 @@ export const gapOf = ({ from, to }: Span): Gap => ({
   to: new Date(to).toISOString(),
 });
 
+export const lengthOf = ({ from, to }: Span): number => to - from;
+
 export const kept = 20;
 
 /** The longest spans seen, the longest first, at most twenty. */
 export function createLongest() {
   const spans: Span[] = [];
-  const length = (span: Span): number => span.to - span.from;
   return {
     spans: spans as readonly Span[],
     offer(span: Span): void {
       const shortest = spans[kept - 1];
-      if (shortest && length(shortest) >= length(span)) return;
-      const index = spans.findIndex((other) => length(other) < length(span));
+      if (shortest && lengthOf(shortest) >= lengthOf(span)) return;
+      const index = spans.findIndex((other) => lengthOf(other) < lengthOf(span));
       spans.splice(index === -1 ? spans.length : index, 0, span);
       spans.length = Math.min(spans.length, kept);
     },

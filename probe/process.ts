@@ -2,10 +2,25 @@ import { setMaxListeners } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { type Logger, pino } from 'pino';
-import type { DataSystem, ProbeFacet, ProbeKey, SecretResolver } from '../core/index.js';
-import { messageOf, RollgateError } from '../core/index.js';
-import type { AttemptOutcome, ClientLoop, Stage } from './client.js';
-import { anchoredClock, beatEvery, openBeat, readBeat, runClient } from './client.js';
+import {
+  type DataSystem,
+  messageOf,
+  type ProbeFacet,
+  type ProbeKey,
+  RollgateError,
+  type SecretResolver,
+} from '../core/index.js';
+import { sleep } from '../util/poll.js';
+import {
+  anchoredClock,
+  type AttemptOutcome,
+  beatEvery,
+  type ClientLoop,
+  openBeat,
+  readBeat,
+  runClient,
+  type Stage,
+} from './client.js';
 import { type ProbeConfig, type ProbeLayout, probeLayoutAt, readConfig } from './files.js';
 import { registerOf } from './groups.js';
 import { type Journal, openJournal, type Saw } from './journal.js';
@@ -157,7 +172,7 @@ async function runSession({ layout, config, probe, session, stop, log }: Session
   beat.close();
   for (const journal of journals) journal.close();
   log.info('probe stopped');
-  await new Promise((resolve) => setTimeout(resolve, closingGrace));
+  await sleep(closingGrace);
 }
 
 /** What another run has left in a register was there before this one began. */

@@ -1,7 +1,8 @@
 import { stat } from 'node:fs/promises';
 import { type GroupId, messageOf, RollgateError } from '../core/index.js';
+import { errorCode } from '../util/errors.js';
 import { readBeat } from './client.js';
-import { isAbsent, type ProbeLayout, readConfig, textOf } from './files.js';
+import { type ProbeLayout, readConfig, textOf } from './files.js';
 import { readJournal } from './journal.js';
 import type { StepBatches } from './keys.js';
 import type { ProbeRecord } from './ledger.js';
@@ -61,7 +62,7 @@ async function journalOf(path: string): Promise<StepBatches> {
   } catch (error) {
     throw new RollgateError(
       'PROBE_FAILED',
-      isAbsent(error)
+      errorCode(error) === 'ENOENT'
         ? `probe journal ${path} does not exist`
         : `could not read probe journal ${path}: ${messageOf(error)}`,
       'Make the journal file available to the worker. Without the journal, rollgate cannot check this run for lost writes.',

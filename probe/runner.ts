@@ -3,7 +3,7 @@ import { constants, existsSync } from 'node:fs';
 import { mkdir, open, rm, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { plural } from '../core/format.js';
 import {
   type ClusterSpec,
   type DataSystem,
@@ -14,15 +14,9 @@ import {
   type ProbeRunner,
   RollgateError,
 } from '../core/index.js';
-import {
-  isAbsent,
-  probeLayout,
-  type ProbeLayout,
-  readConfig,
-  textOf,
-  writeConfig,
-  writeLease,
-} from './files.js';
+import { errorCode } from '../util/errors.js';
+import { poll, type PollContext, waitUntil } from '../util/poll.js';
+import { type ProbeLayout, probeLayout, readConfig, textOf, writeConfig, writeLease } from './files.js';
 import { assign } from './groups.js';
 import { createHistoryChecker } from './history-checker.js';
 import type { HistoryChecker } from './history.js';
@@ -135,14 +129,12 @@ async function untilWriting(
   if (!probe) throw withoutProbe(cluster);
   const { interval, timeout, also } = options;
   const readyWithin = deps.readyWithinMs ?? 30_000;
-  const deadline = performance.now() + readyWithin;
   let launched: LaunchedProbe | undefined;
-  for (;;) {
+  const ensureRunning = async (): Promise<Session | undefined> => {
     ctx.signal.throwIfAborted();
     const session = await latestSession(layout);
     if (session?.state === 'elsewhere') throw livesElsewhere(session);
     const alive = session?.state === 'alive' && session.beat?.stage !== 'ended';
-    if (alive && session.beat?.stage === 'works') return;
     const ended = launched?.ended();
     if (!alive && ended !== undefined) throw await failed(layout, ended);
     if (session?.state !== 'alive' && !launched) {
@@ -153,29 +145,41 @@ async function untilWriting(
       await writeConfig(layout, { cluster, also, runId, writers, groups, interval, timeout });
       launched = await launchProbe(deps, layout);
     }
-    if (performance.now() > deadline) {
-      const silent = session?.beat ? await silentGroups(layout, session.session) : [];
-      const where =
-        silent.length === 0 ? '' : ` by ${silent.length === 1 ? 'shard' : 'shards'} ${silent.join(', ')}`;
-      throw await failed(layout, `no write was acknowledged${where} within ${readyWithin} ms`);
-    }
-    ctx.heartbeat({ probe: session?.beat?.stage ?? 'starting', place });
-    await sleep(pollMs);
-  }
+    return session;
+  };
+  const details = (session?: Session): unknown => ({ probe: session?.beat?.stage ?? 'starting', place });
+  const last = await poll(
+    ensureRunning,
+    isWriting,
+    { pollMs, timeoutMs: readyWithin, details },
+    heartbeatOnly(ctx),
+  );
+  if (isWriting(last)) return;
+  const silent = last?.beat ? await silentGroups(layout, last.session) : [];
+  const where = silent.length === 0 ? '' : ` by ${plural(silent.length, 'shard')} ${silent.join(', ')}`;
+  throw await failed(layout, `no write was acknowledged${where} within ${readyWithin} ms`);
 }
 
+const isWriting = (session?: Session): boolean =>
+  session?.state === 'alive' && session.beat?.stage === 'works';
+
+/** Each check tests the signal itself, so that cancellation throws the signal's reason instead of an AbortError. */
+const heartbeatOnly = (ctx: EffectContext): PollContext => ({
+  heartbeat: (details) => ctx.heartbeat(details),
+});
+
 async function untilGone(layout: ProbeLayout, ctx: EffectContext): Promise<void> {
-  const asked = performance.now();
-  for (;;) {
+  const startedAt = performance.now();
+  const tryStop = async (): Promise<boolean> => {
     ctx.signal.throwIfAborted();
     const session = await latestSession(layout);
-    if (!session || session.state === 'gone') return;
-    const late = performance.now() - asked > stopGrace + session.timeout;
-    if (session.state === 'alive') signalProbe(session, late ? 'SIGKILL' : 'SIGTERM');
-    else if (late) throw livesElsewhere(session);
-    ctx.heartbeat({ probe: 'stopping' });
-    await sleep(pollMs);
-  }
+    if (!session || session.state === 'gone') return true;
+    const isOverdue = performance.now() - startedAt > stopGrace + session.timeout;
+    if (session.state === 'alive') signalProbe(session, isOverdue ? 'SIGKILL' : 'SIGTERM');
+    else if (isOverdue) throw livesElsewhere(session);
+    return false;
+  };
+  await waitUntil(tryStop, { pollMs, details: () => ({ probe: 'stopping' }) }, heartbeatOnly(ctx));
 }
 
 /** Its journal stays sound either way; a killed probe only leaves its last writes without an outcome. */
@@ -184,7 +188,7 @@ function signalProbe({ pid }: Session, signal: 'SIGTERM' | 'SIGKILL'): void {
     process.kill(pid, signal);
   } catch (error) {
     // Gone since it was looked at: the next look tells.
-    if (error instanceof Error && 'code' in error && error.code === 'ESRCH') return;
+    if (errorCode(error) === 'ESRCH') return;
     throw error;
   }
 }
@@ -195,8 +199,8 @@ async function mark(path: string, content: string): Promise<boolean> {
     await writeFile(path, content, { flag: 'wx', mode: 0o600 });
     return true;
   } catch (error) {
-    if (isAbsent(error)) return false;
-    if (error instanceof Error && 'code' in error && error.code === 'EEXIST') return true;
+    if (errorCode(error) === 'ENOENT') return false;
+    if (errorCode(error) === 'EEXIST') return true;
     throw error;
   }
 }

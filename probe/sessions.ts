@@ -4,8 +4,9 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { RollgateError } from '../core/index.js';
 import { processFacts } from '../hosts/local/running-process.js';
+import { errorCode, ifExists } from '../util/errors.js';
 import { type Beat, readBeat } from './client.js';
-import { isAbsent, type ProbeLayout } from './files.js';
+import type { ProbeLayout } from './files.js';
 
 const Claim = z.object({
   session: z.int().min(1),
@@ -31,16 +32,11 @@ const claimPath = (layout: ProbeLayout, session: number): string => join(layout.
 
 /** Every session of the run, oldest first. */
 export async function sessionNumbers(layout: ProbeLayout): Promise<number[]> {
-  try {
-    const names = await readdir(layout.sessions);
-    return names
-      .flatMap((name) => /^(\d+)\.json$/.exec(name)?.[1] ?? [])
-      .map(Number)
-      .sort((a, b) => a - b);
-  } catch (error) {
-    if (isAbsent(error)) return [];
-    throw error;
-  }
+  const names = (await ifExists(readdir(layout.sessions))) ?? [];
+  return names
+    .flatMap((name) => /^(\d+)\.json$/.exec(name)?.[1] ?? [])
+    .map(Number)
+    .sort((a, b) => a - b);
 }
 
 /** The latest session: the only one that can be alive. */
@@ -102,7 +98,7 @@ async function linkInto(draft: string, path: string): Promise<boolean> {
     await link(draft, path);
     return true;
   } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'EEXIST') return false;
+    if (errorCode(error) === 'EEXIST') return false;
     throw error;
   }
 }

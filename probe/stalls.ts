@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { open } from 'node:fs/promises';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterSpec, GroupId, ProbeFacet } from '../core/index.js';
 import type { UnwritableGroup } from '../core/ports/probe.js';
+import { poll } from '../util/poll.js';
 import { withinTime } from './client.js';
 import { type ProbeLayout, readConfig } from './files.js';
 import { assign } from './groups.js';
@@ -63,16 +63,22 @@ export async function tryWrites(
   const deadline = performance.now() + timeoutMs;
   const tryGroup = async (group: GroupId | undefined, writer: number): Promise<UnwritableGroup[]> => {
     const client = probe.connect(cluster, { name: 'final write', group });
+    let seq = 0;
+    const write = (): ReturnType<typeof withinTime> =>
+      withinTime(
+        client.write({ runId, writer, seq: ++seq }, Math.ceil(timeoutMs / fewestAttempts)),
+        timeoutMs,
+      );
+    const isExhausted = (): boolean => seq >= fewestAttempts && performance.now() >= deadline;
     try {
-      for (let seq = 1; ; seq++) {
-        const write = client.write({ runId, writer, seq }, Math.ceil(timeoutMs / fewestAttempts));
-        const outcome = await withinTime(write, timeoutMs);
-        if (outcome === 'stuck') return [{ group, since, reason: `no response within ${timeoutMs} ms` }];
-        if (outcome.kind === 'acknowledged') return [];
-        if (seq >= fewestAttempts && performance.now() >= deadline)
-          return [{ group, since, reason: outcome.reason }];
-        await sleep(retryMs, undefined, { signal });
-      }
+      const outcome = await poll(
+        write,
+        (result) => result === 'stuck' || result.kind === 'acknowledged' || isExhausted(),
+        { pollMs: retryMs },
+        { signal },
+      );
+      if (outcome === 'stuck') return [{ group, since, reason: `no response within ${timeoutMs} ms` }];
+      return outcome.kind === 'acknowledged' ? [] : [{ group, since, reason: outcome.reason }];
     } finally {
       await client.close();
     }

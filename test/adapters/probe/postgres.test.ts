@@ -39,7 +39,7 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-const probe = () => createProbeRunner({ system, directory, entry: join(dist, 'worker', 'probe', 'main.js') });
+const probe = () => createProbeRunner({ system, directory, entry: join(dist, 'probe', 'main.js') });
 const start = () => probe().start(sample.cluster, runId, options, ctx);
 const ledger = () => probe().ledger(sample.cluster, runId, ctx);
 
