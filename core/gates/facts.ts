@@ -1,7 +1,7 @@
 import type { Direction } from '../kinds/major-upgrade/migration.js';
 import type { StreamView } from '../ports/migration.js';
 import type { RoutingState } from '../ports/router.js';
-import type { ClusterView, NodeId, NodeView, Observed } from '../view.js';
+import type { ClusterView, NodeId, NodeView, Observed, Role } from '../view.js';
 import type { Verdict } from './gate.js';
 
 /** What one gate found; the rest of a verdict is added around it. */
@@ -15,15 +15,20 @@ export const pass = (observed: string): Finding => ({ verdict: 'pass', observed 
 export const hold = (observed: string): Finding => ({ verdict: 'hold', observed });
 export const notKnown = (observed: string): Finding => ({ verdict: 'unknown', observed });
 
-/** What speaks against a fact: nothing when it is known and as it should be. */
-export function objectionTo<T>(
+/**
+ * Checks one observed fact, and returns `undefined` only if the fact is known and acceptable.
+ *
+ * @param subject Completes the message "could not determine …".
+ * @param whyInvalid Returns the reason that a known value is unacceptable, or `undefined`.
+ */
+export function whyUnmet<T>(
   fact: Observed<T>,
-  what: string,
-  holds: (value: T) => boolean,
-  say: (value: T) => string,
+  subject: string,
+  whyInvalid: (value: T) => string | undefined,
 ): Finding | undefined {
-  if (fact.kind === 'unknown') return notKnown(`could not determine ${what}: ${fact.reason}`);
-  return holds(fact.value) ? undefined : hold(say(fact.value));
+  if (fact.kind === 'unknown') return notKnown(`could not determine ${subject}: ${fact.reason}`);
+  const reason = whyInvalid(fact.value);
+  return reason === undefined ? undefined : hold(reason);
 }
 
 /** All objections as one finding. `hold` is named before `unknown`, because it is the surer one; neither passes. */
@@ -33,38 +38,26 @@ export function objecting(objections: readonly Finding[]): Finding | undefined {
 }
 
 /** What speaks against one node, fact by fact; `undefined` when nothing does. */
-type Objection = Finding | undefined;
+export type Objection = Finding | undefined;
 
 export const whyUnreachable = (node: NodeView): Objection =>
-  objectionTo(
-    node.reachable,
-    `whether ${node.id} is reachable`,
-    (r) => r,
-    () => `${node.id} is unreachable`,
+  whyUnmet(node.reachable, `whether ${node.id} is reachable`, (isReachable) =>
+    isReachable ? undefined : `${node.id} is unreachable`,
   );
 
 export const whyRoleUnknown = (node: NodeView): Objection =>
-  objectionTo(
-    node.role,
-    `the role of ${node.id}`,
-    () => true,
-    () => '',
+  whyUnmet(node.role, `the role of ${node.id}`, () => undefined);
+
+export const whyWrongRole = (node: NodeView, expected: Role): Objection =>
+  whyUnmet(node.role, `the role of ${node.id}`, (role) =>
+    role === expected ? undefined : `${node.id} is a ${role}`,
   );
 
-export const whyNotReplica = (node: NodeView): Objection =>
-  objectionTo(
-    node.role,
-    `the role of ${node.id}`,
-    (r) => r === 'replica',
-    (r) => `${node.id} is a ${r}`,
-  );
+export const whyNotReplica = (node: NodeView): Objection => whyWrongRole(node, 'replica');
 
 const whyNotServing = (node: NodeView): Objection =>
-  objectionTo(
-    node.serving,
-    `whether ${node.id} is serving requests`,
-    (s) => s,
-    () => `${node.id} is not serving requests`,
+  whyUnmet(node.serving, `whether ${node.id} is serving requests`, (isServing) =>
+    isServing ? undefined : `${node.id} is not serving requests`,
   );
 
 /**
@@ -75,11 +68,8 @@ export const whyUnhealthy = (node: NodeView): Objection =>
   whyUnreachable(node) ?? whyRoleUnknown(node) ?? whyNotServing(node);
 
 export const whyNotInSync = (node: NodeView): Objection =>
-  objectionTo(
-    node.inSync,
-    `whether ${node.id} is in sync`,
-    (s) => s,
-    () => `${node.id} is not in sync`,
+  whyUnmet(node.inSync, `whether ${node.id} is in sync`, (isInSync) =>
+    isInSync ? undefined : `${node.id} is not in sync`,
   );
 
 /** A negative lag is no distance: the node may have what the primary never had. */
@@ -87,44 +77,32 @@ export function whyLagExceeds(node: NodeView, most: number, unit: string): Objec
   if (node.lag.kind === 'known' && !isDistance(node.lag.value)) {
     return notKnown(`${node.id} reports an invalid replication lag of ${node.lag.value} ${unit}`);
   }
-  return objectionTo(
-    node.lag,
-    `the replication lag of ${node.id}`,
-    (lag) => lag <= most,
-    (lag) => `${node.id} is ${lag} ${unit} behind`,
+  return whyUnmet(node.lag, `the replication lag of ${node.id}`, (lag) =>
+    lag <= most ? undefined : `${node.id} is ${lag} ${unit} behind`,
   );
 }
 
 export const isDistance = (lag: number): boolean => Number.isFinite(lag) && lag >= 0;
 
 export const whyNotReplicatingFrom = (node: NodeView, primary: NodeId): Objection =>
-  objectionTo(
-    node.upstream,
-    `the upstream node of ${node.id}`,
-    (upstream) => upstream === primary,
-    (upstream) =>
-      upstream === undefined
-        ? `${node.id} is not replicating from ${primary}`
-        : `${node.id} is replicating from ${upstream} instead of ${primary}`,
-  );
+  whyUnmet(node.upstream, `the upstream node of ${node.id}`, (upstream) => {
+    if (upstream === undefined) return `${node.id} is not replicating from ${primary}`;
+    return upstream === primary
+      ? undefined
+      : `${node.id} is replicating from ${upstream} instead of ${primary}`;
+  });
 
 /** What speaks against the upstream of a replica: the primary, or any node where it stands aside for following another. */
 export const whyWrongUpstream = (node: NodeView, primary: NodeId): Objection =>
   node.aside?.follows === undefined
     ? whyNotReplicatingFrom(node, primary)
-    : objectionTo(
-        node.upstream,
-        `the upstream node of ${node.id}`,
-        (upstream) => upstream !== undefined,
-        () => `${node.id} is not replicating from any node`,
+    : whyUnmet(node.upstream, `the upstream node of ${node.id}`, (upstream) =>
+        upstream === undefined ? `${node.id} is not replicating from any node` : undefined,
       );
 
 export const whyWrongVersion = (node: NodeView, allowed: readonly string[]): Objection =>
-  objectionTo(
-    node.version,
-    `the version of ${node.id}`,
-    (version) => allowed.includes(version),
-    (version) => `${node.id} is running version ${version}`,
+  whyUnmet(node.version, `the version of ${node.id}`, (version) =>
+    allowed.includes(version) ? undefined : `${node.id} is running version ${version}`,
   );
 
 /** What gates are judged by. */

@@ -134,73 +134,73 @@ export interface GateVerdict {
   readonly at: string;
 }
 
-/** What a gate wants, as an operator reads it. `unit` is that of positions and lag, where it is known. */
-export function requirement(gate: Gate, unit = ''): string {
-  const lag = (most: number): string =>
-    most === 0 ? 'no replication lag' : `a replication lag of at most ${`${most} ${unit}`.trim()}`;
-  switch (gate.gate) {
-    case 'cluster-healthy':
-      return gate.except.length > 0
-        ? `all nodes in group ${gate.group} except ${gate.except.join(', ')} are healthy`
-        : `all nodes in group ${gate.group} are healthy`;
-    case 'one-primary':
-      return `group ${gate.group} has exactly one writable primary`;
-    case 'no-obstacles':
-      return gate.accepted.length > 0
-        ? `there are no blockers other than acknowledged risks (${gate.accepted.join(', ')})`
-        : 'there are no blockers';
-    case 'quorum-without-node':
-      return gate.acceptedWindows.length > 0
-        ? `stopping ${gate.node} preserves quorum and redundancy, apart from acknowledged risks (${gate.acceptedWindows.join(', ')})`
-        : `stopping ${gate.node} preserves quorum and redundancy`;
-    case 'others-in-sync':
-      return `all replicas except ${[gate.node, ...gate.except].join(', ')} are in sync with ${lag(gate.maxLag)} (special-purpose replicas, such as delayed replicas, are ignored)`;
-    case 'version-skew':
-      return `all nodes in group ${gate.group} are running version ${gate.versions.join(' or ')}`;
-    case 'nothing-else-drained':
-      return `no node other than ${gate.node} is drained`;
-    case 'in-flight-finished':
-      return `all client transactions that started on ${gate.node} before ${gate.since} have finished`;
-    case 'lag-zero':
-      return `${gate.node} has ${lag(0)}`;
-    case 'node-healthy':
-      return `${gate.node} is reachable and serving requests`;
-    case 'version-reported':
-      return `${gate.node} reports ${gate.version === undefined ? 'its version' : `version ${gate.version}`}`;
-    case 'caught-up':
-      return `${gate.node} is in sync with the primary and has ${lag(0)}`;
-    case 'soak-held':
-      return `${gate.node} remains healthy and in sync for ${gate.forMs} ms`;
-    case 'candidate-in-sync':
-      return `at least one promotion candidate (${gate.candidates.join(', ')}) is an in-sync replica on version ${gate.version} with ${lag(gate.maxLag)}`;
-    case 'candidate-at-fence':
-      return `at least one promotion candidate (${gate.candidates.join(', ')}) has replayed up to exactly ${gate.position.text}`;
-    case 'epoch-grew':
-      return `${gate.node} is the only primary in group ${gate.group}, and its epoch (timeline or term) is greater than ${gate.above}`;
-    case 'replicas-follow':
-      return gate.replicas.length > 0
-        ? `every replica (${gate.replicas.join(', ')}) is reachable and replicating from ${gate.primary} in the current epoch (timeline or term)`
-        : `${gate.primary} is the only primary in group ${gate.group}`;
-    case 'node-feature-level':
-      return `${gate.node} is at feature level ${gate.level}`;
-    case 'feature-level-active':
-      return `group ${gate.group} and all its nodes are at feature level ${gate.level}, and no downgrade is in progress`;
-    case 'feature-level-understood':
-      return `all nodes in group ${gate.group} support feature level ${gate.level}`;
-    case 'feature-level-position':
-      return `all nodes in group ${gate.group} changed feature level at the same position in the replication log`;
-    case 'version-understands-level':
-      return `version ${gate.version} supports the current feature level of group ${gate.group}`;
-    case 'learner-caught-up':
-      return `${gate.node} is a learner with ${lag(gate.maxLag)}`;
-    case 'replicas-caught-up':
-      return `there is exactly one primary, all nodes are healthy, and each replica has ${lag(gate.maxLag)}`;
-    case 'stream-caught-up':
-      return `${replicationName(gate.direction)} is running with ${lag(gate.maxLag)}`;
-    case 'all-on-target':
-      return Object.entries(gate.versions)
-        .filter(([id]) => gate.except?.includes(id) !== true)
-        .map(([id, version]) => `${id} is running version ${version}`)
-        .join(', ');
-  }
-}
+/** Maps the name of each gate to its parameters. */
+type GatesByName = { [G in Gate as G['gate']]: G };
+
+const lagLimit = (maxLag: number, unit: string): string =>
+  maxLag === 0 ? 'no replication lag' : `a replication lag of at most ${`${maxLag} ${unit}`.trim()}`;
+
+const requirements: { [N in keyof GatesByName]: (gate: GatesByName[N], unit: string) => string } = {
+  'cluster-healthy': ({ except, group }) =>
+    except.length > 0
+      ? `all nodes in group ${group} except ${except.join(', ')} are healthy`
+      : `all nodes in group ${group} are healthy`,
+  'one-primary': ({ group }) => `group ${group} has exactly one writable primary`,
+  'no-obstacles': ({ accepted }) =>
+    accepted.length > 0
+      ? `there are no blockers other than acknowledged risks (${accepted.join(', ')})`
+      : 'there are no blockers',
+  'quorum-without-node': ({ acceptedWindows, node }) =>
+    acceptedWindows.length > 0
+      ? `stopping ${node} preserves quorum and redundancy, apart from acknowledged risks (${acceptedWindows.join(', ')})`
+      : `stopping ${node} preserves quorum and redundancy`,
+  'others-in-sync': ({ node, except, maxLag }, unit) =>
+    `all replicas except ${[node, ...except].join(', ')} are in sync with ${lagLimit(maxLag, unit)} (special-purpose replicas, such as delayed replicas, are ignored)`,
+  'version-skew': ({ group, versions }) =>
+    `all nodes in group ${group} are running version ${versions.join(' or ')}`,
+  'nothing-else-drained': ({ node }) => `no node other than ${node} is drained`,
+  'in-flight-finished': ({ node, since }) =>
+    `all client transactions that started on ${node} before ${since} have finished`,
+  'lag-zero': ({ node }) => `${node} has no replication lag`,
+  'node-healthy': ({ node }) => `${node} is reachable and serving requests`,
+  'version-reported': ({ node, version }) =>
+    `${node} reports ${version === undefined ? 'its version' : `version ${version}`}`,
+  'caught-up': ({ node }) => `${node} is in sync with the primary and has no replication lag`,
+  'soak-held': ({ node, forMs }) => `${node} remains healthy and in sync for ${forMs} ms`,
+  'candidate-in-sync': ({ candidates, version, maxLag }, unit) =>
+    `at least one promotion candidate (${candidates.join(', ')}) is an in-sync replica on version ${version} with ${lagLimit(maxLag, unit)}`,
+  'candidate-at-fence': ({ candidates, position }) =>
+    `at least one promotion candidate (${candidates.join(', ')}) has replayed up to exactly ${position.text}`,
+  'epoch-grew': ({ node, group, above }) =>
+    `${node} is the only primary in group ${group}, and its epoch (timeline or term) is greater than ${above}`,
+  'replicas-follow': ({ replicas, primary, group }) =>
+    replicas.length > 0
+      ? `every replica (${replicas.join(', ')}) is reachable and replicating from ${primary} in the current epoch (timeline or term)`
+      : `${primary} is the only primary in group ${group}`,
+  'node-feature-level': ({ node, level }) => `${node} is at feature level ${level}`,
+  'feature-level-active': ({ group, level }) =>
+    `group ${group} and all its nodes are at feature level ${level}, and no downgrade is in progress`,
+  'feature-level-understood': ({ group, level }) =>
+    `all nodes in group ${group} support feature level ${level}`,
+  'feature-level-position': ({ group }) =>
+    `all nodes in group ${group} changed feature level at the same position in the replication log`,
+  'version-understands-level': ({ version, group }) =>
+    `version ${version} supports the current feature level of group ${group}`,
+  'learner-caught-up': ({ node, maxLag }, unit) => `${node} is a learner with ${lagLimit(maxLag, unit)}`,
+  'replicas-caught-up': ({ maxLag }, unit) =>
+    `there is exactly one primary, all nodes are healthy, and each replica has ${lagLimit(maxLag, unit)}`,
+  'stream-caught-up': ({ direction, maxLag }, unit) =>
+    `${replicationName(direction)} is running with ${lagLimit(maxLag, unit)}`,
+  'all-on-target': ({ versions, except }) =>
+    Object.entries(versions)
+      .filter(([id]) => except?.includes(id) !== true)
+      .map(([id, version]) => `${id} is running version ${version}`)
+      .join(', '),
+};
+
+/** The type parameter lets the compiler match the gate with its table entry. */
+const describeGate = <N extends keyof GatesByName>(name: N, gate: GatesByName[N], unit: string): string =>
+  requirements[name](gate, unit);
+
+/** Describes the state that a gate requires. `unit` is the unit of replication lag, if it is known. */
+export const requirement = (gate: Gate, unit = ''): string => describeGate(gate.gate, gate, unit);

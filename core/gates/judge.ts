@@ -1,20 +1,22 @@
 import { namesAre } from '../format.js';
 import { type ClusterView, type GroupView, type NodeId, type NodeView, valueOf } from '../view.js';
 import {
-  whyUnreachable,
   type Finding,
-  whyWrongUpstream,
   type GateContext,
-  whyUnhealthy,
   hold,
-  whyNotInSync,
-  whyNotReplica,
-  whyLagExceeds,
   notKnown,
   objecting,
-  objectionTo,
+  type Objection,
   type Observation,
   pass,
+  whyLagExceeds,
+  whyNotInSync,
+  whyNotReplica,
+  whyUnhealthy,
+  whyUnmet,
+  whyUnreachable,
+  whyWrongRole,
+  whyWrongUpstream,
   whyWrongVersion,
 } from './facts.js';
 import type { Gate } from './gate.js';
@@ -92,11 +94,10 @@ function judgeGroup(gate: GroupGate, group: GroupView, view: ClusterView): Findi
         gate.candidates,
         (n) =>
           whyUnreachable(n) ??
-          objectionTo(
-            n.position,
-            `the replication position of ${n.id}`,
-            (p) => Number.isFinite(p.offset) && p.offset === gate.position.offset,
-            (p) => `${n.id} is at position ${p.text}`,
+          whyUnmet(n.position, `the replication position of ${n.id}`, (p) =>
+            Number.isFinite(p.offset) && p.offset === gate.position.offset
+              ? undefined
+              : `${n.id} is at position ${p.text}`,
           ),
         (ids) => `${namesAre(ids)} at position ${gate.position.text}`,
       );
@@ -138,20 +139,11 @@ function judgeNode(
     case 'in-flight-finished':
       return checkInFlightFinished(node, gate.since, view);
     case 'lag-zero':
-      if (node.aside?.late) return whyUnreachable(node) ?? pass(notWaitedFor(node));
-      return (
-        whyUnreachable(node) ?? whyLagExceeds(node, 0, unit) ?? pass(`${node.id} has no replication lag`)
-      );
+      return checkNoLag(node, unit);
     case 'node-healthy':
       return whyUnhealthy(node) ?? pass(`${node.id} is healthy${slowness([node])}`);
-    case 'version-reported': {
-      const version = gate.version ?? valueOf(node.version) ?? '';
-      return (
-        whyUnreachable(node) ??
-        whyWrongVersion(node, [version]) ??
-        pass(`${node.id} is running version ${version}`)
-      );
-    }
+    case 'version-reported':
+      return checkVersion(node, gate.version);
     case 'caught-up':
       return checkCaughtUp(node, group, unit);
     case 'soak-held':
@@ -165,7 +157,7 @@ function judgeNode(
     case 'learner-caught-up':
       return (
         whyUnreachable(node) ??
-        whyNotLearner(node) ??
+        whyWrongRole(node, 'learner') ??
         whyLagExceeds(node, gate.maxLag, unit) ??
         pass(`learner ${node.id} is at most ${gate.maxLag} ${unit} behind`)
       );
@@ -196,6 +188,17 @@ function checkQuorumWithout(node: NodeView, accepted: readonly string[]): Findin
     return pass(`${evidence}; risk ${window.name} was acknowledged (${window.risk})`);
   }
   return { verdict, observed: evidence };
+}
+
+/** Without `version`, any reported version passes. */
+const checkVersion = (node: NodeView, version = valueOf(node.version) ?? ''): Finding =>
+  whyUnreachable(node) ??
+  whyWrongVersion(node, [version]) ??
+  pass(`${node.id} is running version ${version}`);
+
+function checkNoLag(node: NodeView, unit: string): Finding {
+  if (node.aside?.late) return whyUnreachable(node) ?? pass(notWaitedFor(node));
+  return whyUnreachable(node) ?? whyLagExceeds(node, 0, unit) ?? pass(`${node.id} has no replication lag`);
 }
 
 const notWaitedFor = ({ id, aside }: NodeView): string =>
@@ -254,29 +257,15 @@ function checkAllOnTarget(
   );
 }
 
-const whyNotLearner = (node: NodeView): Finding | undefined =>
-  objectionTo(
-    node.role,
-    `the role of ${node.id}`,
-    (role) => role === 'learner',
-    (role) => `${node.id} is a ${role}`,
-  );
-
 /** Whether the group and every node are on this feature level; a downgrade under way would take it back. */
 export function checkLevelActive(group: GroupView, level: string): Finding {
   if (!group.featureLevel) return notKnown(`group ${group.id} does not report a feature level`);
   return (
-    objectionTo(
-      group.featureLevel.active,
-      `the feature level of group ${group.id}`,
-      (active) => active === level,
-      (active) => `group ${group.id} is at feature level ${active}`,
+    whyUnmet(group.featureLevel.active, `the feature level of group ${group.id}`, (active) =>
+      active === level ? undefined : `group ${group.id} is at feature level ${active}`,
     ) ??
-    objectionTo(
-      group.featureLevel.downgrade,
-      `whether group ${group.id} is being downgraded`,
-      (downgrade) => downgrade === undefined,
-      (downgrade) => `group ${group.id} is being downgraded to ${downgrade ?? ''}`,
+    whyUnmet(group.featureLevel.downgrade, `whether group ${group.id} is being downgraded`, (downgrade) =>
+      downgrade === undefined ? undefined : `group ${group.id} is being downgraded to ${downgrade}`,
     ) ??
     everyNode(
       group,
@@ -286,8 +275,6 @@ export function checkLevelActive(group: GroupView, level: string): Finding {
     )
   );
 }
-
-type Objection = Finding | undefined;
 
 /** Every node of the group but those in `except`; a group in which nobody is left to judge is not known. */
 function everyNode(

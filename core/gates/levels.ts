@@ -1,5 +1,5 @@
 import { type GroupView, type NodeView, type Position, unknown, valueOf } from '../view.js';
-import { whyUnreachable, type Finding, notKnown, objecting, objectionTo, pass } from './facts.js';
+import { type Finding, notKnown, objecting, pass, whyUnmet, whyUnreachable } from './facts.js';
 
 /* Gates on feature levels. A level that a node does not report is unknown: systems without levels are never asked. */
 
@@ -9,21 +9,19 @@ const nothingSaid = ({ id }: { id: string }, what: string) => unknown(`${id} doe
 export const whyNotAtLevel = (node: NodeView, level: string): Finding | undefined =>
   node.featureLevel === undefined
     ? notKnown(`${node.id} does not report a feature level`)
-    : objectionTo(
-        node.featureLevel,
-        `the feature level of ${node.id}`,
-        (seen) => seen === level,
-        (seen) => `${node.id} is at feature level ${seen}`,
+    : whyUnmet(node.featureLevel, `the feature level of ${node.id}`, (seen) =>
+        seen === level ? undefined : `${node.id} is at feature level ${seen}`,
       );
 
 /** The running release of the node says itself that it understands this feature level. */
 export const whyLevelUnsupported = (node: NodeView, level: string): Finding | undefined =>
-  objectionTo(
+  whyUnmet(
     node.understands ?? nothingSaid(node, 'its supported feature levels'),
     `which feature levels ${node.id} supports`,
-    (levels) => levels.includes(level),
     (levels) =>
-      `${node.id} does not support feature level ${level} (supported: ${levels.join(', ') || 'none'})`,
+      levels.includes(level)
+        ? undefined
+        : `${node.id} does not support feature level ${level} (supported: ${levels.join(', ') || 'none'})`,
   );
 
 /** Whether a version, which understands these feature levels, can take part in the group as it is now. */
@@ -31,12 +29,13 @@ export const checkVersionFits = (
   { id, featureLevel }: GroupView,
   { version, levels }: { version: string; levels: readonly string[] },
 ): Finding =>
-  objectionTo(
+  whyUnmet(
     featureLevel?.active ?? nothingSaid({ id }, 'a feature level'),
     `the feature level of group ${id}`,
-    (active) => levels.includes(active),
     (active) =>
-      `group ${id} is at feature level ${active}, which version ${version} does not support (supported: ${levels.join(', ') || 'none known'})`,
+      levels.includes(active)
+        ? undefined
+        : `group ${id} is at feature level ${active}, which version ${version} does not support (supported: ${levels.join(', ') || 'none known'})`,
   ) ?? pass(`version ${version} supports the current feature level of group ${id}`);
 
 /** Where the feature level changed, as the first node that knows it says. */
@@ -53,11 +52,13 @@ export function checkOnePosition(group: GroupView): Finding {
   const objections = nodes.flatMap(
     (n) =>
       whyUnreachable(n) ??
-      objectionTo(
+      whyUnmet(
         n.levelSince ?? nothingSaid(n, 'this position'),
         `the log position at which ${n.id} changed feature level`,
-        (at) => at.offset === first?.offset,
-        (at) => `${n.id} changed feature level at log position ${at.text}, expected ${first?.text ?? ''}`,
+        (at) =>
+          at.offset === first?.offset
+            ? undefined
+            : `${n.id} changed feature level at log position ${at.text}, expected ${first?.text ?? ''}`,
       ) ??
       [],
   );

@@ -1,18 +1,18 @@
-import { namesAre } from '../format.js';
+import { counted, namesAre } from '../format.js';
 import { type ClusterView, type GroupView, type NodeId, nodesOf, type NodeView, valueOf } from '../view.js';
 import {
-  whyUnreachable,
   type Finding,
-  whyWrongUpstream,
   type GateContext,
-  whyUnhealthy,
   hold,
   isDistance,
   notKnown,
   objecting,
-  objectionTo,
   pass,
   whyRoleUnknown,
+  whyUnhealthy,
+  whyUnmet,
+  whyUnreachable,
+  whyWrongUpstream,
 } from './facts.js';
 
 /** The only node that takes writes, as seen; whether others are hidden is {@link checkOnePrimary}'s question. */
@@ -56,11 +56,10 @@ export function checkEpochGrew(group: GroupView, node: NodeId, above: number): F
   if (solePrimary(group) !== node)
     return hold(`${node} should be the only primary, but ${sayPrimaries(group)}`);
   return (
-    objectionTo(
-      group.epoch,
-      `the epoch (timeline or term) of group ${group.id}`,
-      (epoch) => Number.isFinite(epoch) && epoch > above,
-      (epoch) => `group ${group.id} is in epoch ${epoch} (timeline or term)`,
+    whyUnmet(group.epoch, `the epoch (timeline or term) of group ${group.id}`, (epoch) =>
+      Number.isFinite(epoch) && epoch > above
+        ? undefined
+        : `group ${group.id} is in epoch ${epoch} (timeline or term)`,
     ) ?? pass(`${node} is the only primary (epoch ${valueOf(group.epoch) ?? ''})`)
   );
 }
@@ -81,11 +80,10 @@ export function checkReplicasFollow(group: GroupView, primary: NodeId, replicas:
     const node = group.nodes.find((n) => n.id === id);
     if (!node) return notKnown(`no status is available for ${id}`);
     const epoch = () =>
-      objectionTo(
-        node.epoch,
-        `the epoch (timeline or term) of ${id}`,
-        (e) => Number.isFinite(e) && e === wanted,
-        (e) => `${id} is in epoch ${e}, but primary ${primary} is in epoch ${wanted}`,
+      whyUnmet(node.epoch, `the epoch (timeline or term) of ${id}`, (e) =>
+        Number.isFinite(e) && e === wanted
+          ? undefined
+          : `${id} is in epoch ${e}, but primary ${primary} is in epoch ${wanted}`,
       );
     // One that receives late learns of the new epoch late.
     if (node.aside?.late) return whyUnreachable(node) ?? [];
@@ -117,18 +115,15 @@ export function checkInFlightFinished(node: NodeView, since: string, view: Clust
   const { inFlight, leads, id } = node;
   const leading =
     leads &&
-    objectionTo(
-      leads,
-      `how many consensus groups ${id} leads`,
-      (count) => count === 0,
-      (count) => `${id} is still the leader of ${count} ${count === 1 ? 'group' : 'groups'}`,
+    whyUnmet(leads, `how many consensus groups ${id} leads`, (count) =>
+      count === 0 ? undefined : `${id} is still the leader of ${counted(count, 'group')}`,
     );
   if (leading) return leading;
   if (inFlight.kind === 'unknown') {
     return notKnown(`could not count the open client transactions on ${id}: ${inFlight.reason}`);
   }
-  const { count, oldestMs, counted } = inFlight.value;
-  if (counted === false)
+  const { count, oldestMs } = inFlight.value;
+  if (inFlight.value.counted === false)
     return pass(`${id} does not report in-flight client requests, so the run did not wait for them`);
   if (count === 0) return pass(`${id} has no open client transactions`);
   const began = Date.parse(view.observedAt) - oldestMs;
@@ -136,6 +131,6 @@ export function checkInFlightFinished(node: NodeView, since: string, view: Clust
   if (!isDistance(count) || !isDistance(oldestMs) || Number.isNaN(drainedAt)) {
     return notKnown(`could not determine the age of the oldest client transaction on ${id} (${count} open)`);
   }
-  const said = `${id} has ${count} open client ${count === 1 ? 'transaction' : 'transactions'} (oldest: ${oldestMs} ms)`;
+  const said = `${id} has ${counted(count, 'open client transaction')} (oldest: ${oldestMs} ms)`;
   return began >= drainedAt ? pass(`${said}, none of which started before the drain`) : hold(said);
 }

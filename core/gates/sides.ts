@@ -1,7 +1,7 @@
 import type { StreamView } from '../ports/migration.js';
 import { replicationName } from '../format.js';
 import type { ClusterView, Observed } from '../view.js';
-import { type Finding, whyLagExceeds, notKnown, objecting, objectionTo, pass } from './facts.js';
+import { type Finding, notKnown, objecting, pass, whyLagExceeds, whyUnmet } from './facts.js';
 import type { Gate } from './gate.js';
 import { solePrimary, whyGroupUnhealthy } from './primary.js';
 
@@ -17,17 +17,11 @@ export function checkStreamCaughtUp(
   if (seen.kind === 'unknown') return notKnown(`could not determine the status of ${stream}: ${seen.reason}`);
   const { flowing, lag, error } = seen.value;
   const objections = [
-    objectionTo(
-      flowing,
-      `whether ${stream} is running`,
-      (f) => f,
-      () => `${stream} is not running`,
+    whyUnmet(flowing, `whether ${stream} is running`, (isRunning) =>
+      isRunning ? undefined : `${stream} is not running`,
     ),
-    objectionTo(
-      lag,
-      `the ${stream} lag`,
-      (behind) => behind <= maxLag,
-      (behind) => `${stream} is ${behind} ${unit} behind`,
+    whyUnmet(lag, `the ${stream} lag`, (behind) =>
+      behind <= maxLag ? undefined : `${stream} is ${behind} ${unit} behind`,
     ),
   ];
   const objection = objecting(objections.flatMap((o) => o ?? []));

@@ -11,6 +11,8 @@ export interface FleetProblem {
   readonly remedy: string;
 }
 
+type AddProblem = (path: FleetProblem['path'], message: string, remedy: string) => void;
+
 type Labels = Readonly<Record<string, string>>;
 
 const hasAll = ({ labels = {} }: ClusterSpec, wanted: Labels = {}): boolean =>
@@ -47,11 +49,10 @@ function labelsOf(clusters: readonly ClusterSpec[], asked: readonly string[]): s
 
 /** Nothing is left out silently: a mistyped label would else take production into the first wave that is left. */
 export function fleetProblems(spec: ReleaseTrainSpec, given: readonly ClusterSpec[]): FleetProblem[] {
-  const { chosen, taken } = wavesOf(spec, given);
+  const { chosen } = wavesOf(spec, given);
   const { only } = spec;
   const found: FleetProblem[] = [];
-  const add = (path: FleetProblem['path'], message: string, remedy: string) =>
-    void found.push({ path, message, remedy });
+  const add: AddProblem = (path, message, remedy) => void found.push({ path, message, remedy });
   if (given.length === 0)
     add(
       [],
@@ -79,6 +80,23 @@ export function fleetProblems(spec: ReleaseTrainSpec, given: readonly ClusterSpe
       `no wave matches ${some(stray)}`,
       'Add a final wave with { clusters: others }, or exclude unmatched clusters with spec.only.',
     );
+  checkWaves(spec, given, add);
+  const metrics = spec.halt.metrics.map((m) => m.name);
+  for (const [i, name] of metrics.entries())
+    if (metrics.indexOf(name) < i)
+      add(['halt', 'metrics', i, 'name'], `duplicate metric name ${name}`, 'Give each metric a unique name.');
+  if (spec.halt.writeGap !== undefined && !spec.upgrade.probe.enabled)
+    add(
+      ['halt', 'writeGap'],
+      'halt.writeGap requires the write probe, which is disabled',
+      'Set upgrade.probe.enabled to true, or remove halt.writeGap.',
+    );
+  return found;
+}
+
+/** Checks the name, the cluster selection and the anti-affinity labels of each wave. */
+function checkWaves(spec: ReleaseTrainSpec, given: readonly ClusterSpec[], add: AddProblem): void {
+  const { chosen, taken } = wavesOf(spec, given);
   for (const [i, { wave, clusters }] of taken.entries()) {
     const at = ['waves', i];
     if (spec.waves.findIndex((w) => w.name === wave.name) < i)
@@ -126,17 +144,6 @@ export function fleetProblems(spec: ReleaseTrainSpec, given: readonly ClusterSpe
         );
     }
   }
-  const metrics = spec.halt.metrics.map((m) => m.name);
-  for (const [i, name] of metrics.entries())
-    if (metrics.indexOf(name) < i)
-      add(['halt', 'metrics', i, 'name'], `duplicate metric name ${name}`, 'Give each metric a unique name.');
-  if (spec.halt.writeGap !== undefined && !spec.upgrade.probe.enabled)
-    add(
-      ['halt', 'writeGap'],
-      'halt.writeGap requires the write probe, which is disabled',
-      'Set upgrade.probe.enabled to true, or remove halt.writeGap.',
-    );
-  return found;
 }
 
 /** Of a train without {@link fleetProblems}. */

@@ -31,22 +31,7 @@ export async function runOnModel(
   options: Options = {},
 ): Promise<string[]> {
   if (plan.kind === 'major') throw new Error('major upgrades run only on real servers');
-  const model = new Model('1.0', 'abcdefghij'.slice(0, plan.nodes).split(''), {
-    groups: plan.groups,
-    transfers: plan.transfers !== undefined,
-    handsOver: plan.transfers?.handsOver === true,
-    ...(plan.transfers?.attaches === true && { attaches: 'replica' }),
-  });
-  const [add = [], rebuild = []] = [plan.add, plan.rebuild].map((some) =>
-    some.map((i) => model.nodes[i]?.id ?? ''),
-  );
-  withoutData(model, add);
-  if (options.tokens === false) model.tokens = undefined;
-  if (options.compares === false) model.comparesHosts = false;
-  if (plan.swapped) {
-    model.hosts.set('b', 'c');
-    model.hosts.set('c', 'b');
-  }
+  const { model, add, rebuild } = createModel(plan, options);
   const clients = clientsOf(model, plan.commits === 'nobody' ? 0 : 1);
   const world = new World(model, plan);
   model.onEffect = async (effect) => {
@@ -105,6 +90,27 @@ export async function runOnModel(
       found.push(`${lost.length} of ${acknowledged.length} acknowledged writes of ${group} are lost`);
   }
   return [...new Set(found)];
+}
+
+/** Builds the initial cluster, and resolves the indexes of the nodes to add and rebuild to their IDs. */
+function createModel(plan: RandomRun, options: Options): { model: Model; add: string[]; rebuild: string[] } {
+  const model = new Model('1.0', 'abcdefghij'.slice(0, plan.nodes).split(''), {
+    groups: plan.groups,
+    transfers: plan.transfers !== undefined,
+    handsOver: plan.transfers?.handsOver === true,
+    ...(plan.transfers?.attaches === true && { attaches: 'replica' }),
+  });
+  const [add = [], rebuild = []] = [plan.add, plan.rebuild].map((some) =>
+    some.map((i) => model.nodes[i]?.id ?? ''),
+  );
+  withoutData(model, add);
+  if (options.tokens === false) model.tokens = undefined;
+  if (options.compares === false) model.comparesHosts = false;
+  if (plan.swapped) {
+    model.hosts.set('b', 'c');
+    model.hosts.set('c', 'b');
+  }
+  return { model, add, rebuild };
 }
 
 const primariesOf = (model: Model, group: string): ModelNode[] =>
@@ -197,27 +203,44 @@ function judge(model: Model, state: RunState, terminated: boolean): string[] {
   if (state.borrowed.some((b) => b.kind !== 'storage' || isSettled))
     found.push(`borrowed at the end: ${state.borrowed.map((b) => b.id).join(', ')}`);
   for (const n of model.nodes) {
-    const primary = model.primaryAround(n.id);
-    const version = outcome === 'completed' ? '1.1' : '1.0';
-    if (state.kind === 'RollingUpgrade' && isSettled && !terminated && n.version !== version)
-      found.push(`${n.id} runs ${n.version}`);
-    const { serves, other } = storageAt(model, n.id);
-    const isHalf =
-      other !== undefined || (outcome === 'completed' ? serves !== 'new' : serves !== 'old' && !terminated);
-    if (state.kind === 'StorageChange' && isSettled && isHalf)
-      found.push(`${n.id} is on its ${serves} storage, the other is ${other ?? 'gone'}`);
+    const wrongResult = isSettled ? whyWrongResult(model, n, state, terminated) : undefined;
+    if (wrongResult !== undefined) found.push(`${n.id} ${wrongResult}`);
     if (model.disks.empty.has(n.id) && outcome !== 'completed') continue;
     // Without a fence, what a terminated run has stopped is for the operator to start.
     if (terminated && model.transfers && n.ours && !isSettled) continue;
-    if (model.disks.joining.has(n.id)) found.push(`${n.id} has half joined`);
-    else if (!n.running) found.push(`${n.id} is left down`);
-    else if (n.guard) found.push(`${n.id} has a guard still`);
-    else if (!n.routed && !terminated) found.push(`${n.id} is out of client routing`);
-    else if (model.leading?.barred.has(n.id) === true && !terminated) found.push(`${n.id} may not lead`);
-    else if (n !== primary && n.upstream !== primary?.id)
-      found.push(`${n.id} follows ${n.upstream ?? 'nobody'}`);
+    const reason = whyOutOfService(model, n, terminated);
+    if (reason !== undefined) found.push(`${n.id} ${reason}`);
   }
   return found;
+}
+
+function whyOutOfService(model: Model, node: ModelNode, terminated: boolean): string | undefined {
+  const primary = model.primaryAround(node.id);
+  if (model.disks.joining.has(node.id)) return 'has half joined';
+  if (!node.running) return 'is left down';
+  if (node.guard) return 'has a guard still';
+  if (!node.routed && !terminated) return 'is out of client routing';
+  if (model.leading?.barred.has(node.id) === true && !terminated) return 'may not lead';
+  return node === primary || node.upstream === primary?.id
+    ? undefined
+    : `follows ${node.upstream ?? 'nobody'}`;
+}
+
+/** Checks a node after the run completed or rolled back. A terminated run may have left changes of its own. */
+function whyWrongResult(
+  model: Model,
+  node: ModelNode,
+  state: RunState,
+  terminated: boolean,
+): string | undefined {
+  const isCompleted = outcomeOf(state) === 'completed';
+  if (state.kind === 'RollingUpgrade' && !terminated && node.version !== (isCompleted ? '1.1' : '1.0'))
+    return `runs ${node.version}`;
+  const { serves, other } = storageAt(model, node.id);
+  const isPartial = other !== undefined || (isCompleted ? serves !== 'new' : serves !== 'old' && !terminated);
+  return state.kind === 'StorageChange' && isPartial
+    ? `is on its ${serves} storage, the other is ${other ?? 'gone'}`
+    : undefined;
 }
 
 /** What goes wrong, at its time. */

@@ -1,6 +1,6 @@
 import type { PlanStep } from '../../core/plan/plan.js';
 import type { NodeStatus, RunState } from '../../core/run/state.js';
-import { failedWith } from '../../core/run/status.js';
+import { failedWith, type RunFailure } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
 import { writesFirst } from './attend.js';
 import { Deferred, failureOf, Interrupted, now, Overtaken } from './failure.js';
@@ -82,6 +82,9 @@ const down: readonly (NodeStatus | undefined)[] = [
   'failed',
 ];
 
+/** In these states the node has not been stopped, so compensations fully restore it. */
+const stillRunning: readonly (NodeStatus | undefined)[] = ['draining', 'drained', 'copying'];
+
 async function afterFailure(
   run: Run,
   error: unknown,
@@ -93,42 +96,31 @@ async function afterFailure(
   },
 ): Promise<Answer> {
   const { state } = run;
-  const { status, withCaller } = state.nodes.find((n) => n.id === at.node) ?? {};
+  const { id = '', status, withCaller } = state.nodes.find((n) => n.id === at.node) ?? {};
   if (withCaller !== undefined && !(error instanceof Interrupted)) {
     // The run waits for the caller again. The failure names no step: it stays until the caller asks again.
-    const failure = failureOf(error, at.node);
-    setFailure(state, failure);
-    addEvent(run, 'failure', `${failure.code}: ${failure.message}`, failure.node);
+    recordFailure(run, failureOf(error, at.node));
     return 'done';
   }
   const stopped = withCaller !== undefined || down.includes(status);
   const putBack = async (): Promise<void> => {
     await compensate(run, at.stack);
-    if (status === 'draining' || status === 'drained' || status === 'copying')
-      setStatus(run, at.node ?? '', 'pending');
+    if (stillRunning.includes(status)) setStatus(run, id, 'pending');
   };
   const overtaken = whyStepObsolete(run, error);
   if (overtaken !== undefined) {
-    if (overtaken !== '')
-      addEvent(
-        run,
-        'step',
-        error instanceof Deferred ? overtaken : `Re-evaluating the next step: ${overtaken}`,
-      );
+    recordObsoleteStep(run, error, overtaken);
     if (!stopped) await putBack();
     return 'done';
   }
   const failure = error instanceof Interrupted ? undefined : { ...failureOf(error, at.node), step: at.id };
-  if (failure) {
-    setFailure(state, failure);
-    addEvent(run, 'failure', `${failure.code}: ${failure.message}`, failure.node);
-  }
-  if (stopped && failure) setStatus(run, at.node ?? '', 'failed', failure.message);
+  if (failure) recordFailure(run, failure);
+  if (stopped && failure) setStatus(run, id, 'failed', failure.message);
   // A stopped node stays out of routing and the ledger keeps it so: only the way on, or back, heals it.
   if (!stopped) await putBack();
   if (!failure) return (await turn(run)) ? 'done' : 'abort';
   if (at.id === 'plan') return 'give-up';
-  if (run.settings.onFailure === 'rollback' && run.procedure.mustWait?.(run) !== true) {
+  if (rollsBackAutomatically(run)) {
     if (state.direction === 'back') return run.procedure.giveUp(run);
     await letWritersGo(run);
     state.cause = failure;
@@ -138,13 +130,28 @@ async function afterFailure(
   await writesFirst(run);
   const wait = (): Promise<Unblock> => awaitUnblock(run, failure);
   const answer = await (run.procedure.meanwhile?.(run, wait) ?? wait());
-  if (answer === 'retry') return 'done';
-  if (answer === 'skip') {
-    if (at.node !== undefined) state.skipped.push(at.node);
-    else run.procedure.leave?.take(run);
-    return 'done';
-  }
+  if (answer === 'skip') skipStep(run, at.node);
+  if (answer === 'retry' || answer === 'skip') return 'done';
   return (await turn(run)) ? 'done' : 'abort';
+}
+
+const rollsBackAutomatically = (run: Run): boolean =>
+  run.settings.onFailure === 'rollback' && run.procedure.mustWait?.(run) !== true;
+
+function recordFailure(run: Run, failure: RunFailure): void {
+  setFailure(run.state, failure);
+  addEvent(run, 'failure', `${failure.code}: ${failure.message}`, failure.node);
+}
+
+/** An empty reason means that the timeline already explains why the step was abandoned. */
+function recordObsoleteStep(run: Run, error: unknown, reason: string): void {
+  if (reason === '') return;
+  addEvent(run, 'step', error instanceof Deferred ? reason : `Re-evaluating the next step: ${reason}`);
+}
+
+function skipStep(run: Run, node: NodeId | undefined): void {
+  if (node !== undefined) run.state.skipped.push(node);
+  else run.procedure.leave?.take(run);
 }
 
 /** Why the step does not fit the cluster any more: the next turn decides from how the cluster is now. */

@@ -21,7 +21,15 @@ import {
 import { documentOf } from '../../core/run/documents.js';
 import { isPausedBy, pausesOf, whosePause } from '../../core/run/pauses.js';
 import type { ControlAction, Pause, RunState } from '../../core/run/state.js';
-import { drainedIn, failedWith, isToPause, phaseOf, waitsFor, windowAwaited } from '../../core/run/status.js';
+import {
+  drainedIn,
+  failedWith,
+  isToPause,
+  phaseOf,
+  waitingPhases,
+  waitsFor,
+  windowAwaited,
+} from '../../core/run/status.js';
 import { areCalendars, areSame } from '../../core/schedule/told-calendars.js';
 import { now } from './failure.js';
 import { publish } from './publish.js';
@@ -127,25 +135,9 @@ function objectionTo(
     case 'reject':
       return approvalObjection(state, action, input, by);
     case 'retry':
-      return state.status.kind === 'blocked'
-        ? undefined
-        : `the run is not blocked by a failed step (current phase: ${phaseOf(state)})`;
-    case 'skip': {
-      if (state.status.kind !== 'blocked')
-        return `the run is not blocked by a failed step (current phase: ${phaseOf(state)})`;
-      const failed = failedWith(state)?.step;
-      // Of updates the history has only those that were accepted; a signal is looked at again by each replay.
-      const isOther = input.step !== undefined && input.step !== failed;
-      if (isOther && (by === 'update' || patched('skip-means-its-step'))) {
-        return `step ${stepName(input.step)} has not failed${failed === undefined ? '' : ` (the failed step is ${stepName(failed)})`}`;
-      }
-      if (run.procedure.leave) return run.procedure.leave.objection(run);
-      const node = state.nodes.find((n) => failed === `replace/${n.id}`);
-      if (!node) return 'only a step that upgrades a node can be skipped';
-      return node.status !== 'pending'
-        ? `${node.id} cannot be skipped because the run has already stopped it; retry or roll back instead`
-        : undefined;
-    }
+      return whyNotBlocked(state);
+    case 'skip':
+      return whyNotBlocked(state) ?? whyCannotSkip(run, input, by);
     case 'rejoin':
       return rejoinObjection(state, input);
     case 'rollback':
@@ -157,6 +149,27 @@ function objectionTo(
         ? 'the run is already being aborted'
         : run.procedure.objectionTo?.(run, action);
   }
+}
+
+const whyNotBlocked = (state: RunState): string | undefined =>
+  state.status.kind === 'blocked'
+    ? undefined
+    : `the run is not blocked by a failed step (current phase: ${phaseOf(state)})`;
+
+function whyCannotSkip(run: Run, input: ControlInput, by: 'update' | 'signal'): string | undefined {
+  const { state } = run;
+  const failed = failedWith(state)?.step;
+  // The history contains only accepted updates, but every replay evaluates a signal again.
+  const isOther = input.step !== undefined && input.step !== failed;
+  if (isOther && (by === 'update' || patched('skip-means-its-step'))) {
+    return `step ${stepName(input.step)} has not failed${failed === undefined ? '' : ` (the failed step is ${stepName(failed)})`}`;
+  }
+  if (run.procedure.leave) return run.procedure.leave.objection(run);
+  const node = state.nodes.find((n) => failed === `replace/${n.id}`);
+  if (!node) return 'only a step that upgrades a node can be skipped';
+  return node.status !== 'pending'
+    ? `${node.id} cannot be skipped because the run has already stopped it; retry or roll back instead`
+    : undefined;
 }
 
 /** Release trains on workers of earlier releases match "the run is over" and "the run is finishing". Keep both phrases. */
@@ -262,12 +275,7 @@ const liftedBy = (state: RunState, input: ControlInput): readonly Pause[] =>
 function apply(run: Run, action: ControlAction, input: ControlInput): string {
   const { state } = run;
   const { withinMs } = input;
-  const atOnce =
-    state.status.kind === 'blocked' ||
-    state.status.kind === 'waiting-for-approval' ||
-    state.status.kind === 'waiting-for-window' ||
-    state.status.kind === 'waiting-for-caller' ||
-    state.status.kind === 'paused';
+  const atOnce = waitingPhases.includes(phaseOf(state));
   const safePoint = atOnce
     ? 'at once'
     : `after the current step${state.step === undefined ? '' : ` (${stepName(state.step)})`}`;
@@ -292,10 +300,8 @@ function apply(run: Run, action: ControlAction, input: ControlInput): string {
       state.calendars = input.calendars;
       return 'immediately, for all steps that have not started';
     case 'approve':
-      run.verdict = 'approved';
-      return 'at once';
     case 'reject':
-      run.verdict = 'rejected';
+      run.verdict = action === 'approve' ? 'approved' : 'rejected';
       return 'at once';
     case 'retry':
     case 'skip':

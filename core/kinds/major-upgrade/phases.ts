@@ -1,6 +1,13 @@
 import { counted } from '../../format.js';
-import { type Direction, passedFrom, type Validation } from './migration.js';
-import { lostSide, type MigrationPhase, migrationPhases, type MigrationState } from './state.js';
+import { type Direction, passedFrom, type Side, type Validation } from './migration.js';
+import {
+  lostSide,
+  type MigrationPhase,
+  migrationPhases,
+  type MigrationState,
+  type Progress,
+} from './state.js';
+import { sideName } from './words.js';
 
 /** The phases from which each may be entered (R-MIG 1). */
 const before: Readonly<Record<MigrationPhase, readonly MigrationPhase[]>> = {
@@ -30,18 +37,13 @@ export function objectionToPhase(state: MigrationState, next: MigrationPhase): s
     case 'exporting':
       return undefined;
     case 'validating-cutover':
-      if (state.authority !== 'source') return 'the target cluster is already accepting writes';
-      if (state.standby && state.standby.reached !== 'compared')
-        return 'the target cluster has not been validated';
-      return state.phase === 'cut-back' ? objectionToCut(state, cutBackCut(state)) : undefined;
+      return whyCannotValidate(state);
     case 'bootstrapping':
       return (state.export ?? state.standby)
         ? undefined
         : 'no snapshot has been exported from the source cluster';
     case 'validating-export':
-      return state.copy?.endedAt !== undefined && state.copy.done === state.copy.ranges
-        ? undefined
-        : 'the initial copy is incomplete';
+      return isComplete(state.copy) ? undefined : 'the initial copy is incomplete';
     case 'dual-writing':
       if (state.phase === 'bootstrapping')
         return state.standby?.reached === 'upgraded'
@@ -52,20 +54,33 @@ export function objectionToPhase(state: MigrationState, next: MigrationPhase): s
     case 'cutting-over':
       return objectionTo(cutoverValidation(state), cutoverCut(state));
     case 'observing':
-      return state.authority === 'destination' ? undefined : 'the target cluster is not accepting writes';
+      return whyNotWritable(state, 'destination');
     case 'accepted':
-      return (
-        (state.authority === 'destination' ? undefined : 'the target cluster is not accepting writes') ??
-        // With a source that is lost nothing can be compared any more.
-        (lostSide(state) === 'source' ? undefined : objectionToCut(state, fenceCut(state)))
-      );
+      return whyNotWritable(state, 'destination') ?? whyCutoverUnverified(state);
     case 'cut-back':
-      return state.authority === 'source' ? undefined : 'the source cluster is not accepting writes';
+      return whyNotWritable(state, 'source');
     case 'discarded':
       return state.authority === 'source'
         ? undefined
         : 'the upgrade cannot be discarded while the target cluster is accepting writes';
   }
+}
+
+const isComplete = (copy: Progress | undefined): boolean =>
+  copy?.endedAt !== undefined && copy.done === copy.ranges;
+
+const whyNotWritable = ({ authority }: MigrationState, side: Side): string | undefined =>
+  authority === side ? undefined : `the ${sideName(side)} cluster is not accepting writes`;
+
+/** A lost source cannot be compared with the target, so its loss waives the validation. */
+const whyCutoverUnverified = (state: MigrationState): string | undefined =>
+  lostSide(state) === 'source' ? undefined : objectionToCut(state, fenceCut(state));
+
+function whyCannotValidate(state: MigrationState): string | undefined {
+  if (state.authority !== 'source') return 'the target cluster is already accepting writes';
+  if (state.standby && state.standby.reached !== 'compared')
+    return 'the target cluster has not been validated';
+  return state.phase === 'cut-back' ? objectionToCut(state, cutBackCut(state)) : undefined;
 }
 
 /** Names of the cuts: each move of the writes has its own, so that no validation serves twice. */

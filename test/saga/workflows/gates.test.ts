@@ -50,7 +50,10 @@ const down = { from: '3.6.0', to: '3.5.1' };
 
 const same = { from: '3.6.0', to: '3.6.0' };
 
-/** Every gate holds a run: the compiler asks for a new case with each new gate. Two are in storage-change.test.ts. */
+/**
+ * The compiler requires a case for each new gate. The excluded gates are covered by controls.test.ts
+ * (`approval`), migration-fence.test.ts (`fence-intact`) and storage-change.test.ts.
+ */
 const cases: Record<
   Exclude<GateName, 'approval' | 'fence-intact' | 'storage-equal' | 'wire-unchanged'>,
   Case | MigratingCase

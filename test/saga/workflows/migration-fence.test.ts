@@ -39,6 +39,7 @@ describe.concurrent('R-MIG-2: a write on the fenced cluster', () => {
       if (approved) await run.handle.signal('approve', { step, planHash: plan?.hash });
       const state = await blocked(run);
       expect(failedWith(state)).toMatchObject({ code: 'FENCE_BYPASSED', step });
+      expect(state.gates.find((gate) => gate.name === 'fence-intact')?.verdict).toBe('hold');
       expect(migrationIn(state)).toMatchObject({
         phase: step === 'cutover' ? 'validating-cutover' : 'observing',
         course: { kind: 'forward' },
