@@ -1,7 +1,7 @@
 import type { Direction } from '../kinds/major-upgrade/migration.js';
 import type { StreamView } from '../ports/migration.js';
 import type { RoutingState } from '../ports/router.js';
-import type { ClusterView, NodeId, NodeView, Observed, Role } from '../view.js';
+import { type ClusterView, type NodeId, type NodeView, type Observed, type Role, valueOf } from '../view.js';
 import type { Verdict } from './gate.js';
 
 /** What one gate found; the rest of a verdict is added around it. */
@@ -126,3 +126,7 @@ export interface GateContext {
   /** Why there is no observation. */
   readonly failure?: string;
 }
+
+/** Returns the running version of a node, or `undefined` if the node was not observed or did not report one. */
+export const reportedVersion = (node: NodeView | undefined): string | undefined =>
+  node && valueOf(node.version);

@@ -67,3 +67,7 @@ export function checkOnePosition(group: GroupView): Finding {
     pass(`all nodes in group ${id} changed feature level at log position ${first?.text ?? ''}`)
   );
 }
+
+/** Returns the feature level of a group, or `undefined` if it has none or the level is unknown. */
+export const activeLevel = (group: GroupView | undefined): string | undefined =>
+  group?.featureLevel && valueOf(group.featureLevel.active);

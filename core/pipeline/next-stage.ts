@@ -1,4 +1,5 @@
 import { kindNamed, kindOf } from '../kinds/registry.js';
+import { isGoingBack } from '../run/pauses.js';
 import type { RunState, UndoableRunState } from '../run/state.js';
 import { outcomeOf } from '../run/status.js';
 import { capitalized } from '../format.js';
@@ -86,10 +87,8 @@ export function undoAcrossStages(state: RunState): string | undefined {
   return own === 'none' ? undefined : `${capitalized(own ?? undoing(state))}${undoneBefore(state, pipeline)}`;
 }
 
-const undoing = ({ pipeline, direction }: RunState): string =>
-  direction === 'back' || pipeline?.direction === 'back'
-    ? 'this stage is being rolled back'
-    : 'a rollback reverts this stage';
+const undoing = (state: RunState): string =>
+  isGoingBack(state) ? 'this stage is being rolled back' : 'a rollback reverts this stage';
 
 function undoneBefore(state: RunState, pipeline: PipelineState): string {
   const further = undoneWith(state);

@@ -54,7 +54,7 @@ export function planHash(
     }),
     steps: decidedSteps(plan.steps),
     windows: plan.windows.map((w) => w.name).sort(),
-    refusals: plan.refusals.map((r) => `${r.code} ${r.node ?? ''}`).sort(),
+    refusals: decidedRefusals(plan.refusals),
   };
   return hashOf(decided, input.digest);
 }
@@ -63,7 +63,7 @@ export function planHash(
 export function finished(
   input: PlanInput,
   decided: Parameters<typeof planHash>[1],
-  more: Pick<Plan, 'target' | 'notes' | 'routineNotes' | 'levels' | 'understands' | 'cutOff' | 'rollback'>,
+  more: Pick<Plan, 'target' | 'notes' | 'routineNotes' | 'levels' | 'understands' | 'rollback'>,
   details?: object,
 ): Plan {
   const plan = { ...decided, refusals: withoutEchoesOfRights(decided.refusals) };
@@ -94,7 +94,11 @@ export const decidedSteps = (steps: readonly PlanStep[]): readonly unknown[] =>
     approval,
   }));
 
-const byId = <T extends { readonly id: string }>(items: readonly T[]): readonly T[] =>
+/** Reduces the failed checks to their codes and nodes, so that rewording a message does not change the hash. */
+export const decidedRefusals = (refusals: Plan['refusals']): string[] =>
+  refusals.map((r) => `${r.code} ${r.node ?? ''}`).sort();
+
+export const byId = <T extends { readonly id: string }>(items: readonly T[]): readonly T[] =>
   [...items].sort((a, b) => (a.id < b.id ? -1 : 1));
 
 function canonical(value: unknown): unknown {

@@ -2,19 +2,14 @@ import type { ClusterSpec, RollingUpgradeSpec, RunSettings } from '../spec.js';
 import type { ClusterView, GroupId, NodeId, Observed, Obstacle, StopSafety } from '../view.js';
 import { findNode, valueOf } from '../view.js';
 import type { Capabilities } from './capabilities.js';
-import type { ArtifactReport, PlanNode, VersionRules } from './plan.js';
+import type { ArtifactReport, Plan, PlanNode, VersionRules } from './plan.js';
 
 /** The change that is wanted, as far as every kind of run has it. */
-export interface WantedChange extends RunSettings {
+export interface WantedChange
+  extends RunSettings, Partial<Pick<RollingUpgradeSpec, 'downgrade' | 'restart' | 'strategy' | 'install'>> {
   /** The version that every node is to run; for a version switch, the feature level. */
   readonly to: string;
   readonly switch: RollingUpgradeSpec['switch'];
-  readonly downgrade?: RollingUpgradeSpec['downgrade'];
-  readonly restart?: RollingUpgradeSpec['restart'];
-  /** Default: `in-place`. */
-  readonly strategy?: RollingUpgradeSpec['strategy'];
-  /** Default: `by-rollgate`. */
-  readonly install?: RollingUpgradeSpec['install'];
 }
 
 export interface PlanInput extends PlanFacts {
@@ -88,10 +83,7 @@ export function acceptedStop(input: PlanInput, id: NodeId): StopWindow | undefin
 }
 
 /** What the spec accepts and this plan makes use of: windows that its steps open, and obstacles that it passes over. */
-export function acceptedWindows(
-  input: PlanInput,
-  changes: readonly PlanNode[],
-): { name: string; risk: string }[] {
+export function acceptedWindows(input: PlanInput, changes: readonly PlanNode[]): Plan['windows'] {
   const ofStops = changes.flatMap(({ id }) => acceptedStop(input, id) ?? []);
   return acknowledgedRisks(input.view.obstacles, input.change.accept, ofStops);
 }
@@ -100,8 +92,8 @@ export function acceptedWindows(
 export function acknowledgedRisks(
   obstacles: readonly Obstacle[],
   accept: readonly string[],
-  others: readonly { name: string; risk: string }[] = [],
-): { name: string; risk: string }[] {
+  others: Plan['windows'] = [],
+): Plan['windows'] {
   const found = [
     ...obstacles.flatMap(({ acceptAs, message }) =>
       acceptAs !== undefined && accept.includes(acceptAs) ? [{ name: acceptAs, risk: message }] : [],

@@ -1,6 +1,6 @@
 import { whyUnreachable, whyUnhealthy, isDistance } from '../gates/facts.js';
 import { solePrimary } from '../gates/primary.js';
-import { type GroupView, type NodeView, type Observed, valueOf } from '../view.js';
+import { type GroupView, type NodeId, type NodeView, type Observed, valueOf } from '../view.js';
 import { seesToPrimary } from './capabilities.js';
 import { notLearned, orAccept, type PlanInput, removed } from './input.js';
 import type { PlanNode, Refusal } from './plan.js';
@@ -135,20 +135,11 @@ function stopRefusals({ change }: PlanInput, node: NodeView): Refusal[] {
 
 /** The target must be there, and the former version for a rollback. */
 export function versionsOnHosts(input: PlanInput, changes: readonly PlanNode[]): readonly Refusal[] {
-  return changes.flatMap((node) => [
-    ...(node.to === removed
-      ? []
-      : artifactRefusals(input.artifacts, { node: node.id, version: node.to, purpose: 'upgrade' })),
-    ...(node.from === notLearned
-      ? []
-      : [
-          ...artifactRefusals(input.artifacts, {
-            node: node.id,
-            version: node.from,
-            purpose: 'rollback',
-          }),
-          ...installedRefusal(input, node),
-        ]),
+  const check = (node: NodeId, version: string, purpose: 'upgrade' | 'rollback'): Refusal[] =>
+    artifactRefusals(input.artifacts, { node, version, purpose });
+  return changes.flatMap((n) => [
+    ...(n.to === removed ? [] : check(n.id, n.to, 'upgrade')),
+    ...(n.from === notLearned ? [] : [...check(n.id, n.from, 'rollback'), ...installedRefusal(input, n)]),
   ]);
 }
 

@@ -1,4 +1,4 @@
-import { findNode, wrongGroup } from '../view.js';
+import { findNode, type NodeId, nodesOf, wrongGroup } from '../view.js';
 import { groupRefusals, versionRefusals } from './group-refusals.js';
 import { isByCaller, type PlanInput, planNodes } from './input.js';
 import { installedOfPrimary, nodeRefusals, unreachableRefusal, versionsOnHosts } from './node-refusals.js';
@@ -41,19 +41,13 @@ export function stateRefusals(input: PlanInput, changes: readonly PlanNode[]): r
   // The remedies of the others would make a second primary, or a replica that is there already.
   const misplaced = input.view.obstacles.filter((o) => o.code === wrongGroup);
   if (misplaced.length > 0) return obstacleRefusals(misplaced, []);
+  const isChanged = (id: NodeId): boolean => changes.some((c) => c.id === id);
   return [
     // They name causes; what follows may be their consequence.
     ...obstacleRefusals(input.view.obstacles, input.change.accept),
     ...input.view.groups.flatMap((group) => [
       ...groupRefusals(input, group, changes),
-      ...group.nodes.flatMap((node) =>
-        nodeRefusals(
-          input,
-          group,
-          node,
-          changes.some((c) => c.id === node.id),
-        ),
-      ),
+      ...group.nodes.flatMap((node) => nodeRefusals(input, group, node, isChanged(node.id))),
     ]),
   ];
 }
@@ -61,9 +55,7 @@ export function stateRefusals(input: PlanInput, changes: readonly PlanNode[]): r
 /** The cluster file and the observation must speak of the same nodes. */
 export function membershipRefusals({ cluster, view }: PlanInput): Refusal[] {
   const missing = cluster.nodes.filter((n) => !findNode(view, n.id));
-  const surplus = view.groups
-    .flatMap((g) => g.nodes)
-    .filter((n) => !cluster.nodes.some((declared) => declared.id === n.id));
+  const surplus = nodesOf(view).filter((n) => !cluster.nodes.some((declared) => declared.id === n.id));
   return [
     ...missing.map((n) => ({
       code: 'NODE_UNREACHABLE',

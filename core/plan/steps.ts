@@ -1,4 +1,6 @@
+import { reportedVersion } from '../gates/facts.js';
 import type { GateName } from '../gates/gate.js';
+import { activeLevel } from '../gates/levels.js';
 import {
   activeGates,
   endCopies,
@@ -15,8 +17,9 @@ import {
   switchByLast,
   switchStepId,
 } from '../kinds/rolling-upgrade/next-step.js';
-import { duration } from '../format.js';
-import { type GroupView, type NodeId, unknown, valueOf } from '../view.js';
+import { counted, duration } from '../format.js';
+import type { RunSettings } from '../spec.js';
+import { type GroupView, type NodeId, valueOf } from '../view.js';
 import { comparesAtEnd, savingEffects } from './capabilities.js';
 import { acceptedStop, isByCaller, notLearned, type PlanInput, routersOf } from './input.js';
 import type { Plan, PlanStep, SwitchKind } from './plan.js';
@@ -47,27 +50,39 @@ export function approved(input: PlanInput, steps: readonly Draft[]): PlanStep[] 
 
 export type Draft = Omit<PlanStep, 'approval'>;
 
+/** The fields that the first and last steps have in every kind of run. */
+export const prepareStep = {
+  id: 'prepare',
+  title: 'Prepare the cluster',
+  action: { kind: 'prepare' },
+  reversibility: 'free',
+} as const;
+export const finishStep = {
+  id: 'finish',
+  title: 'Verify, clean up and write the report',
+  action: { kind: 'finish' },
+  reversibility: 'free',
+} as const;
+
+/** Describes the start of the write probe. `shards` is set if each replication group has its own writers. */
+export function probeEffect({ enabled, writers, interval }: RunSettings['probe'], shards?: number): string {
+  if (!enabled) return 'skips the write probe, so downtime and lost writes are not measured';
+  const clients =
+    shards === undefined
+      ? counted(writers, 'writer')
+      : `${Math.max(writers, shards)} writers across ${shards} shards`;
+  return `starts the write probe (${clients}, write interval ${duration(interval)})`;
+}
+
 /** @param triesCanary whether the run stops nodes that serve today, so that a canary is tried first */
 export function prepare({ change, capabilities }: PlanInput, triesCanary = true): Draft {
-  const { probe } = change;
-  const { probedGroups } = capabilities;
-  const crowd = probe.writers === 1 ? '1 writer' : `${probe.writers} writers`;
-  const writers =
-    probedGroups === undefined
-      ? crowd
-      : `${Math.max(probe.writers, probedGroups)} writers across ${probedGroups} shards`;
   return {
-    id: 'prepare',
-    title: 'Prepare the cluster',
-    action: { kind: 'prepare' },
-    reversibility: 'free',
+    ...prepareStep,
     gates: gateNames(savedGates(capabilities), triesCanary ? { canary: 'canary-replicated' } : {}),
     effects: [
       ...savingEffects(capabilities),
       'creates temporary test tables or keys on the primary for canary writes and the write probe',
-      probe.enabled
-        ? `starts the write probe (${writers}, write interval ${duration(probe.interval)})`
-        : 'skips the write probe, so downtime and lost writes are not measured',
+      probeEffect(change.probe, capabilities.probedGroups),
     ],
   };
 }
@@ -76,10 +91,7 @@ export function finish(input: PlanInput): Draft {
   const { change } = input;
   const levels = levelsOf(input);
   return {
-    id: 'finish',
-    title: 'Verify, clean up and write the report',
-    action: { kind: 'finish' },
-    reversibility: 'free',
+    ...finishStep,
     gates: gateNames({
       end: endGates(
         input.view.groups.map((g) => ({ group: g.id, versions: targetsOf(input, g) })),
@@ -130,9 +142,6 @@ function groupSteps(input: PlanInput, group: GroupView): Draft[] {
   ];
 }
 
-const activeLevel = (group: GroupView): string | undefined =>
-  group.featureLevel && valueOf(group.featureLevel.active);
-
 /** Whether the last node raises the feature level: only if its own version brings an earlier one. */
 const raises = ({ change, rules }: PlanInput, group: GroupView, last: NodeId): boolean =>
   rules.levels !== undefined &&
@@ -170,11 +179,11 @@ export function switchByLastNode(input: PlanInput, group: GroupView, last: NodeI
     reversibility: back ? 're-roll' : 'none',
     gates: switchNames(input, group, { how: 'by-last-node', from, to, last }),
     effects: [
-      `runs the final checks before ${last}, the last node, is upgraded; ${view(input)} then raises the feature level automatically`,
+      `runs the final checks before ${last}, the last node, is upgraded; ${input.view.system} then raises the feature level automatically`,
       ...savingEffects(capabilities),
       ...(burnIn > 0 ? [`requires all nodes to stay healthy for ${duration(burnIn)} (burn-in)`] : []),
       back
-        ? `can still be rolled back after ${last} is upgraded, using ${view(input)}'s downgrade procedure to return to ${from}`
+        ? `can still be rolled back after ${last} is upgraded, using ${input.view.system}'s downgrade procedure to return to ${from}`
         : `cannot be rolled back after ${last} is upgraded`,
     ],
   };
@@ -222,56 +231,40 @@ const switchNames = (
     ),
   );
 
-const view = (input: PlanInput): string => input.view.system;
-
-function replace(
-  input: PlanInput,
-  group: GroupView,
-  node: NodeId,
-): Pick<Draft, 'id' | 'title' | 'action' | 'reversibility'> {
-  const seen = group.nodes.find((n) => n.id === node);
-  const from = (seen && valueOf(seen.version)) ?? notLearned;
-  const { to } = input.change;
-  return {
-    id: `replace/${node}`,
-    title: `${compareVersions(to, from) < 0 ? 'Downgrade' : 'Upgrade'} ${node} from ${from} to ${to}`,
-    action: { kind: 'replace', node, from, to },
-    reversibility: 're-roll',
-  };
-}
-
-/** A program of the target knows no later feature level than its own: the node's data must not be on one. */
-function goesDown({ change, rules }: PlanInput, group: GroupView, node: NodeId): boolean {
-  const version = valueOf(group.nodes.find((n) => n.id === node)?.version ?? unknown('not observed'));
-  return rules.levels !== undefined && runsLater(version, series(change.to, rules));
-}
-
 function replaceReplica(input: PlanInput, group: GroupView, node: NodeId, active: string | undefined): Draft {
-  const { change, cluster, capabilities } = input;
-  const routers = routersOf(cluster).join(', ');
+  const { change, capabilities } = input;
   const byCaller = isByCaller(change);
-  const late = group.nodes.some((n) => n.id === node && n.aside?.late);
+  const { to } = change;
+  const seen = group.nodes.find((n) => n.id === node);
+  const from = reportedVersion(seen) ?? notLearned;
+  const late = seen?.aside?.late === true;
+  const level = series(to, input.rules);
+  // An older binary cannot open data at a higher feature level, so the node must lower its level first.
+  const lowersLevel = input.rules.levels !== undefined && runsLater(reportedVersion(seen), level);
   const { before, artifact, ...later } = replaceGates(
     {
       node,
       group: group.id,
-      to: change.to,
-      versions: [change.to],
+      to,
+      versions: [to],
       since: input.view.observedAt,
-      level: goesDown(input, group, node) ? series(change.to, input.rules) : undefined,
+      level: lowersLevel ? level : undefined,
       understood: understoodLevels(input, []),
     },
     change,
   );
   return {
-    ...replace(input, group, node),
+    id: `replace/${node}`,
+    title: `${compareVersions(to, from) < 0 ? 'Downgrade' : 'Upgrade'} ${node} from ${from} to ${to}`,
+    action: { kind: 'replace', node, from, to },
+    reversibility: 're-roll',
     gates: gateNames(
       { before, ...(byCaller ? {} : { artifact }), ...later },
       { active: activeGates(group.id, active) },
     ),
     effects: [
       ...windowEffects(input, node),
-      routers === '' ? unmanaged : `disables ${node} in ${routers}`,
+      drainEffect(input, node),
       ...(capabilities.handsOver ? [`transfers leadership of every consensus group that ${node} leads`] : []),
       `waits up to ${duration(change.timeouts.drain)} for open transactions to finish${late ? '' : ' and replication lag to reach zero'}`,
       byCaller
@@ -279,7 +272,7 @@ function replaceReplica(input: PlanInput, group: GroupView, node: NodeId, active
         : `shuts down ${node} cleanly, verifies and installs ${change.to}, and starts the node`,
       ...(capabilities.attaches ? [`configures ${node} to replicate from the primary`] : []),
       `waits up to ${duration(change.timeouts.rejoin)} for ${node} to ${late ? 'accept connections' : 'catch up and receive a canary write'}`,
-      ...(routers === '' ? [] : [`enables ${node} in ${routers}`]),
+      ...routingEffects(input, (routers) => `enables ${node} in ${routers}`),
       `requires ${node} to stay healthy for ${duration(change.soak)} (soak period)`,
     ],
   };
@@ -291,27 +284,14 @@ export function switchOver(input: PlanInput, group: GroupView, from: NodeId): Dr
   const candidates = group.nodes
     .filter((n) => n.id !== from && valueOf(n.role) !== 'learner' && !n.aside)
     .map((n) => n.id);
+  const how = input.capabilities.switchover;
+  const move = { group: group.id, from, candidates };
   return {
     id: `switchover/${group.id}`,
-    title:
-      input.capabilities.switchover === 'transfer'
-        ? `Transfer leadership from ${from}`
-        : `Switch over from ${from}`,
-    action: { kind: 'switchover', group: group.id, from, candidates },
+    title: how === 'transfer' ? `Transfer leadership from ${from}` : `Switch over from ${from}`,
+    action: { kind: 'switchover', ...move },
     reversibility: 're-roll',
-    gates: gateNames(
-      plannedSwitchover(
-        {
-          group: group.id,
-          from,
-          candidates,
-          version: change.to,
-          versions: [change.to],
-          how: input.capabilities.switchover,
-        },
-        change,
-      ),
-    ),
+    gates: gateNames(plannedSwitchover({ ...move, version: change.to, versions: [change.to], how }, change)),
     effects: [
       ...windowEffects(input, from),
       `verifies replication with a canary write on ${from}`,
@@ -357,8 +337,16 @@ function movingEffects(
   }
 }
 
-export const unmanaged =
-  'does not redirect clients, because no connection pooler or load balancer is configured';
+const unmanaged = 'does not redirect clients, because no connection pooler or load balancer is configured';
+
+/** Describes a change to the cluster's proxies. The result is empty if none is configured. */
+export function routingEffects({ cluster }: PlanInput, describe: (routers: string) => string): string[] {
+  const routers = routersOf(cluster).join(', ');
+  return routers === '' ? [] : [describe(routers)];
+}
+
+export const drainEffect = (input: PlanInput, node: NodeId): string =>
+  routingEffects(input, (routers) => `disables ${node} in ${routers}`)[0] ?? unmanaged;
 
 export function windowEffects(input: PlanInput, node: NodeId): string[] {
   const window = acceptedStop(input, node);

@@ -1,4 +1,5 @@
-import { type GroupView, nodesOf, valueOf } from '../view.js';
+import { activeLevel } from '../gates/levels.js';
+import { nodesOf, valueOf } from '../view.js';
 import { notLearned, type PlanInput } from './input.js';
 import type { Plan, PlanNode, Refusal } from './plan.js';
 import { series } from './version-path.js';
@@ -30,7 +31,7 @@ export const understoodLevels = (input: PlanInput, changes: readonly PlanNode[])
 /** The target, and what a rollback would install, must understand the feature level that each group is on. */
 export function notUnderstoodRefusals(input: PlanInput, changes: readonly PlanNode[]): Refusal[] {
   if (!isCommanded(input) || changes.length === 0) return [];
-  const levels = input.view.groups.flatMap(levelIn);
+  const levels = input.view.groups.flatMap((group) => activeLevel(group) ?? []);
   return [...new Set(levels)].flatMap((level) =>
     versionsIn(input, changes).flatMap((version): Refusal[] => {
       const known = levelsOf(version, input);
@@ -51,8 +52,3 @@ export function notUnderstoodRefusals(input: PlanInput, changes: readonly PlanNo
     }),
   );
 }
-
-const levelIn = ({ featureLevel }: GroupView): string[] => {
-  const active = featureLevel && valueOf(featureLevel.active);
-  return active === undefined ? [] : [active];
-};

@@ -6,6 +6,7 @@ import { chapterName, stageText, undoAcrossStages } from '../pipeline/next-stage
 import { stepName } from '../plan/step-name.js';
 import { capitalized } from '../format.js';
 import { lostByGroup } from './ledger.js';
+import { groupsOf } from './members.js';
 import { isGoingBack, isPausedBy, pausesOf, whosePause } from './pauses.js';
 import type { NodeStatus, RunState, Stall, SwitchoverRecord, SwitchRecord, Takeover } from './state.js';
 import { drainedIn, endedAtOf, failedWith, outcomeOf, phaseOf, waitsFor, windowAwaited } from './status.js';
@@ -129,11 +130,7 @@ function toneOf(state: RunState): Tone {
   const outcome = outcomeOf(state);
   if (outcome === 'completed') return 'good';
   if (outcome !== 'running') return outcome === 'rolled-back' ? 'attention' : 'bad';
-  return ['blocked', 'waiting-for-approval', 'waiting-for-window', 'waiting-for-caller'].includes(
-    state.status.kind,
-  )
-    ? 'attention'
-    : 'busy';
+  return state.status.kind === 'running' || state.status.kind === 'paused' ? 'busy' : 'attention';
 }
 
 /** Which stage of a pipeline runs, and what clients saw in the ones before it. */
@@ -207,8 +204,6 @@ function withShards(block: ViewBlock, state: RunState): ViewBlock {
       .sort((a, b) => groups.indexOf(a.cells[0] ?? '') - groups.indexOf(b.cells[0] ?? '')),
   };
 }
-
-const groupsOf = (state: RunState): string[] => [...new Set(state.nodes.map((n) => n.group))];
 
 /** The command that lets the step that waits begin. */
 export function approveCommand(state: RunState): string | undefined {

@@ -1,3 +1,4 @@
+import { plural } from '../format.js';
 import type { PipelinePlan, Plan } from '../plan/plan.js';
 import type { StorageMigrationSpec, WindowSpec } from '../spec.js';
 import { type Calendar, calendarOf, isAlwaysOpen, timeZoneOf } from './calendar.js';
@@ -67,7 +68,7 @@ function noteOn(calendars: readonly Calendar[], now: number): string {
       ? [`only during the maintenance window ${windows.join(', where it overlaps with ')}`]
       : []),
     ...(freezes.length > 0
-      ? [`only outside the change ${freezes.length === 1 ? 'freeze' : 'freezes'} ${freezes.join(' and ')}`]
+      ? [`only outside the change ${plural(freezes.length, 'freeze')} ${freezes.join(' and ')}`]
       : []),
   ].join(', and ');
   const seen = opennessAt(calendars, now);

@@ -110,8 +110,15 @@ export type NotifyTarget = z.infer<typeof NotifyTarget>;
 
 /** What the train says itself, and what differs from cluster to cluster, is no setting of all runs. */
 const RunSettings = RollingUpgradeSpec.omit({
-  ...({ name: true, cluster: true, to: true, windows: true, freezes: true } as const),
-  ...({ strategy: true, replacements: true, learnerLag: true, install: true } as const),
+  name: true,
+  cluster: true,
+  to: true,
+  windows: true,
+  freezes: true,
+  strategy: true,
+  replacements: true,
+  learnerLag: true,
+  install: true,
 });
 
 /**

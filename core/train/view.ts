@@ -1,5 +1,5 @@
 import { line, type Tone, type ViewBlock, type ViewLine } from '../run/view-block.js';
-import { counted, duration } from '../format.js';
+import { capitalized, counted, duration } from '../format.js';
 import type { WaveSpec } from './spec.js';
 import type {
   ClusterProgress,
@@ -69,18 +69,10 @@ export function viewOfTrain(train: Train, { all = false }: { readonly all?: bool
       rows: spec.waves.map((wave) => {
         const members = clusters.filter((c) => c.wave === wave.name);
         const { text, tone, isUpcoming } = waveState(train, wave, members);
-        return {
-          cells: [
-            wave.name,
-            some(
-              members.map((c) => c.name),
-              2,
-            ),
-            [doneCount(members), ...otherCounts(members)].join(', '),
-            isUpcoming ? `${text} (${waveTerms(wave)})` : text,
-          ],
-          tone,
-        };
+        const names = members.map((c) => c.name);
+        const counts = [doneCount(members), ...otherCounts(members)].join(', ');
+        const status = isUpcoming ? `${text} (${waveTerms(wave)})` : text;
+        return { cells: [wave.name, some(names, 2), counts, status], tone };
       }),
     },
     {
@@ -186,7 +178,7 @@ export function headline({ spec, progress, wanted }: Train): string {
   if (wanted.aborted) return `Abort requested by ${wanted.aborted.by}, waiting for runs in progress`;
   const number = spec.waves.findIndex((w) => w.name === wave) + 1;
   const where = number === 0 ? '' : ` in wave ${number} of ${spec.waves.length} (${wave ?? ''})`;
-  return `${status.charAt(0).toUpperCase()}${status.slice(1)}${where}`;
+  return `${capitalized(status)}${where}`;
 }
 
 const briefWords: Readonly<Partial<Record<TrainWait['kind'], string>>> = {
@@ -208,26 +200,20 @@ export function briefOf(train: Train): string {
   const number = train.spec.waves.findIndex((w) => w.name === wave) + 1;
   const where = number === 0 ? '' : ` in wave ${number} of ${train.spec.waves.length}`;
   const [what] = waits.flatMap(({ kind }) => briefWords[kind] ?? []);
-  return `${status.charAt(0).toUpperCase()}${status.slice(1)}${where}, ${done} of ${counted(clusters.length, 'cluster')} upgraded${what === undefined ? '' : ` (waiting for ${what})`}`;
+  return `${capitalized(status)}${where}, ${done} of ${counted(clusters.length, 'cluster')} upgraded${what === undefined ? '' : ` (waiting for ${what})`}`;
 }
 
-const waitWords: Readonly<Record<TrainWait['kind'], string>> = {
+const waitWords: Readonly<Partial<Record<TrainWait['kind'], string>>> = {
   halt: 'Halted until an operator resumes the train',
   pause: 'Paused',
   approval: 'Action required',
   person: 'Action required',
-  soak: 'Waiting',
-  window: 'Waiting',
-  metric: 'Waiting',
-  busy: 'Waiting',
-  apart: 'Waiting',
-  unknown: 'Waiting',
   plans: 'Planning',
 };
 
 export function waitLines({ kind, text, commands = [] }: TrainWait): ViewLine[] {
   const tone = kind === 'halt' ? 'bad' : ['apart', 'plans'].includes(kind) ? 'plain' : 'attention';
-  // A later release may wait for what this one has no word for.
+  // The default label also covers kinds of wait that a later release adds.
   return [
     line(`${own(waitWords, kind) ?? 'Waiting'}: ${clipped(text, 1300)}`, tone),
     ...commands.map((command) => line(`  ${command}`)),
@@ -354,14 +340,7 @@ function proof(train: Train): ViewLine[] {
 export function outlook({ progress: { forecast, outbox } }: Train): ViewLine[] {
   const stuck = outbox.find((m) => m.error !== undefined);
   return [
-    ...(forecast
-      ? [
-          line(
-            `${forecast.text.charAt(0).toUpperCase()}${forecast.text.slice(1)}`,
-            forecast.late > 0 ? 'attention' : 'quiet',
-          ),
-        ]
-      : []),
+    ...(forecast ? [line(capitalized(forecast.text), forecast.late > 0 ? 'attention' : 'quiet')] : []),
     ...(stuck
       ? [line(`${counted(outbox.length, 'notification')} not delivered: ${stuck.error ?? ''}`, 'attention')]
       : []),

@@ -1,6 +1,7 @@
 import { nextStage, type NextStage } from '../../core/kinds/cluster-formation/next-stage.js';
 import type { FormationView } from '../../core/run/activities.js';
 import type { FormationInput } from '../../core/run/input.js';
+import { knownMembers, membersOf } from '../../core/run/members.js';
 import type { FormationRunState, RunState } from '../../core/run/state.js';
 import { failedWith } from '../../core/run/status.js';
 import type { ClusterSpec } from '../../core/spec.js';
@@ -11,7 +12,7 @@ import { type Answer, approvalFor, attempt, attemptDisturbing } from '../engine/
 import { installControls } from '../engine/controls.js';
 import { failStep } from '../engine/failure.js';
 import { finish } from '../engine/finish.js';
-import { focus, loop, membersOf, patienceMs } from '../engine/loop.js';
+import { focus, loop, patienceMs } from '../engine/loop.js';
 import { outcome } from '../engine/outcome.js';
 import { acceptPlan, needsPrepare, planned, prepareOnce } from '../engine/prepare.js';
 import { addEvent } from '../engine/record.js';
@@ -168,7 +169,7 @@ function remember(run: FormationRun, view: FormationView): void {
   }
   // A run that goes on from another one finds the standalone stopped: the record says whether it ran before.
   if (view.standalone) state.wasRunning ??= record?.wasRunning ?? valueOf(view.standalone.running);
-  for (const member of (view.members && valueOf(view.members)) ?? []) {
+  for (const member of knownMembers(view)) {
     const node = run.state.nodes.find((n) => n.id === member.node);
     if (node) node.roleAfter = member.role;
   }

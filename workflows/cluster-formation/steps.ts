@@ -2,17 +2,18 @@ import { endGates, serveGates } from '../../core/gates/of-step.js';
 import { comparesCopies } from '../../core/plan/capabilities.js';
 import type { DataMode } from '../../core/ports/node/data.js';
 import type { FormationView, NotAfter } from '../../core/run/activities.js';
+import { membersOf, votersOf } from '../../core/run/members.js';
 import type { FormationRunState } from '../../core/run/state.js';
 import type { NodeId } from '../../core/view.js';
 import { act } from '../engine/activities.js';
 import { now } from '../engine/failure.js';
 import { passGates, requirePass } from '../engine/gates.js';
-import { focus, membersOf } from '../engine/loop.js';
+import { focus } from '../engine/loop.js';
 import { publish } from '../engine/publish.js';
 import { addEvent, progressOf, setStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
 import { begin } from '../engine/windows.js';
-import { addMember, moveLeader, otherVoters, takeOutMember } from '../nodes/membership.js';
+import { addMember, moveLeader, takeOutMember } from '../nodes/membership.js';
 
 export type FormationRun = Run<FormationRunState>;
 
@@ -176,7 +177,8 @@ export async function removeFrom(
   leads: boolean,
   view: FormationView,
 ): Promise<void> {
-  if (leads) await transferTo(run, otherVoters(view, node), node, view);
+  const otherVoters = votersOf(view).filter((id) => id !== node);
+  if (leads) await transferTo(run, otherVoters, node, view);
   await takeOutMember(run, node, view);
   await reach(run, { ...cluster, name: `member-removed/${node}`, next: 'remove-member' });
 }

@@ -1,6 +1,5 @@
-import type { MembersView } from '../../core/run/activities.js';
 import type { Ending, Work } from '../../core/run/status.js';
-import { type NodeId, valueOf } from '../../core/view.js';
+import type { NodeId } from '../../core/view.js';
 import { withOnly } from '../../core/with-only.js';
 import { type Answer, turn } from './attempt.js';
 import { Interrupted } from './failure.js';
@@ -57,7 +56,3 @@ export function focus(run: Run, nodes: readonly NodeId[] | undefined): void {
 
 /** How long members that say nothing are looked at again before a run asks an operator. */
 export const patienceMs = 30_000;
-
-/** The nodes that the member list names. */
-export const membersOf = (view: MembersView): NodeId[] =>
-  ((view.members && valueOf(view.members)) ?? []).flatMap((m) => (m.node === undefined ? [] : [m.node]));

@@ -1,11 +1,12 @@
 import { fittingGates, joinGates, leaveGates, switchoverGates } from '../../core/gates/of-step.js';
 import { routersOf } from '../../core/plan/input.js';
 import type { MembersView } from '../../core/run/activities.js';
-import { type NodeId, valueOf } from '../../core/view.js';
+import { membersOf } from '../../core/run/members.js';
+import type { NodeId } from '../../core/view.js';
 import { act } from '../engine/activities.js';
 import { failStep, now } from '../engine/failure.js';
 import { passGates, requirePass } from '../engine/gates.js';
-import { focus, membersOf } from '../engine/loop.js';
+import { focus } from '../engine/loop.js';
 import { addEvent, progressOf, setStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
 import { push, settle } from '../engine/saga.js';
@@ -121,12 +122,6 @@ export async function moveLeader(
   const gates = switchoverGates({ ...step, version }, run.settings);
   await switchOver(run, { kind: 'switchover', ...step }, seen.view, gates);
 }
-
-/** Every node that has a vote, but one. */
-export const otherVoters = (seen: MembersView, node: NodeId): NodeId[] =>
-  ((seen.members && valueOf(seen.members)) ?? []).flatMap((m) =>
-    m.role === 'voter' && m.node !== undefined && m.node !== node ? [m.node] : [],
-  );
 
 /** Take a member out of the list, and out of service, also if it does not answer any more. */
 export async function takeOutMember(run: Run, node: NodeId, seen: MembersView): Promise<void> {

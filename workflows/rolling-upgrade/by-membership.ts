@@ -3,6 +3,7 @@ import { nextReplacement } from '../../core/kinds/rolling-upgrade/next-replaceme
 import { switchStepId } from '../../core/kinds/rolling-upgrade/next-step.js';
 import { compareVersions } from '../../core/plan/version-path.js';
 import type { MembersView } from '../../core/run/activities.js';
+import { membersOf } from '../../core/run/members.js';
 import type { UpgradeRunState } from '../../core/run/state.js';
 import type { Ending } from '../../core/run/status.js';
 import { findNode, type NodeId, valueOf } from '../../core/view.js';
@@ -10,7 +11,7 @@ import { act } from '../engine/activities.js';
 import { type Answer, approvalFor, attempt, attemptDisturbing } from '../engine/attempt.js';
 import { failStep } from '../engine/failure.js';
 import { verifyEnd } from '../engine/finish.js';
-import { focus, loop, membersOf, patienceMs } from '../engine/loop.js';
+import { focus, loop, patienceMs } from '../engine/loop.js';
 import { needsPrepare, prepareOnce } from '../engine/prepare.js';
 import { progressOf, remember } from '../engine/record.js';
 import { interruptible, type Run } from '../engine/run.js';

@@ -1,8 +1,8 @@
-import { levelSince } from '../../core/gates/levels.js';
+import { activeLevel, levelSince } from '../../core/gates/levels.js';
 import { commandGates } from '../../core/gates/of-step.js';
 import type { NotAfter } from '../../core/run/activities.js';
-import type { RunState, SwitchRecord, SwitchRunState } from '../../core/run/state.js';
-import { type ClusterView, type GroupId, type GroupView, valueOf } from '../../core/view.js';
+import type { SwitchRecord, SwitchRunState } from '../../core/run/state.js';
+import type { ClusterView } from '../../core/view.js';
 import { act, actPatiently } from '../engine/activities.js';
 import { now, Overtaken } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
@@ -15,22 +15,17 @@ import { burnIn, latch, levelReached } from '../nodes/levels.js';
 
 type SwitchRun = Run<SwitchRunState>;
 
-export const groupsOf = ({ nodes }: RunState): GroupId[] => [...new Set(nodes.map((n) => n.group))];
-
-const activeIn = ({ featureLevel }: GroupView): string | undefined =>
-  featureLevel && valueOf(featureLevel.active);
-
 /** Whether the entry of this level is committed; not whether every node has followed it. */
 export const isOn = ({ groups }: ClusterView, level: string): boolean =>
-  groups.every((g) => activeIn(g) === level);
+  groups.every((g) => activeLevel(g) === level);
 
 /** A group that others have brought to none of these feature levels. */
 export const whyLevelUnexpected = (
   { groups }: ClusterView,
   levels: readonly string[],
 ): string | undefined => {
-  const stray = groups.find((g) => !levels.includes(activeIn(g) ?? levels[0] ?? ''));
-  return stray && `group ${stray.id} is at feature level ${activeIn(stray) ?? ''}`;
+  const stray = groups.find((g) => !levels.includes(activeLevel(g) ?? levels[0] ?? ''));
+  return stray && `group ${stray.id} is at feature level ${activeLevel(stray) ?? ''}`;
 };
 
 /**
@@ -48,7 +43,7 @@ export async function commandLevel(
   const forward = state.direction === 'forward';
   const holdMs = forward ? spec.versionSwitch.burnIn : 0;
   const steps = view.groups
-    .filter((g) => activeIn(g) !== to)
+    .filter((g) => activeLevel(g) !== to)
     .map(({ id: group, nodes }) => ({
       record: recordOf(state, { group, from, to }),
       gates: commandGates(
@@ -149,7 +144,7 @@ async function command(
     if (isOn(view, to)) return;
     if (isOn(view, from)) settle(run, levelId);
     // Of several groups some may have changed.
-    const unchanged = view.groups.filter((g) => activeIn(g) === from).map((g) => g.id);
+    const unchanged = view.groups.filter((g) => activeLevel(g) === from).map((g) => g.id);
     for (const record of run.state.switches)
       if (record.to === to && record.at === undefined && unchanged.includes(record.group))
         delete record.clearedAt;

@@ -3,6 +3,7 @@ import { commandStep } from '../../core/kinds/version-switch/plan.js';
 import { hasSwitched, whyIrreversible } from '../../core/kinds/version-switch/undo.js';
 import type { Plan } from '../../core/plan/plan.js';
 import type { SwitchInput } from '../../core/run/input.js';
+import { groupsOf } from '../../core/run/members.js';
 import type { RunState, SwitchRunState } from '../../core/run/state.js';
 import { failedWith } from '../../core/run/status.js';
 import { act, actToPlan } from '../engine/activities.js';
@@ -19,7 +20,7 @@ import { newState, type Procedure, type Run, runOf } from '../engine/run.js';
 import { compareAtEnd } from '../engine/safeguards.js';
 import type { Stage } from '../engine/stage.js';
 import { setWork } from '../engine/status.js';
-import { commandLevel, groupsOf, isOn, reached, whyLevelUnexpected } from './command-level.js';
+import { commandLevel, isOn, reached, whyLevelUnexpected } from './command-level.js';
 
 type SwitchRun = Run<SwitchRunState>;
 

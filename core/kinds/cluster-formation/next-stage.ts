@@ -1,4 +1,5 @@
 import type { FormationView } from '../../run/activities.js';
+import { unreadableMemberList, votersOf } from '../../run/members.js';
 import type { ClusterFormationSpec, FormationStage } from '../../spec.js';
 import { type NodeId, valueOf } from '../../view.js';
 
@@ -34,19 +35,9 @@ export function nextStage(
 
   const members = view.members && valueOf(view.members);
   const leader = view.view?.groups[0]?.primaries;
-  if (!members || leader?.length !== 1) {
-    const seen =
-      view.members?.kind === 'unknown'
-        ? view.members.reason
-        : 'the cluster does not have exactly one reachable leader';
-    return {
-      stage: 'stuck',
-      message: `could not read the member list: ${seen}`,
-      remedy: 'Check the server logs, and retry after the members have elected a leader.',
-    };
-  }
-  const voters = members.filter((m) => m.role === 'voter').map((m) => m.node);
-  const joining = formation.expand.find((id) => !voters.includes(id) && !gone(formation, id));
+  if (!members || leader?.length !== 1) return { stage: 'stuck', ...unreadableMemberList(view) };
+  const voters = votersOf(view);
+  const joining = formation.expand.find((id) => !voters.includes(id) && !formation.remove.includes(id));
   if (joining !== undefined && stages.includes('expand')) return { stage: 'expand', node: joining };
   const [from] = leader;
   const wanted = formation.leader;
@@ -63,5 +54,3 @@ export function nextStage(
 /** The stage that is due, where it is asked for; if not, the run ends, because later stages need it. */
 const due = (stages: readonly FormationStage[], step: Extract<NextStage, { node: NodeId }>): NextStage =>
   stages.includes(step.stage) ? step : { stage: 'complete' };
-
-const gone = (formation: ClusterFormationSpec, id: NodeId): boolean => formation.remove.includes(id);

@@ -1,4 +1,3 @@
-import type { GateName } from '../../gates/gate.js';
 import {
   endGates,
   gateNames,
@@ -10,10 +9,11 @@ import {
   type StepGates,
 } from '../../gates/of-step.js';
 import { comparesCopies, keptFor, savingEffects } from '../../plan/capabilities.js';
-import { decidedSteps, hashOf } from '../../plan/hash.js';
-import type { Plan, PlanNode, PlanStep, Reversibility } from '../../plan/plan.js';
+import { decidedRefusals, decidedSteps, hashOf } from '../../plan/hash.js';
+import type { Plan, PlanNode, PlanStep } from '../../plan/plan.js';
+import { type Draft, finishStep, prepareStep, probeEffect } from '../../plan/steps.js';
+import { knownMembers, membersOf, votersOf } from '../../run/members.js';
 import type { ClusterSpec, FormationStage } from '../../spec.js';
-import { duration } from '../../format.js';
 import { type GroupId, type NodeId, valueOf } from '../../view.js';
 import { type FormationPlanInput, refusalsOfFormation } from './refusals.js';
 
@@ -25,18 +25,10 @@ export function planFormation(input: FormationPlanInput): Plan {
   const kind = refusals.length > 0 ? 'refused' : steps.length === 0 ? 'done' : 'possible';
   const shown = kind === 'possible' ? framed(input, steps) : [];
   const nodes = nodesOf(input);
-  const decided = {
-    cluster,
-    formation,
-    stages,
-    kind,
-    nodes,
-    steps: decidedSteps(shown),
-    refusals: refusals.map((r) => `${r.code} ${r.node ?? ''}`).sort(),
-  };
+  const decided = { kind, nodes, steps: decidedSteps(shown), refusals: decidedRefusals(refusals) };
   return {
     kind,
-    hash: hashOf(decided, input.digest),
+    hash: hashOf({ cluster, formation, stages, ...decided }, input.digest),
     cluster: cluster.name,
     system: cluster.system,
     target: `${formation.version}, ${stages.join(', ')}`,
@@ -57,11 +49,7 @@ function framed(input: FormationPlanInput, steps: readonly PlanStep[]): PlanStep
   const { before } = input.formation.approvals;
   const seeding = steps.filter(({ action }) => isSeeding(action));
   const changing = steps.filter(({ action }) => !isSeeding(action));
-  const all = [
-    ...seeding,
-    ...(changing.length > 0 ? [prepareStep(input), ...changing] : []),
-    finishStep(input),
-  ];
+  const all = [...seeding, ...(changing.length > 0 ? [prepare(input), ...changing] : []), finish(input)];
   return all.map((step, i) => ({
     ...step,
     approval: before.includes(step.id) || (i === 0 && before.includes('start')),
@@ -72,7 +60,7 @@ const isSeeding = (action: PlanStep['action']): boolean =>
   action.kind === 'form' && (action.stage === 'init' || action.stage === 'serve');
 
 function nodesOf({ cluster, formation, view }: FormationPlanInput): PlanNode[] {
-  const members = (view.members && valueOf(view.members)) ?? [];
+  const members = knownMembers(view);
   const ids = [formation.seed, ...formation.expand, ...formation.remove];
   return cluster.nodes
     .filter((n) => ids.includes(n.id) || members.some((m) => m.node === n.id))
@@ -108,8 +96,7 @@ function stepsOfFormation(input: FormationPlanInput): PlanStep[] {
   const { formation, stages, view } = input;
   const { seed } = formation;
   const mode = valueOf(view.mode)?.mode ?? 'standalone';
-  const members = (view.members && valueOf(view.members)) ?? [];
-  const voters = members.filter((m) => m.role === 'voter').map((m) => m.node);
+  const voters = votersOf(view);
   const leads = view.view?.groups[0]?.primaries[0];
   const asked = (stage: FormationStage): boolean => stages.includes(stage);
   const fresh = mode === 'standalone' || mode === 'preparing';
@@ -126,22 +113,13 @@ function stepsOfFormation(input: FormationPlanInput): PlanStep[] {
       : []),
     ...(asked('remove-member')
       ? formation.remove
-          .filter((id) => mode !== 'cluster' || members.some((m) => m.node === id))
+          .filter((id) => mode !== 'cluster' || membersOf(view).includes(id))
           .map((id) => remove(input, id, id === (formation.leader ?? leads ?? seed)))
       : []),
   ];
 }
 
-function step(
-  stage: FormationStage,
-  node: NodeId,
-  rest: {
-    title: string;
-    gates: readonly GateName[];
-    effects: readonly string[];
-    reversibility: Reversibility;
-  },
-): PlanStep {
+function step(stage: FormationStage, node: NodeId, rest: Omit<Draft, 'id' | 'action'>): PlanStep {
   return { id: `${stage}/${node}`, action: { kind: 'form', stage, node }, approval: false, ...rest };
 }
 
@@ -234,32 +212,21 @@ const remove = (input: FormationPlanInput, node: NodeId, leads: boolean): PlanSt
     ],
   });
 
-function prepareStep({ formation, capabilities }: FormationPlanInput): PlanStep {
-  const { probe } = formation;
+function prepare({ formation, capabilities }: FormationPlanInput): Draft {
   return {
-    id: 'prepare',
-    title: 'Prepare the cluster',
-    action: { kind: 'prepare' },
-    reversibility: 'free',
-    approval: false,
+    ...prepareStep,
     gates: gateNames(savedGates(capabilities)),
     effects: [
       ...savingEffects(capabilities),
       'creates temporary test tables or keys for canary writes and the write probe',
-      probe.enabled
-        ? `starts the write probe (${probe.writers === 1 ? '1 writer' : `${probe.writers} writers`}, write interval ${duration(probe.interval)})`
-        : 'skips the write probe, so downtime and lost writes are not measured',
+      probeEffect(formation.probe),
     ],
   };
 }
 
-function finishStep({ cluster, formation, capabilities }: FormationPlanInput): PlanStep {
+function finish({ cluster, formation, capabilities }: FormationPlanInput): Draft {
   return {
-    id: 'finish',
-    title: 'Verify, clean up and write the report',
-    action: { kind: 'finish' },
-    reversibility: 'free',
-    approval: false,
+    ...finishStep,
     gates: gateNames({
       end: endGates([{ group: groupOf(cluster, formation.seed), versions: {} }], undefined),
       ...(comparesCopies(capabilities) ? { copies: 'copies-identical' } : {}),

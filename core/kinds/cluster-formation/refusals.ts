@@ -12,6 +12,7 @@ import {
 import { series } from '../../plan/version-path.js';
 import type { StandaloneView } from '../../ports/data-system.js';
 import type { FormationView } from '../../run/activities.js';
+import { knownMembers, membersOf } from '../../run/members.js';
 import type { ClusterFormationSpec, ClusterSpec, FormationStage } from '../../spec.js';
 import { type NodeId, type Obstacle, valueOf } from '../../view.js';
 
@@ -71,7 +72,7 @@ export function refusalsOfFormation(input: FormationPlanInput, steps: readonly P
       },
     ];
   }
-  const needsInit = steps.some((s) => s.action.kind === 'form' && s.action.stage === 'init');
+  const needsInit = nodesIn(steps, 'init').length > 0;
   // A node that is named wrongly is refused for its name, and not for what is then missing of it.
   const named = steps.filter((s) => !isMisnamed(input, s));
   return [
@@ -87,6 +88,10 @@ export function refusalsOfFormation(input: FormationPlanInput, steps: readonly P
     ...unknownApprovals(input, steps),
   ];
 }
+
+/** Returns the node of each step that belongs to one of `stages`, in plan order. */
+const nodesIn = (steps: readonly PlanStep[], ...stages: FormationStage[]): NodeId[] =>
+  steps.flatMap(({ action }) => (action.kind === 'form' && stages.includes(action.stage) ? action.node : []));
 
 /** A stage needs what an earlier one makes. */
 function tooEarly({ view, stages, formation }: FormationPlanInput): Refusal[] {
@@ -109,60 +114,45 @@ function tooEarly({ view, stages, formation }: FormationPlanInput): Refusal[] {
 }
 
 function nodeRefusals({ cluster, formation }: FormationPlanInput): Refusal[] {
-  const named: [string, NodeId][] = [
-    ['seed', formation.seed],
-    ...formation.expand.map((id): [string, NodeId] => ['expand', id]),
-    ...formation.remove.map((id): [string, NodeId] => ['remove', id]),
-    ...(formation.leader === undefined ? [] : [['leader', formation.leader] as [string, NodeId]]),
-  ];
-  const unknown = named.filter(([, id]) => !cluster.nodes.some((n) => n.id === id));
+  const { seed, expand, remove, leader = [] } = formation;
+  const unknown = Object.entries({ seed, expand, remove, leader })
+    .flatMap(([key, ids]) => [ids].flat().map((id) => ({ key, id })))
+    .filter(({ id }) => !cluster.nodes.some((n) => n.id === id));
   const after = [formation.seed, ...formation.expand].filter((id) => !formation.remove.includes(id));
-  return [
-    ...unknown.map(([key, id]) => ({
+  const refusals = unknown.map(({ key, id }): Refusal => ({
+    code: 'UNKNOWN_NODE',
+    node: id,
+    message: `spec.${key} refers to node ${id}, which is not defined in cluster ${cluster.name}`,
+    remedy: `Specify one of ${cluster.nodes.map((n) => n.id).join(', ')}, or add ${id} to the cluster file.`,
+  }));
+  if (expand.includes(seed))
+    refusals.push({
       code: 'UNKNOWN_NODE',
-      node: id,
-      message: `spec.${key} refers to node ${id}, which is not defined in cluster ${cluster.name}`,
-      remedy: `Specify one of ${cluster.nodes.map((n) => n.id).join(', ')}, or add ${id} to the cluster file.`,
-    })),
-    ...(formation.expand.includes(formation.seed)
-      ? [
-          {
-            code: 'UNKNOWN_NODE',
-            node: formation.seed,
-            message: `spec.expand includes ${formation.seed}, which is already the first member (spec.seed)`,
-            remedy: `Remove ${formation.seed} from spec.expand.`,
-          },
-        ]
-      : []),
-    ...(after.length === 0
-      ? [
-          {
-            code: 'NO_MEMBER_LEFT',
-            message: 'spec.remove lists every member of the cluster',
-            remedy: 'Edit spec.remove so that at least one member remains.',
-          },
-        ]
-      : []),
-  ];
+      node: formation.seed,
+      message: `spec.expand includes ${formation.seed}, which is already the first member (spec.seed)`,
+      remedy: `Remove ${formation.seed} from spec.expand.`,
+    });
+  if (after.length === 0)
+    refusals.push({
+      code: 'NO_MEMBER_LEFT',
+      message: 'spec.remove lists every member of the cluster',
+      remedy: 'Edit spec.remove so that at least one member remains.',
+    });
+  return refusals;
 }
 
 /** Two members are both needed for a write, so neither can be taken away: the gate would hold for ever. */
 function tooFewRefusals({ view }: FormationPlanInput, steps: readonly PlanStep[]): Refusal[] {
-  const members = (view.members && valueOf(view.members)) ?? [];
-  const count = (stage: FormationStage): number =>
-    steps.filter(({ action }) => action.kind === 'form' && action.stage === stage).length;
-  const leaving = steps.filter(({ action }) => action.kind === 'form' && action.stage === 'remove-member');
-  const before = Math.max(1, members.filter((m) => m.role === 'voter').length) + count('expand');
-  return leaving.flatMap(({ action }, i): Refusal[] => {
-    if (action.kind !== 'form' || before - i >= 3) return [];
-    return [
-      {
-        code: 'TOO_FEW_MEMBERS',
-        node: action.node,
-        message: `cannot remove ${action.node} from a ${before - i}-member cluster, because every member is required for quorum`,
-        remedy: 'Expand the cluster to at least three members first.',
-      },
-    ];
+  const voters = knownMembers(view).filter((m) => m.role === 'voter');
+  const before = Math.max(1, voters.length) + nodesIn(steps, 'expand').length;
+  return nodesIn(steps, 'remove-member').flatMap((node, i) => {
+    if (before - i >= 3) return [];
+    return {
+      code: 'TOO_FEW_MEMBERS',
+      node,
+      message: `cannot remove ${node} from a ${before - i}-member cluster, because every member is required for quorum`,
+      remedy: 'Expand the cluster to at least three members first.',
+    };
   });
 }
 
@@ -258,22 +248,13 @@ function memberRefusals({ view, cluster }: FormationPlanInput): Refusal[] {
 
 /** A new node's directory must be empty, as it may hold somebody's data; an interrupted learner goes on. */
 function targetRefusals({ view }: FormationPlanInput, steps: readonly PlanStep[]): Refusal[] {
-  const members = (view.members && valueOf(view.members)) ?? [];
-  return steps.flatMap(({ action }): Refusal[] => {
-    if (action.kind !== 'form' || action.stage !== 'expand') return [];
-    if (members.some((m) => m.node === action.node)) return [];
-    return notEmptyRefusals(action.node, view.empty[action.node]);
-  });
+  return nodesIn(steps, 'expand')
+    .filter((node) => !membersOf(view).includes(node))
+    .flatMap((node) => notEmptyRefusals(node, view.empty[node]));
 }
 
 function versionOnHosts({ artifacts, formation }: FormationPlanInput, steps: readonly PlanStep[]): Refusal[] {
-  const needed = new Set(
-    steps.flatMap(({ action }) =>
-      action.kind === 'form' && action.stage !== 'remove-member' && action.stage !== 'transfer-leader'
-        ? [action.node]
-        : [],
-    ),
-  );
+  const needed = new Set(nodesIn(steps, 'init', 'serve', 'expand'));
   const { version } = formation;
   return [...needed].flatMap((node) => artifactRefusals(artifacts, { node, version, purpose: 'upgrade' }));
 }

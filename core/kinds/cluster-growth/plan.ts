@@ -8,11 +8,11 @@ import { artifactRefusals, notEmptyRefusals, unknownNodeRefusals } from '../../p
 import { restartStep, restartSteps, withNodes } from '../../plan/restarts.js';
 import { clientNotes, proofRefusals, sameSoftware } from '../../plan/same-software.js';
 import { approved, type Draft, finish, prepare } from '../../plan/steps.js';
+import { cutOffGroups, decidePlan } from '../../plan/verdict.js';
 import type { GrowthProspect, WantedGrowth } from '../../ports/growth.js';
 import type { ClusterGrowthSpec, ClusterSpec } from '../../spec.js';
 import { duration } from '../../format.js';
 import { type NodeId, type Obstacle, valueOf } from '../../view.js';
-import { cutOffGroups, cutOffRefusal } from '../rolling-upgrade/plan.js';
 import { growthWords } from './kind.js';
 import type { JoinersView } from './standing.js';
 
@@ -65,30 +65,17 @@ export function planGrowth(seen: SeenGrowth): Plan {
           ];
   // A primary is only seen to when all are asked that have data.
   const cutOff = wanted.rebuild.length + wanted.begun.length === 0 ? cutOffGroups(input, found) : undefined;
-  const refusals = cutOff ? [cutOffRefusal(cutOff)] : found;
-  const kind = refusals.length > 0 ? 'refused' : isDone ? 'done' : 'possible';
-  const isPossible = kind === 'possible';
-  const plan = finished(
-    { ...input, cluster },
-    {
-      kind,
-      nodes,
-      refusals,
-      steps: isPossible ? steps : [],
-      windows: isDone ? [] : acceptedWindows(input, []),
-    },
-    {
-      target: growthWords(growth),
-      cutOff,
-      notes: isPossible
-        ? [...(facts.notes ?? []), ...(prospect?.notes ?? []), ...(restartsAll ? clientNotes(input) : [])]
-        : [],
-    },
-    { install, begun: wanted.begun, joinsAs: prospect?.joinsAs },
-  );
+  const windows = acceptedWindows(input, []);
+  const plan = decidePlan({ nodes, steps, refusals: found, windows, cutOff, isDone });
+  const notes = [
+    ...(facts.notes ?? []),
+    ...(prospect?.notes ?? []),
+    ...(restartsAll ? clientNotes(input) : []),
+  ];
+  const summary = { target: growthWords(growth), notes: plan.kind === 'possible' ? notes : [] };
   const { begun } = wanted;
   return {
-    ...plan,
+    ...finished({ ...input, cluster }, plan, summary, { install, begun, joinsAs: prospect?.joinsAs }),
     growth: prospect && {
       joinsAs: prospect.joinsAs,
       before: prospect.before,

@@ -1,8 +1,9 @@
 import { gateNames, nothingLeftBehind, replicaGates, streamGates } from '../../gates/of-step.js';
-import { decidedSteps, hashOf } from '../../plan/hash.js';
+import { byId, decidedRefusals, decidedSteps, hashOf } from '../../plan/hash.js';
 import { acknowledgedRisks } from '../../plan/input.js';
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
 import { severalGroupsRefusals, unknownStepRefusals } from '../../plan/refusals.js';
+import { finishStep, prepareStep, probeEffect } from '../../plan/steps.js';
 import type { ClusterSpec, StorageMigrationSpec } from '../../spec.js';
 import { duration, listed } from '../../format.js';
 import type { Obstacle } from '../../view.js';
@@ -38,7 +39,7 @@ export function planMigration(input: MigrationPlanInput): Plan {
     kind,
     versions: view?.versions,
     steps: decidedSteps(steps),
-    refusals: refusals.map((r) => `${r.code} ${r.node ?? ''}`).sort(),
+    refusals: decidedRefusals(refusals),
   };
   return {
     kind,
@@ -62,7 +63,7 @@ const decidedOf = ({ name, system, settings, nodes }: ClusterSpec): object => ({
   name,
   system,
   settings,
-  nodes: [...nodes].sort((a, b) => (a.id < b.id ? -1 : 1)),
+  nodes: byId(nodes),
 });
 
 /** Software stays where it is: the data moves. */
@@ -190,15 +191,11 @@ function stepsOf({ pair, migration }: MigrationPlanInput): PlanStep[] {
   const pause = duration(cutover.maxWritePause);
   const drafts: Draft[] = [
     {
-      id: 'prepare',
-      title: 'Prepare the cluster',
-      reversibility: 'free',
+      ...prepareStep,
       gates: [],
       effects: [
         'creates temporary test tables on the source for the write probe',
-        probe.enabled
-          ? `starts the write probe (${probe.writers === 1 ? '1 writer' : `${probe.writers} writers`}, write interval ${duration(probe.interval)}), which always writes to the active cluster`
-          : 'skips the write probe, so downtime and lost writes are not measured',
+        `${probeEffect(probe)}${probe.enabled ? ', which always writes to the active cluster' : ''}`,
         `creates tables that track the upgrade's progress on ${isFromStandby ? 'the source' : 'both clusters'} and blocks schema changes (DDL) on the source`,
       ],
     },
@@ -258,9 +255,7 @@ function stepsOf({ pair, migration }: MigrationPlanInput): PlanStep[] {
       ],
     },
     {
-      id: 'finish',
-      title: 'Verify, clean up and write the report',
-      reversibility: 'free',
+      ...finishStep,
       gates: [],
       effects: [
         ...(probe.enabled

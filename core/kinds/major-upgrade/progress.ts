@@ -1,6 +1,6 @@
 import type { MigrationRunState } from '../../run/state.js';
 import { phaseOf } from '../../run/status.js';
-import { counted } from '../../format.js';
+import { counted, formatBytes, formatCount } from '../../format.js';
 import type { MigrationState, Progress } from './state.js';
 
 /** How fast something goes that takes long, and how long it will still take. */
@@ -33,16 +33,17 @@ export function progressText(
   at: string,
 ): string | undefined {
   const { backups } = state.migration;
-  if (backups) return `Base backup: ${size(backups.bytes)} of ${size(backups.totalBytes)} copied`;
+  if (backups)
+    return `Base backup: ${formatBytes(backups.bytes)} of ${formatBytes(backups.totalBytes)} copied`;
   const current = underWay(state.migration);
   if (!current) return undefined;
   const { what, progress, then } = current;
   const { rows, bytes, done, ranges, totalBytes } = progress;
   const amounts = [
     `${done} of ${counted(ranges, 'chunk')}`,
-    `${count(rows)} ${rows === 1 ? 'row' : 'rows'}`,
-    ...(bytes > 0 ? [size(bytes)] : []),
-    `total table size ${size(totalBytes)}`,
+    counted(rows, 'row'),
+    ...(bytes > 0 ? [formatBytes(bytes)] : []),
+    `total table size ${formatBytes(totalBytes)}`,
   ];
   if (done >= ranges) return `${what}: ${amounts.join(', ')}; ${then}`;
   // While the run stands still, its rate tells nothing.
@@ -82,8 +83,8 @@ export function underWay(migration: MigrationState): UnderWay | undefined {
 
 const rates = ({ rowsPerSecond, bytesPerSecond }: Outlook): string =>
   [
-    `${count(Math.round(rowsPerSecond))} rows/s`,
-    ...(bytesPerSecond === undefined ? [] : [`${size(bytesPerSecond)}/s`]),
+    `${formatCount(Math.round(rowsPerSecond))} rows/s`,
+    ...(bytesPerSecond === undefined ? [] : [`${formatBytes(bytesPerSecond)}/s`]),
   ].join(', ');
 
 function left({ leftMs }: Outlook): string {
@@ -91,13 +92,4 @@ function left({ leftMs }: Outlook): string {
   if (seconds < 90) return `about ${seconds} s left`;
   const minutes = Math.round(seconds / 60);
   return minutes < 90 ? `about ${minutes} min left` : `about ${(minutes / 60).toFixed(1)} h left`;
-}
-
-const count = (n: number): string => String(n).replaceAll(/\B(?=(\d{3})+(?!\d))/g, ',');
-
-function size(bytes: number): string {
-  if (bytes < 1024 ** 2) return `${(bytes / 1024).toFixed(1)} KiB`;
-  return bytes < 1024 ** 3
-    ? `${(bytes / 1024 ** 2).toFixed(1)} MiB`
-    : `${(bytes / 1024 ** 3).toFixed(1)} GiB`;
 }

@@ -1,17 +1,25 @@
 import { gateNames, rejoinGates, replaceGates } from '../../gates/of-step.js';
 import { finished } from '../../plan/hash.js';
 import type { PlanFacts, PlanInput } from '../../plan/input.js';
-import { acceptedWindows, planNodes, routersOf, withRehearsal } from '../../plan/input.js';
+import { acceptedWindows, planNodes, withRehearsal } from '../../plan/input.js';
 import { installedOfPrimary } from '../../plan/node-refusals.js';
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
 import { membershipRefusals, stateRefusals } from '../../plan/preconditions.js';
 import { unknownNodeRefusals } from '../../plan/refusals.js';
-import { approved, type Draft, prepare, switchOver, unmanaged, windowEffects } from '../../plan/steps.js';
+import {
+  approved,
+  type Draft,
+  drainEffect,
+  prepare,
+  routingEffects,
+  switchOver,
+  windowEffects,
+} from '../../plan/steps.js';
+import { cutOffGroups, decidePlan } from '../../plan/verdict.js';
 import { compareVersions } from '../../plan/version-path.js';
 import type { NodeDrainSpec } from '../../spec.js';
 import { duration } from '../../format.js';
 import { type GroupView, type NodeId, valueOf } from '../../view.js';
-import { cutOffGroups, cutOffRefusal } from '../rolling-upgrade/plan.js';
 
 interface DrainPlanInput extends PlanFacts {
   readonly drain: NodeDrainSpec;
@@ -39,13 +47,11 @@ export function planNodeDrain({ drain, ...facts }: DrainPlanInput): Plan {
   const input = withRehearsal(drained, group?.primaries.includes(node) === true);
   const nodes = planNodes(input).map((n) => ({ ...n, to: n.from }));
   const changes = nodes.filter((n) => n.id === node);
-  const found = refusalsOf(input, changes, node);
-  const cutOff = cutOffGroups(input, found);
-  const refusals = cutOff ? [cutOffRefusal(cutOff)] : found;
-  const kind: Plan['kind'] = refusals.length > 0 ? 'refused' : 'possible';
-  const steps = kind === 'possible' && group ? stepsOf(input, group, node) : [];
-  const plan = { kind, nodes, steps, refusals, windows: acceptedWindows(input, changes) };
-  return finished(input, plan, { target: node, notes: input.notes ?? [], cutOff });
+  const refusals = refusalsOf(input, changes, node);
+  const steps = refusals.length === 0 && group ? stepsOf(input, group, node) : [];
+  const windows = acceptedWindows(input, changes);
+  const plan = decidePlan({ nodes, steps, refusals, windows, cutOff: cutOffGroups(input, refusals) });
+  return finished(input, plan, { target: node, notes: input.notes ?? [] });
 }
 
 /**
@@ -86,12 +92,11 @@ const noSwitchover = ({ view }: PlanInput, node: NodeId): Refusal => ({
 });
 
 function stepsOf(input: PlanInput, group: GroupView, node: NodeId): PlanStep[] {
-  const { change, view, cluster } = input;
+  const { change, view } = input;
   const versions = group.nodes.flatMap((n) => valueOf(n.version) ?? []);
   const step = { node, group: group.id, to: change.to, versions, level: undefined, since: view.observedAt };
   const { before, draining } = replaceGates(step, change);
   const { caughtUp, canary } = rejoinGates({ node, to: change.to, soak: 0 });
-  const routers = routersOf(cluster).join(', ');
   const drain: Draft = {
     id: `drain/${node}`,
     title: `Drain ${node}`,
@@ -100,7 +105,7 @@ function stepsOf(input: PlanInput, group: GroupView, node: NodeId): PlanStep[] {
     gates: gateNames({ before, draining }),
     effects: [
       ...windowEffects(input, node),
-      routers === '' ? unmanaged : `disables ${node} in ${routers}`,
+      drainEffect(input, node),
       `waits up to ${duration(change.timeouts.drain)} for open transactions to finish and replication lag to reach zero`,
       `keeps ${node} out of service until \`rollgate rejoin\` is run`,
     ],
@@ -113,7 +118,7 @@ function stepsOf(input: PlanInput, group: GroupView, node: NodeId): PlanStep[] {
     gates: gateNames({ caughtUp, canary }),
     effects: [
       `waits up to ${duration(change.timeouts.rejoin)} for ${node} to catch up and receive a canary write`,
-      ...(routers === '' ? [] : [`restores the previous routing state of ${node} in ${routers}`]),
+      ...routingEffects(input, (routers) => `restores the previous routing state of ${node} in ${routers}`),
     ],
   };
   const move = group.primaries.includes(node) ? [switchOver(input, group, node)] : [];

@@ -1,3 +1,5 @@
+import { reportedVersion } from '../../gates/facts.js';
+import { activeLevel } from '../../gates/levels.js';
 import {
   activeGates,
   fittingGates,
@@ -8,19 +10,21 @@ import {
   type StepGates,
 } from '../../gates/of-step.js';
 import { finished } from '../../plan/hash.js';
-import { notLearned, type PlanInput, removed, routersOf } from '../../plan/input.js';
+import { notLearned, type PlanInput, removed } from '../../plan/input.js';
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
 import { refusalsOf } from '../../plan/preconditions.js';
 import { artifactRefusals, notEmptyRefusals, severalGroupsRefusals } from '../../plan/refusals.js';
 import { withNodes, withRestarts } from '../../plan/restarts.js';
-import type { Draft } from '../../plan/steps.js';
+import { type Draft, routingEffects } from '../../plan/steps.js';
 import { approved, finish, levelsOf, prepare, switchByLastNode, switchFirst } from '../../plan/steps.js';
 import { understoodLevels } from '../../plan/understands.js';
+import { decidePlan } from '../../plan/verdict.js';
 import { compareVersions, series } from '../../plan/version-path.js';
 import type { MembersView } from '../../run/activities.js';
+import { membersOf } from '../../run/members.js';
 import type { ClusterSpec, RollingUpgradeSpec } from '../../spec.js';
 import { findNode, type GroupId, type GroupView, type NodeId, nodesOf, valueOf } from '../../view.js';
-import { type Pair, pairStates } from './next-replacement.js';
+import { type Pair, type PairState, pairStates } from './next-replacement.js';
 import { switchBefore } from './next-step.js';
 import type { UpgradePlanInput } from './plan.js';
 
@@ -48,32 +52,19 @@ export function planByMembership({ upgrade, file, ...facts }: MembershipPlanInpu
   const input = { ...facts, change: upgrade };
   const { change, view, seen, declared } = input;
   const [group] = view.groups;
-  const pairs = pairsOf(change.replacements);
-  const states = pairStates(pairs, seen);
+  const states = pairStates(pairsOf(change.replacements), seen);
   const open = states.filter((s) => !s.joined || !s.left);
-  const versionOf = (id: NodeId): string => {
+  const planNode = (id: NodeId, to: string): PlanNode => {
     const node = findNode(view, id);
-    return (node && valueOf(node.version)) ?? notLearned;
+    const role = (node && valueOf(node.role)) ?? none;
+    return { id, group: groupOf(input), role, from: reportedVersion(node) ?? notLearned, to };
   };
-  const roleOf = (id: NodeId): string => {
-    const node = findNode(view, id);
-    return (node && valueOf(node.role)) ?? none;
-  };
-  const groupId = groupOf(input);
-  const nodes: PlanNode[] = states.flatMap(({ old, fresh, joined, left }) => [
-    ...(left ? [] : [{ id: old, group: groupId, role: roleOf(old), from: versionOf(old), to: removed }]),
-    {
-      id: fresh,
-      group: groupId,
-      role: roleOf(fresh),
-      from: joined ? versionOf(fresh) : none,
-      to: change.to,
-    },
+  const nodes = states.flatMap(({ old, fresh, joined, left }): PlanNode[] => [
+    ...(left ? [] : [planNode(old, removed)]),
+    { ...planNode(fresh, change.to), ...(!joined && { from: none }) },
   ]);
   // A member that leaves is checked like one that is replaced: quorum, version path and rollback.
-  const changes = open
-    .filter((s) => !s.left)
-    .map(({ old }) => ({ id: old, group: groupId, role: roleOf(old), from: versionOf(old), to: removed }));
+  const changes = open.filter((s) => !s.left).map(({ old }) => planNode(old, removed));
   const steps = group && open.length > 0 ? stepsOf(input, group, open) : [];
   const unfit = severalGroupsRefusals(
     file ?? facts.cluster,
@@ -87,8 +78,7 @@ export function planByMembership({ upgrade, file, ...facts }: MembershipPlanInpu
     ...(open.length === 0 ? [] : refusalsOf(input, changes, [...steps, ...everyStep(input, states)])),
   ];
   const refusals = unfit.length > 0 ? unfit : found;
-  const kind = refusals.length > 0 ? 'refused' : open.length === 0 ? 'done' : 'possible';
-  const plan = { kind, nodes, steps: kind === 'possible' ? steps : [], refusals, windows: [] } as const;
+  const plan = decidePlan({ nodes, steps, refusals, windows: [], isDone: open.length === 0 });
   return finished(input, plan, {
     target: change.to,
     notes: [
@@ -97,46 +87,38 @@ export function planByMembership({ upgrade, file, ...facts }: MembershipPlanInpu
         .filter((id) => !nodes.some((n) => n.id === id) && !findNode(view, id))
         .map((id) => `${id} is not a cluster member and is not affected by this upgrade`),
     ],
-    levels: kind === 'possible' ? levelsOf(input) : undefined,
-    understands: kind === 'possible' ? understoodLevels(input, changes) : undefined,
+    levels: plan.kind === 'possible' ? levelsOf(input) : undefined,
+    understands: plan.kind === 'possible' ? understoodLevels(input, changes) : undefined,
   });
 }
 
 /** Every step, also those already taken: the spec of a run that is started again stays valid. */
-const everyStep = (input: Input, states: ReturnType<typeof pairStates>): PlanStep[] =>
+const everyStep = (input: Input, states: PairState[]): PlanStep[] =>
   approved(
     input,
     states.flatMap(({ old, fresh }) => [add(input, fresh), remove(input, old)]),
   );
 
-function stepsOf(input: Input, group: GroupView, open: ReturnType<typeof pairStates>): PlanStep[] {
+function stepsOf(input: Input, group: GroupView, open: PairState[]): PlanStep[] {
   const { change, rules } = input;
   const level = series(change.to, rules);
-  const active = group.featureLevel && valueOf(group.featureLevel.active);
+  const active = activeLevel(group);
   const before = rules.levels && switchBefore(group, level);
   const raised = rules.levels !== undefined && compareVersions(level, active ?? level) > 0;
   const cleared = raised || before !== undefined;
+  const newMembers = open.map((s) => s.fresh);
   const drafts: Draft[] = [
     prepare(input),
     ...(before ? [switchFirst(input, group, before.how)] : []),
     ...open.flatMap(({ old, fresh, joined, left }, i) => [
       ...(joined ? [] : [add(input, fresh)]),
-      ...(group.primaries.includes(old)
-        ? [
-            switchOver(
-              input,
-              group,
-              old,
-              open.map((s) => s.fresh),
-            ),
-          ]
-        : []),
+      ...(group.primaries.includes(old) ? [switchOver(input, group, old, newMembers)] : []),
       ...(raised && i === open.length - 1 ? [lastSwitch(input, group, old)] : []),
       ...(left ? [] : [remove(input, old, cleared && i === open.length - 1 ? level : undefined)]),
     ]),
     finish(input),
   ];
-  const members = new Set([...group.nodes.map((n) => n.id), ...open.map((s) => s.fresh)]);
+  const members = new Set([...group.nodes.map((n) => n.id), ...newMembers]);
   const staying = [...members].filter((id) => !open.some((s) => s.old === id));
   return withRestarts(input, approved(input, drafts), [withNodes(group, staying)]);
 }
@@ -169,14 +151,9 @@ const add = (input: Input, node: NodeId): Draft => ({
     `installs ${input.change.to} on ${node}, adds it as a learner, and starts it with an empty data directory`,
     `promotes ${node} to a voting member when it lags by at most ${input.change.learnerLag} log entries; removes the learner if the step is interrupted`,
     'verifies the new membership, and verifies replication with a canary write',
-    ...routed(input, (routers) => `enables ${node} in ${routers}`),
+    ...routingEffects(input, (routers) => `enables ${node} in ${routers}`),
   ],
 });
-
-function routed({ cluster }: Input, say: (routers: string) => string): string[] {
-  const routers = routersOf(cluster).join(', ');
-  return routers === '' ? [] : [say(routers)];
-}
 
 function joining(input: Input, node: NodeId): StepGates {
   const { to, learnerLag } = input.change;
@@ -206,7 +183,7 @@ const remove = (input: Input, node: NodeId, active?: string): Draft => ({
     active: activeGates(groupOf(input), active),
   }),
   effects: [
-    ...routed(input, (routers) => `disables ${node} in ${routers}`),
+    ...routingEffects(input, (routers) => `disables ${node} in ${routers}`),
     `removes ${node} from the member list and verifies that it no longer serves clients`,
     `retains the data directory of ${node}; a rollback adds the node back as a new member`,
   ],
@@ -232,7 +209,7 @@ const switchOver = (
 });
 
 function downRefusals({ change, rules }: Input, group: GroupView | undefined): Refusal[] {
-  const active = group?.featureLevel && valueOf(group.featureLevel.active);
+  const active = activeLevel(group);
   const to = series(change.to, rules);
   if (active === undefined || !(compareVersions(to, active) < 0)) return [];
   if (rules.levels?.joinsWhileDowngrading === true) return [];
@@ -248,7 +225,7 @@ function downRefusals({ change, rules }: Input, group: GroupView | undefined): R
 /** Every member is replaced or on the target already, and no node is named twice. */
 function pairRefusals(
   { change, cluster, view, capabilities, declared }: Input & { declared: readonly NodeId[] },
-  states: ReturnType<typeof pairStates>,
+  states: PairState[],
 ): Refusal[] {
   if (!capabilities.membership) {
     return [
@@ -262,10 +239,9 @@ function pairRefusals(
   const named = states.flatMap((s) => [s.old, s.fresh]);
   const twice = named.filter((id, i) => named.indexOf(id) !== i);
   const unknown = named.filter((id) => !declared.includes(id));
-  const missing = cluster.nodes.filter((n) => {
-    const seen = findNode(view, n.id);
-    return !named.includes(n.id) && (!seen || valueOf(seen.version) !== change.to);
-  });
+  const missing = cluster.nodes.filter(
+    ({ id }) => !named.includes(id) && reportedVersion(findNode(view, id)) !== change.to,
+  );
   return [
     ...twice.map((id) => ({
       code: 'REPLACEMENT_CLASH',
@@ -291,11 +267,10 @@ function pairRefusals(
 /** A new node brings no data, and its host has the target. */
 function targetRefusals(
   { change, artifacts, seen }: Input & { seen: MembersView },
-  states: ReturnType<typeof pairStates>,
+  states: PairState[],
 ): Refusal[] {
-  const members = (seen.members && valueOf(seen.members)) ?? [];
   return states
-    .filter((s) => !members.some((m) => m.node === s.fresh))
+    .filter((s) => !membersOf(seen).includes(s.fresh))
     .flatMap(({ fresh }) => [
       ...notEmptyRefusals(fresh, seen.empty[fresh]),
       ...artifactRefusals(artifacts, { node: fresh, version: change.to, purpose: 'upgrade' }),

@@ -1,6 +1,8 @@
+import { reportedVersion } from '../../gates/facts.js';
 import { compareVersions } from '../../plan/version-path.js';
 import type { MembersView } from '../../run/activities.js';
-import { type GroupId, type NodeId, valueOf } from '../../view.js';
+import { membersOf, unreadableMemberList, votersOf } from '../../run/members.js';
+import { type GroupId, type GroupView, type NodeId, valueOf } from '../../view.js';
 import { type NextStep, switchBefore } from './next-step.js';
 
 export type NextReplacement =
@@ -21,17 +23,7 @@ export function nextReplacement(input: {
   const { seen, pairs, level } = input;
   const group = seen.view?.groups[0];
   const members = seen.members && valueOf(seen.members);
-  if (!members || group?.primaries.length !== 1) {
-    const why =
-      seen.members?.kind === 'unknown'
-        ? seen.members.reason
-        : 'the cluster does not have exactly one reachable leader';
-    return {
-      kind: 'stuck',
-      message: `could not read the member list: ${why}`,
-      remedy: 'Check the server logs, and retry after the members have elected a leader.',
-    };
-  }
+  if (!members || group?.primaries.length !== 1) return { kind: 'stuck', ...unreadableMemberList(seen) };
   const before = level === undefined ? undefined : switchBefore(group, level);
   if (before?.how === 'lower') {
     return {
@@ -60,13 +52,8 @@ export function nextReplacement(input: {
 }
 
 /** A member whose version is not known may be the one that keeps the feature level down. */
-function holdsDown(
-  group: NonNullable<MembersView['view']>['groups'][number],
-  id: NodeId,
-  level: string,
-): boolean {
-  const node = group.nodes.find((n) => n.id === id);
-  const version = node && valueOf(node.version);
+function holdsDown(group: GroupView, id: NodeId, level: string): boolean {
+  const version = reportedVersion(group.nodes.find((n) => n.id === id));
   return group.featureLevel !== undefined && (version === undefined || compareVersions(version, level) < 0);
 }
 
@@ -77,7 +64,7 @@ export interface Pair {
 }
 
 /** Where each pair stands, by the member list alone. */
-interface PairState extends Pair {
+export interface PairState extends Pair {
   /** The new node has its vote. */
   readonly joined: boolean;
   /** The old one is no member any more. */
@@ -86,13 +73,12 @@ interface PairState extends Pair {
 
 /** Pairs in the order of their names. The pair whose old member leads comes last (R-ROLL 11). */
 export function pairStates(pairs: readonly Pair[], seen: MembersView): PairState[] {
-  const members = (seen.members && valueOf(seen.members)) ?? [];
   const leads = seen.view?.groups[0]?.primaries[0];
   return [...pairs]
     .sort((a, b) => Number(a.old === leads) - Number(b.old === leads) || (a.old < b.old ? -1 : 1))
     .map((pair) => ({
       ...pair,
-      joined: members.some((m) => m.node === pair.fresh && m.role === 'voter'),
-      left: !members.some((m) => m.node === pair.old),
+      joined: votersOf(seen).includes(pair.fresh),
+      left: !membersOf(seen).includes(pair.old),
     }));
 }

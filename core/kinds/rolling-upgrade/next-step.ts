@@ -1,3 +1,4 @@
+import { isDistance } from '../../gates/facts.js';
 import type { SwitchKind } from '../../plan/plan.js';
 import { compareVersions } from '../../plan/version-path.js';
 import type { NodeProgress } from '../../run/state.js';
@@ -217,7 +218,7 @@ function replacedRank(group: GroupView, node: NodeView): number {
 
 function lag(node: NodeView): number {
   const seen = valueOf(node.lag);
-  return seen !== undefined && Number.isFinite(seen) && seen >= 0 ? seen : Number.POSITIVE_INFINITY;
+  return seen !== undefined && isDistance(seen) ? seen : Number.POSITIVE_INFINITY;
 }
 
 /** The order does not depend on the locale: replayed code must sort alike on every worker. */

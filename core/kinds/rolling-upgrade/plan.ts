@@ -15,9 +15,10 @@ import { severalGroupsRefusals } from '../../plan/refusals.js';
 import { asIrreversible, irreversibleRefusals, rollbackOf } from '../../plan/reversibility.js';
 import { levelsOf, stepsOf } from '../../plan/steps.js';
 import { understoodLevels } from '../../plan/understands.js';
+import { cutOffGroups, decidePlan } from '../../plan/verdict.js';
 import { knownBad, series } from '../../plan/version-path.js';
 import type { RollingUpgradeSpec } from '../../spec.js';
-import { findNode, type GroupId, nodesOf, valueOf } from '../../view.js';
+import { findNode, nodesOf, valueOf } from '../../view.js';
 
 export interface UpgradePlanInput extends PlanFacts {
   readonly upgrade: RollingUpgradeSpec;
@@ -39,27 +40,18 @@ export function planRollingUpgrade({ upgrade, ...seen }: UpgradePlanInput): Plan
     facts,
     steps.some((s) => s.action.kind === 'switchover'),
   );
-  const { change } = input;
-  const found = onTarget
+  const refusals = onTarget
     ? refusalsOfDone(input)
     : [
         ...risingRefusals(input),
         ...irreversibleRefusals(input, changes),
         ...refusalsOf(input, changes, steps),
       ];
-  const cutOff = cutOffGroups(input, found);
-  const refusals = cutOff ? [cutOffRefusal(cutOff)] : found;
-  const kind = refusals.length > 0 ? 'refused' : onTarget ? 'done' : 'possible';
-  const plan = {
-    kind,
-    nodes,
-    // Steps of a refused plan would promise what will not be done.
-    steps: kind === 'possible' ? steps : [],
-    refusals,
-    windows: onTarget ? [] : acceptedWindows(input, changes),
-  } as const;
+  const cutOff = cutOffGroups(input, refusals);
+  const windows = acceptedWindows(input, changes);
+  const plan = decidePlan({ nodes, steps, refusals, windows, cutOff, isDone: onTarget });
   return finished(input, plan, {
-    target: change.to,
+    target: upgrade.to,
     notes: onTarget ? notesOfDone(input) : notesOf(input, changes, plan.steps),
     routineNotes: [
       ...fetchNotes(input),
@@ -68,10 +60,9 @@ export function planRollingUpgrade({ upgrade, ...seen }: UpgradePlanInput): Plan
       // The acknowledged risk already gives this information.
       ...(plan.windows.some((w) => w.name === 'asynchronous-replication') ? durabilityNotes(input) : []),
     ],
-    levels: kind === 'possible' ? levelsOf(input) : undefined,
-    understands: kind === 'possible' ? understoodLevels(input, changes) : undefined,
-    cutOff,
-    ...(kind === 'possible' && rollback && { rollback }),
+    levels: plan.kind === 'possible' ? levelsOf(input) : undefined,
+    understands: plan.kind === 'possible' ? understoodLevels(input, changes) : undefined,
+    ...(plan.kind === 'possible' && rollback && { rollback }),
   });
 }
 
@@ -84,36 +75,6 @@ const risingRefusals = (input: PlanInput): Refusal[] =>
         'Use a separate cluster file for each replication group.',
       )
     : [];
-
-/** Refusals that follow from nodes being down, or without a primary. */
-const ofStoppedNodes: readonly string[] = [
-  'NO_PRIMARY',
-  'NODE_UNREACHABLE',
-  'NODE_NOT_SERVING',
-  'NODE_STATE_UNKNOWN',
-  'NOT_IN_SYNC',
-  'NOT_FOLLOWING_PRIMARY',
-  'NO_QUORUM',
-  // While nodes are down, clients wait at the router, and the router cannot log in.
-  'ROUTER_PAUSED',
-  'ROUTER_NO_LOGIN',
-];
-
-/** Groups that a run has left stopped. Other refusals come first: the cluster file may name other data. */
-export function cutOffGroups(
-  { cutOff }: PlanInput,
-  found: readonly Refusal[],
-): readonly GroupId[] | undefined {
-  const isLeft = cutOff !== undefined && cutOff.length > 0 && found.length > 0;
-  return isLeft && found.every((r) => ofStoppedNodes.includes(r.code)) ? cutOff : undefined;
-}
-
-export const cutOffRefusal = (groups: readonly GroupId[]): Refusal => ({
-  code: 'CUT_OFF',
-  message: `another run stopped nodes in group ${groups.join(', ')} and has not restarted them`,
-  remedy:
-    'If the other run is still active, wait for it to finish. If it was terminated, start a new run, which first restores a writable primary and restarts the stopped nodes.',
-});
 
 /** Notes for the reader of a plan, which forbid nothing. */
 export function notesOf(

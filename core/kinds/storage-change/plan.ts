@@ -7,11 +7,11 @@ import { obstacleRefusals, unknownNodeRefusals } from '../../plan/refusals.js';
 import { restartSteps } from '../../plan/restarts.js';
 import { clientNotes, proofRefusals, sameSoftware } from '../../plan/same-software.js';
 import { approved, type Draft, finish, prepare, switchOver, windowEffects } from '../../plan/steps.js';
+import { cutOffGroups, decidePlan } from '../../plan/verdict.js';
 import type { StorageProspect } from '../../ports/storage.js';
 import type { StorageChangeSpec } from '../../spec.js';
 import { duration } from '../../format.js';
 import { type GroupView, valueOf } from '../../view.js';
-import { cutOffGroups, cutOffRefusal } from '../rolling-upgrade/plan.js';
 import { storageWords } from './kind.js';
 import { type OpenNode, openNodes } from './next-node.js';
 import { changingNode, type StorageViews } from './run.js';
@@ -61,33 +61,19 @@ export function planStorageChange(seen: SeenStorage): Plan {
   const halfway = open.filter((o) => o.storage.serves === 'neither').map((o) => o.node);
   const isOurs = halfway.length > 0 && !found.some((r) => r.code === 'DATA_HELD');
   const cutOff = isOurs ? halfway.map((n) => n.group) : cutOffGroups(input, found);
-  const refusals = cutOff ? [cutOffRefusal(cutOff)] : found;
-  const kind = refusals.length > 0 ? 'refused' : isDone ? 'done' : 'possible';
-  const isPossible = kind === 'possible';
-  const plan = finished(
-    input,
-    {
-      kind,
-      nodes,
-      refusals,
-      steps: isPossible ? steps : [],
-      windows: isDone ? [] : acceptedWindows(input, nodes),
-    },
-    {
-      target: storageWords(storageChange.to),
-      cutOff,
-      notes: isPossible ? [...(facts.notes ?? []), ...(prospect?.notes ?? []), ...clientNotes(input)] : [],
-    },
-    {
-      to: storageChange.to,
-      stopsNode: prospect?.stopsNode,
-      nodes: Object.fromEntries(
-        open.map(({ node, cutsOver, storage }) => [node.id, { cutsOver, hasOther: storage.hasOther }]),
-      ),
-    },
+  const windows = acceptedWindows(input, nodes);
+  const plan = decidePlan({ nodes, steps, refusals: found, windows, cutOff, isDone });
+  const notes = [...(facts.notes ?? []), ...(prospect?.notes ?? []), ...clientNotes(input)];
+  const summary = { target: storageWords(storageChange.to), notes: plan.kind === 'possible' ? notes : [] };
+  const changes = Object.fromEntries(
+    open.map(({ node, cutsOver, storage }) => [node.id, { cutsOver, hasOther: storage.hasOther }]),
   );
   return {
-    ...plan,
+    ...finished(input, plan, summary, {
+      to: storageChange.to,
+      stopsNode: prospect?.stopsNode,
+      nodes: changes,
+    }),
     storage: prospect && { stopsNode: prospect.stopsNode, halfway: halfway.map((n) => n.id) },
   };
 }
@@ -114,18 +100,15 @@ function stepsOf(input: PlanInput, seen: SeenStorage, open: readonly OpenNode[])
   const { groups } = input.view;
   const moves = (group: GroupView, { node, cutsOver }: OpenNode): boolean =>
     cutsOver && group.primaries.includes(node.id);
+  const isMoved = (group: GroupView): boolean => open.some((one) => moves(group, one));
+  const changed = open.map((o) => o.node.id).sort();
   const accept: Draft = {
     id: 'accept',
     title: 'Delete the old storage',
     action: { kind: 'accept' },
     reversibility: 'none',
     gates: finish(input).gates,
-    effects: [
-      `deletes the old storage of ${open
-        .map((o) => o.node.id)
-        .sort()
-        .join(', ')}`,
-    ],
+    effects: [`deletes the old storage of ${changed.join(', ')}`],
   };
   return approved(input, [
     prepare(input),
@@ -135,13 +118,7 @@ function stepsOf(input: PlanInput, seen: SeenStorage, open: readonly OpenNode[])
         .map((g): Draft => ({ ...switchOver(input, g, one.node.id), reversibility: 'free' })),
       change(input, seen, one),
     ]),
-    ...groups.flatMap((g) =>
-      restartSteps(
-        input,
-        g,
-        open.some((one) => moves(g, one)),
-      ),
-    ),
+    ...groups.flatMap((g) => restartSteps(input, g, isMoved(g))),
     accept,
     finish(input),
   ]).map((s) => (s.id === 'accept' && seen.storageChange.acceptance ? { ...s, approval: true } : s));

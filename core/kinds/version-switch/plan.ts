@@ -1,13 +1,14 @@
 import { whyUnreachable } from '../../gates/facts.js';
 import { checkLevelActive } from '../../gates/judge.js';
-import { whyLevelUnsupported } from '../../gates/levels.js';
+import { activeLevel, whyLevelUnsupported } from '../../gates/levels.js';
 import { commandedGates, commandGates, endCopies, gateNames } from '../../gates/of-step.js';
 import { comparesAtEnd, savingEffects } from '../../plan/capabilities.js';
 import { finished } from '../../plan/hash.js';
 import { acceptedWindows, notLearned, type PlanFacts, type PlanInput, planNodes } from '../../plan/input.js';
 import type { Plan, Refusal } from '../../plan/plan.js';
 import { refusalsOf, refusalsOfDone } from '../../plan/preconditions.js';
-import { approved, closing, type Draft, prepare } from '../../plan/steps.js';
+import { approved, closing, type Draft, finishStep, prepare } from '../../plan/steps.js';
+import { decidePlan } from '../../plan/verdict.js';
 import { compareVersions } from '../../plan/version-path.js';
 import type { VersionSwitchSpec } from '../../spec.js';
 import { duration } from '../../format.js';
@@ -36,29 +37,21 @@ export function planVersionSwitch({ versionSwitch, ...seen }: SwitchPlanInput): 
     ? refusalsOfDone(input)
     : [...refusalsOf(input, [], steps), ...levelRefusals(input, from)];
   const refusals = unfit.length > 0 ? unfit : found;
-  const kind = refusals.length > 0 ? 'refused' : isDone ? 'done' : 'possible';
-  const plan = {
-    kind,
-    nodes: planNodes(input).map((n) => {
-      const level = findNode(view, n.id)?.featureLevel;
-      return { ...n, to: n.from, level: (level && valueOf(level)) ?? notLearned };
-    }),
-    steps: kind === 'possible' ? steps : [],
-    refusals,
-    windows: isDone ? [] : acceptedWindows(input, []),
-  } as const;
+  const nodes = planNodes(input).map((n) => {
+    const level = findNode(view, n.id)?.featureLevel;
+    return { ...n, to: n.from, level: (level && valueOf(level)) ?? notLearned };
+  });
+  const plan = decidePlan({ nodes, steps, refusals, windows: acceptedWindows(input, []), isDone });
   return finished(input, plan, {
     target: `feature level ${to}`,
     notes: notesOf(input, [], plan.steps),
-    levels: kind === 'possible' ? { from, to } : undefined,
+    levels: plan.kind === 'possible' ? { from, to } : undefined,
   });
 }
 
-const activeIn = (g: GroupView): string | undefined => g.featureLevel && valueOf(g.featureLevel.active);
-
 /** The feature level that the cluster is on. Some groups may be on the target already: a run has ended between two of them. */
 function levelOf(groups: readonly GroupView[], to: string): string {
-  const levels = groups.flatMap((g) => activeIn(g) ?? []);
+  const levels = groups.flatMap((g) => activeLevel(g) ?? []);
   return levels.find((level) => level !== to) ?? levels[0] ?? '';
 }
 
@@ -67,6 +60,7 @@ function command(input: PlanInput, from: string): Draft {
   const { burnIn } = change.switch;
   const { to } = change;
   const goesDown = compareVersions(to, from) < 0;
+  const pending = view.groups.filter((g) => activeLevel(g) !== to).map((g) => g.id);
   const back = goesDown || capabilities.versionSwitch?.lowers === true;
   return {
     id: commandStep,
@@ -76,14 +70,7 @@ function command(input: PlanInput, from: string): Draft {
     gates: gateNames(
       ...view.groups.map((g) =>
         commandGates(
-          {
-            group: g.id,
-            from,
-            to,
-            members: g.nodes.map((n) => n.id),
-            burnIn,
-            means: capabilities,
-          },
+          { group: g.id, from, to, members: g.nodes.map((n) => n.id), burnIn, means: capabilities },
           change,
         ),
       ),
@@ -94,10 +81,7 @@ function command(input: PlanInput, from: string): Draft {
       `${goesDown ? 'lowers' : 'raises'} the feature level with one replicated command, without restarting any node`,
       ...(view.groups.length > 1
         ? [
-            `checks all replication groups first, then changes them one at a time (${view.groups
-              .filter((g) => activeIn(g) !== to)
-              .map((g) => g.id)
-              .join(', ')}), so their feature levels differ briefly`,
+            `checks all replication groups first, then changes them one at a time (${pending.join(', ')}), so their feature levels differ briefly`,
           ]
         : []),
       `waits up to ${duration(change.timeouts.gate)} for every node to report feature level ${to}`,
@@ -109,10 +93,7 @@ function command(input: PlanInput, from: string): Draft {
 }
 
 const finish = (input: PlanInput): Draft => ({
-  id: 'finish',
-  title: 'Verify, clean up and write the report',
-  action: { kind: 'finish' },
-  reversibility: 'free',
+  ...finishStep,
   gates: gateNames({
     end: input.view.groups.flatMap((g) => commandedGates(g.id, input.change.to)),
     ...endCopies(input.capabilities),
@@ -148,45 +129,36 @@ function levelRefusals(input: PlanInput, from: string): Refusal[] {
   const { change, view, capabilities } = input;
   const { to } = change;
   const order = compareVersions(to, from);
-  return [
-    ...view.groups.flatMap((g) => differingRefusals(g, activeIn(g) === to ? to : from)),
-    // A node that does not answer is refused for that.
-    ...nodesOf(view).flatMap((n): Refusal[] => {
-      const objection = whyUnreachable(n) ? undefined : whyLevelUnsupported(n, to);
-      if (!objection) return [];
-      return [
-        {
-          code: 'LEVEL_NOT_UNDERSTOOD',
-          node: n.id,
-          message: `${n.id} runs ${valueOf(n.version) ?? 'an unknown version'}: ${objection.observed}`,
-          remedy: `Upgrade ${n.id} to a release that supports feature level ${to}.`,
-        },
-      ];
-    }),
-    ...(order < 0 && capabilities.versionSwitch?.lowers !== true
-      ? [
-          {
-            code: 'LEVEL_DOWNGRADE',
-            message: `${view.system} does not support lowering the feature level from ${from} to ${to}`,
-            remedy: `Specify a feature level higher than ${from}. To return to a lower level, restore a backup.`,
-          },
-        ]
-      : []),
-    ...(Number.isNaN(order) && from !== ''
-      ? [
-          {
-            code: 'FEATURE_LEVEL_UNKNOWN',
-            message: `the current feature level "${from}" is not numeric and cannot be compared with ${to}`,
-            remedy: `Change the feature level with the tools that ${view.system} provides.`,
-          },
-        ]
-      : []),
-  ];
+  const refusals = view.groups.flatMap((g) => differingRefusals(g, activeLevel(g) === to ? to : from));
+  for (const n of nodesOf(view)) {
+    // An unreachable node already has its own failed check.
+    const objection = whyUnreachable(n) ? undefined : whyLevelUnsupported(n, to);
+    if (objection)
+      refusals.push({
+        code: 'LEVEL_NOT_UNDERSTOOD',
+        node: n.id,
+        message: `${n.id} runs ${valueOf(n.version) ?? 'an unknown version'}: ${objection.observed}`,
+        remedy: `Upgrade ${n.id} to a release that supports feature level ${to}.`,
+      });
+  }
+  if (order < 0 && capabilities.versionSwitch?.lowers !== true)
+    refusals.push({
+      code: 'LEVEL_DOWNGRADE',
+      message: `${view.system} does not support lowering the feature level from ${from} to ${to}`,
+      remedy: `Specify a feature level higher than ${from}. To return to a lower level, restore a backup.`,
+    });
+  if (Number.isNaN(order) && from !== '')
+    refusals.push({
+      code: 'FEATURE_LEVEL_UNKNOWN',
+      message: `the current feature level "${from}" is not numeric and cannot be compared with ${to}`,
+      remedy: `Change the feature level with the tools that ${view.system} provides.`,
+    });
+  return refusals;
 }
 
 /** Nodes that have not come to the feature level of their group need somebody to look, not another change. */
 function differingRefusals(group: GroupView, from: string): Refusal[] {
-  if (activeIn(group) === undefined || group.nodes.some(whyUnreachable)) return [];
+  if (activeLevel(group) === undefined || group.nodes.some(whyUnreachable)) return [];
   const { verdict, observed } = checkLevelActive(group, from);
   if (verdict === 'pass') return [];
   return [

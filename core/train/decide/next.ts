@@ -1,6 +1,6 @@
 import type { SeenRun, Train, TrainCluster, TrainDecision, TrainEnding } from '../state.js';
 import { isHalted, isInProgress, own, whyOf } from '../state.js';
-import { counted } from '../../format.js';
+import { counted, plural } from '../../format.js';
 import { some } from '../words.js';
 import { abridge } from './abridge.js';
 import { foresee } from './forecast.js';
@@ -196,7 +196,7 @@ function waitForPeople(turn: CalledTurn, halted: boolean): void {
   });
   const [first] = needy;
   if (!first) return;
-  const text = `${some(needy.map((c) => c.name))} ${needy.length === 1 ? 'needs' : 'need'} attention`;
+  const text = `${some(needy.map((c) => c.name))} ${plural(needy.length, 'needs', 'need')} attention`;
   const help = helpFor(turn);
   const commands = help.length > 0 ? help : [`rollgate status ${first.name}`];
   if (!halted) progress.waits.push({ kind: 'person', text, commands });
@@ -238,7 +238,7 @@ function end(turn: Turn, ending: TrainEnding): void {
   const waiting =
     left.length === 0
       ? ''
-      : `; ${some(left)} still ${left.length === 1 ? 'has a run' : 'have runs'} waiting for an operator`;
+      : `; ${some(left)} still ${plural(left.length, 'has a run', 'have runs')} waiting for an operator`;
   const lost = progress.lost === undefined ? '' : `; ${counted(progress.lost, 'acknowledged write')} lost`;
   const text = `${endingLabels[ending]} (${counted(clusters.length, 'cluster')}: ${tally(turn, clusters)})${lost}${waiting}`;
   Object.assign(progress, { status: ending, endedAt: at, waits: [], forecast: undefined });

@@ -69,7 +69,9 @@ function approved(
   mayStart: boolean,
 ): TrainCluster[] {
   const { train, progress } = turn;
-  const [unplanned, unasked, allowed] = [[] as TrainCluster[], [] as TrainCluster[], [] as TrainCluster[]];
+  const unplanned: TrainCluster[] = [];
+  const unasked: string[] = [];
+  const allowed: TrainCluster[] = [];
   const documents = documentsOf(turn);
   for (const cluster of pending) {
     const { terms, busySince } = progressOf(turn, cluster.name);
@@ -78,7 +80,7 @@ function approved(
     } else if (own(train.wanted.approved, cluster.name) === terms.hash) {
       allowed.push(cluster);
       if (terms.risks) change(turn, cluster.name, { terms: { ...terms, risks: undefined } });
-    } else unasked.push(cluster);
+    } else unasked.push(cluster.name);
   }
   if (unplanned.length > 0) {
     const room = mayStart ? plansAtOnce - train.underway.filter((a) => a.kind === 'plan').length : 0;
@@ -88,12 +90,7 @@ function approved(
       kind: 'plans',
       text: `planning ${counted(unplanned.length, 'cluster')} in wave ${wave.name} before requesting approval`,
     });
-  } else if (unasked.length > 0)
-    ask(
-      turn,
-      wave,
-      unasked.map((c) => c.name),
-    );
+  } else if (unasked.length > 0) ask(turn, wave, unasked);
   return allowed;
 }
 
