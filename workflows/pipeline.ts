@@ -84,16 +84,12 @@ function begin({ pipeline: spec, stages }: PipelineInput): PipelineState {
     direction: 'forward',
     stages: stages.map((stage, i) => ({
       name: documentOf(stage).name,
-      ...aimOf(stage),
+      kind: nameOfStage(stage),
+      to: kindOfSpec(stage).stage?.to(stage) ?? '',
       runId: `${runId}.${i + 1}`,
     })),
   };
 }
-
-const aimOf = (spec: StageSpec): Pick<PipelineState['stages'][number], 'kind' | 'to'> => ({
-  kind: nameOfStage(spec),
-  to: kindOfSpec(spec).stage?.to(spec) ?? '',
-});
 
 /** A stage at its start, under a name of its own in scratch objects. */
 function stateOf(stages: readonly StageSpec[], pipeline: PipelineState, index: number): StageRunState {

@@ -1,9 +1,10 @@
 import { nextStage, type NextStage } from '../../core/kinds/cluster-formation/next-stage.js';
+import type { FollowUp } from '../../core/ports/consumers.js';
 import type { FormationView } from '../../core/run/activities.js';
 import type { FormationInput } from '../../core/run/input.js';
 import { knownMembers, membersOf } from '../../core/run/members.js';
+import type { FormationRunSpec } from '../../core/run/specs.js';
 import type { FormationRunState, RunState } from '../../core/run/state.js';
-import { failedWith } from '../../core/run/status.js';
 import type { ClusterSpec } from '../../core/spec.js';
 import { valueOf } from '../../core/view.js';
 import { withOnly } from '../../core/with-only.js';
@@ -14,10 +15,9 @@ import { failStep } from '../engine/failure.js';
 import { finish } from '../engine/finish.js';
 import { focus, loop, patienceMs } from '../engine/loop.js';
 import { outcome } from '../engine/outcome.js';
-import { acceptPlan, needsPrepare, planned, prepareOnce } from '../engine/prepare.js';
-import { addEvent } from '../engine/record.js';
-import { interruptible, newState, runOf } from '../engine/run.js';
-import { setWork } from '../engine/status.js';
+import { acceptPlan, initialProgress, needsPrepare, planned, prepareOnce } from '../engine/prepare.js';
+import { startRollback } from '../engine/record.js';
+import { interruptible, newState, type Procedure, runOf } from '../engine/run.js';
 import { confirmSwitchover } from '../nodes/switchover.js';
 import type { FormationRun } from './steps.js';
 import { expandBy, initSeed, removeFrom, serveSeed, transferTo, verifyMembers } from './steps.js';
@@ -27,27 +27,14 @@ import { expandBy, initSeed, removeFrom, serveSeed, transferTo, verifyMembers } 
  * from the mode file and the member list, until no stage that was asked for is left.
  */
 export async function clusterFormation(input: FormationInput): Promise<RunState> {
-  const run = createRun(input);
+  const spec = { cluster: input.cluster, formation: input.formation, stages: input.stages };
+  const run = runOf(input.state ?? begin(spec), formationProcedure, (state) => ({ ...spec, state }));
   installControls(run);
   if (input.rollback === true && run.state.direction === 'forward') goBack(run);
   const ended =
     run.state.direction === 'forward' ? await planned(run, () => plan(run, input.expectPlan)) : undefined;
   await finish(run, ended ?? (await loop(run, 'forming', turnOnce)));
   return outcome(run.state);
-}
-
-function createRun(input: FormationInput): FormationRun {
-  const { cluster, formation, stages } = input;
-  return runOf(
-    input.state ?? begin(input),
-    { goBack, giveUp, isHalfDone, probed, isResumable: true },
-    (state) => ({
-      cluster,
-      formation,
-      stages,
-      state,
-    }),
-  );
 }
 
 /** The probe starts before the new members join, and must keep writing if the seed is removed. */
@@ -60,32 +47,17 @@ function probed({ state: { spec }, target }: FormationRun): { readonly cluster: 
 const isHalfDone = ({ state }: FormationRun): boolean =>
   ['preparing', 'seeded'].includes(state.formation.mode);
 
-function begin({ cluster, formation, stages }: FormationInput): FormationRunState {
-  const fresh = newState<FormationRunState>({ cluster, formation, stages });
-  const token = `${cluster.name}-${fresh.run.id}`;
+function begin(spec: FormationRunSpec): FormationRunState {
+  const fresh = newState<FormationRunState>(spec);
+  const token = `${spec.cluster.name}-${fresh.run.id}`;
   return { ...fresh, formation: { mode: 'standalone', checkpoint: '', checkpoints: [], token } };
 }
 
 async function plan(run: FormationRun, expected: string | undefined): Promise<void> {
-  const { formation: spec } = run.state.spec;
-  const { stages } = run.state.spec;
-  const made = await actToPlan(
-    'makeFormationPlan',
-    `Plan the formation of cluster ${spec.cluster} (${stages.join(', ')})`,
-    {
-      ...run.target,
-      formation: spec,
-      stages,
-    },
-  );
-  run.state.nodes = made.nodes.map((n) => ({
-    id: n.id,
-    group: n.group,
-    from: n.from,
-    to: n.to,
-    roleBefore: n.role,
-    status: n.role === 'voter' ? 'complete' : 'pending',
-  }));
+  const { formation: spec, stages } = run.state.spec;
+  const summary = `Plan the formation of cluster ${spec.cluster} (${stages.join(', ')})`;
+  const made = await actToPlan('makeFormationPlan', summary, { ...run.target, formation: spec, stages });
+  run.state.nodes = made.nodes.map((n) => initialProgress(n, n.role === 'voter'));
   acceptPlan(run, made, expected, 'form plan');
 }
 
@@ -176,10 +148,8 @@ function remember(run: FormationRun, view: FormationView): void {
 }
 
 async function goBackToStandalone(run: FormationRun, view: FormationView): Promise<Answer | 'complete'> {
-  const {
-    formation: state,
-    spec: { formation: spec },
-  } = run.state;
+  const state = run.state.formation;
+  const spec = run.state.spec.formation;
   const { seed } = spec;
   return attempt(run, `rollback/${seed}`, `Restore ${seed} as a standalone node`, seed, async () => {
     const mode = valueOf(view.mode)?.mode ?? 'standalone';
@@ -206,21 +176,16 @@ async function goBackToStandalone(run: FormationRun, view: FormationView): Promi
   });
 }
 
-function goBack(run: FormationRun): void {
-  run.state.direction = 'back';
-  setWork(run.state, 'rolling-back');
-  addEvent(run, 'step', 'Rolling back to a standalone node');
-}
+const goBack = (run: FormationRun): void => startRollback(run, 'Rolling back to a standalone node');
 
-function giveUp(run: FormationRun): 'give-up' {
-  const {
-    formation: state,
-    spec: { formation: spec },
-  } = run.state;
-  run.state.leftUndone.push({
-    what: `${spec.seed} was left in formation mode "${state.mode}"`,
-    command: run.state.resumeHint,
-    error: failedWith(run.state)?.message ?? '',
-  });
-  return 'give-up';
-}
+const remainingWork = ({ state: { spec, formation, resumeHint } }: FormationRun): FollowUp[] => [
+  { what: `${spec.formation.seed} was left in formation mode "${formation.mode}"`, command: resumeHint },
+];
+
+const formationProcedure: Procedure<FormationRunState> = {
+  goBack,
+  remainingWork,
+  isHalfDone,
+  probed,
+  isResumable: true,
+};

@@ -23,10 +23,8 @@ async function reach(
   milestone: { name: string; mode: DataMode; from: readonly DataMode[]; next: string; node?: NodeId },
   limit: NotAfter = {},
 ): Promise<void> {
-  const {
-    formation: state,
-    spec: { formation: spec },
-  } = run.state;
+  const state = run.state.formation;
+  const spec = run.state.spec.formation;
   const node = milestone.node ?? spec.seed;
   const resumeHint = `rollgate form ${milestone.next} -f FILE (the files of cluster ${spec.cluster})`;
   await act(
@@ -63,10 +61,8 @@ const preparing = { mode: 'preparing', from: ['standalone', 'preparing'], next: 
  * seed; the standalone's own data is untouched until the last part.
  */
 export async function initSeed(run: FormationRun): Promise<void> {
-  const {
-    formation: state,
-    spec: { formation: spec },
-  } = run.state;
+  const state = run.state.formation;
+  const spec = run.state.spec.formation;
   const { seed, version } = spec;
   const { timeouts, poll } = run.settings;
   focus(run, [seed]);
@@ -83,19 +79,14 @@ export async function initSeed(run: FormationRun): Promise<void> {
   setStatus(run, seed, 'drained');
 
   addEvent(run, 'step', `Saving a snapshot of ${seed}`, seed);
-  const snapshot = await act('snapshotStandalone', `Save a snapshot of ${seed}`, {
-    ...run.target,
-    seed,
-    version,
-  });
+  const input = { ...run.target, seed, version };
+  const snapshot = await act('snapshotStandalone', `Save a snapshot of ${seed}`, input);
   state.snapshot = snapshot;
   await reach(run, { ...preparing, name: 'snapshot-saved' });
 
   setStatus(run, seed, 'upgrading');
   await act('restoreSeed', 'Restore the snapshot as the first member of a new cluster', {
-    ...run.target,
-    seed,
-    version,
+    ...input,
     snapshot,
     token: state.token,
   });
@@ -103,9 +94,7 @@ export async function initSeed(run: FormationRun): Promise<void> {
 
   addEvent(run, 'step', 'Verifying the restored data against the snapshot', seed);
   const verdict = await act('verifySeed', 'Verify the restored data against the snapshot', {
-    ...run.target,
-    seed,
-    version,
+    ...input,
     snapshot,
   });
   requirePass(
@@ -116,11 +105,11 @@ export async function initSeed(run: FormationRun): Promise<void> {
   );
   await reach(run, { ...preparing, name: 'seed-verified' });
 
-  const { kept } = await act('finalizeSeed', `Replace the data directory of ${seed} with the restored data`, {
-    ...run.target,
-    seed,
-    version,
-  });
+  const { kept } = await act(
+    'finalizeSeed',
+    `Replace the data directory of ${seed} with the restored data`,
+    input,
+  );
   state.kept = kept;
   await reach(run, {
     mode: 'seeded',
@@ -191,7 +180,6 @@ export async function verifyMembers(run: FormationRun, view: FormationView): Pro
   const group = progressOf(run, spec.seed).group;
   await passGates(run, {
     what: 'the cluster passes its final health checks',
-    timeoutMs: run.settings.timeouts.gate,
     gates: endGates(
       [{ group, versions: Object.fromEntries(members.map((id) => [id, spec.version])) }],
       undefined,

@@ -11,10 +11,10 @@ import { failStep } from '../engine/failure.js';
 import { finish, verifyEnd } from '../engine/finish.js';
 import { focus, loop } from '../engine/loop.js';
 import { outcome } from '../engine/outcome.js';
-import { acceptPlan, needsPrepare, planned, prepareOnce } from '../engine/prepare.js';
-import { addEvent, progressOf, remember } from '../engine/record.js';
+import { acceptPlan, initialProgress, needsPrepare, planned, prepareOnce } from '../engine/prepare.js';
+import { progressOf, remember, startRollback } from '../engine/record.js';
 import { newState, type Procedure, runOf } from '../engine/run.js';
-import { setWork } from '../engine/status.js';
+import { hasCompensation } from '../engine/saga.js';
 import { whileWritersAreWatched } from '../engine/writers.js';
 import {
   bringUp,
@@ -74,14 +74,10 @@ async function plan(run: GrowthRun, expected: string | undefined): Promise<void>
     await goOn(run, made, made.cutOff);
     made = await make();
   }
-  state.nodes = made.nodes.map(({ id, group, from, to, role, joins }) => ({
-    id,
-    group,
-    from,
-    to,
-    roleBefore: role,
-    status: made.kind === 'done' || (made.growth?.primaryStays && joins === 'no') ? 'complete' : 'pending',
-  }));
+  const primaryStays = made.growth?.primaryStays === true;
+  state.nodes = made.nodes.map((n) =>
+    initialProgress(n, made.kind === 'done' || (primaryStays && n.joins === 'no')),
+  );
   acceptPlan(run, made, expected, 'plan');
 }
 
@@ -94,8 +90,8 @@ async function turnOnce(run: GrowthRun): Promise<Answer | 'complete'> {
   return (state.direction === 'forward' ? forward : back)(run, view) ?? verify(run);
 }
 
-const isTakenOn = ({ state }: GrowthRun, node: NodeId): boolean =>
-  state.members.includes(node) || state.compensations.some((c) => c.id === joinerId(node));
+const isTakenOn = (run: GrowthRun, node: NodeId): boolean =>
+  run.state.members.includes(node) || hasCompensation(run, joinerId(node));
 
 /** Nodes that are no members and may have data: somebody could make one of them the primary. */
 const outsiders = (run: GrowthRun): NodeId[] =>
@@ -180,22 +176,16 @@ const growthProcedure: Procedure<GrowthRunState> = {
     const { state } = run;
     const added = (state.plan?.nodes ?? []).filter((n) => n.joins === 'add' && state.members.includes(n.id));
     const half = state.compensations.flatMap((c) => (c.kind === 'withdraw-node' ? [c.node] : []));
-    state.direction = 'back';
     state.open = [...half, ...added.map((n) => n.id).reverse()];
-    setWork(state, 'rolling-back');
-    addEvent(run, 'step', 'Rolling back to the original cluster membership');
+    startRollback(run, 'Rolling back to the original cluster membership');
   },
-  giveUp({ state }) {
-    for (const node of state.open.filter((id) => state.members.includes(id))) {
-      const error = state.status.failure?.message ?? '';
-      state.leftUndone.push({
+  remainingWork: ({ state }) =>
+    state.open
+      .filter((node) => state.members.includes(node))
+      .map((node) => ({
         what: `${node} is still a cluster member`,
         command: `remove ${node} from the cluster with the database's own administration tools`,
-        error,
-      });
-    }
-    return 'give-up';
-  },
+      })),
   undo: async (run, compensation) => {
     if (compensation.kind === 'withdraw-node') await withdraw(run, compensation.node);
   },
@@ -215,7 +205,6 @@ const growthProcedure: Procedure<GrowthRunState> = {
   leave: {
     objection: () =>
       'steps cannot be skipped when adding or rebuilding nodes; retry, roll back or abort instead',
-    take: () => undefined,
   },
   overtakenBy: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
   isResumable: true,

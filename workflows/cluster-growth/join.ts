@@ -10,7 +10,7 @@ import { pinIdentities, unpinIdentities } from '../engine/identities.js';
 import { focus } from '../engine/loop.js';
 import { addEvent, progressOf, setStatus } from '../engine/record.js';
 import { interruptible, type Run, targetWith } from '../engine/run.js';
-import { push, settle } from '../engine/saga.js';
+import { push, routingId, settle } from '../engine/saga.js';
 import { begin } from '../engine/windows.js';
 import { borrowRouting, rejoin } from '../nodes/replace.js';
 import { inPlace } from '../nodes/restarts.js';
@@ -55,12 +55,7 @@ export async function join(run: GrowthRun, node: NodeId): Promise<void> {
   const step = inPlace(run, node);
   const gates = growthGates({ ...step, joinsAs: state.plan?.growth?.joinsAs ?? 'replica' }, growth);
   if (!state.members.includes(node)) {
-    await passGates(run, {
-      what: `the cluster is ready for ${node} to join`,
-      timeoutMs: growth.timeouts.gate,
-      node,
-      gates: gates.before,
-    });
+    await passGates(run, { what: `the cluster is ready for ${node} to join`, node, gates: gates.before });
     await rehearse(run, step.to);
     focus(run, [...state.members, node]);
     unpinIdentities(run, withOnly(run.target.cluster, [node]), 'server');
@@ -146,7 +141,7 @@ export async function withdraw(run: GrowthRun, node: NodeId): Promise<void> {
   state.inherited = state.inherited?.filter((id) => id !== node);
   focus(run, state.members);
   settle(run, joinerId(node));
-  settle(run, `routing/${node}`);
+  settle(run, routingId(node));
   noteKept(run, node, { kept });
   setStatus(run, node, 'pending');
   if (!isOut) {

@@ -121,7 +121,7 @@ async function afterFailure(
   if (!failure) return (await turn(run)) ? 'done' : 'abort';
   if (at.id === 'plan') return 'give-up';
   if (rollsBackAutomatically(run)) {
-    if (state.direction === 'back') return run.procedure.giveUp(run);
+    if (state.direction === 'back') return giveUp(run);
     await letWritersGo(run);
     state.cause = failure;
     run.procedure.goBack(run, 'failure');
@@ -149,9 +149,15 @@ function recordObsoleteStep(run: Run, error: unknown, reason: string): void {
   addEvent(run, 'step', error instanceof Deferred ? reason : `Re-evaluating the next step: ${reason}`);
 }
 
+function giveUp(run: Run): Answer {
+  const error = failedWith(run.state)?.message ?? '';
+  for (const task of run.procedure.remainingWork?.(run) ?? []) run.state.leftUndone.push({ ...task, error });
+  return 'give-up';
+}
+
 function skipStep(run: Run, node: NodeId | undefined): void {
   if (node !== undefined) run.state.skipped.push(node);
-  else run.procedure.leave?.take(run);
+  else run.procedure.leave?.take?.(run);
 }
 
 /** Why the step does not fit the cluster any more: the next turn decides from how the cluster is now. */

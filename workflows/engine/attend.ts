@@ -2,8 +2,7 @@ import { condition, isCancellation } from '@temporalio/workflow';
 import { seesToPrimary } from '../../core/plan/capabilities.js';
 import { watch } from './activities.js';
 import { beside } from './beside.js';
-import { failureOf } from './failure.js';
-import { addEvent } from './record.js';
+import { addEvent, recordError } from './record.js';
 import type { Run } from './run.js';
 
 /** An operator may take a day; clients do not wait for that. @returns false: it has failed */
@@ -12,7 +11,7 @@ export async function writesFirst(run: Run): Promise<boolean> {
     await run.procedure.settle?.(run);
     return true;
   } catch (error) {
-    addEvent(run, 'failure', `Could not reconcile the primary and its replicas: ${failureOf(error).message}`);
+    recordError(run, 'Could not reconcile the primary and its replicas', error);
     return false;
   }
 }
@@ -74,7 +73,6 @@ async function watchRoles(run: Run): Promise<void> {
       pollMs: run.settings.poll * leisure,
     });
   } catch (error) {
-    if (!isCancellation(error))
-      addEvent(run, 'failure', `Could not monitor the cluster for failovers: ${failureOf(error).message}`);
+    if (!isCancellation(error)) recordError(run, 'Could not monitor the cluster for failovers', error);
   }
 }

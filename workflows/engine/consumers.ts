@@ -1,7 +1,7 @@
 import { patched } from '@temporalio/workflow';
 import { act } from './activities.js';
-import { failStep, failureOf } from './failure.js';
-import { addEvent } from './record.js';
+import { failStep } from './failure.js';
+import { addEvent, recordError } from './record.js';
 import { interruptible, type Run } from './run.js';
 
 /** A rollback does not wait for consumers. */
@@ -29,10 +29,10 @@ export async function reportAbandonedConsumers(run: Run): Promise<void> {
     );
     for (const { what, command } of state.followUps) addEvent(run, 'step', `${what}: ${command}`);
   } catch (error) {
-    addEvent(
+    recordError(
       run,
-      'failure',
-      `Could not check ${nodes.join(', ')} for abandoned replication slots and unarchived WAL: ${failureOf(error).message}`,
+      `Could not check ${nodes.join(', ')} for abandoned replication slots and unarchived WAL`,
+      error,
     );
   }
 }

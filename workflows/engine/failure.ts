@@ -54,3 +54,7 @@ export function failureOf(error: unknown, node?: NodeId): RunFailure {
     at: now(),
   };
 }
+
+/** Fails the step because the run state violates an invariant. */
+export const failInternal = (message: string): never =>
+  failStep('INTERNAL', message, 'Report this as a bug in rollgate.');

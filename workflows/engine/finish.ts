@@ -33,7 +33,6 @@ export async function verifyEnd(
   level: string | undefined,
   members: readonly NodeId[] = run.state.nodes.map((n) => n.id),
 ): Promise<void> {
-  const { settings } = run;
   const nodes = run.state.nodes.filter((n) => members.includes(n.id));
   const groups = [...new Set(nodes.map((n) => n.group))];
   const gates = endGates(
@@ -45,11 +44,7 @@ export async function verifyEnd(
     })),
     level,
   );
-  await passGates(run, {
-    what: 'the cluster passes its final health checks',
-    timeoutMs: settings.timeouts.gate,
-    gates,
-  });
+  await passGates(run, { what: 'the cluster passes its final health checks', gates });
   await compareAtEnd(run);
   if (hasConsumersToVerify(run)) await verifyConsumers(run);
   const { stall } = run.state;
@@ -61,7 +56,8 @@ export async function verifyEnd(
 }
 
 const waitingWriters = ({ what: message, causes }: Stall) => ({
-  ...({ code: 'WRITES_WAIT', message } as const),
+  code: 'WRITES_WAIT',
+  message,
   remedy:
     causes.map((c) => c.remedy).join(' ') ||
     'Make sure that each replication group has a primary and a quorum, and check the server log on the primary.',

@@ -13,7 +13,8 @@ interface Wait {
   /** Completes "wait until …" in the Temporal UI and in the timeout error. */
   readonly what: string;
   readonly gates: readonly Gate[];
-  readonly timeoutMs: number;
+  /** The default is `timeouts.gate`. */
+  readonly timeoutMs?: number;
   readonly node?: NodeId;
   readonly urgent?: boolean;
   /** In a migration: the cluster of the servers that gates ask about, and the pair of the streams. */
@@ -29,6 +30,7 @@ interface Wait {
 export async function passGates(run: Run, options: Wait): Promise<ClusterView | undefined> {
   const call = options.urgent === true ? actUrgently : act;
   let input = waitFor(run, options);
+  const limitMs = input.timeoutMs;
   const began = Date.now();
   for (;;) {
     const wait = await interruptible(run, () => call('awaitGates', `Wait until ${options.what}`, input));
@@ -40,7 +42,7 @@ export async function passGates(run: Run, options: Wait): Promise<ClusterView | 
     // The next turn of the loop puts that right, and then comes back to this step.
     const astray = run.shielded ? undefined : run.procedure.astray?.(run, wait.view);
     if (astray !== undefined) throw new Overtaken(astray);
-    const timeoutMs = Math.max(0, options.timeoutMs - (Date.now() - began));
+    const timeoutMs = Math.max(0, limitMs - (Date.now() - began));
     input = { ...input, timeoutMs, reported: wait.verdicts, held: wait.held };
   }
 }
@@ -48,7 +50,7 @@ export async function passGates(run: Run, options: Wait): Promise<ClusterView | 
 /** What the waiter is given. With `timeoutMs: 0` it looks once. */
 export const waitFor = (
   run: Run,
-  { gates, timeoutMs, on }: Pick<Wait, 'gates' | 'timeoutMs' | 'on'>,
+  { gates, timeoutMs = run.settings.timeouts.gate, on }: Pick<Wait, 'gates' | 'timeoutMs' | 'on'>,
 ): Parameters<Activities['awaitGates']>[0] => ({
   ...run.target,
   ...on,
@@ -72,9 +74,9 @@ const unmetText = ({ name, verdict, observed, required }: GateVerdict): string =
   `gate ${name} ${verdictTexts[verdict]}: ${observed} (required: ${required})`;
 
 function refuse(
-  { procedure }: Run,
+  { procedure, settings }: Run,
   verdicts: readonly GateVerdict[],
-  { what, timeoutMs, node, remedy }: Wait,
+  { what, timeoutMs = settings.timeouts.gate, node, remedy }: Wait,
 ): never {
   const held = verdicts.filter((v) => v.verdict !== 'pass');
   failStep(

@@ -1,17 +1,17 @@
 import { patched } from '@temporalio/workflow';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
-import type { Plan } from '../../core/plan/plan.js';
-import type { RunState } from '../../core/run/state.js';
+import type { Plan, PlanNode } from '../../core/plan/plan.js';
+import type { NodeProgress, RunState } from '../../core/run/state.js';
 import type { Ending, RunFailure } from '../../core/run/status.js';
 import { counted } from '../../core/format.js';
 import { act } from './activities.js';
 import { type Answer, attempt } from './attempt.js';
+import { firstCanary, hasFirstCanary } from './canary.js';
 import { now } from './failure.js';
-import { firstCanary, hasFirstCanary } from './first-canary.js';
 import { addEvent } from './record.js';
 import type { Run } from './run.js';
 import { holdData, runProbe, saveAndCompare } from './safeguards.js';
-import { borrow } from './saga.js';
+import { borrow, manualUndo } from './saga.js';
 import { setFailure } from './status.js';
 
 /** A rollback makes no new objects: it uses those of the way forward, or does without. */
@@ -39,36 +39,18 @@ async function fetchArtifacts(run: Run): Promise<void> {
 }
 
 export async function makeScratch(run: Run): Promise<void> {
-  borrow(
-    run,
-    {
-      id: 'scratch',
-      kind: 'scratch',
-      name: 'temporary test tables or keys for canary and probe writes',
-      value: 'present',
-      borrowedAt: now(),
-      giveBack: "remove rollgate's temporary test schema or keys from the cluster",
-    },
-    { kind: 'drop-scratch' },
-  );
+  const undo = { kind: 'drop-scratch' } as const;
+  const name = 'temporary test tables or keys for canary and probe writes';
+  borrow(run, { id: 'scratch', kind: 'scratch', name, value: 'present', giveBack: manualUndo(undo) }, undo);
   await act('createScratch', 'Create temporary tables or keys for test writes', run.target);
 }
 
 export async function startProbe(run: Run): Promise<void> {
   const { probe } = run.settings;
   if (!probe.enabled) return;
-  borrow(
-    run,
-    {
-      id: 'probe',
-      kind: 'probe',
-      name: 'the write probe process',
-      value: 'running',
-      borrowedAt: now(),
-      giveBack: "stop the probe process, whose PID is recorded in the run's report directory",
-    },
-    { kind: 'stop-probe' },
-  );
+  const undo = { kind: 'stop-probe' } as const;
+  const name = 'the write probe process';
+  borrow(run, { id: 'probe', kind: 'probe', name, value: 'running', giveBack: manualUndo(undo) }, undo);
   const writers = Math.max(probe.writers, run.state.plan?.means?.probedGroups ?? 1);
   await runProbe(run, `Start the write probe with ${counted(writers, 'writer')}`);
   addEvent(run, 'probe', `Started the write probe with ${counted(writers, 'writer')}`);
@@ -119,6 +101,11 @@ export function acceptPlan(run: Run, made: Plan, expected: string | undefined, c
     );
   } else if (made.kind === 'refused') setFailure(state, refused);
   addEvent(run, 'step', `Plan ${made.hash} ${planVerdicts[state.plan.kind]}`);
+}
+
+/** Creates the progress record of a planned node. */
+export function initialProgress({ id, group, from, to, role }: PlanNode, isComplete = false): NodeProgress {
+  return { id, group, from, to, roleBefore: role, status: isComplete ? 'complete' : 'pending' };
 }
 
 const planVerdicts: Readonly<Record<Plan['kind'], string>> = {

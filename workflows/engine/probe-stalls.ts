@@ -3,7 +3,7 @@ import { capitalized } from '../../core/format.js';
 import { act, watch } from './activities.js';
 import { beside } from './beside.js';
 import { failureOf } from './failure.js';
-import { addEvent } from './record.js';
+import { addEvent, recordError } from './record.js';
 import { type Run, writable } from './run.js';
 import { compensate } from './saga.js';
 
@@ -38,8 +38,7 @@ async function watchProbe(run: Run): Promise<void> {
         );
     }
   } catch (error) {
-    if (!isCancellation(error))
-      addEvent(run, 'failure', `Could not monitor the probe for stalled writes: ${failureOf(error).message}`);
+    if (!isCancellation(error)) recordError(run, 'Could not monitor the probe for stalled writes', error);
   }
 }
 

@@ -4,9 +4,10 @@ import type { Done } from '../../core/ports/data-system.js';
 import type { NodeProgress, TimelineEvent } from '../../core/run/state.js';
 import { changeText, verdictTexts } from '../../core/run/wording.js';
 import { type ClusterView, type NodeId, nodesOf, valueOf } from '../../core/view.js';
-import { now, StepFailure } from './failure.js';
+import { failStep, failureOf, now } from './failure.js';
 import { publish } from './publish.js';
 import type { Run } from './run.js';
+import { setWork } from './status.js';
 
 const maxTimeline = 1500;
 
@@ -54,14 +55,8 @@ export const notBefore = (earliest: string, at: string | undefined): string | un
 
 export function progressOf(run: Run, node: NodeId): NodeProgress {
   const found = run.state.nodes.find((n) => n.id === node);
-  if (!found)
-    throw new StepFailure({
-      code: 'INTERNAL',
-      message: `the run has no progress record for node ${node}`,
-      remedy: 'This is a bug in rollgate. Report it, and include the worker log.',
-      at: now(),
-    });
-  return found;
+  const remedy = 'This is a bug in rollgate. Report it, and include the worker log.';
+  return found ?? failStep('INTERNAL', `the run has no progress record for node ${node}`, remedy);
 }
 
 export function setStatus(run: Run, node: NodeId, status: NodeProgress['status'], reason?: string): void {
@@ -136,3 +131,14 @@ export function recordVerdicts(run: Run, verdicts: readonly GateVerdict[], isWai
   }
   publish(run.state);
 }
+
+/** Turns the run around, so that the next iteration of its loop starts the rollback. */
+export function startRollback(run: Run, eventText: string): void {
+  run.state.direction = 'back';
+  setWork(run.state, 'rolling-back');
+  addEvent(run, 'step', eventText);
+}
+
+/** Adds an error that does not fail the step to the timeline. */
+export const recordError = (run: Run, context: string, error: unknown): void =>
+  addEvent(run, 'failure', `${context}: ${failureOf(error).message}`);

@@ -1,13 +1,12 @@
 import { act } from './activities.js';
-import { failureOf, now } from './failure.js';
-import { addEvent } from './record.js';
+import { now } from './failure.js';
+import { addEvent, recordError } from './record.js';
 import type { Run } from './run.js';
 import { holdData, runProbe, saveAndCompare } from './safeguards.js';
+import { hasCompensation } from './saga.js';
 
 /** A wait of more than this is worth giving back probe and timers for, ms. The lease of the probe lasts a day. */
 export const longWaitMs = 3_600_000;
-
-const has = ({ state }: Run, id: string): boolean => state.compensations.some((c) => c.id === id);
 
 /** Whether no step has changed anything of the user's so far. */
 export const isAtStart = ({ state }: Run): boolean =>
@@ -19,9 +18,10 @@ export const isAtStart = ({ state }: Run): boolean =>
  */
 export async function rest(run: Run): Promise<void> {
   const { state, target } = run;
-  if (state.restingSince !== undefined || !(has(run, 'probe') || has(run, 'data-lock'))) return;
+  const hasAnythingToStop = hasCompensation(run, 'probe') || hasCompensation(run, 'data-lock');
+  if (state.restingSince !== undefined || !hasAnythingToStop) return;
   state.restingSince = now();
-  if (has(run, 'probe')) {
+  if (hasCompensation(run, 'probe')) {
     await unlessItFails(run, 'Could not stop the write probe', async () => {
       await act('stopProbe', 'Stop the write probe while the run is waiting', {
         ...target,
@@ -30,7 +30,7 @@ export async function rest(run: Run): Promise<void> {
       addEvent(run, 'probe', 'Stopped the write probe until the run continues');
     });
   }
-  if (!has(run, 'data-lock')) return;
+  if (!hasCompensation(run, 'data-lock')) return;
   await unlessItFails(run, 'Could not re-enable automatic package updates on one or more hosts', () =>
     act('releaseData', 'Re-enable automatic package updates while the run is waiting', {
       ...target,
@@ -45,11 +45,11 @@ export async function wake(run: Run): Promise<void> {
   const { state } = run;
   const rests = state.restingSince !== undefined;
   if (!rests && run.hasWaited !== true) return;
-  if (rests && has(run, 'data-lock')) await holdData(run);
+  if (rests && hasCompensation(run, 'data-lock')) await holdData(run);
   // That of the start may be weeks old.
   if (state.direction === 'forward' && state.backups.length > 0 && isAtStart(run))
     await saveAndCompare(run, 'after-waiting');
-  if (has(run, 'probe')) {
+  if (hasCompensation(run, 'probe')) {
     await runProbe(run, 'Ensure that the write probe is running');
     if (rests) addEvent(run, 'probe', 'Restarted the write probe');
   }
@@ -71,6 +71,6 @@ async function unlessItFails(run: Run, otherwise: string, body: () => Promise<un
   try {
     await body();
   } catch (error) {
-    addEvent(run, 'failure', `${otherwise}: ${failureOf(error).message}`);
+    recordError(run, otherwise, error);
   }
 }

@@ -1,5 +1,6 @@
 import { CancellationScope, isCancellation, workflowInfo } from '@temporalio/workflow';
 import { nameOfKind } from '../../core/kinds/registry.js';
+import type { FollowUp } from '../../core/ports/consumers.js';
 import type { Target } from '../../core/run/activities.js';
 import type { KindCompensation } from '../../core/run/compensation.js';
 import { documentOf } from '../../core/run/documents.js';
@@ -21,14 +22,14 @@ export type Unblock = 'retry' | 'skip' | Interrupt;
 export interface Procedure<S extends RunState = RunState> {
   /** From here on the run goes back: the next turn of its loop decides how. */
   goBack(run: Run<S>, cause: 'operator' | 'failure'): void;
-  /** The rollback has failed for good: say what is left as it is. */
-  giveUp(run: Run<S>): 'give-up';
+  /** Lists the tasks that remain for the operator, beyond the ledger, when an automatic rollback fails. */
+  remainingWork?(run: Run<S>): FollowUp[];
   /** Whether a failure must wait for an operator, whatever the spec says: the run can neither turn nor end. */
   mustWait?(run: Run<S>): boolean;
   /** Why a request to turn back or to end cannot take effect now, or `undefined`. */
   objectionTo?(run: Run<S>, request: Interrupt): string | undefined;
   /** What an operator may leave undone other than the replacement of a node. */
-  readonly leave?: { objection(run: Run<S>): string | undefined; take(run: Run<S>): void };
+  readonly leave?: { objection(run: Run<S>): string | undefined; take?(run: Run<S>): void };
   /** See to it that a node takes writes. */
   settle?(run: Run<S>): Promise<void>;
   /** See to it that a node takes writes for as long as the run waits for an operator. */

@@ -80,6 +80,7 @@ export async function awaitApproval(run: Run, step: string, title: string): Prom
   );
   changeStatus(state, openOf(state));
   checkInterrupt(run);
+  const remedy = 'Retry the step to request approval again, or roll back or abort the run.';
   if (!answered) {
     state.decisions.push({
       action: 'approval-expired',
@@ -92,15 +93,11 @@ export async function awaitApproval(run: Run, step: string, title: string): Prom
     failStep(
       'APPROVAL_EXPIRED',
       `the approval request for step ${stepName(step)} expired at ${expiresAt}`,
-      'Retry the step to request approval again, or roll back or abort the run.',
+      remedy,
     );
   }
   if (verdictOf(run) === 'rejected') {
-    failStep(
-      'APPROVAL_REJECTED',
-      `an operator rejected step ${stepName(step)}`,
-      'Retry the step to request approval again, or roll back or abort the run.',
-    );
+    failStep('APPROVAL_REJECTED', `an operator rejected step ${stepName(step)}`, remedy);
   }
   state.approved.push(step);
 }

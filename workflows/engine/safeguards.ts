@@ -3,7 +3,7 @@ import { act } from './activities.js';
 import { now } from './failure.js';
 import { requirePass } from './gates.js';
 import { pinIdentities } from './identities.js';
-import { addEvent } from './record.js';
+import { addEvent, recordVerdicts } from './record.js';
 import type { Run } from './run.js';
 import { push } from './saga.js';
 
@@ -73,17 +73,8 @@ export async function saveAndCompare(run: Run, name: string): Promise<void> {
     return;
   }
   state.backups.push({ ...backup, name, at: now() });
-  requirePass(
-    run,
-    {
-      name: 'backup-verified',
-      verdict: 'pass',
-      observed: `the backup (${backup.content}) passed a test restore`,
-      required: 'the backup passes a test restore',
-      at: now(),
-    },
-    'BACKUP_UNVERIFIED',
-    '',
-  );
+  const observed = `the backup (${backup.content}) passed a test restore`;
+  const required = 'the backup passes a test restore';
+  recordVerdicts(run, [{ name: 'backup-verified', verdict: 'pass', observed, required, at: now() }]);
   addEvent(run, 'step', `Saved backup ${name} (${backup.content}) and verified it with a test restore`);
 }

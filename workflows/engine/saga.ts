@@ -4,16 +4,26 @@ import type { Compensation } from '../../core/run/compensation.js';
 import type { BorrowedSetting } from '../../core/run/ledger.js';
 import { describeChange } from '../../core/run/wording.js';
 import { replicationName } from '../../core/format.js';
-import type { BorrowRequest } from '../../core/view.js';
+import type { BorrowRequest, NodeId } from '../../core/view.js';
 import { act } from './activities.js';
 import { failureOf, now } from './failure.js';
 import { addEvent } from './record.js';
 import { type Run, targetOf, targetWith } from './run.js';
 
+export const hasCompensation = ({ state }: Run, id: string): boolean =>
+  state.compensations.some((c) => c.id === id);
+
+/** Whether the temporary change with this ID has been recorded and not yet restored. */
+export const isInLedger = ({ state }: Run, id: string): boolean => state.borrowed.some((b) => b.id === id);
+
+/** Returns the ID under which the ledger and the compensation stack record that a node is drained. */
+export const routingId = (node: NodeId): string => `routing/${node}`;
+
+const settingName = ({ name, node }: BorrowedSetting): string => `${name} on ${node ?? 'the cluster'}`;
+
 /** Record how to undo a step, before it acts. */
 export function push(run: Run, compensation: Compensation): void {
-  if (run.state.compensations.some((c) => c.id === compensation.id)) return;
-  run.state.compensations.push(compensation);
+  if (!hasCompensation(run, compensation.id)) run.state.compensations.push(compensation);
 }
 
 /** Forget a loan: it has been given back in the ordinary course, or cannot be undone any more. */
@@ -29,13 +39,17 @@ export function withdraw(run: Run, id: string): void {
 
 type Undo = Compensation extends infer C ? (C extends Compensation ? Omit<C, 'id'> : never) : never;
 
+/** A ledger entry whose time defaults to the moment at which it is recorded. */
+export type LedgerEntry = Omit<BorrowedSetting, 'borrowedAt'> & { readonly borrowedAt?: string };
+
 /**
- * Enter something of the user's into the ledger, before it is taken, with what gives it back.
- * @param undo absent: another compensation of the run gives it back, or somebody else does
+ * Records a temporary change in the ledger. Call this function before making the change.
+ *
+ * @param undo The compensation. Omit it if another compensation or an operator reverts the change.
  */
-export function borrow(run: Run, borrowed: BorrowedSetting, undo?: Undo): void {
+export function borrow(run: Run, borrowed: LedgerEntry, undo?: Undo): void {
   const { id } = borrowed;
-  if (!run.state.borrowed.some((b) => b.id === id)) run.state.borrowed.push(borrowed);
+  if (!isInLedger(run, id)) run.state.borrowed.push({ borrowedAt: now(), ...borrowed });
   if (undo) push(run, { id, ...undo });
 }
 
@@ -95,8 +109,8 @@ function giveBackBy(
 }
 
 async function take(run: Run, borrowed: BorrowedSetting): Promise<void> {
-  const { name, node } = borrowed;
-  const what = `${name} on ${node ?? 'the cluster'}`;
+  const { node } = borrowed;
+  const what = settingName(borrowed);
   await act('borrowSetting', `Temporarily override ${what}`, { ...targetOf(run, node), borrowed });
   addEvent(run, 'step', `Temporarily changed ${what}`, node);
 }
@@ -104,24 +118,18 @@ async function take(run: Run, borrowed: BorrowedSetting): Promise<void> {
 /** Give every borrowed setting back, in the ordinary course. */
 export async function giveBackSettings(run: Run): Promise<void> {
   for (const borrowed of run.state.borrowed.filter((b) => b.kind === 'setting').reverse()) {
+    const name = settingName(borrowed);
     try {
-      await act('giveBackSetting', `Restore ${borrowed.name} on ${borrowed.node ?? 'the cluster'}`, {
-        ...targetOf(run, borrowed.node),
-        borrowed,
-      });
+      await act('giveBackSetting', `Restore ${name}`, { ...targetOf(run, borrowed.node), borrowed });
     } catch (error) {
       const { code, message } = failureOf(error);
       // With the former value writers would wait again. The run goes on, and tries once more at its end.
       if (borrowed.opens === undefined || code !== 'SYSTEM_REFUSED') throw error;
-      addEvent(
-        run,
-        'failure',
-        `Could not restore ${borrowed.name} on ${borrowed.node ?? 'the cluster'} yet: ${message}`,
-      );
+      addEvent(run, 'failure', `Could not restore ${name} yet: ${message}`);
       continue;
     }
     settle(run, borrowed.id);
-    addEvent(run, 'step', `Restored ${borrowed.name} on ${borrowed.node ?? 'the cluster'}`, borrowed.node);
+    addEvent(run, 'step', `Restored ${name}`, borrowed.node);
   }
 }
 
@@ -141,7 +149,7 @@ export async function compensate(run: Run, kept: readonly Compensation[] = []): 
         const failure = failureOf(error);
         run.state.leftUndone.push({
           what: compensation.id,
-          command: byHand(compensation),
+          command: manualUndo(compensation),
           error: `${failure.code}: ${failure.message}`,
         });
         addEvent(
@@ -150,7 +158,7 @@ export async function compensate(run: Run, kept: readonly Compensation[] = []): 
           `Could not clean up ${describeChange(compensation.id) ?? compensation.id}: ${failure.message}`,
         );
         // The entry leaves the stack so that the rest runs; the ledger keeps what is still borrowed.
-        run.state.compensations = run.state.compensations.filter((c) => c.id !== compensation.id);
+        withdraw(run, compensation.id);
         if (compensation.kind === 'unfence-side')
           keepReverseReplication(run, opposite(compensation.direction));
         continue;
@@ -237,7 +245,7 @@ function undoneText(compensation: Compensation): string {
     case 'restore-routing':
       return `Restored client routing for ${compensation.node}`;
     case 'give-back':
-      return `Restored ${compensation.borrowed.name} on ${compensation.borrowed.node ?? 'the cluster'}`;
+      return `Restored ${settingName(compensation.borrowed)}`;
     case 'stop-probe':
       return 'Stopped the write probe';
     case 'stop-stream':
@@ -257,7 +265,8 @@ function undoneText(compensation: Compensation): string {
   }
 }
 
-function byHand(compensation: Compensation): string {
+/** Returns the instructions for an operator who has to perform a compensation manually. */
+export function manualUndo(compensation: Undo): string {
   switch (compensation.kind) {
     case 'remove-learner':
       return `remove learner ${compensation.node} from the member list with the database's own administration tools, then stop its process`;

@@ -1,9 +1,8 @@
 import { isCancellation, patched, sleep } from '@temporalio/workflow';
 import { watch } from './activities.js';
-import { beside } from './beside.js';
-import { failureOf } from './failure.js';
+import { beside, ignoreCancellation } from './beside.js';
 import { publish } from './publish.js';
-import { addEvent } from './record.js';
+import { addEvent, recordError } from './record.js';
 import { type Run, writable, yieldToWriters } from './run.js';
 import { borrowSettings } from './saga.js';
 
@@ -19,7 +18,7 @@ async function watchWriters(run: Run): Promise<void> {
   try {
     while (await look(run));
   } catch (error) {
-    if (!isCancellation(error)) throw error;
+    ignoreCancellation(error);
   }
 }
 
@@ -37,7 +36,7 @@ async function look(run: Run): Promise<boolean> {
     state.stall = seen.kind === 'stalled' ? seen.stall : undefined;
   } catch (error) {
     if (isCancellation(error)) throw error;
-    addEvent(run, 'failure', `Could not monitor the cluster for blocked writes: ${failureOf(error).message}`);
+    recordError(run, 'Could not monitor the cluster for blocked writes', error);
     await sleep(againMs);
     return true;
   }
@@ -61,6 +60,6 @@ export async function letWritersGo(run: Run): Promise<void> {
     await borrowSettings(run, relief.borrow, true);
     addEvent(run, 'step', `Unblocked writes: ${relief.price}`);
   } catch (error) {
-    addEvent(run, 'failure', `Could not unblock writes: ${failureOf(error).message}`);
+    recordError(run, 'Could not unblock writes', error);
   }
 }

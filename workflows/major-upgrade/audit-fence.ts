@@ -3,7 +3,7 @@ import { auditKey, type FenceAudit } from '../../core/kinds/major-upgrade/fence-
 import { receiverOf, type Side } from '../../core/kinds/major-upgrade/migration.js';
 import { flowing } from '../../core/kinds/major-upgrade/phases.js';
 import { actLong, watch } from '../engine/activities.js';
-import { beside } from '../engine/beside.js';
+import { beside, ignoreCancellation } from '../engine/beside.js';
 import { failStep, failureOf, now } from '../engine/failure.js';
 import { recordVerdicts } from '../engine/record.js';
 import { type MigrationRun, partsOf } from './migration-run.js';
@@ -56,10 +56,6 @@ async function recordNextAudit(run: MigrationRun, side: Side, known: string): Pr
       await sleep('1m');
     }
   }
-}
-
-function ignoreCancellation(error: unknown): void {
-  if (!isCancellation(error)) throw error;
 }
 
 const verdicts = { intact: 'pass', bypassed: 'hold', unverified: 'unknown' } as const;

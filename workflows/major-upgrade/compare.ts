@@ -163,12 +163,13 @@ export async function compareCut(
     endedAt: now(),
   };
   state.validations.push(validation);
+  const compared = `${counted(validation.rows, 'row')} in ${counted(tables.length, 'table')}`;
   const passes = passedFrom(validation) !== undefined;
   recordVerdicts(run, [
     {
       name: 'copies-equal',
       verdict: passes ? 'pass' : 'hold',
-      observed: `compared ${counted(validation.rows, 'row')} in ${counted(tables.length, 'table')} at ${validation.id} and found ${counted(validation.mismatches, 'mismatched row')}${unread.length === 0 ? '' : ` (${counted(unread.length, 'table')} deferred to the next validation)`}`,
+      observed: `compared ${compared} at ${validation.id} and found ${counted(validation.mismatches, 'mismatched row')}${unread.length === 0 ? '' : ` (${counted(unread.length, 'table')} deferred to the next validation)`}`,
       required: 'identical rows in matching snapshots of both clusters',
       at: now(),
     },
@@ -181,7 +182,6 @@ export async function compareCut(
     );
   }
   if (passes) {
-    const compared = `${counted(validation.rows, 'row')} in ${counted(tables.length, 'table')}`;
     addEvent(run, 'migration', `Validated ${compared} with no mismatches`);
     return [];
   }
@@ -200,7 +200,6 @@ export async function awaitStream(run: MigrationRun, direction: Direction): Prom
   const { spec, pair } = partsOf(run);
   await passGates(run, {
     what: `${replicationName(direction)} catches up`,
-    timeoutMs: spec.timeouts.gate,
     on: { cluster: pair[receiverOf(direction)], pair },
     gates: streamGates(direction, spec),
     remedy: 'Check the server logs on both clusters for replication errors, fix the cause, then retry.',

@@ -3,7 +3,7 @@ import { batchesOf, bytesOf, rangesOf, workOf } from '../../core/kinds/major-upg
 import type { Progress } from '../../core/kinds/major-upgrade/state.js';
 import { counted } from '../../core/format.js';
 import { actLong } from '../engine/activities.js';
-import { failStep, failureOf, now, Overtaken } from '../engine/failure.js';
+import { failInternal, failureOf, now, Overtaken } from '../engine/failure.js';
 import { publish } from '../engine/publish.js';
 import { addEvent } from '../engine/record.js';
 import { interruptible } from '../engine/run.js';
@@ -17,6 +17,7 @@ import {
   type MigrationRun,
   partsOf,
   snapshotId,
+  stopStream,
   streamId,
   streamOf,
   tablesOf,
@@ -36,13 +37,7 @@ export async function exportSource(run: MigrationRun): Promise<void> {
 /** Every row as it was at the export; ranges that were copied are not copied again. */
 export async function bootstrap(run: MigrationRun): Promise<void> {
   const { spec, state, target } = partsOf(run);
-  const { export: cut } = state;
-  if (!cut)
-    failStep(
-      'INTERNAL',
-      'cannot start the initial copy without an exported snapshot',
-      'Report this as a bug in rollgate.',
-    );
+  const cut = state.export ?? failInternal('cannot start the initial copy without an exported snapshot');
   const { streams } = spec.copy;
   try {
     const tables = await tablesOf(run, 'source', undefined);
@@ -119,7 +114,7 @@ export async function startForward(run: MigrationRun): Promise<void> {
     if (failureOf(error).code === 'MIGRATION_RESTART') {
       // A new copy would discard the writes of a client.
       await requireFenceIntact(run);
-      await actLong('stopStream', 'Stop forward replication', { ...target, direction: 'forward' });
+      await stopStream(run, 'forward');
       settle(run, streamId('forward'));
     }
     beginAnew(run, error);

@@ -11,11 +11,11 @@ import { finish } from '../engine/finish.js';
 import { pinIdentities } from '../engine/identities.js';
 import { loop } from '../engine/loop.js';
 import { outcome } from '../engine/outcome.js';
-import { acceptPlan, makeScratch, planned, startProbe } from '../engine/prepare.js';
+import { acceptPlan, initialProgress, makeScratch, planned, startProbe } from '../engine/prepare.js';
 import { wake } from '../engine/rest.js';
 import { interruptible } from '../engine/run.js';
 import { awaitApproval } from '../engine/safe-point.js';
-import { borrow } from '../engine/saga.js';
+import { borrow, isInLedger } from '../engine/saga.js';
 import type { Stage } from '../engine/stage.js';
 import { setFailure } from '../engine/status.js';
 import { awaitWindow, isProceeding } from '../engine/windows.js';
@@ -29,7 +29,7 @@ import { bookkeeping, createMigrationRun, enter, newMigration, partsOf, streamId
 import { endStream, isHalfMoved, moveWrites, releaseFenceCut, settleCutover } from './move-writes.js';
 import { accept, awaitMoment, compareAtCutBack, compareAtFence, observeFor } from './observe.js';
 import { migrationProcedure } from './procedure.js';
-import { stepFromStandby } from './standby-start.js';
+import { type Step, stepFromStandby } from './standby-start.js';
 import { discard, discardStep } from './undo.js';
 import { requireNothingLeftBehind, whileCommitsPass, whileLooking } from './watch-sides.js';
 
@@ -54,15 +54,7 @@ async function plan(run: MigrationRun, expected: string | undefined): Promise<vo
   const { spec, pair, target } = partsOf(run);
   const what = `Plan the major upgrade from ${pair.source.name} to ${pair.destination.name}`;
   const made = await actToPlan('makeMigrationPlan', what, { ...target, migration: spec });
-  run.state.nodes = made.nodes.map((n) => ({
-    id: n.id,
-    group: n.group,
-    from: n.from,
-    to: n.to,
-    roleBefore: n.role,
-    version: n.from,
-    status: 'pending' as const,
-  }));
+  run.state.nodes = made.nodes.map((n) => ({ ...initialProgress(n), version: n.from }));
   acceptPlan(run, made, expected, 'plan');
 }
 
@@ -71,23 +63,18 @@ function turnOnce(run: MigrationRun): Promise<Answer | 'complete'> {
   const { state } = partsOf(run);
   if (run.state.direction === 'back') return goOnBack(run);
   const fromStandby = stepFromStandby(run);
-  if (fromStandby) {
-    const [id, title, body] = fromStandby;
-    return step(run, id, title, () => body(run));
-  }
+  if (fromStandby) return step(run, ...fromStandby);
   switch (state.phase) {
     case 'preflight':
-      return step(run, 'prepare', 'Prepare the cluster', () => begin(run));
+      return step(run, 'prepare', 'Prepare the cluster', begin);
     case 'exporting':
-      return step(run, 'export', 'Take a snapshot of the source and copy its schema', () =>
-        exportSource(run),
-      );
+      return step(run, 'export', 'Take a snapshot of the source and copy its schema', exportSource);
     case 'bootstrapping':
-      return step(run, 'bootstrap', 'Copy the data to the target', () => bootstrap(run));
+      return step(run, 'bootstrap', 'Copy the data to the target', bootstrap);
     case 'validating-export':
-      return step(run, 'validate/export', 'Validate the copy against the snapshot', () => compareExport(run));
+      return step(run, 'validate/export', 'Validate the copy against the snapshot', compareExport);
     case 'dual-writing':
-      return step(run, 'dual-write', 'Start forward replication', () => dualWrite(run));
+      return step(run, 'dual-write', 'Start forward replication', dualWrite);
     case 'cut-back':
       return step(
         run,
@@ -104,9 +91,7 @@ function turnOnce(run: MigrationRun): Promise<Answer | 'complete'> {
         },
       );
     case 'validating-cutover':
-      return step(run, nth('validate/cutover', next(run)), 'Validate both clusters before cutover', () =>
-        validate(run),
-      );
+      return step(run, nth('validate/cutover', next(run)), 'Validate both clusters before cutover', validate);
     case 'awaiting-approval':
     case 'cutting-over':
       return attempt(run, nth('cutover', next(run)), cutoverTitle, undefined, () => cutOver(run));
@@ -134,10 +119,10 @@ const next = (run: MigrationRun): number => cutovers(partsOf(run).state) + 1;
 /** The cutover that is observed, or taken back. */
 const latest = (run: MigrationRun): number => cutovers(partsOf(run).state);
 
-const step = (run: MigrationRun, id: string, title: string, body: () => Promise<void>): Promise<Answer> =>
+const step = (run: MigrationRun, ...[id, title, body]: Step): Promise<Answer> =>
   attempt(run, id, title, undefined, async () => {
     await approvalFor(run, id, title);
-    await body();
+    await body(run);
   });
 
 async function begin(run: MigrationRun): Promise<void> {
@@ -257,7 +242,7 @@ async function goOnBack(run: MigrationRun): Promise<Answer | 'complete'> {
       },
     );
   }
-  if (run.state.borrowed.some((b) => b.id === streamId('back'))) {
+  if (isInLedger(run, streamId('back'))) {
     return attempt(run, nth('cut-back/end', latest(run)), 'Stop reverse replication', undefined, async () => {
       await endStream(run, 'back');
       // The next step compares what came back; only then the migration may be discarded.

@@ -4,7 +4,6 @@ import type { MigrationPhase, MigrationState } from '../../core/kinds/major-upgr
 import { phaseDescriptions } from '../../core/kinds/major-upgrade/words.js';
 import type { Activities, PairTarget } from '../../core/run/activities.js';
 import type { MigrationInput } from '../../core/run/input.js';
-import type { BorrowedSetting } from '../../core/run/ledger.js';
 import type { MigrationRunSpec } from '../../core/run/specs.js';
 import type { MigrationRunState } from '../../core/run/state.js';
 import type { StorageMigrationSpec } from '../../core/spec.js';
@@ -14,6 +13,7 @@ import { failStep, now } from '../engine/failure.js';
 import { publish } from '../engine/publish.js';
 import { addEvent } from '../engine/record.js';
 import { checkInterrupt, newState, type Procedure, type Run, runOf } from '../engine/run.js';
+import type { LedgerEntry } from '../engine/saga.js';
 
 export type MigrationRun = Run<MigrationRunState>;
 
@@ -104,43 +104,44 @@ export function enter(run: MigrationRun, phase: MigrationPhase): void {
   publish(run.state);
 }
 
+export const stopStream = (run: MigrationRun, direction: Direction): Promise<void> =>
+  actLong('stopStream', `Stop ${replicationName(direction)}`, { ...partsOf(run).target, direction });
+
 const byHand = 'fix the cause, then run rollgate major discard';
 
-const ofOurs = (id: string, name: string): BorrowedSetting => ({
+const ofOurs = (id: string, name: string): LedgerEntry => ({
   id,
   kind: 'migration',
   name,
   value: 'present',
-  borrowedAt: now(),
   giveBack: byHand,
 });
 
 export const migrationId = 'migration';
-export const bookkeeping = (): BorrowedSetting =>
+export const bookkeeping = (): LedgerEntry =>
   ofOurs(migrationId, "rollgate's progress tables and DDL-blocking event triggers on both clusters");
 
 export const streamId = (direction: Direction): string => `stream/${direction}`;
-export const streamOf = (direction: Direction): BorrowedSetting =>
+export const streamOf = (direction: Direction): LedgerEntry =>
   ofOurs(streamId(direction), `the publication, slot and subscription for ${replicationName(direction)}`);
 
 export const snapshotId = 'snapshot/export';
-export const exportedSnapshot = (): BorrowedSetting =>
+export const exportedSnapshot = (): LedgerEntry =>
   ofOurs(snapshotId, 'the source snapshot for the initial copy');
 
 export const fenceId = (direction: Direction): string => `fence/${direction}`;
 /** @param cluster the one that is closed */
-export const fenceOf = (direction: Direction, cluster: string): BorrowedSetting => ({
+export const fenceOf = (direction: Direction, cluster: string): LedgerEntry => ({
   id: fenceId(direction),
   kind: 'fence',
   name: `client access to ${cluster}`,
   formerValue: 'open',
   value: 'closed',
-  borrowedAt: now(),
   giveBack: byHand,
 });
 
 export const cutId = (name: string): string => `cut/${name}`;
-export const cutOf = (name: string): BorrowedSetting =>
+export const cutOf = (name: string): LedgerEntry =>
   ofOurs(cutId(name), `the snapshots for validation ${name} on both clusters`);
 
 /**

@@ -11,7 +11,7 @@ import {
 } from '../../core/kinds/major-upgrade/migration.js';
 import { cutoverValidation } from '../../core/kinds/major-upgrade/phases.js';
 import type { SideSwitch } from '../../core/kinds/major-upgrade/state.js';
-import type { NotAfter, SentClients } from '../../core/run/activities.js';
+import type { Activities, NotAfter, SentClients } from '../../core/run/activities.js';
 import { replicationName } from '../../core/format.js';
 import { valueOf } from '../../core/view.js';
 import { act, actLong, actPatiently } from '../engine/activities.js';
@@ -19,7 +19,7 @@ import { failStep, failureOf, now } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
 import { addEvent } from '../engine/record.js';
 import { checkInterrupt, shielded } from '../engine/run.js';
-import { borrow, borrowSettings, giveBackSettings, settle, withdraw } from '../engine/saga.js';
+import { borrow, borrowSettings, giveBackSettings, isInLedger, settle, withdraw } from '../engine/saga.js';
 import { begin } from '../engine/windows.js';
 import { awaitStream, releaseCut } from './compare.js';
 import {
@@ -30,6 +30,7 @@ import {
   migrationId,
   type MigrationRun,
   partsOf,
+  stopStream,
   streamId,
   streamOf,
 } from './migration-run.js';
@@ -139,7 +140,7 @@ async function closeAndOpen(
     tellOfClients(run, opening);
   } catch (error) {
     // The reply may be lost although the receiver is open: the sender must never be opened beside it.
-    const sides = await actPatiently('observeSides', 'Check which cluster is accepting writes', target);
+    const sides = await observeSides(run);
     if (valueOf(sides[receiverOf(direction)]) !== true) throw error;
     record.openedAt = now();
     addEvent(run, 'migration', `${receiver} is accepting writes`);
@@ -189,11 +190,7 @@ async function closeSender(run: MigrationRun, direction: Direction, limit: NotAf
  */
 export async function settleCutover(run: MigrationRun): Promise<'done' | 'undone'> {
   const { pair, target } = partsOf(run);
-  const { destination } = await actPatiently(
-    'observeSides',
-    'Check which cluster is accepting writes',
-    target,
-  );
+  const { destination } = await observeSides(run);
   if (destination.kind === 'unknown') {
     failStep(
       'SYSTEM_UNREACHABLE',
@@ -213,6 +210,9 @@ export async function settleCutover(run: MigrationRun): Promise<'done' | 'undone
   return 'undone';
 }
 
+const observeSides = (run: MigrationRun): ReturnType<Activities['observeSides']> =>
+  actPatiently('observeSides', 'Check which cluster is accepting writes', partsOf(run).target);
+
 export function tellOfClients(
   run: MigrationRun,
   { node, clients }: Pick<Opening, 'node'> & SentClients,
@@ -227,11 +227,10 @@ export function tellOfClients(
  * this does nothing.
  */
 export async function endStream(run: MigrationRun, direction: Direction): Promise<void> {
-  const { target } = partsOf(run);
-  if (!run.state.borrowed.some((b) => b.id === streamId(direction))) return;
+  if (!isInLedger(run, streamId(direction))) return;
   // The setting by which commits wait for a stream goes before that stream, and never while it is needed.
   if (direction === 'back') await giveBackSettings(run);
-  await actLong('stopStream', `Stop ${replicationName(direction)}`, { ...target, direction });
+  await stopStream(run, direction);
   settle(run, streamId(direction));
 }
 
@@ -240,7 +239,7 @@ export async function endStream(run: MigrationRun, direction: Direction): Promis
  * next attempt goes on with it.
  */
 export const isHalfMoved = (run: MigrationRun, direction: Direction): boolean =>
-  run.state.borrowed.some((b) => b.id === fenceId(direction));
+  isInLedger(run, fenceId(direction));
 
 /** The snapshots at the fence keep both servers from tidying up. */
 export async function releaseFenceCut(run: MigrationRun): Promise<void> {
@@ -256,7 +255,6 @@ export async function requireReplicas(run: MigrationRun, direction: Direction): 
   const cluster = pair[receiverOf(direction)];
   await passGates(run, {
     what: `the replicas of ${cluster.name} are streaming`,
-    timeoutMs: spec.timeouts.gate,
     on: { cluster, pair },
     gates: replicaGates(spec),
     remedy: `Make sure that every node of ${cluster.name} is running and that its replicas are streaming, then retry.`,

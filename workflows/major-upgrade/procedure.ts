@@ -8,10 +8,9 @@ import { failedWith } from '../../core/run/status.js';
 import type { Observed } from '../../core/view.js';
 import { act, actLong } from '../engine/activities.js';
 import { failureOf, now } from '../engine/failure.js';
-import { addEvent } from '../engine/record.js';
+import { addEvent, startRollback } from '../engine/record.js';
 import type { Procedure } from '../engine/run.js';
 import { compensate } from '../engine/saga.js';
-import { setWork } from '../engine/status.js';
 import { compareAtCut } from './compare.js';
 import { createMigrationRun, type MigrationRun, pairTarget, partsOf } from './migration-run.js';
 import { isHalfMoved } from './move-writes.js';
@@ -57,27 +56,21 @@ function mayHaveOnlyCopy(run: MigrationRun): boolean {
 export const migrationProcedure: Procedure<MigrationRunState> = {
   goBack(run, cause) {
     const { state } = partsOf(run);
-    run.state.direction = 'back';
     // An operator goes back one rung at a time; a spec that says rollback means all the way.
     state.course = { kind: 'back', discard: cause === 'failure' || state.authority === 'source' };
-    setWork(run.state, 'rolling-back');
-    addEvent(
+    startRollback(
       run,
-      'step',
       state.authority === 'destination'
         ? 'Rolling back to the source cluster'
         : 'Discarding the major upgrade',
     );
   },
 
-  giveUp(run) {
+  remainingWork(run) {
     const { state, pair } = partsOf(run);
-    run.state.leftUndone.push({
-      what: `the major upgrade stopped in phase ${state.phase}, with ${pair[state.authority].name} as the active cluster`,
-      command: 'fix the cause, then run rollgate major discard',
-      error: failedWith(run.state)?.message ?? '',
-    });
-    return 'give-up';
+    const what = `the major upgrade stopped in phase ${state.phase}, with ${pair[state.authority].name} as the active cluster`;
+    const command = 'fix the cause, then run rollgate major discard';
+    return [{ what, command }];
   },
 
   // A failure must not end the run where that would take the reverse replication away, or break off an acceptance. Nor

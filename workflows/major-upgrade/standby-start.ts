@@ -1,11 +1,11 @@
-import { isCancellation, sleep } from '@temporalio/workflow';
-import { listed } from '../../core/format.js';
+import { isCancellation } from '@temporalio/workflow';
+import { counted, listed } from '../../core/format.js';
 import type { IndexCheck } from '../../core/kinds/major-upgrade/migration.js';
 import { cutoverCut } from '../../core/kinds/major-upgrade/phases.js';
 import type { FromStandby } from '../../core/kinds/major-upgrade/state.js';
 import { actLong, glance } from '../engine/activities.js';
-import { beside } from '../engine/beside.js';
-import { failStep, failureOf, now } from '../engine/failure.js';
+import { backOff, beside } from '../engine/beside.js';
+import { failInternal, failStep, failureOf, now } from '../engine/failure.js';
 import { pinIdentities, unpinIdentities } from '../engine/identities.js';
 import { publish } from '../engine/publish.js';
 import { addEvent } from '../engine/record.js';
@@ -18,7 +18,7 @@ import { beginAnew, startForward } from './copy.js';
 import { enter, type MigrationRun, partsOf, streamOf } from './migration-run.js';
 import { requireReplicas } from './move-writes.js';
 
-type Step = readonly [id: string, title: string, body: (run: MigrationRun) => Promise<void>];
+export type Step = readonly [id: string, title: string, body: (run: MigrationRun) => Promise<void>];
 
 /** What comes next until B is whole, where it is made of a standby of A; `undefined`: what comes in every migration. */
 export function stepFromStandby(run: MigrationRun): Step | undefined {
@@ -41,16 +41,9 @@ export function stepFromStandby(run: MigrationRun): Step | undefined {
   }
 }
 
-function standbyOf(run: MigrationRun): FromStandby {
-  const { standby } = partsOf(run).state;
-  if (!standby)
-    failStep(
-      'INTERNAL',
-      'the run state does not identify the physical standby to upgrade',
-      'Report this as a bug in rollgate.',
-    );
-  return standby;
-}
+const standbyOf = (run: MigrationRun): FromStandby =>
+  run.state.migration.standby ??
+  failInternal('the run state does not identify the physical standby to upgrade');
 
 async function follow(run: MigrationRun): Promise<void> {
   // pg_upgrade gives each new copy its own system identifier.
@@ -63,8 +56,7 @@ async function follow(run: MigrationRun): Promise<void> {
       maxRate: spec.copy.maxRate,
     }),
   );
-  if (node === undefined)
-    failStep('INTERNAL', 'no target node is streaming from the source', 'Report this as a bug in rollgate.');
+  if (node === undefined) return failInternal('no target node is streaming from the source');
   state.standby = { node, untouched, reached: 'following', indexes: { checked: 0, rebuilt: 0 } };
   addEvent(
     run,
@@ -158,7 +150,7 @@ function count(run: MigrationRun, { checked, rebuilt, some }: IndexCheck): void 
   indexes.checked += checked;
   indexes.rebuilt += rebuilt;
   if (rebuilt > 0)
-    addEvent(run, 'migration', `Rebuilt ${rebuilt} ${rebuilt === 1 ? 'index' : 'indexes'}: ${listed(some)}`);
+    addEvent(run, 'migration', `Rebuilt ${counted(rebuilt, 'index', 'indexes')}: ${listed(some)}`);
 }
 
 /** Unless the replicas take so long that it has gone old, it is the comparison that allows the cutover as well. */
@@ -207,13 +199,13 @@ const whileCopying = <T>(run: MigrationRun, copy: () => Promise<T>): Promise<T> 
     () => interruptible(run, copy),
   );
 
-/** Each pause is a fiftieth of the time passed at least, to keep the history short. */
+/** Publishes the progress of the base backups until it is canceled. */
 async function showProgress(run: MigrationRun): Promise<void> {
   const { state, target } = partsOf(run);
   const began = Date.parse(now());
   for (;;) {
     try {
-      await sleep(Math.max(10_000, (Date.parse(now()) - began) / 50));
+      await backOff(began, 10_000);
       state.backups = await glance('observeBackups', 'Check base backup progress', target);
     } catch (error) {
       // A side that does not answer is the copy's to report; here nothing old is shown for it.

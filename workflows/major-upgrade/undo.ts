@@ -1,10 +1,9 @@
 import type { Compensation, MigrationCompensation } from '../../core/run/compensation.js';
 import { failedWith } from '../../core/run/status.js';
-import { replicationName } from '../../core/format.js';
 import { actLong, actPatiently } from '../engine/activities.js';
 import type { Run } from '../engine/run.js';
 import { unlockClusters } from './locks.js';
-import { enter, type MigrationRun, partsOf } from './migration-run.js';
+import { enter, type MigrationRun, partsOf, stopStream } from './migration-run.js';
 import { tellOfClients } from './move-writes.js';
 
 const kinds: readonly Compensation['kind'][] = [
@@ -13,8 +12,6 @@ const kinds: readonly Compensation['kind'][] = [
   'unfence-side',
   'release-cut',
 ];
-
-const isOfMigration = (compensation: Compensation): boolean => kinds.includes(compensation.kind);
 
 /** Undo one entry of the stack that only a migration has. */
 export async function undoInMigration(run: MigrationRun, compensation: MigrationCompensation): Promise<void> {
@@ -27,11 +24,9 @@ export async function undoInMigration(run: MigrationRun, compensation: Migration
       return;
     case 'unlock-clusters':
       return unlockClusters(run);
-    case 'stop-stream': {
-      const { direction } = compensation;
-      await actLong('stopStream', `Stop ${replicationName(direction)}`, { ...target, direction });
+    case 'stop-stream':
+      await stopStream(run, compensation.direction);
       return;
-    }
     case 'unfence-side': {
       const { direction } = compensation;
       const what = `Unfence the ${direction === 'forward' ? 'source' : 'target'} cluster`;
@@ -71,5 +66,5 @@ export async function discard(run: MigrationRun): Promise<void> {
 /** Forget what of the migration is borrowed or to be undone. */
 export function forget({ state }: Run): void {
   state.borrowed = state.borrowed.filter((b) => b.kind !== 'migration' && b.kind !== 'fence');
-  state.compensations = state.compensations.filter((c) => !isOfMigration(c));
+  state.compensations = state.compensations.filter((c) => !kinds.includes(c.kind));
 }

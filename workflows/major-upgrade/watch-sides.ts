@@ -1,14 +1,14 @@
-import { CancellationScope, isCancellation, sleep } from '@temporalio/workflow';
+import { CancellationScope, isCancellation } from '@temporalio/workflow';
 import type { GateName, GateVerdict } from '../../core/gates/gate.js';
 import { replicaGates, streamGates } from '../../core/gates/of-step.js';
 import { type Direction, senderOf } from '../../core/kinds/major-upgrade/migration.js';
 import { counted } from '../../core/format.js';
 import type { Obstacle } from '../../core/view.js';
 import { actLong, glance, watch } from '../engine/activities.js';
-import { beside } from '../engine/beside.js';
+import { backOff, beside, ignoreCancellation } from '../engine/beside.js';
 import { failStep, failureOf, now } from '../engine/failure.js';
 import { waitFor } from '../engine/gates.js';
-import { addEvent, recordVerdicts } from '../engine/record.js';
+import { addEvent, recordError, recordVerdicts } from '../engine/record.js';
 import { giveBackSettings } from '../engine/saga.js';
 import { type MigrationRun, partsOf } from './migration-run.js';
 
@@ -80,16 +80,12 @@ async function keepCommitting(run: MigrationRun): Promise<void> {
       } catch (error) {
         if (isCancellation(error)) throw error;
         const { name } = pair.destination;
-        addEvent(
-          run,
-          'failure',
-          `Could not enforce observe.maxCommitWait, so commits on ${name} may block: ${failureOf(error).message}`,
-        );
-        await pause(began, leastWatchPauseMs);
+        recordError(run, `Could not enforce observe.maxCommitWait, so commits on ${name} may block`, error);
+        await backOff(began, leastWatchPauseMs);
       }
     }
   } catch (error) {
-    if (!isCancellation(error)) throw error;
+    ignoreCancellation(error);
   }
 }
 
@@ -125,20 +121,13 @@ function lookForObstacles(run: MigrationRun): Promise<void> {
 const listOf = (found: readonly Obstacle[]): string =>
   found.map(({ code, message }) => `${code}: ${message}`).join('; ');
 
-const verdictOn = (found: readonly Obstacle[]): GateVerdict =>
-  found.length === 0 ? verdictOf('pass', 'no blockers found') : verdictOf('hold', listOf(found));
-
-const verdictOf = (verdict: GateVerdict['verdict'], observed: string): GateVerdict => ({
+const verdictOn = (found: readonly Obstacle[]): GateVerdict => ({
   name: 'no-obstacles',
-  verdict,
-  observed,
+  verdict: found.length === 0 ? 'pass' : 'hold',
+  observed: found.length === 0 ? 'no blockers found' : listOf(found),
   at: now(),
   required: 'no failed preflight checks',
 });
-
-/** @param leastMs the first pauses; later each is a fiftieth of the time passed, to keep the history short */
-const pause = (began: number, leastMs: number): Promise<void> =>
-  sleep(Math.max(leastMs, (Date.parse(now()) - began) / 50));
 
 /**
  * Look again and again until it is cancelled, and show what was seen. The gates of a look that fails are
@@ -154,10 +143,10 @@ async function againAndAgain(
   try {
     for (;;) {
       recordVerdicts(run, await seen(gates, look));
-      await pause(began, leastPauseMs);
+      await backOff(began, leastPauseMs);
     }
   } catch (error) {
-    if (!isCancellation(error)) throw error;
+    ignoreCancellation(error);
   }
 }
 

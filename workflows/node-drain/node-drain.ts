@@ -11,13 +11,13 @@ import { installControls } from '../engine/controls.js';
 import { finish } from '../engine/finish.js';
 import { loop } from '../engine/loop.js';
 import { outcome } from '../engine/outcome.js';
-import { acceptPlan, needsPrepare, planned, prepareOnce } from '../engine/prepare.js';
-import { addEvent, progressOf, remember } from '../engine/record.js';
+import { acceptPlan, initialProgress, needsPrepare, planned, prepareOnce } from '../engine/prepare.js';
+import { progressOf, remember, startRollback } from '../engine/record.js';
 import { newState, type Procedure, type Run, runOf } from '../engine/run.js';
-import { setWork } from '../engine/status.js';
 import { whileWritersAreWatched } from '../engine/writers.js';
 import { handOver, leaveToCallers, takeBack } from '../nodes/by-caller.js';
 import { allowedVersions, asidesIn, type Replace, takeOut } from '../nodes/replace.js';
+import { inPlace } from '../nodes/restarts.js';
 import { goOn, settleGroups } from '../nodes/settle.js';
 import { confirmSwitchover, switchOver } from '../nodes/switchover.js';
 
@@ -47,15 +47,7 @@ async function plan(run: DrainRun, expected: string | undefined): Promise<void> 
     await goOn(run, made, made.cutOff);
     made = await make();
   }
-  run.state.nodes = made.nodes.map((n) => ({
-    id: n.id,
-    group: n.group,
-    from: n.from,
-    to: n.to,
-    version: n.from,
-    roleBefore: n.role,
-    status: n.id === drain.node ? 'pending' : 'complete',
-  }));
+  run.state.nodes = made.nodes.map((n) => ({ ...initialProgress(n, n.id !== drain.node), version: n.from }));
   acceptPlan(run, made, expected, 'drain');
 }
 
@@ -66,8 +58,7 @@ async function turnOnce(run: DrainRun): Promise<Answer | 'complete'> {
   // The effects of a drain that failed are undone by now.
   if (state.direction === 'back') return 'complete';
   if (needsPrepare(run)) return prepareOnce(run);
-  const { group, from: to } = progress;
-  const step: Replace = { kind: 'replace', node, group, to, resume: false };
+  const step = inPlace(run, node);
   if (progress.withCaller !== undefined) {
     const answer = await attempt(run, `rejoin/${node}`, `Return ${node} to service`, node, () =>
       takeBack(run, step),
@@ -101,12 +92,8 @@ function movePrimary(run: DrainRun, { node, group }: Replace, view: ClusterView)
 }
 
 const drainProcedure: Procedure<DrainRunState> = {
-  goBack(run) {
-    run.state.direction = 'back';
-    setWork(run.state, 'rolling-back');
-    addEvent(run, 'step', `Canceled the drain of ${run.state.spec.drain.node}, which remains in service`);
-  },
-  giveUp: () => 'give-up',
+  goBack: (run) =>
+    startRollback(run, `Canceled the drain of ${run.state.spec.drain.node}, which remains in service`),
   objectionTo: ({ state }, request) =>
     request === 'rollback' && state.nodes.some((n) => n.withCaller !== undefined)
       ? `${state.spec.drain.node} is already out of service; use "rejoin" to return it to service, or "abort" to end the run and leave it drained`

@@ -10,7 +10,7 @@ import { pinIdentities, unpinIdentities } from '../engine/identities.js';
 import { addEvent, progressOf, setStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
 import { awaitCaller } from '../engine/safe-point.js';
-import { borrow, withdraw } from '../engine/saga.js';
+import { borrow, isInLedger, routingId, withdraw } from '../engine/saga.js';
 import { begin } from '../engine/windows.js';
 import { attach, gatesOf, rejoin, type Replace, takeOut } from './replace.js';
 
@@ -28,11 +28,7 @@ export function handOver(run: Run, node: NodeId): void {
 
 /** Settings and routing that were borrowed so that the node may be down. */
 const lentFor = ({ state }: Run, node: NodeId): BorrowedSetting[] =>
-  state.borrowed.filter((b) => b.kind === 'setting' || b.id === routingOf(node));
-
-const routingOf = (node: NodeId): string => `routing/${node}`;
-
-const isLent = ({ state }: Run, id: string): boolean => state.borrowed.some((b) => b.id === id);
+  state.borrowed.filter((b) => b.kind === 'setting' || b.id === routingId(node));
 
 /**
  * Wait until the caller says that the node is back, then bring it back. If that fails, the node is still its
@@ -67,7 +63,7 @@ export async function takeBack(
     await pinIdentities(run, returning);
   } catch (error) {
     setStatus(run, node, status);
-    const hasClients = lent.some((b) => b.id === routingOf(node)) && !isLent(run, routingOf(node));
+    const hasClients = lent.some((b) => b.id === routingId(node)) && !isInLedger(run, routingId(node));
     // An operator's request leaves the node as it is: one that has its clients again is its caller's no more.
     if (error instanceof Interrupted && hasClients) progressOf(run, node).withCaller = undefined;
     else for (const borrowed of lent) borrow(run, borrowed);
@@ -110,7 +106,7 @@ export async function replaceByCaller(run: Run, step: Replace, view: ClusterView
 export function leaveToCallers(run: Run): NodeId[] {
   const left = run.state.nodes.filter((n) => n.withCaller !== undefined).map((n) => n.id);
   for (const node of left) {
-    const isOut = isLent(run, routingOf(node));
+    const isOut = isInLedger(run, routingId(node));
     const leads =
       run.state.plan?.means?.handsOver === true ? ', and make it eligible for leadership again' : '';
     run.state.leftUndone.push({

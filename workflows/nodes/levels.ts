@@ -1,9 +1,10 @@
 import type { Gate } from '../../core/gates/gate.js';
+import { activeLevel } from '../../core/gates/levels.js';
 import { activeGates, switchGates } from '../../core/gates/of-step.js';
 import type { NextStep } from '../../core/kinds/rolling-upgrade/next-step.js';
-import type { SwitchRecord, UpgradeRunState } from '../../core/run/state.js';
+import type { RunState, SwitchRecord, UpgradeRunState } from '../../core/run/state.js';
 import { duration } from '../../core/format.js';
-import { type ClusterView, type NodeId, valueOf } from '../../core/view.js';
+import type { ClusterView, GroupId, NodeId } from '../../core/view.js';
 import { act } from '../engine/activities.js';
 import { Deferred, now } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
@@ -82,17 +83,18 @@ function recordOf(run: Run, { group, how, to }: Switch, view: ClusterView): Swit
     (s) => s.group === group && s.to === to && s.how === how && s.clearedAt === undefined,
   );
   if (open) return open;
-  const level = view.groups.find((g) => g.id === group)?.featureLevel;
+  const active = activeLevel(view.groups.find((g) => g.id === group));
   const { levels } = run.state.plan ?? {};
   const other = levels?.to === to ? levels.from : levels?.to;
   // A feature level that is to be lowered may still be on its way up.
-  const from = (how === 'lower' ? other : undefined) ?? (level && valueOf(level.active)) ?? other ?? '';
+  const from = (how === 'lower' ? other : undefined) ?? active ?? other ?? '';
   const record: SwitchRecord = { group, from, to, how, predicates: [], nodesAtLevel: [] };
   run.state.switches.push(record);
   return record;
 }
 
-const targetsOf = ({ nodes, direction }: Run['state']): Record<NodeId, string> =>
+/** Returns the version that each node must reach in the run's current direction. */
+export const targetsOf = ({ nodes, direction }: Run['state']): Record<NodeId, string> =>
   Object.fromEntries(nodes.map((n) => [n.id, direction === 'forward' ? n.to : n.from]));
 
 /** Each predicate is kept with what was seen when it became true. */
@@ -102,14 +104,9 @@ export async function latch(
   record: SwitchRecord,
   gates: readonly Gate[],
 ): Promise<void> {
-  const { state, settings } = run;
-  await passGates(run, {
-    what: `the cluster is ready for feature level ${to}`,
-    timeoutMs: settings.timeouts.gate,
-    gates,
-  });
+  await passGates(run, { what: `the cluster is ready for feature level ${to}`, gates });
   record.predicates = gates.flatMap(({ gate }) => {
-    const seen = state.gates.find((g) => g.name === gate && g.node === undefined);
+    const seen = run.state.gates.find((g) => g.name === gate && g.node === undefined);
     return seen ? [{ name: gate, observed: seen.observed, at: seen.at }] : [];
   });
 }
@@ -154,7 +151,6 @@ export async function awaitLevel(
   if (level === undefined || !cleared) return;
   await passGates(run, {
     what: `all nodes in group ${group} reach feature level ${level}`,
-    timeoutMs: run.settings.timeouts.gate,
     gates: activeGates(group, level),
   });
   levelReached(run, level, members);
@@ -176,3 +172,9 @@ export function levelReached(
     addEvent(run, 'switch', `All nodes in group ${record.group} reached feature level ${level}`);
   }
 }
+
+/** Returns the groups whose last node is allowed to raise the feature level to `level`. */
+export const clearedGroups = ({ switches }: RunState, level: string | undefined): GroupId[] =>
+  switches
+    .filter((s) => s.how === 'by-last-node' && s.clearedAt !== undefined && s.to === level)
+    .map((s) => s.group);

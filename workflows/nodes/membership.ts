@@ -2,14 +2,15 @@ import { fittingGates, joinGates, leaveGates, switchoverGates } from '../../core
 import { routersOf } from '../../core/plan/input.js';
 import type { MembersView } from '../../core/run/activities.js';
 import { membersOf } from '../../core/run/members.js';
-import type { NodeId } from '../../core/view.js';
+import type { ClusterView, NodeId } from '../../core/view.js';
 import { act } from '../engine/activities.js';
-import { failStep, now } from '../engine/failure.js';
-import { passGates, requirePass } from '../engine/gates.js';
+import { requireCanary, sendCanary } from '../engine/canary.js';
+import { failStep } from '../engine/failure.js';
+import { passGates } from '../engine/gates.js';
 import { focus } from '../engine/loop.js';
 import { addEvent, progressOf, setStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
-import { push, settle } from '../engine/saga.js';
+import { hasCompensation, push, routingId, settle } from '../engine/saga.js';
 import { begin } from '../engine/windows.js';
 import { borrowRouting } from './replace.js';
 import { switchOver } from './switchover.js';
@@ -24,25 +25,17 @@ export async function addMember(
   { version, learnerLag, level }: { version: string; learnerLag: number; level?: string | undefined },
 ): Promise<void> {
   const { timeouts } = run.settings;
-  const others = membersOf(seen).filter((id) => id !== node);
+  const members = membersOf(seen);
+  const others = members.filter((id) => id !== node);
   const group = progressOf(run, node).group;
   const upstream = seen.view?.groups[0]?.primaries[0];
   const gates = joinGates(
-    {
-      node,
-      group,
-      version,
-      learnerLag,
-      level,
-      joined: membersOf(seen).includes(node),
-      members: membersOf(seen),
-    },
+    { node, group, version, learnerLag, level, joined: members.includes(node), members },
     run.settings,
   );
   focus(run, others);
   await passGates(run, {
     what: `the cluster is ready for ${node} to join`,
-    timeoutMs: timeouts.gate,
     node,
     gates: [...gates.before, ...fittingGates(group, version, run.state.plan?.understands)],
   });
@@ -72,36 +65,25 @@ export async function addMember(
     node,
     gates: gates.member,
   });
-  if (upstream !== undefined) await prove(run, upstream, node);
+  if (upstream !== undefined) await verifyReplication(run, upstream, node);
   await giveClients(run, node);
   progressOf(run, node).roleAfter = 'replica';
   setStatus(run, node, 'complete');
 }
 
+async function verifyReplication(run: Run, from: NodeId, node: NodeId): Promise<void> {
+  requireCanary(run, await sendCanary(run, `member/${node}`, from, [node]), from, node);
+}
+
 const learnerId = (node: NodeId): string => `learner/${node}`;
-const routingId = (node: NodeId): string => `routing/${node}`;
 
 const isRouted = ({ state }: Run): boolean => routersOf(state.spec.cluster).length > 0;
 
 /** Put a new member into client routing, unless that has been done. */
 export async function giveClients(run: Run, node: NodeId): Promise<void> {
-  if (!run.state.compensations.some((c) => c.id === routingId(node))) return;
+  if (!hasCompensation(run, routingId(node))) return;
   await act('restoreNode', `Enable client traffic to ${node}`, { ...run.target, node });
   settle(run, routingId(node));
-}
-
-async function prove(run: Run, from: NodeId, on: NodeId): Promise<void> {
-  const { timeouts, poll } = run.settings;
-  const canary = await act('proveReplication', `Verify replication from ${from} to ${on}`, {
-    ...run.target,
-    token: `member/${on}/${now()}`,
-    from,
-    on: [on],
-    timeoutMs: timeouts.rejoin,
-    pollMs: poll,
-  });
-  const remedy = `Find out why writes on ${from} are not replicated to ${on}, then retry the step.`;
-  requirePass(run, { ...canary, node: on }, 'CANARY_MISSING', remedy);
 }
 
 /** The leader moves by the same switchover as in place. Nothing stops: the others' redundancy may be low. */
@@ -110,18 +92,22 @@ export async function moveLeader(
   { candidates, from, version }: { candidates: readonly NodeId[]; from: NodeId; version: string },
   seen: MembersView,
 ): Promise<void> {
-  if (!seen.view)
-    failStep(
-      'STUCK',
-      'the cluster members are not responding',
-      'Make sure that the members are running and have elected a leader, then retry the step.',
-    );
+  const view = requireView(seen);
   focus(run, membersOf(seen));
   const group = progressOf(run, from).group;
   const step = { group, from, candidates };
   const gates = switchoverGates({ ...step, version }, run.settings);
-  await switchOver(run, { kind: 'switchover', ...step }, seen.view, gates);
+  await switchOver(run, { kind: 'switchover', ...step }, view, gates);
 }
+
+/** Returns the state that the members report, or fails the step if they did not respond. */
+export const requireView = ({ view }: MembersView): ClusterView =>
+  view ??
+  failStep(
+    'STUCK',
+    'the cluster members are not responding',
+    'Make sure that the members are running and have elected a leader, then retry the step.',
+  );
 
 /** Take a member out of the list, and out of service, also if it does not answer any more. */
 export async function takeOutMember(run: Run, node: NodeId, seen: MembersView): Promise<void> {
@@ -130,7 +116,6 @@ export async function takeOutMember(run: Run, node: NodeId, seen: MembersView): 
   focus(run, members);
   await passGates(run, {
     what: `${node} can be removed safely`,
-    timeoutMs: timeouts.gate,
     node,
     gates: leaveGates(node, run.settings),
   });

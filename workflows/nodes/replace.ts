@@ -1,4 +1,5 @@
 import { type Asides, asidesOf } from '../../core/aside.js';
+import { reportedVersion } from '../../core/gates/facts.js';
 import { fittingGates, levelGates, replaceGates } from '../../core/gates/of-step.js';
 import type { NextStep } from '../../core/kinds/rolling-upgrade/next-step.js';
 import { runsLater } from '../../core/plan/version-path.js';
@@ -7,11 +8,19 @@ import { duration } from '../../core/format.js';
 import type { RunState } from '../../core/run/state.js';
 import { type ClusterView, findNode, type NodeId, unknown, valueOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';
+import { requireCanary, sendCanary } from '../engine/canary.js';
 import { failStep, now, Overtaken } from '../engine/failure.js';
 import { passGates, requirePass } from '../engine/gates.js';
 import { addEvent, progressOf, recordChanges, setStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
-import { borrow, borrowSettings, giveBackSettings, settle } from '../engine/saga.js';
+import {
+  borrow,
+  borrowSettings,
+  giveBackSettings,
+  type LedgerEntry,
+  routingId,
+  settle,
+} from '../engine/saga.js';
 import { begin } from '../engine/windows.js';
 import { settleDowngrade } from './levels.js';
 
@@ -45,7 +54,7 @@ const isReachable = (view: ClusterView, node: NodeId): boolean =>
   valueOf(findNode(view, node)?.reachable ?? unknown('not observed')) === true;
 
 const isOn = (view: ClusterView, node: NodeId, version: string): boolean =>
-  valueOf(findNode(view, node)?.version ?? unknown('not observed')) === version;
+  reportedVersion(findNode(view, node)) === version;
 
 /**
  * Take a node out of client routing, and wait until nothing is in flight and its lag is 0.
@@ -61,7 +70,6 @@ export async function takeOut(
   const { node, to } = step;
   const seen = await passGates(run, {
     what: `${node} can be taken out of service safely`,
-    timeoutMs: settings.timeouts.gate,
     node,
     gates: gatesOf(run, step).before,
   });
@@ -133,23 +141,16 @@ async function routingOf(run: Run, node: NodeId): Promise<'routed' | 'drained' |
 
 /** @param staysOut it was out of routing before, and only gets back that it may lead */
 export function borrowRouting(run: Run, node: NodeId, staysOut = false): void {
-  const id = `routing/${node}`;
-  borrow(
-    run,
-    {
-      id,
-      kind: 'routing',
-      node,
-      name: 'client routing',
-      formerValue: staysOut ? 'drained' : 'routed',
-      value: 'drained',
-      borrowedAt: now(),
-      giveBack: staysOut
-        ? `make ${node} eligible for leadership again`
-        : `re-enable client traffic to ${node}`,
-    },
-    { kind: 'restore-routing', node, ...(staysOut && { staysOut }) },
-  );
+  const entry: LedgerEntry = {
+    id: routingId(node),
+    kind: 'routing',
+    node,
+    name: 'client routing',
+    formerValue: staysOut ? 'drained' : 'routed',
+    value: 'drained',
+    giveBack: staysOut ? `make ${node} eligible for leadership again` : `re-enable client traffic to ${node}`,
+  };
+  borrow(run, entry, { kind: 'restore-routing', node, ...(staysOut && { staysOut }) });
 }
 
 export const gatesOf = (run: Run, step: Replace, since = '') =>
@@ -181,12 +182,7 @@ async function levelOf(run: Run, { node, group, to }: Replace, tells: boolean): 
     ...fittingGates(group, to, run.state.plan?.understands),
   ];
   if (gates.length === 0) return;
-  await passGates(run, {
-    what: `the feature level allows ${node} to run version ${to}`,
-    timeoutMs: run.settings.timeouts.gate,
-    node,
-    gates,
-  });
+  await passGates(run, { what: `the feature level allows ${node} to run version ${to}`, node, gates });
 }
 
 /** Every version that the plan lets run side by side. */
@@ -271,15 +267,13 @@ export async function rejoin(run: Run, step: Replace): Promise<void> {
   setStatus(run, node, 'rejoining');
   await catchUp(run, step);
   if (!isByCaller(run) || isDrained(run, node)) {
-    const staysOut = run.state.borrowed.some(
-      (b) => b.id === `routing/${node}` && b.formerValue === 'drained',
-    );
+    const staysOut = run.state.borrowed.some((b) => b.id === routingId(node) && b.formerValue === 'drained');
     await act('restoreNode', `Restore client routing for ${node}`, {
       ...run.target,
       node,
       ...(staysOut && { staysOut }),
     });
-    settle(run, `routing/${node}`);
+    settle(run, routingId(node));
   }
   if (settings.soak > 0)
     addEvent(run, 'step', `Monitoring ${node} for ${duration(settings.soak)} (soak period)`, node);
@@ -301,7 +295,7 @@ export async function rejoin(run: Run, step: Replace): Promise<void> {
  */
 export async function catchUp(run: Run, step: Replace): Promise<void> {
   const { node, group } = step;
-  const { timeouts, poll } = run.settings;
+  const { timeouts } = run.settings;
   for (;;) {
     const seen = await passGates(run, {
       what: `${node} catches up`,
@@ -311,25 +305,13 @@ export async function catchUp(run: Run, step: Replace): Promise<void> {
     });
     const primary = seen && primaryOf(seen, group);
     if (primary === undefined || primary === node || asidesIn(run)[node]?.late) return;
-    const canary = await act('proveReplication', `Verify replication from ${primary} to ${node}`, {
-      ...run.target,
-      token: `rejoin/${node}/${now()}`,
-      from: primary,
-      on: [node],
-      timeoutMs: timeouts.rejoin,
-      pollMs: poll,
-    });
+    const canary = await sendCanary(run, `rejoin/${node}`, primary, [node]);
     if (canary.verdict !== 'pass') {
       // A primary that is gone has written nothing: that says nothing about the node.
       const view = await act('observeCluster', 'Check the cluster status', run.target);
       if (primaryOf(view, group) !== primary) continue;
     }
-    requirePass(
-      run,
-      { ...canary, node },
-      'CANARY_MISSING',
-      `Find out why writes on ${primary} are not replicated to ${node}, then retry the step.`,
-    );
+    requireCanary(run, canary, primary, node);
     return;
   }
 }

@@ -6,7 +6,7 @@ import type { MembersView } from '../../core/run/activities.js';
 import { membersOf } from '../../core/run/members.js';
 import type { UpgradeRunState } from '../../core/run/state.js';
 import type { Ending } from '../../core/run/status.js';
-import { findNode, type NodeId, valueOf } from '../../core/view.js';
+import { type ClusterView, type NodeId, nodesOf, valueOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';
 import { type Answer, approvalFor, attempt, attemptDisturbing } from '../engine/attempt.js';
 import { failStep } from '../engine/failure.js';
@@ -15,8 +15,8 @@ import { focus, loop, patienceMs } from '../engine/loop.js';
 import { needsPrepare, prepareOnce } from '../engine/prepare.js';
 import { progressOf, remember } from '../engine/record.js';
 import { interruptible, type Run } from '../engine/run.js';
-import { awaitLevel, levelReached, switchLevel } from '../nodes/levels.js';
-import { addMember, giveClients, moveLeader, takeOutMember } from '../nodes/membership.js';
+import { awaitLevel, clearedGroups, levelReached, switchLevel } from '../nodes/levels.js';
+import { addMember, giveClients, moveLeader, requireView, takeOutMember } from '../nodes/membership.js';
 import { targetLevel } from '../nodes/replace.js';
 import { restartsOnRequest } from '../nodes/restarts.js';
 import { confirmSwitchover } from '../nodes/switchover.js';
@@ -45,14 +45,8 @@ async function turnOnce(run: Run<UpgradeRunState>): Promise<Answer | 'complete'>
     let seen = await look();
     if (await confirmSwitchover(run)) seen = await look();
     if (seen.view) remember(run, seen.view);
-    const next = nextReplacement({
-      seen,
-      pairs,
-      level: targetLevel(state),
-      cleared: state.switches
-        .filter((s) => s.how === 'by-last-node' && s.clearedAt !== undefined && s.to === targetLevel(state))
-        .map((s) => s.group),
-    });
+    const level = targetLevel(state);
+    const next = nextReplacement({ seen, pairs, level, cleared: clearedGroups(state, level) });
     if (next.kind === 'stuck') failStep('STUCK', next.message, next.remedy);
     return { next, seen };
   });
@@ -136,19 +130,13 @@ function levelBelow(run: Run): string | undefined {
 }
 
 /** What each member is to report before the feature level changes: those that stay and those that have come. */
-function targetsOf(
-  run: Run<UpgradeRunState>,
-  view: NonNullable<MembersView['view']>,
-): Record<NodeId, string> {
-  const pairs = pairsOf(run);
+function targetsOf(run: Run<UpgradeRunState>, view: ClusterView): Record<NodeId, string> {
+  const joining = pairsOf(run).map((pair) => pair.fresh);
   return Object.fromEntries(
-    view.groups.flatMap((g) =>
-      g.nodes.map((n) => {
-        const comes = pairs.some((p) => p.fresh === n.id);
-        const seen = findNode(view, n.id);
-        return [n.id, comes ? versionFor(run, n.id) : ((seen && valueOf(seen.version)) ?? '')];
-      }),
-    ),
+    nodesOf(view).map(({ id, version }) => [
+      id,
+      joining.includes(id) ? versionFor(run, id) : (valueOf(version) ?? ''),
+    ]),
   );
 }
 
@@ -157,13 +145,7 @@ const verify = (run: Run<UpgradeRunState>, seen: MembersView): Promise<Answer | 
     await approvalFor(run, 'finish', 'Finish');
     const members = membersOf(seen);
     focus(run, members);
-    const { view } = seen;
-    if (!view)
-      failStep(
-        'STUCK',
-        'the cluster members are not responding',
-        'Make sure that the members are running and have elected a leader, then retry the step.',
-      );
+    const view = requireView(seen);
     const level = targetLevel(run.state);
     await verifyEnd(run, targetsOf(run, view), level, members);
     if (level !== undefined) levelReached(run, level, members);

@@ -5,6 +5,7 @@ import { isByCaller as isInstalledByCaller } from '../../core/plan/input.js';
 import { isPastNoReturn } from '../../core/kinds/rolling-upgrade/undo.js';
 import type { Plan } from '../../core/plan/plan.js';
 import { isOfSeries } from '../../core/plan/version-path.js';
+import type { FollowUp } from '../../core/ports/consumers.js';
 import type { RunInput } from '../../core/run/input.js';
 import type { RunState, UpgradeRunState } from '../../core/run/state.js';
 import { type Ending, failedWith } from '../../core/run/status.js';
@@ -16,14 +17,14 @@ import { failStep, now } from '../engine/failure.js';
 import { finish, verifyEnd } from '../engine/finish.js';
 import { loop } from '../engine/loop.js';
 import { outcome } from '../engine/outcome.js';
-import { acceptPlan, needsPrepare, planned, prepareOnce } from '../engine/prepare.js';
-import { addEvent, progressOf } from '../engine/record.js';
+import { acceptPlan, initialProgress, needsPrepare, planned, prepareOnce } from '../engine/prepare.js';
+import { progressOf, startRollback } from '../engine/record.js';
 import { newState, type Procedure, type Run, runOf } from '../engine/run.js';
 import type { Stage } from '../engine/stage.js';
-import { setFailure, setWork } from '../engine/status.js';
+import { setFailure } from '../engine/status.js';
 import { whileWritersAreWatched } from '../engine/writers.js';
 import { leaveToCallers, replaceByCaller } from '../nodes/by-caller.js';
-import { awaitLevel, levelReached, switchLevel } from '../nodes/levels.js';
+import { awaitLevel, clearedGroups, levelReached, switchLevel, targetsOf } from '../nodes/levels.js';
 import { asidesIn, isByCaller, replaceNode, targetLevel } from '../nodes/replace.js';
 import { restartsOnRequest } from '../nodes/restarts.js';
 import { astray, goOn, observeSettled, settleGroups } from '../nodes/settle.js';
@@ -73,15 +74,7 @@ async function plan(run: UpgradeRun, expected: string | undefined): Promise<void
     await goOn(run, made, made.cutOff);
     made = await make();
   }
-  run.state.nodes = made.nodes.map((n) => ({
-    id: n.id,
-    group: n.group,
-    from: n.from,
-    to: n.to,
-    roleBefore: n.role,
-    version: n.from,
-    status: n.from === n.to ? 'complete' : 'pending',
-  }));
+  run.state.nodes = made.nodes.map((n) => ({ ...initialProgress(n, n.from === n.to), version: n.from }));
   acceptPlan(run, made, expected, 'plan');
 }
 
@@ -126,9 +119,7 @@ function decide(run: Run, view: ClusterView): Exclude<NextStep, { kind: 'stuck' 
     skipped: state.skipped,
     preferredPrimaries: state.nodes.filter((n) => n.roleBefore === 'primary').map((n) => n.id),
     level: targetLevel(state),
-    cleared: state.switches
-      .filter((s) => s.how === 'by-last-node' && s.clearedAt !== undefined && s.to === targetLevel(state))
-      .map((s) => s.group),
+    cleared: clearedGroups(state, targetLevel(state)),
   });
   if (next.kind === 'stuck') failStep('STUCK', next.message, next.remedy);
   return next;
@@ -187,10 +178,6 @@ const switchTitles = {
   cancel: (to: string) => `Cancel the downgrade and return to feature level ${to}`,
 } as const;
 
-function targetsOf(state: RunState): Record<NodeId, string> {
-  return Object.fromEntries(state.nodes.map((n) => [n.id, state.direction === 'forward' ? n.to : n.from]));
-}
-
 function versionsOf(run: Run, nodes: readonly NodeId[]): Record<NodeId, string> {
   return Object.fromEntries(nodes.map((n) => [n, progressOf(run, n).from]));
 }
@@ -198,19 +185,17 @@ function versionsOf(run: Run, nodes: readonly NodeId[]): Record<NodeId, string> 
 /** From here on the same loop runs towards the former versions. */
 function goBack(run: Run): void {
   const { state } = run;
-  state.direction = 'back';
   state.skipped = [];
-  setWork(state, 'rolling-back');
   for (const node of state.nodes) {
     if (node.status === 'complete' && node.from !== node.to) node.status = 'pending';
     node.endedAt = undefined;
   }
-  addEvent(run, 'step', 'Rolling back to the previous version');
+  startRollback(run, 'Rolling back to the previous version');
 }
 
 const upgradeProcedure: Procedure<UpgradeRunState> = {
   goBack,
-  giveUp,
+  remainingWork,
   mustWait: ({ state }) => isPastNoReturn(state),
   objectionTo: ({ state }, request) =>
     request === 'rollback' && isPastNoReturn(state)
@@ -229,17 +214,13 @@ const upgradeProcedure: Procedure<UpgradeRunState> = {
   isByCaller: ({ state }) => isInstalledByCaller(state.spec.upgrade),
 };
 
-function giveUp(run: Run): 'give-up' {
-  const { state } = run;
-  for (const node of state.nodes.filter((n) => n.status !== 'pending' || n.version !== n.from)) {
-    if (node.version === node.from && node.status === 'complete') continue;
-    state.leftUndone.push({
+function remainingWork({ state }: Run): FollowUp[] {
+  return state.nodes
+    .filter((node) => node.version !== node.from || !['pending', 'complete'].includes(node.status))
+    .map((node) => ({
       what: `the rollback of ${node.id} to version ${node.from} did not finish (node status: ${node.status})`,
       command: `resolve the error, then run rollgate start with ${node.from} as the target version`,
-      error: failedWith(state)?.message ?? '',
-    });
-  }
-  return 'give-up';
+    }));
 }
 
 export const upgradeStage: Stage<UpgradeRunState> = {

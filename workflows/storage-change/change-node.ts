@@ -98,12 +98,7 @@ async function makeAndCompare(run: StorageRun, node: NodeId): Promise<void> {
   await compare(run, node, at, 'after');
   await stayForWindow(run);
   // The gates before the drain may be hours old.
-  await passGates(run, {
-    what: `${node} is ready for the storage cutover`,
-    timeoutMs: timeouts.gate,
-    node,
-    gates: again,
-  });
+  await passGates(run, { what: `${node} is ready for the storage cutover`, node, gates: again });
 }
 
 /** A comparison at another position than the one that was asked for has not shown what it should. */
@@ -171,7 +166,6 @@ export const noteBoth = (run: StorageRun, node: NodeId, value: OtherStorage = 'k
     node,
     name: 'a second copy of the data',
     value,
-    borrowedAt: now(),
     giveBack: `if the run has ended, start the same storage change again; then approve the finalize step${value === 'kept' ? ' or roll back' : ''}`,
   });
 
@@ -197,16 +191,10 @@ async function requireSameWire(run: StorageRun, node: NodeId): Promise<void> {
     return;
   }
   const observed = await readWire(run, node);
+  const verdict = observed === required ? 'pass' : 'hold';
   requirePass(
     run,
-    {
-      name: 'wire-unchanged',
-      node,
-      verdict: observed === required ? 'pass' : 'hold',
-      observed,
-      required,
-      at: now(),
-    },
+    { name: 'wire-unchanged', node, verdict, observed, required, at: now() },
     'WIRE_CHANGED',
     `Roll back the storage change. Nodes that still use the old storage may be unable to communicate with ${node}.`,
   );

@@ -12,12 +12,12 @@ import { failStep, now } from '../engine/failure.js';
 import { finish, verifyEnd } from '../engine/finish.js';
 import { loop } from '../engine/loop.js';
 import { outcome } from '../engine/outcome.js';
-import { acceptPlan, needsPrepare, planned, prepareOnce } from '../engine/prepare.js';
-import { addEvent, progressOf, setStatus } from '../engine/record.js';
+import { acceptPlan, initialProgress, needsPrepare, planned, prepareOnce } from '../engine/prepare.js';
+import { progressOf, setStatus, startRollback } from '../engine/record.js';
 import { checkInterrupt, newState, type Procedure, runOf } from '../engine/run.js';
 import { holdData } from '../engine/safeguards.js';
 import { settle } from '../engine/saga.js';
-import { setFailure, setWork } from '../engine/status.js';
+import { setFailure } from '../engine/status.js';
 import { whileWritersAreWatched } from '../engine/writers.js';
 import { rejoin } from '../nodes/replace.js';
 import { bringUp, inPlace, movePrimary, proveRestarts, returnPrimary } from '../nodes/restarts.js';
@@ -60,16 +60,7 @@ async function plan(run: StorageRun, expected: string | undefined): Promise<void
     await goOn(run, made, made.cutOff);
     made = await make();
   }
-  const status = made.kind === 'done' ? 'complete' : 'pending';
-  state.nodes = made.nodes.map(({ id, group, from, to, role, storage }) => ({
-    id,
-    group,
-    from,
-    to,
-    roleBefore: role,
-    storage,
-    status,
-  }));
+  state.nodes = made.nodes.map((n) => ({ ...initialProgress(n, made.kind === 'done'), storage: n.storage }));
   acceptPlan(run, made, expected, 'plan');
 }
 
@@ -191,13 +182,9 @@ const verify = (run: StorageRun): Promise<Answer | 'complete'> =>
 
 const storageProcedure: Procedure<StorageRunState> = {
   goBack(run) {
-    run.state.direction = 'back';
     run.state.skipped = [];
-    setWork(run.state, 'rolling-back');
-    addEvent(run, 'step', 'Rolling back to the old storage');
+    startRollback(run, 'Rolling back to the old storage');
   },
-  // Each node that has two storages is in the ledger, with what to do.
-  giveUp: () => 'give-up',
   mustWait: ({ state }) => state.acceptedAt !== undefined,
   objectionTo: ({ state }, request) =>
     request === 'rollback' && state.acceptedAt !== undefined
@@ -212,7 +199,6 @@ const storageProcedure: Procedure<StorageRunState> = {
         ? undefined
         : 'a node can be skipped only before it is switched to the new storage';
     },
-    take: () => undefined,
   },
   undo: async (run, compensation) => {
     if (compensation.kind === 'drop-storage') await drop(run, compensation.node, 'new');

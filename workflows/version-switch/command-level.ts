@@ -1,3 +1,4 @@
+import type { Gate } from '../../core/gates/gate.js';
 import { activeLevel, levelSince } from '../../core/gates/levels.js';
 import { commandGates } from '../../core/gates/of-step.js';
 import type { NotAfter } from '../../core/run/activities.js';
@@ -13,7 +14,8 @@ import { push, settle } from '../engine/saga.js';
 import { begin } from '../engine/windows.js';
 import { burnIn, latch, levelReached } from '../nodes/levels.js';
 
-type SwitchRun = Run<SwitchRunState>;
+export type SwitchRun = Run<SwitchRunState>;
+type LevelChange = Pick<SwitchRecord, 'from' | 'to'>;
 
 /** Whether the entry of this level is committed; not whether every node has followed it. */
 export const isOn = ({ groups }: ClusterView, level: string): boolean =>
@@ -34,7 +36,7 @@ export const whyLevelUnexpected = (
  */
 export async function commandLevel(
   run: SwitchRun,
-  { from, to }: { readonly from: string; readonly to: string },
+  { from, to }: LevelChange,
   view: ClusterView,
   approval: () => Promise<void>,
 ): Promise<void> {
@@ -58,26 +60,19 @@ export async function commandLevel(
         settings,
       ),
     }));
+  const allGates = (phase: 'predicates' | 'burning' | 'reached'): Gate[] =>
+    steps.flatMap((step): Gate[] => step.gates[phase]);
   for (const { record, gates } of steps) {
     if (record.predicates.length === 0) await latch(run, to, record, gates.predicates);
   }
   // Copies that differ are found before anybody is asked to approve.
   await compareCopies(run);
   await approval();
-  await burnIn(
-    run,
-    to,
-    steps.flatMap((s) => s.gates.burning),
-    holdMs,
-  );
+  await burnIn(run, to, allGates('burning'), holdMs);
   await saveAndCompare(run, `before-level-${to}`);
   // Without the probe nobody would measure what clients see of the change.
   if (forward && settings.probe.enabled) await runProbe(run, 'Ensure that the write probe is running');
-  await lookOnceMore(
-    run,
-    { from, to },
-    steps.flatMap((s) => s.gates.predicates),
-  );
+  await lookOnceMore(run, { from, to }, allGates('predicates'));
 
   // From here on a request to roll back has to know that the feature level may have changed.
   checkInterrupt(run);
@@ -92,8 +87,7 @@ export async function commandLevel(
   addEvent(run, 'switch', `Committed the switch to feature level ${to}`);
   const seen = await passGates(run, {
     what: `all nodes reach feature level ${to}`,
-    timeoutMs: settings.timeouts.gate,
-    gates: steps.flatMap((s) => s.gates.reached),
+    gates: allGates('reached'),
   });
   if (seen) reached(run, to, seen);
 }
@@ -113,8 +107,8 @@ function recordOf(state: SwitchRunState, levels: Pick<SwitchRecord, 'group' | 'f
 /** An approval may come a day after it was asked for: others may have changed the level by then. */
 async function lookOnceMore(
   run: SwitchRun,
-  { from, to }: { readonly from: string; readonly to: string },
-  gates: ReturnType<typeof commandGates>['predicates'],
+  { from, to }: LevelChange,
+  gates: readonly Gate[],
 ): Promise<void> {
   const view = await act('observeCluster', 'Check the cluster status before the version switch', run.target);
   remember(run, view);
@@ -123,15 +117,11 @@ async function lookOnceMore(
     : whyLevelUnexpected(view, [from, to]);
   if (stray !== undefined) throw new Overtaken(`${stray} because of a change made outside this run`);
   const what = `the cluster passes the final checks before switching to feature level ${to}`;
-  await passGates(run, { what, timeoutMs: run.settings.timeouts.gate, gates });
+  await passGates(run, { what, gates });
 }
 
 /** A command that has failed may have taken effect all the same: the cluster says so, and not the reply. */
-async function command(
-  run: SwitchRun,
-  { from, to }: { from: string; to: string },
-  limit: NotAfter,
-): Promise<void> {
+async function command(run: SwitchRun, { from, to }: LevelChange, limit: NotAfter): Promise<void> {
   try {
     await actPatiently('changeLevel', `Switch the feature level from ${from} to ${to}`, {
       ...run.target,

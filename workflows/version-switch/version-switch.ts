@@ -5,7 +5,6 @@ import type { Plan } from '../../core/plan/plan.js';
 import type { SwitchInput } from '../../core/run/input.js';
 import { groupsOf } from '../../core/run/members.js';
 import type { RunState, SwitchRunState } from '../../core/run/state.js';
-import { failedWith } from '../../core/run/status.js';
 import { act, actToPlan } from '../engine/activities.js';
 import { type Answer, approvalFor, attempt } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
@@ -16,13 +15,11 @@ import { loop } from '../engine/loop.js';
 import { outcome } from '../engine/outcome.js';
 import { acceptPlan, needsPrepare, planned, prepareOnce } from '../engine/prepare.js';
 import { addEvent, remember } from '../engine/record.js';
-import { newState, type Procedure, type Run, runOf } from '../engine/run.js';
+import { newState, type Procedure, runOf } from '../engine/run.js';
 import { compareAtEnd } from '../engine/safeguards.js';
 import type { Stage } from '../engine/stage.js';
 import { setWork } from '../engine/status.js';
-import { commandLevel, isOn, reached, whyLevelUnexpected } from './command-level.js';
-
-type SwitchRun = Run<SwitchRunState>;
+import { commandLevel, isOn, reached, type SwitchRun, whyLevelUnexpected } from './command-level.js';
 
 /**
  * A version switch by command: plan, then observe → decide → act → verify until every node is on the feature level (R-SWITCH).
@@ -108,7 +105,6 @@ const verify = (run: SwitchRun, level: string | undefined): Promise<Answer | 'co
     await approvalFor(run, 'finish', 'Finish');
     const view = await passGates(run, {
       what: 'the cluster passes its final health checks',
-      timeoutMs: run.settings.timeouts.gate,
       gates: groupsOf(run.state).flatMap((group) => commandedGates(group, level)),
     });
     await compareAtEnd(run);
@@ -133,14 +129,11 @@ function goBack(run: SwitchRun): void {
 
 const switchProcedure: Procedure<SwitchRunState> = {
   goBack,
-  giveUp({ state }) {
+  remainingWork({ state }) {
     const { from = '(unknown)' } = state.plan?.levels ?? {};
-    state.leftUndone.push({
-      what: `could not confirm that all nodes returned to feature level ${from}`,
-      command: `resolve the error, then run rollgate start with a VersionSwitch to feature level ${from}`,
-      error: failedWith(state)?.message ?? '',
-    });
-    return 'give-up';
+    const what = `could not confirm that all nodes returned to feature level ${from}`;
+    const command = `resolve the error, then run rollgate start with a VersionSwitch to feature level ${from}`;
+    return [{ what, command }];
   },
   // Where there is no way back, a failure waits for an operator, whatever the spec says of failures.
   mustWait: ({ state }) => whyIrreversible(state) !== undefined,

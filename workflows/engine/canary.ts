@@ -1,10 +1,28 @@
 import { patched } from '@temporalio/workflow';
-import { valueOf } from '../../core/view.js';
+import type { GateVerdict } from '../../core/gates/gate.js';
+import { type NodeId, valueOf } from '../../core/view.js';
 import { act } from './activities.js';
 import { now } from './failure.js';
 import { requirePass } from './gates.js';
 import { addEvent } from './record.js';
 import type { Run } from './run.js';
+
+/** Writes a canary on `from` and waits for it to appear on each node of `on`. */
+export const sendCanary = (run: Run, name: string, from: NodeId, on: NodeId[]): Promise<GateVerdict> =>
+  act('proveReplication', `Verify replication from ${from} to ${on.join(', ')}`, {
+    ...run.target,
+    token: `${name}/${now()}`,
+    from,
+    on,
+    timeoutMs: run.settings.timeouts.rejoin,
+    pollMs: run.settings.poll,
+  });
+
+/** Fails the step unless the canary written on `from` reached `node`. */
+export function requireCanary(run: Run, canary: GateVerdict, from: NodeId, node: NodeId): void {
+  const remedy = `Find out why writes on ${from} are not replicated to ${node}, then retry the step.`;
+  requirePass(run, { ...canary, node }, 'CANARY_MISSING', remedy);
+}
 
 export const hasFirstCanary = ({ state }: Run): boolean =>
   state.plan?.steps.some(({ id, gates }) => id === 'prepare' && gates.includes('canary-replicated')) ===
@@ -15,7 +33,6 @@ export const hasFirstCanary = ({ state }: Run): boolean =>
  * replicas cannot show it fails while it is unchanged. Replicas that are down or behind are left to the gates.
  */
 export async function firstCanary(run: Run): Promise<void> {
-  const { timeouts, poll } = run.settings;
   const view = await act('observeCluster', 'Check the cluster status', run.target);
   for (const { id, nodes, primaries } of view.groups) {
     const [from] = primaries;
@@ -30,14 +47,7 @@ export async function firstCanary(run: Run): Promise<void> {
       );
       continue;
     }
-    const canary = await act('proveReplication', `Verify replication from ${from} to ${on.join(', ')}`, {
-      ...run.target,
-      token: `prepare/${id}/${now()}`,
-      from,
-      on,
-      timeoutMs: timeouts.rejoin,
-      pollMs: poll,
-    });
+    const canary = await sendCanary(run, `prepare/${id}`, from, on);
     const remedy =
       'No node was stopped. Make sure that the replicas are replicating and accept read queries, then retry the step.';
     requirePass(run, canary, 'CANARY_MISSING', remedy);
