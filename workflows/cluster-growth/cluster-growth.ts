@@ -23,7 +23,7 @@ import {
   proveRestarts,
   returnPrimary,
 } from '../nodes/restarts.js';
-import { astray, goOn, observeSettled, outOfService, settleGroups } from '../nodes/settle.js';
+import { whyReconcileFirst, goOn, observeSettled, outOfService, settleGroups } from '../nodes/settle.js';
 import { goOnCommand, type GrowthRun, howOf, join, joinerId, withdraw } from './join.js';
 
 /**
@@ -195,7 +195,7 @@ const growthProcedure: Procedure<GrowthRunState> = {
   bringBack: async (run) => {
     if (isWhole(run)) await settleGroups(run, []);
   },
-  astray: (run, view) => (isWhole(run) ? astray(run, view) : undefined),
+  whyReconcileFirst: (run, view) => (isWhole(run) ? whyReconcileFirst(run, view) : undefined),
   needed: (run) =>
     Object.fromEntries((run.state.plan?.growth?.install ?? []).map((id) => [id, [progressOf(run, id).to]])),
   // The probe, and who watches the writers, begin before the nodes are there that will lead for a while.

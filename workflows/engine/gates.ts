@@ -40,8 +40,8 @@ export async function passGates(run: Run, options: Wait): Promise<ClusterView | 
     if (wait.result === 'passed') return wait.view;
     if (wait.result === 'timed-out') refuse(run, wait.verdicts, options);
     // The next turn of the loop puts that right, and then comes back to this step.
-    const astray = run.shielded ? undefined : run.procedure.astray?.(run, wait.view);
-    if (astray !== undefined) throw new Overtaken(astray);
+    const reason = run.shielded ? undefined : run.procedure.whyReconcileFirst?.(run, wait.view);
+    if (reason !== undefined) throw new Overtaken(reason);
     const timeoutMs = Math.max(0, limitMs - (Date.now() - began));
     input = { ...input, timeoutMs, reported: wait.verdicts, held: wait.held };
   }

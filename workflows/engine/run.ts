@@ -51,7 +51,7 @@ export interface Procedure<S extends RunState = RunState> {
   /** Where the probe finds the primary, beside what the step in progress sees. */
   probed?(run: Run<S>): { readonly cluster?: ClusterSpec; readonly also?: ClusterSpec };
   /** Why the step in progress does not fit what is seen while it waits for a gate. */
-  astray?(run: Run<S>, view: ClusterView | undefined): string | undefined;
+  whyReconcileFirst?(run: Run<S>, view: ClusterView | undefined): string | undefined;
   /** Codes of failures that say no more than that the cluster has changed: the run decides anew. */
   readonly overtakenBy?: readonly string[];
   /** Whether the caller does the work on a node, and not the run. */

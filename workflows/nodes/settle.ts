@@ -97,7 +97,7 @@ async function releasePromoted(run: Run, view: ClusterView): Promise<void> {
 }
 
 /** Why a primary or a replica must be put right first, in a system where that is rollgate's to do. */
-export function astray(run: Run, view: ClusterView | undefined): string | undefined {
+export function whyReconcileFirst(run: Run, view: ClusterView | undefined): string | undefined {
   if (!seesToPrimary(run.state.plan?.means)) return undefined;
   const asides = asidesIn(run);
   for (const { id, primaries, nodes } of view?.groups ?? []) {

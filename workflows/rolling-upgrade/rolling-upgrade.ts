@@ -27,7 +27,7 @@ import { leaveToCallers, replaceByCaller } from '../nodes/by-caller.js';
 import { awaitLevel, clearedGroups, levelReached, switchLevel, targetsOf } from '../nodes/levels.js';
 import { asidesIn, isByCaller, replaceNode, targetLevel } from '../nodes/replace.js';
 import { restartsOnRequest } from '../nodes/restarts.js';
-import { astray, goOn, observeSettled, settleGroups } from '../nodes/settle.js';
+import { whyReconcileFirst, goOn, observeSettled, settleGroups } from '../nodes/settle.js';
 import { gatesBefore, switchOver } from '../nodes/switchover.js';
 import { rollByMembership } from './by-membership.js';
 
@@ -209,7 +209,7 @@ const upgradeProcedure: Procedure<UpgradeRunState> = {
       : Object.fromEntries(state.nodes.flatMap((n) => (n.from === n.to ? [] : [[n.id, [n.from, n.to]]]))),
   // An upgrade by membership removes the old members: the probe must find the new ones, as clients do.
   probed: ({ state }) => ({ cluster: state.spec.cluster }),
-  astray,
+  whyReconcileFirst,
   overtakenBy: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
   isByCaller: ({ state }) => isInstalledByCaller(state.spec.upgrade),
 };

@@ -21,7 +21,7 @@ import { setFailure } from '../engine/status.js';
 import { whileWritersAreWatched } from '../engine/writers.js';
 import { rejoin } from '../nodes/replace.js';
 import { bringUp, inPlace, movePrimary, proveRestarts, returnPrimary } from '../nodes/restarts.js';
-import { astray, goOn, observeSettled, outOfService, settleGroups } from '../nodes/settle.js';
+import { whyReconcileFirst, goOn, observeSettled, outOfService, settleGroups } from '../nodes/settle.js';
 import { about, changeBack, changeNode, drop, noteBoth, type StorageRun } from './change-node.js';
 
 /**
@@ -205,6 +205,6 @@ const storageProcedure: Procedure<StorageRunState> = {
   },
   settle: (run) => settleGroups(run),
   bringBack: (run) => settleGroups(run, []),
-  astray,
+  whyReconcileFirst,
   overtakenBy: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
 };

@@ -76,7 +76,7 @@ export function refusalsOfFormation(input: FormationPlanInput, steps: readonly P
   // A node that is named wrongly is refused for its name, and not for what is then missing of it.
   const named = steps.filter((s) => !isMisnamed(input, s));
   return [
-    ...tooEarly(input),
+    ...stageOrderRefusals(input),
     ...nodeRefusals(input),
     ...tooFewRefusals(input, named),
     ...(needsInit ? standaloneRefusals(input, view.standalone) : []),
@@ -94,7 +94,7 @@ const nodesIn = (steps: readonly PlanStep[], ...stages: FormationStage[]): NodeI
   steps.flatMap(({ action }) => (action.kind === 'form' && stages.includes(action.stage) ? action.node : []));
 
 /** A stage needs what an earlier one makes. */
-function tooEarly({ view, stages, formation }: FormationPlanInput): Refusal[] {
+function stageOrderRefusals({ view, stages, formation }: FormationPlanInput): Refusal[] {
   const mode = valueOf(view.mode)?.mode ?? 'standalone';
   const missing =
     (mode === 'standalone' || mode === 'preparing') && !stages.includes('init')
