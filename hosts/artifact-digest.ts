@@ -1,7 +1,9 @@
 import { createHash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
 import { lstat, open, readdir, readlink, realpath, stat } from 'node:fs/promises';
-import { join, sep } from 'node:path';
+import { join } from 'node:path';
+import { ifExists } from '../util/errors.js';
+import { isWithin } from './paths.js';
 
 type EntryKind = 'directory' | 'file' | 'executable' | 'link';
 
@@ -49,6 +51,9 @@ export async function digestDirectory(path: string, onProgress?: () => void): Pr
   return digestOf(entries.map((entry, index) => ({ ...entry, content: contents[index] ?? '' })));
 }
 
+export const sha256Hex = (content: string | Buffer): string =>
+  createHash('sha256').update(content).digest('hex');
+
 /** The same from what was read elsewhere. */
 export function digestOf(entries: readonly DigestedEntry[]): string {
   const hash = createHash('sha256');
@@ -69,12 +74,12 @@ export async function fingerprintDirectory(path: string): Promise<string> {
     entries.map(async ({ path: at, kind, stats }) => {
       const own = identityOf(stats);
       if (kind !== 'link') return `${at}\0${own}`;
-      const leadsTo = await resolved(join(root, at));
+      const leadsTo = await ifExists(realpath(join(root, at)));
       const target = leadsTo === undefined ? '' : identityOf(await stat(leadsTo, { bigint: true }));
       return `${at}\0${own}\0${target}`;
     }),
   );
-  return createHash('sha256').update(facts.sort().join('\0')).digest('hex');
+  return sha256Hex(facts.sort().join('\0'));
 }
 
 const identityOf = (s: BigIntStats): string => [s.dev, s.ino, s.mode, s.size, s.mtimeNs, s.ctimeNs].join(':');
@@ -112,24 +117,14 @@ async function contentOf(root: string, entry: Entry): Promise<string> {
 
 async function linkContent(root: string, path: string): Promise<string> {
   const target = await readlink(path);
-  const leadsTo = await resolved(path);
-  if (leadsTo === undefined || leadsTo === root || leadsTo.startsWith(root + sep)) return target;
+  const leadsTo = await ifExists(realpath(path));
+  if (leadsTo === undefined || isWithin(leadsTo, root)) return target;
   if (!(await stat(leadsTo)).isFile()) {
     throw new TypeError(
       `symbolic link ${path} points to ${leadsTo}, which is outside the installation directory and is not a regular file`,
     );
   }
   return `${target}\0${await hashFile(leadsTo)}`;
-}
-
-/** Where a link ends; `undefined` when it ends nowhere. */
-async function resolved(path: string): Promise<string | undefined> {
-  try {
-    return await realpath(path);
-  } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
-    throw error;
-  }
 }
 
 /** One buffer a file, read again and again: a stream for each of a thousand small files costs more than the hash. */

@@ -14,7 +14,7 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { digestDirectory } from '../hosts/artifact-digest.js';
-import { unlessAbsent } from '../hosts/local/durable-file.js';
+import { ifExists } from '../util/errors.js';
 
 export interface KeptArtifact {
   readonly directory: string;
@@ -78,14 +78,14 @@ async function findOrMake(
 }
 
 async function verified(kept: string): Promise<KeptArtifact | undefined> {
-  const sha256 = await unlessAbsent(() => readFile(join(kept, 'sha256'), 'utf8'));
+  const sha256 = await ifExists(readFile(join(kept, 'sha256'), 'utf8'));
   const directory = join(kept, 'artifact');
   if (sha256 === undefined || !(await isThere(directory))) return undefined;
   return (await digestDirectory(directory)) === sha256 ? { directory, sha256 } : undefined;
 }
 
 async function isThere(path: string): Promise<boolean> {
-  return (await unlessAbsent(() => stat(path))) !== undefined;
+  return (await ifExists(stat(path))) !== undefined;
 }
 
 /**

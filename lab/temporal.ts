@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Connection } from '@temporalio/client';
 import { messageOf } from '../core/index.js';
-import { fileErrorCode } from '../hosts/local/durable-file.js';
+import { errorCode } from '../util/errors.js';
 import { cacheDirectory } from './found-program.js';
 import { freePort } from './free-port.js';
 import { findTemporal } from './temporal-binary.js';
@@ -185,7 +185,7 @@ async function runServer(
     try {
       process.kill(pid, name);
     } catch (error) {
-      if (fileErrorCode(error) !== 'ESRCH') throw error;
+      if (errorCode(error) !== 'ESRCH') throw error;
     }
   };
   const atExit = () => {

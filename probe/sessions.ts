@@ -3,7 +3,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { RollgateError } from '../core/index.js';
-import { processFacts } from '../hosts/local/running-process.js';
+import { processFacts } from '../hosts/local/process-facts.js';
 import { errorCode, ifExists } from '../util/errors.js';
 import { type Beat, readBeat } from './client.js';
 import type { ProbeLayout } from './files.js';

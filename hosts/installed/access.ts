@@ -9,6 +9,7 @@ import {
   tryRpms,
 } from './package/dnf-commands.js';
 import { getRelease, keepPrograms, putPrograms } from './package/file-commands.js';
+import type { RootCommand } from './root-command.js';
 import type { InstalledHostSettings, PackageSettings } from './settings.js';
 
 /*
@@ -29,45 +30,38 @@ export const exactPackages = ({ packages }: PackageArtifact): string[] =>
     .map(([name, version]) => `${name}=${version}`)
     .sort();
 
+const noninteractive = ['env', 'DEBIAN_FRONTEND=noninteractive'];
+/** Without `NEEDRESTART_SUSPEND`, Ubuntu's needrestart restarts services after any installation, the database included. */
+const aptInstall = [...noninteractive, 'NEEDRESTART_SUSPEND=1', 'apt-get', 'install', '-y', '--no-remove'];
+const exactVersionsOnly = ['--allow-downgrades', '--allow-change-held-packages', '--no-install-recommends'];
+const waitForLock = ['-o', 'DPkg::Lock::Timeout=300'];
+
 /** Nothing is removed, configuration files stay as they are, and no other service is restarted for it. */
 export const installCommand = (artifact: PackageArtifact): readonly string[] => [
-  'env',
-  'DEBIAN_FRONTEND=noninteractive',
-  'NEEDRESTART_SUSPEND=1',
-  'apt-get',
-  'install',
-  '-y',
-  '--no-remove',
-  '--allow-downgrades',
-  '--allow-change-held-packages',
-  '--no-install-recommends',
+  ...aptInstall,
+  ...exactVersionsOnly,
   '-o',
   'Dpkg::Options::=--force-confold',
-  '-o',
-  'DPkg::Lock::Timeout=300',
+  ...waitForLock,
   ...exactPackages(artifact),
 ];
 
 /** What gets packages there without installing them. */
 export const fetchCommand = (artifact: PackageArtifact): readonly string[] => [
-  'env',
-  'DEBIAN_FRONTEND=noninteractive',
+  ...noninteractive,
   'apt-get',
   'install',
   '-y',
   '--download-only',
   '--no-remove',
   '--reinstall',
-  '--allow-downgrades',
-  '--allow-change-held-packages',
-  '--no-install-recommends',
-  '-o',
-  'DPkg::Lock::Timeout=300',
+  ...exactVersionsOnly,
+  ...waitForLock,
   ...exactPackages(artifact),
 ];
 
 /** What a run needs beside {@link rootCommands} where the packages of the target do not lie there yet. */
-export const fetchCommands = (artifact: PackageArtifact): readonly (readonly string[])[] => [
+export const fetchCommands = (artifact: PackageArtifact): readonly RootCommand[] => [
   fetchCommand(artifact),
   ['apt-get', 'update'],
 ];
@@ -88,7 +82,7 @@ export const restoreCommand = (artifact: PackageArtifact): readonly string[] => 
 ];
 
 /** What a run needs beside {@link rootCommands} to keep these packages as a repository has them. */
-export const keepCommands = (artifact: PackageArtifact): readonly (readonly string[])[] => [
+export const keepCommands = (artifact: PackageArtifact): readonly RootCommand[] => [
   ...exactPackages(artifact).flatMap((one) => [
     ['mkdir', '-p', keptAt(one)],
     ['env', '-C', keptAt(one), 'apt-get', 'download', one],
@@ -98,7 +92,7 @@ export const keepCommands = (artifact: PackageArtifact): readonly (readonly stri
 ];
 
 /** The same where no repository has them any more. */
-export const repackCommands = (artifact: PackageArtifact): readonly (readonly string[])[] => [
+export const repackCommands = (artifact: PackageArtifact): readonly RootCommand[] => [
   ...exactPackages(artifact).flatMap((one) => [
     ['mkdir', '-p', keptAt(one)],
     // A node may be down while it waits for this.
@@ -107,18 +101,10 @@ export const repackCommands = (artifact: PackageArtifact): readonly (readonly st
   restoreCommand(artifact),
 ];
 
-/** Without `NEEDRESTART_SUSPEND`, Ubuntu's needrestart restarts services after any installation, the database included. */
 export const installRepack = [
-  'env',
-  'DEBIAN_FRONTEND=noninteractive',
-  'NEEDRESTART_SUSPEND=1',
-  'apt-get',
-  'install',
-  '-y',
-  '--no-remove',
+  ...aptInstall,
   '--no-install-recommends',
-  '-o',
-  'DPkg::Lock::Timeout=300',
+  ...waitForLock,
   'dpkg-repack',
 ] as const;
 
@@ -127,10 +113,7 @@ export const packageNames = (artifacts: Readonly<Record<string, ArtifactSpec>>):
 ];
 
 /** What a run needs beside {@link rootCommands} where these packages are held. */
-export const holdCommands = (
-  { kind }: PackageSettings,
-  names: readonly string[],
-): readonly (readonly string[])[] =>
+export const holdCommands = ({ kind }: PackageSettings, names: readonly string[]): readonly RootCommand[] =>
   kind === 'dnf' ? lockCommands(names) : names.map((name) => ['apt-mark', 'hold', name]);
 
 /** What a link is made as, before it takes the place of the former one. */
@@ -140,7 +123,7 @@ export const newLink = (link: string): string => `${link}.rollgate-new`;
 export function rootCommands(
   { service, package: installer }: Pick<InstalledHostSettings, 'service' | 'package'>,
   artifacts: Readonly<Record<string, ArtifactSpec>>,
-): readonly (readonly string[])[] {
+): readonly RootCommand[] {
   const commands: (readonly string[])[] = [];
   if (service.kind === 'systemd') {
     const { unit } = service;

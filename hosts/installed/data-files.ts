@@ -1,9 +1,13 @@
 import { basename } from 'node:path';
-import { type EffectContext, RollgateError } from '../../core/index.js';
+import { RollgateError } from '../../core/index.js';
 import { program } from '../../shell/load-script.js';
 import type { Answer } from '../../shell/shell.js';
-import type { LockFile } from '../run-lock.js';
-import { contentDiffers, effectOvertaken, overtaken } from '../local/last-step.js';
+import { isNormalizedRelative } from '../paths.js';
+import { throwIfSuperseded, tokenArgument } from '../records/fencing-token.js';
+import { dataFileChange, type FileChange } from '../records/file-change.js';
+import { type CommonAction, formatJournalLine, type JournalEntry } from '../records/journal.js';
+import { recordPaths } from '../records/paths.js';
+import { contentDiffers, type LockFile } from '../records/run-lock.js';
 import type { Machine } from './machine.js';
 import { must, unknownHost } from './unknown.js';
 
@@ -19,17 +23,16 @@ const noDirectory = 43;
 export function besides({ dataDir, record }: Pick<Machine, 'dataDir' | 'record'>) {
   const path = record === undefined ? dataDir : `${record}/${basename(dataDir)}`;
   return {
-    token: `${path}.rollgate-token`,
+    ...recordPaths(path),
     journal: `${path}.rollgate-journal`,
-    mode: `${path}.rollgate-mode.json`,
-    holder: `${path}.rollgate-run`,
+
     /** What is stopped on the machine for the time of a run. */
     timers: `${path}.rollgate-timers`,
   };
 }
 
 /** For `printf %b`, which every shell has built in: text of any length and content. */
-export const escaped = (content: string | Buffer): string =>
+const escaped = (content: string | Buffer): string =>
   [...Buffer.from(content)]
     .map((byte) =>
       /[A-Za-z0-9 _./:,={}"-]/.test(String.fromCharCode(byte))
@@ -40,36 +43,26 @@ export const escaped = (content: string | Buffer): string =>
 
 const claim = program(import.meta.url, './claim.sh');
 const changing = program(import.meta.url, './change.sh');
-export const removeFile = 'file=$1/$2; rm -f "$file" && flush "${file%/*}" && note "$line"';
-export const writeFile = program(import.meta.url, './write-file.sh');
+const removeFile = 'file=$1/$2; rm -f "$file" && flush "${file%/*}" && note "$line"';
+const writeFile = program(import.meta.url, './write-file.sh');
+const readFirstBytes = program(import.meta.url, './read-head.sh');
 const swap = program(import.meta.url, './swap-holder.sh');
 
 /** What stands before a script of whoever logs in that changes something; its arguments are {@link loginClaims}. */
 export const asOwnerClaims = program(import.meta.url, './as-owner-claims.sh');
 
-const claimArguments = (machine: Machine, { token }: EffectContext): string[] => [
-  besides(machine).token,
-  token === undefined ? '' : String(token),
-];
+const claimArguments = (machine: Machine): string[] => [besides(machine).token, tokenArgument(machine.ctx)];
 
-export const loginClaims = (machine: Machine, ctx: EffectContext): string[] => [
-  claim,
-  ...claimArguments(machine, ctx),
-];
+export const loginClaims = (machine: Machine): string[] => [claim, ...claimArguments(machine)];
 
-/** @throws EFFECT_OVERTAKEN when a newer effect has begun */
-export function requireLatest(machine: Machine, ctx: EffectContext, answer: Answer): void {
-  if (answer.code === overtaken) throw effectOvertaken(machine.node, ctx);
-}
-
-/** @throws EFFECT_OVERTAKEN, HOST_UNKNOWN */
-function mustChange(machine: Machine, what: string, ctx: EffectContext, answer: Answer): Answer {
-  requireLatest(machine, ctx, answer);
-  return must(machine, what, answer);
+/** Passes on the result of a script that checks the fencing token. @throws EFFECT_OVERTAKEN */
+export function requireLatest({ node, ctx }: Machine, answer: Answer): Answer {
+  throwIfSuperseded(node, ctx, answer.code);
+  return answer;
 }
 
 /** Describes each journal action for error messages. */
-const actionText = {
+const actionText: Record<CommonAction, string> = {
   'make-data': 'create the data directory',
   'move-data-aside': 'move the data directory',
   mode: 'update the mode file',
@@ -77,11 +70,9 @@ const actionText = {
   remove: 'remove a file from the data directory',
   start: 'record the server start in the .rollgate-journal file',
   stop: 'stop the server',
-} as const;
+};
 
-interface Change {
-  readonly action: keyof typeof actionText;
-  readonly detail: Readonly<Record<string, string | number | null>>;
+interface Change extends JournalEntry<CommonAction> {
   /** What exit codes of the script mean. */
   readonly refusals?: Readonly<Record<number, RollgateError>>;
 }
@@ -89,32 +80,27 @@ interface Change {
 /** Change something with the node's data: `$1` to `$n` are `args`, `$line` is for `note`. */
 export async function change(
   machine: Machine,
-  { action, detail, refusals }: Change,
+  entry: Change,
   script: string,
   args: readonly string[],
-  ctx: EffectContext,
 ): Promise<void> {
-  const line = escaped(JSON.stringify({ at: new Date().toISOString(), runId: ctx.runId, action, detail }));
-  const words = [...claimArguments(machine, ctx), besides(machine).journal, line, ...args];
-  const answer = await machine.asOwner(`${changing}\n${script}`, words, ctx);
-  const refusal = refusals?.[answer.code];
+  const line = escaped(formatJournalLine(entry, machine.ctx.runId, new Date()));
+  const words = [...claimArguments(machine), besides(machine).journal, line, ...args];
+  const answer = await machine.asOwner(`${changing}\n${script}`, words);
+  const refusal = entry.refusals?.[answer.code];
   if (refusal) throw refusal;
-  mustChange(machine, actionText[action], ctx, answer);
+  must(machine, actionText[entry.action], requireLatest(machine, answer));
 }
 
-export async function claimNode(machine: Machine, ctx: EffectContext): Promise<void> {
-  const answer = await machine.asOwner(claim, claimArguments(machine, ctx), ctx);
-  mustChange(machine, 'check whether a newer operation superseded this one', ctx, answer);
+export async function claimNode(machine: Machine): Promise<void> {
+  const answer = await machine.asOwner(claim, claimArguments(machine));
+  must(machine, 'check whether a newer operation superseded this one', requireLatest(machine, answer));
 }
 
-export async function readDataFile(
-  machine: Machine,
-  path: string,
-  ctx: EffectContext,
-): Promise<Buffer | undefined> {
+export async function readDataFile(machine: Machine, path: string): Promise<Buffer | undefined> {
   requirePlain(machine, path);
   const script = `[ -d "$1" ] || exit ${noDirectory}; [ -e "$1/$2" ] || exit ${absent}; cat "$1/$2"`;
-  const answer = await machine.asOwner(script, [machine.dataDir, path], ctx);
+  const answer = await machine.asOwner(script, [machine.dataDir, path]);
   if (answer.code === absent) return undefined;
   if (answer.code === noDirectory) {
     throw unknownHost(
@@ -125,26 +111,38 @@ export async function readDataFile(
   return must(machine, `read ${path}`, answer).stdout;
 }
 
-/** As a whole, flushed, and for those who may read the data directory. */
-export async function writeDataFile(
+export async function readHead(
   machine: Machine,
-  path: string,
-  content: string | Buffer,
-  ctx: EffectContext,
-): Promise<void> {
-  if ((await readDataFile(machine, path, ctx))?.equals(Buffer.from(content)) === true) return;
-  const args = [machine.dataDir, path, escaped(content)];
-  await change(machine, { action: 'write', detail: { path } }, writeFile, args, ctx);
+  { directory, suffix, bytes }: { directory: string; suffix: string; bytes: number },
+): Promise<Buffer | undefined> {
+  const answer = await machine.asOwner(readFirstBytes, [machine.dataDir, directory, suffix, String(bytes)]);
+  return answer.code === absent ? undefined : must(machine, `read the latest ${suffix} file`, answer).stdout;
 }
 
-export async function removeDataFile(machine: Machine, path: string, ctx: EffectContext): Promise<void> {
-  if ((await readDataFile(machine, path, ctx)) === undefined) return;
-  await change(machine, { action: 'remove', detail: { path } }, removeFile, [machine.dataDir, path], ctx);
+/** Replaces a file in the data directory, or removes it if `content` is undefined. */
+export async function setDataFile(
+  machine: Machine,
+  path: string,
+  content: FileChange['content'],
+): Promise<void> {
+  const needed = dataFileChange(path, await readDataFile(machine, path), content);
+  if (needed) await applyFileChange(machine, machine.dataDir, path, needed);
+}
+
+/** The permissions of the file follow those of `directory`. */
+export function applyFileChange(
+  machine: Machine,
+  directory: string,
+  path: string,
+  { content, ...entry }: FileChange,
+): Promise<void> {
+  return content === undefined
+    ? change(machine, entry, removeFile, [directory, path])
+    : change(machine, entry, writeFile, [directory, path, escaped(content)]);
 }
 
 function requirePlain({ node, dataDir }: Machine, path: string): void {
-  const parts = path.split('/');
-  if (!path.includes('\0') && parts.every((p) => p !== '' && p !== '.' && p !== '..')) return;
+  if (isNormalizedRelative(path)) return;
   throw new RollgateError(
     'HOST_PATH_REFUSED',
     `node ${node}: ${JSON.stringify(path)} is not a normalized relative path inside ${dataDir}`,
@@ -153,21 +151,21 @@ function requirePlain({ node, dataDir }: Machine, path: string): void {
 }
 
 /** The file that says which run works on the data; `undefined`: none does. */
-async function readHolder(machine: Machine, ctx: EffectContext): Promise<string | undefined> {
+async function readHolder(machine: Machine): Promise<string | undefined> {
   const script = `cd "\${2%/*}/" || exit 1; [ -e "$1" ] || exit ${absent}; cat "$1"`;
-  const answer = await machine.asOwner(script, [besides(machine).holder, machine.dataDir], ctx);
+  const answer = await machine.asOwner(script, [besides(machine).holder, machine.dataDir]);
   if (answer.code === absent) return undefined;
   return must(machine, "read rollgate's lock file (.rollgate-run)", answer).stdout.toString('utf8');
 }
 
-export function lockFileOf(machine: Machine, ctx: EffectContext): LockFile {
+export function lockFileOf(machine: Machine): LockFile {
   const { holder, token } = besides(machine);
   return {
     node: machine.node,
     path: holder,
-    read: () => readHolder(machine, ctx),
+    read: () => readHolder(machine),
     async swap(expected = '', content = '') {
-      const answer = await machine.asOwner(swap, [holder, token, escaped(expected), escaped(content)], ctx);
+      const answer = await machine.asOwner(swap, [holder, token, escaped(expected), escaped(content)]);
       if (answer.code === contentDiffers) return false;
       must(machine, `update lock file ${holder}`, answer);
       return true;
@@ -175,5 +173,3 @@ export function lockFileOf(machine: Machine, ctx: EffectContext): LockFile {
     unknown: (reason, cause) => unknownHost(machine.node, reason, cause),
   };
 }
-
-export const journalPath = (machine: Machine): string => besides(machine).journal;

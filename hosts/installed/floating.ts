@@ -22,10 +22,9 @@ interface FloatingAddress {
 async function findFloatingAddress(
   run: Machine['asLogin'],
   address: string,
-  ctx: EffectContext,
 ): Promise<FloatingAddress | undefined> {
   const host = address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
-  const lines = (await run(listAddresses, [host], ctx)).stdout.toString().split('\n');
+  const lines = (await run(listAddresses, [host])).stdout.toString().split('\n');
   const lists = (kind: string, ip: string): boolean =>
     lines.some((line) => line.startsWith(`${kind} `) && line.split(/[^\w.:]+/).includes(ip));
   const assigned = lines.flatMap((line) => {
@@ -62,12 +61,8 @@ function isRoleAlias(name: string, ownNames: readonly string[]): boolean {
 }
 
 /** A virtual IP leaves its host when the primary stops, and the fence could not be verified without that host. */
-export async function floatingObstacles(
-  { node, asLogin }: Machine,
-  address: string,
-  ctx: EffectContext,
-): Promise<Obstacle[]> {
-  const found = await findFloatingAddress(asLogin, address, ctx);
+export async function floatingObstacles({ node, asLogin }: Machine, address: string): Promise<Obstacle[]> {
+  const found = await findFloatingAddress(asLogin, address);
   if (!found) return [];
   return [
     {
@@ -87,7 +82,8 @@ export async function ownAddressOn(
   ctx: EffectContext,
 ): Promise<string | undefined> {
   try {
-    const { own } = (await findFloatingAddress(createScripts()(at).asLogin(), address, ctx)) ?? {};
+    const run = createScripts()(at).asLogin();
+    const { own } = (await findFloatingAddress((script, args) => run(script, args, ctx), address)) ?? {};
     return own && `${own.includes(':') ? `[${own}]` : own}${address.slice(address.lastIndexOf(':'))}`;
   } catch (error) {
     // Discovery reports an unreachable host when it inspects the node, and the plan repeats this check.

@@ -1,34 +1,43 @@
-import { type EffectContext, type NodeSpec, RollgateError } from '../../core/index.js';
+import type { EffectContext, NodeSpec } from '../../core/index.js';
 import { createScripts, type RunScript } from '../../shell/scripts.js';
 import type { Answer } from '../../shell/shell.js';
+import { parseHostSettings } from '../parse-settings.js';
 import { asWrongHost, onPinnedHost } from './identity.js';
-import { installerOf } from './package/registry.js';
-import { type Package } from './package/package.js';
 import { type Service, serviceOf } from './service/service.js';
 import { InstalledHostSettings } from './settings.js';
-import { ShellUnavailable } from './unknown.js';
+import { must, ShellUnavailable } from './unknown.js';
 
-/** One node on its machine: its settings, and scripts there. */
+/** Runs a script on the host. @throws HOST_UNKNOWN if the host returns no result. */
+type Run = (script: string, args: readonly string[], timeoutMs?: number) => Promise<Answer>;
+
+/**
+ * Runs a script that must succeed, and returns its standard output.
+ * @param action Completes the error message "could not ...".
+ */
+type Query = (action: string, ...script: Parameters<Run>) => Promise<string>;
+
+/** A node on an installed host, bound to the operation that works on it. */
 export interface Machine extends InstalledHostSettings {
   readonly node: string;
+  readonly ctx: EffectContext;
   readonly runs: Service;
-  readonly installs: Package;
-  /** As the user whom the data belongs to. @throws HOST_UNKNOWN when there was no answer */
-  asOwner(script: string, args: readonly string[], ctx: EffectContext, timeoutMs?: number): Promise<Answer>;
-  /**
-   * As the user who logs in. `as_root` and `as_owner` run one command with the rights of another one.
-   * @throws HOST_UNKNOWN when there was no answer
-   */
-  asLogin(script: string, args: readonly string[], ctx: EffectContext, timeoutMs?: number): Promise<Answer>;
+  /** Runs as the SSH user. The script can call `as_root` and `as_owner` to run one command as another user. */
+  readonly asLogin: Run;
+  /** Runs as the owner of the data directory. */
+  readonly asOwner: Run;
+  /** Runs as the SSH user. */
+  readonly query: Query;
+  readonly queryAsOwner: Query;
 }
 
-export function createMachines(): (node: NodeSpec) => Machine {
+/** Returns a factory whose results share one pool of shells for each host. */
+export function createMachines(): (node: NodeSpec, ctx: EffectContext) => Machine {
   const scriptsOn = createScripts();
-  return (node) => {
-    const settings = settingsOf(node);
-    const known =
-      (run: RunScript): Machine['asOwner'] =>
-      async (script, args, ctx, timeoutMs) => {
+  return (node, ctx) => {
+    const settings = parseHostSettings(InstalledHostSettings, node);
+    const bind =
+      (run: RunScript): Run =>
+      async (script, args, timeoutMs) => {
         try {
           return await run(onPinnedHost(node, script, ctx), args, ctx, timeoutMs);
         } catch (error) {
@@ -36,27 +45,19 @@ export function createMachines(): (node: NodeSpec) => Machine {
           throw asWrongHost(node, error, ctx) ?? new ShellUnavailable(node.id, error);
         }
       };
-    const { user } = settings;
     const scripts = scriptsOn(settings.machine);
-    return {
+    const machine: Machine = {
       ...settings,
       node: node.id,
+      ctx,
       runs: serviceOf(settings.service),
-      installs: installerOf(settings.package),
-      asOwner: known(scripts.as(user)),
-      asLogin: known(scripts.asLogin(user)),
+      asLogin: bind(scripts.asLogin(settings.user)),
+      asOwner: bind(scripts.as(settings.user)),
+      query: async (action, ...script) =>
+        must(machine, action, await machine.asLogin(...script)).stdout.toString(),
+      queryAsOwner: async (action, ...script) =>
+        must(machine, action, await machine.asOwner(...script)).stdout.toString(),
     };
+    return machine;
   };
-}
-
-/** @throws SPEC_INVALID */
-function settingsOf(node: NodeSpec): InstalledHostSettings {
-  const parsed = InstalledHostSettings.safeParse(node.host);
-  if (parsed.success) return parsed.data;
-  const issue = parsed.error.issues[0];
-  throw new RollgateError(
-    'SPEC_INVALID',
-    `invalid host setting "${issue?.path.join('.') ?? ''}" for node ${node.id} (${issue?.message ?? 'validation failed'})`,
-    "Correct the node's host settings in the cluster file.",
-  );
 }

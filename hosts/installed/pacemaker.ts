@@ -1,4 +1,4 @@
-import type { EffectContext, Obstacle } from '../../core/index.js';
+import type { Obstacle } from '../../core/index.js';
 import { program } from '../../shell/load-script.js';
 import type { Machine } from './machine.js';
 
@@ -6,11 +6,8 @@ const readConfiguration = program(import.meta.url, './read-pacemaker.sh');
 const notRunning = 44;
 
 /** Pacemaker restarts a server that was stopped behind its back, and may fence its host. That risk cannot be acknowledged. */
-export async function pacemakerObstacles(
-  { node, asLogin }: Machine,
-  ctx: EffectContext,
-): Promise<Obstacle[]> {
-  const { code, stdout, stderr } = await asLogin(readConfiguration, [], ctx);
+export async function pacemakerObstacles({ node, asLogin }: Machine): Promise<Obstacle[]> {
+  const { code, stdout, stderr } = await asLogin(readConfiguration, []);
   if (code === notRunning) return [];
   const tags = stdout.toString().split('<');
   const inMaintenance = tags.some(

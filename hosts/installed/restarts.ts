@@ -1,9 +1,10 @@
-import type { EffectContext, Obstacle } from '../../core/index.js';
+import { plural } from '../../core/format.js';
+import type { Obstacle } from '../../core/index.js';
 import { program } from '../../shell/load-script.js';
+import { taggedValues } from '../../shell/output.js';
 import { timersOf } from './access.js';
 import { besides } from './data-files.js';
 import type { Machine } from './machine.js';
-import { must } from './unknown.js';
 
 /*
  * Whatever else restarts servers on a machine. What runs by a timer of its distribution is stopped for the time of a run, which a
@@ -21,36 +22,40 @@ const recordTimers = program(import.meta.url, './record-timers.sh');
 const startTimers = program(import.meta.url, './start-timers.sh');
 
 /** Idempotent. @throws HOST_UNKNOWN */
-export async function holdRestarts(machine: Machine, ctx: EffectContext): Promise<void> {
+export async function holdRestarts(machine: Machine): Promise<void> {
   const timers = timersOf(machine.package);
   if (timers.length === 0) return;
-  const answer = await machine.asLogin(stopTimers, [recordTimers, besides(machine).timers, ...timers], ctx);
-  must(machine, `stop ${timers.join(' and ')}`, answer);
+  await machine.query(`stop ${timers.join(' and ')}`, stopTimers, [
+    recordTimers,
+    besides(machine).timers,
+    ...timers,
+  ]);
 }
 
 /** Idempotent. @throws HOST_UNKNOWN */
-export async function releaseRestarts(machine: Machine, ctx: EffectContext): Promise<void> {
+export async function releaseRestarts(machine: Machine): Promise<void> {
   const timers = timersOf(machine.package);
-  const answer = await machine.asLogin(startTimers, [besides(machine).timers, ...timers], ctx);
-  must(machine, `restart ${timers.join(' and ')}`, answer);
+  await machine.query(`restart ${timers.join(' and ')}`, startTimers, [besides(machine).timers, ...timers]);
 }
 
 const look = program(import.meta.url, './find-restarts.sh');
 
-export async function restartObstacles(machine: Machine, ctx: EffectContext): Promise<Obstacle[]> {
+export async function restartObstacles(machine: Machine): Promise<Obstacle[]> {
   const { service, node } = machine;
   const [unit, name] =
     'name' in machine.package && service.kind === 'systemd' ? [service.unit, machine.package.name] : ['', ''];
-  const answer = await machine.asLogin(look, [unit, name, machine.dataDir, ...managers, ...failovers], ctx);
-  const lines = must(machine, 'check for services that might restart the server', answer)
-    .stdout.toString()
-    .split('\n');
-  const named = (kind: string): string[] =>
-    lines.flatMap((line) => (line.startsWith(`${kind} `) ? [line.slice(kind.length + 1)] : []));
+  const output = await machine.query('check for services that might restart the server', look, [
+    unit,
+    name,
+    machine.dataDir,
+    ...managers,
+    ...failovers,
+  ]);
+  const named = (kind: string): string[] => taggedValues(output, kind);
   const others = [...new Set(named('other'))];
   const found = named('manager').filter((one) => !failovers.includes(one));
   const movers = named('manager').filter((one) => failovers.includes(one));
-  return [
+  const obstacles: Obstacle[] = [
     ...named('starts').map((line) => leftOver(machine, line.split(' '))),
     ...named('upgrade').map((service) => ({
       code: 'UPGRADE_UNDER_WAY',
@@ -65,29 +70,24 @@ export async function restartObstacles(machine: Machine, ctx: EffectContext): Pr
       remedy: `Put ${one} in maintenance mode for the duration of the run, then acknowledge this risk. Do not stop ${one}, because that would also stop the servers it manages.`,
       acceptAs: 'failover-manager',
     })),
-    ...(found.length === 0
-      ? []
-      : [
-          {
-            code: 'CONFIGURATION_MANAGER',
-            node,
-            message: `${found.join(', ')} ${found.length === 1 ? 'is' : 'are'} active on the host of ${node} and might restart the server during the run`,
-            remedy: `Disable ${found.join(', ')} on the host for the duration of the run.`,
-            acceptAs: 'configuration-manager',
-          },
-        ]),
-    ...(others.length === 0
-      ? []
-      : [
-          {
-            code: 'PACKAGE_SHARED',
-            node,
-            message: `upgrading ${node} would also restart other clusters that use the same packages on its host: ${others.join(', ')}`,
-            remedy: 'If the other clusters cannot tolerate a restart, move them to different hosts.',
-            acceptAs: 'package-shared',
-          },
-        ]),
   ];
+  if (found.length > 0)
+    obstacles.push({
+      code: 'CONFIGURATION_MANAGER',
+      node,
+      message: `${found.join(', ')} ${plural(found.length, 'is', 'are')} active on the host of ${node} and might restart the server during the run`,
+      remedy: `Disable ${found.join(', ')} on the host for the duration of the run.`,
+      acceptAs: 'configuration-manager',
+    });
+  if (others.length > 0)
+    obstacles.push({
+      code: 'PACKAGE_SHARED',
+      node,
+      message: `upgrading ${node} would also restart other clusters that use the same packages on its host: ${others.join(', ')}`,
+      remedy: 'If the other clusters cannot tolerate a restart, move them to different hosts.',
+      acceptAs: 'package-shared',
+    });
+  return obstacles;
 }
 
 /** It was there before the unit of the node: a distribution's own, which Patroni has taken the data over from. */

@@ -1,12 +1,12 @@
 import { dirname } from 'node:path';
-import type { EffectContext, Obstacle } from '../../core/index.js';
+import type { Obstacle } from '../../core/index.js';
 import { program } from '../../shell/load-script.js';
+import { taggedValues } from '../../shell/output.js';
 import { quoted } from '../../shell/reach.js';
 import { besides } from './data-files.js';
 import type { Machine } from './machine.js';
 import type { RootCommand } from './root-command.js';
 import { ruleFor, rulesIn } from './sudo-rules.js';
-import { must } from './unknown.js';
 
 /** Of the commands that are missing; all of them fill a screen. */
 const mostShown = 3;
@@ -17,11 +17,10 @@ const look = program(import.meta.url, './missing-rights.sh');
 export async function asPermitted(
   machine: Machine,
   commands: readonly RootCommand[],
-  ctx: EffectContext,
-): Promise<readonly (readonly string[])[]> {
+): Promise<readonly RootCommand[]> {
   if (commands.every(({ legacy }) => !legacy)) return commands;
   // The pipe keeps sudo from wrapping lines.
-  const listing = await machine.asLogin('[ "$(id -u)" = 0 ] || sudo -n -k -ll | cat', [], ctx);
+  const listing = await machine.asLogin('[ "$(id -u)" = 0 ] || sudo -n -k -ll | cat', []);
   const rules = rulesIn(listing.stdout.toString('utf8'));
   const isPermitted = (command: readonly string[]): boolean =>
     ruleFor(rules, 'root', command)?.password === 'not asked';
@@ -31,33 +30,29 @@ export async function asPermitted(
 }
 
 /** What the user who logs in may not do there, and a run would have to: these commands as root. Changes nothing. */
-export async function missingRights(
-  machine: Machine,
-  wanted: readonly RootCommand[],
-  ctx: EffectContext,
-): Promise<Obstacle[]> {
-  const commands = await asPermitted(machine, wanted, ctx);
+export async function missingRights(machine: Machine, wanted: readonly RootCommand[]): Promise<Obstacle[]> {
+  const commands = await asPermitted(machine, wanted);
   const { node, user } = machine;
   const record = dirname(besides(machine).token);
-  const answer = must(
-    machine,
-    'check sudo permissions',
-    await machine.asLogin(look, [user, record, ...commands.map(inShell)], ctx),
-  );
-  const [said = '', listing] = answer.stdout.toString('utf8').split('\nrules\n');
+  const output = await machine.query('check sudo permissions', look, [
+    user,
+    record,
+    ...commands.map(inShell),
+  ]);
+  const [said = '', listing] = output.split('\nrules\n');
   const [first = '', ...lines] = said.trim().split('\n');
   const login = first.replace('login ', '');
   const refused = (message: string, remedy: string): Obstacle[] => [
     { code: 'HOST_RIGHTS', node, message, remedy },
   ];
-  const words = lines.find((line) => line.startsWith('said '))?.slice('said '.length) ?? '';
+  const [words = ''] = taggedValues(said.trim(), 'said');
   if (/\btty\b/.test(words)) {
     return refused(
       `sudo on the host of ${node} requires a terminal for ${login}, but rollgate connects without one: ${words}`,
       `Add the line "Defaults:${login} !requiretty" to /etc/sudoers.d/rollgate.`,
     );
   }
-  const home = lines.find((line) => line.startsWith('home '))?.slice('home '.length);
+  const [home] = taggedValues(said.trim(), 'home');
   if (home !== undefined) {
     return refused(
       `${login} needs a writable home directory on the host of ${node} for the lock file that prevents concurrent installations (${home ? `${home} is not writable` : 'no home directory is set'})`,
@@ -78,7 +73,7 @@ export async function missingRights(
       'Install the output of "rollgate host-access" as /etc/sudoers.d/rollgate on the host.',
     );
   }
-  const asked = listing === undefined ? [] : await passwordsAsked(machine, listing, commands, ctx);
+  const asked = listing === undefined ? [] : await passwordsAsked(machine, listing, commands);
   if (asked.length > 0) {
     return refused(
       `sudo on the host of ${node} would prompt ${login} for a password to run: ${asked.join('; ')}`,
@@ -114,8 +109,7 @@ const forDisplay = (command: readonly string[]): string =>
 async function passwordsAsked(
   machine: Machine,
   listing: string,
-  commands: readonly (readonly string[])[],
-  ctx: EffectContext,
+  commands: readonly RootCommand[],
 ): Promise<string[]> {
   const rules = rulesIn(listing);
   const wanted = [
@@ -130,6 +124,6 @@ async function passwordsAsked(
   });
   if (found.length === 0) return [];
   // Where nothing ever needs one (`!authenticate`, a key in PAM), no rule has to say so.
-  const free = !listing.includes('verifypw') && (await machine.asLogin('sudo -n -k -v', [], ctx)).code === 0;
+  const free = !listing.includes('verifypw') && (await machine.asLogin('sudo -n -k -v', [])).code === 0;
   return found.flatMap(({ always, text }) => (always || !free ? [text] : []));
 }

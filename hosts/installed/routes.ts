@@ -1,7 +1,8 @@
-import { createHash } from 'node:crypto';
-import type { EffectContext, Quickened, Quickening } from '../../core/index.js';
+import type { Quickened, Quickening } from '../../core/index.js';
+import { outputLines } from '../../shell/output.js';
 import { setErrand } from '../../shell/watchdog.js';
 import { program } from '../../shell/load-script.js';
+import { sha256Hex } from '../artifact-digest.js';
 import type { Machine } from './machine.js';
 import { must, unknownHost } from './unknown.js';
 
@@ -15,23 +16,19 @@ const notPermitted = 77;
 export async function quickenRoutes(
   machine: Machine,
   { program: runs, peers, forMs }: Quickening,
-  ctx: EffectContext,
 ): Promise<Quickened> {
-  const found = await machine.asLogin(findSlow, [runs, ...peers], ctx);
+  const found = await machine.asLogin(findSlow, [runs, ...peers]);
   if (found.code === notPermitted) return 'not-permitted';
-  const addresses = must(machine, 'read the routing table', found)
-    .stdout.toString()
-    .split('\n')
-    .filter(Boolean);
+  const addresses = outputLines(must(machine, 'read the routing table', found).stdout);
   if (addresses.length === 0) return 'not-needed';
   // An errand that is set again keeps its arguments, so those of another cluster need another one.
-  const name = `routes-${createHash('sha256').update(addresses.join()).digest('hex').slice(0, 8)}`;
+  const name = `routes-${sha256Hex(addresses.join()).slice(0, 8)}`;
   const errand = { name, afterMs: forMs, script: restore, args: addresses };
-  if (!(await setErrand((script, args) => machine.asLogin(script, args, ctx), errand, ctx)))
+  if (!(await setErrand((script, args) => machine.asLogin(script, args), errand, machine.ctx)))
     throw unknownHost(
       machine.node,
       'cannot change network routes while the watchdog is restoring their original settings',
     );
-  must(machine, 'change the network routes', await machine.asLogin(quicken, [name, ...addresses], ctx));
+  await machine.query('change the network routes', quicken, [name, ...addresses]);
   return 'borrowed';
 }

@@ -1,7 +1,7 @@
-import type { EffectContext, LaunchSpec, Obstacle } from '../../core/index.js';
+import type { LaunchSpec, Obstacle } from '../../core/index.js';
 import { program } from '../../shell/load-script.js';
 import type { Machine } from './machine.js';
-import { must } from './unknown.js';
+import type { Script } from './service/service.js';
 
 const unitOf = program(import.meta.url, './unit-of.sh');
 const nodeProcess = program(import.meta.url, './node-process.sh');
@@ -15,8 +15,8 @@ interface Found {
   readonly owner: string;
 }
 
-const foundIn = (words: Buffer): Found => {
-  const [first = '', owner = ''] = words.toString('utf8').trim().split('\n');
+const foundIn = (output: string): Found => {
+  const [first = '', owner = ''] = output.trim().split('\n');
   const [pid = '', program = '', unit = ''] = first.split(' ');
   return { pid: pid === '' ? '0' : pid, program, unit, owner };
 };
@@ -28,34 +28,22 @@ const foundIn = (words: Buffer): Found => {
 export async function serviceObstacles(
   machine: Machine,
   { pidFile, executable, supervisor }: LaunchSpec,
-  ctx: EffectContext,
 ): Promise<Obstacle[]> {
   const { process, name } = machine.runs;
   // As the kernel cuts it: https://man7.org/linux/man-pages/man5/proc_pid_comm.5.html
   const program = (executable.split('/').at(-1) ?? '').slice(0, 15);
-  const ask = async (): Promise<Found> => {
-    const asked = await machine.asLogin(
-      `${unitOf}\npid=$(${process.text}) || exit 1; pid=\${pid:-0}; echo "$pid $(cat "/proc/$pid/comm" 2>/dev/null) $(unit_of "$pid")"`,
-      process.args,
-      ctx,
-    );
-    return foundIn(must(machine, `get the process ID of service ${name}`, asked).stdout);
-  };
+  const script = `${unitOf}\npid=$(${process.text}) || exit 1; pid=\${pid:-0}; echo "$pid $(cat "/proc/$pid/comm" 2>/dev/null) $(unit_of "$pid")"`;
+  const ask = async (): Promise<Found> =>
+    foundIn(await machine.query(`get the process ID of service ${name}`, script, process.args));
   let service = await ask();
   const node =
     pidFile === undefined
       ? undefined
-      : foundIn(
-          must(
-            machine,
-            `read ${pidFile}`,
-            await machine.asOwner(nodeProcess, [machine.dataDir, pidFile], ctx),
-          ).stdout,
-        );
+      : foundIn(await machine.queryAsOwner(`read ${pidFile}`, nodeProcess, [machine.dataDir, pidFile]));
   if (node ? isRunBy(service, node, supervisor !== undefined) : service.program === program)
     return node ? foreign(machine, node) : [];
   if (node && service.pid === '0' && isOfUnit(machine, node)) {
-    if (await isStarting(machine, ctx)) return foreign(machine, node);
+    if (await isStarting(machine)) return foreign(machine, node);
     // The start may have ended between the two questions.
     service = await ask();
     if (isRunBy(service, node, supervisor !== undefined)) return foreign(machine, node);
@@ -91,8 +79,10 @@ const isOfUnit = ({ runs }: Machine, { unit }: Found): boolean =>
  * Debian's `pg_ctlcluster` ends some seconds after the server has begun to answer, and only then systemd names its process:
  * https://manpages.debian.org/bookworm/postgresql-common/pg_ctlcluster.1.en.html
  */
-export const isStarting = async ({ runs, asLogin }: Machine, ctx: EffectContext): Promise<boolean> =>
-  (await asLogin(runs.isStarting.text, runs.isStarting.args, ctx)).code === 0;
+export const isStarting = (machine: Machine): Promise<boolean> => succeeds(machine, machine.runs.isStarting);
+
+export const succeeds = async (machine: Machine, { text, args }: Script): Promise<boolean> =>
+  (await machine.asLogin(text, args)).code === 0;
 
 /** Its data is changed, and its process stopped, as the user of the cluster file. */
 const foreign = ({ node, user }: Machine, { pid, program, owner }: Found): Obstacle[] =>

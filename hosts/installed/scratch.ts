@@ -1,19 +1,12 @@
 import { execFile } from 'node:child_process';
-import { createHash } from 'node:crypto';
 import { access, constants, mkdir, symlink, writeFile } from 'node:fs/promises';
 import { chmodSync, mkdirSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import {
-  type ArtifactSpec,
-  type DirectoryArtifact,
-  type EffectContext,
-  type NodeSpec,
-  RollgateError,
-} from '../../core/index.js';
-import { digestDirectory, digestOf } from '../artifact-digest.js';
-import { requireUnchanged } from '../local/artifact.js';
+import { type ArtifactSpec, type DirectoryArtifact, type NodeSpec, RollgateError } from '../../core/index.js';
+import { digestDirectory, digestOf, sha256Hex } from '../artifact-digest.js';
 import { scratchNode as localScratchNode } from '../local/scratch.js';
+import { requireUnchanged } from '../verify-artifact.js';
 import type { Machine } from './machine.js';
 import { entriesThere } from './package/directory.js';
 import { placeNow, programsThere } from './package/file.js';
@@ -44,11 +37,10 @@ export async function fetchPrograms(
   version: string,
   artifact: ArtifactSpec | undefined,
   wanted: Wanted,
-  ctx: EffectContext,
 ): Promise<DirectoryArtifact> {
   await mkdir(wanted.directory, { recursive: true });
   if (artifact?.path === undefined) await ownPrograms(machine.node, version, wanted);
-  else await copyPrograms(machine, version, artifact, wanted, ctx);
+  else await copyPrograms(machine, version, artifact, wanted);
   return { path: wanted.directory, sha256: await digestDirectory(wanted.directory) };
 }
 
@@ -58,14 +50,13 @@ async function copyPrograms(
   version: string,
   artifact: DirectoryArtifact,
   { names, directory }: Wanted,
-  ctx: EffectContext,
 ): Promise<void> {
   const { path, sha256: expected } = artifact;
-  const place = await placeNow(machine, path, ctx);
+  const place = await placeNow(machine, path);
   const entries =
     machine.package.kind === 'file' && place === dirname(machine.package.path)
-      ? await programsThere(machine, machine.package.path, ctx)
-      : ((await entriesThere(machine, place, ctx)) ?? []);
+      ? await programsThere(machine, machine.package.path)
+      : ((await entriesThere(machine, place)) ?? []);
   const differs = (actual: string) =>
     requireUnchanged(machine.node, version, artifact, {
       kind: 'differs',
@@ -77,12 +68,12 @@ async function copyPrograms(
   for (const name of names) {
     const listed = entries.find((e) => e.path === name && e.kind === 'executable');
     if (!listed) throw absent(machine.node, version, `${path} contains no ${name} binary`);
-    const answer = await machine.asLogin('exec cat "$1"', [join(place, name)], ctx, fetchMs);
+    const answer = await machine.asLogin('exec cat "$1"', [join(place, name)], fetchMs);
     const { stdout } = must(machine, `read the ${name} ${version} binary`, answer);
-    const found = createHash('sha256').update(stdout).digest('hex');
+    const found = sha256Hex(stdout);
     if (found !== listed.content) differs(found);
     await writeFile(join(directory, name), stdout, { mode: 0o755 });
-    ctx.heartbeat({ fetched: name });
+    machine.ctx.heartbeat({ fetched: name });
   }
 }
 

@@ -1,10 +1,10 @@
 # Compare-and-swap of the run lock `$1`, serialized by a lock on the token file `$2`. `$3` is the expected content and `$4` the new
 # content, both for `printf %b`; empty means no file. 44: the content is not the expected one.
 . ../../shell/flush.sh
+. ../records/fencing-token.sh
 . ./make-record.sh
-exec 3<>"$2" && flock -w 10 3 || { echo "could not lock rollgate's state file $2" >&2; exit 1; }
-found=$([ ! -e "$1" ] || cat "$1") || exit 1
-[ "$found" = "$(printf '%b' "$3")" ] || exit 44
+exec 3<>"$2" && lock_token -w 10 || { echo "could not lock rollgate's state file $2" >&2; exit 1; }
+require_content "$1" "$(printf '%b' "$3")"
 [ -n "$4" ] || { rm -f "$1" && flush "${1%/*}"; exit; }
 rm -f "$1.new" && printf '%b' "$4" >"$1.new" && flush "$1.new" || exit 1
 [ -z "$3" ] || { mv -fT "$1.new" "$1" && flush "${1%/*}"; exit; }

@@ -1,6 +1,5 @@
 import { machineUnasked, messageOf, RollgateError } from '../../core/index.js';
 import type { Answer } from '../../shell/shell.js';
-import type { Machine } from './machine.js';
 
 const remedy =
   "Check the node's host settings in the cluster file, and test them manually as the worker's user.";
@@ -19,7 +18,7 @@ export const unknownHost = (node: string, reason: string, cause?: unknown): Roll
  * @param what completes "could not ...", for example `read the mode file`
  * @throws HOST_UNKNOWN if the script failed
  */
-export function must({ node }: Machine, what: string, answer: Answer): Answer {
+export function must({ node }: { readonly node: string }, what: string, answer: Answer): Answer {
   if (answer.code === 0) return answer;
   const said = (answer.stderr || answer.stdout.toString('utf8').trim()).slice(-1000);
   throw unknownHost(node, `could not ${what} (exit code ${answer.code}): ${said || 'no output'}`);

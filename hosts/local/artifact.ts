@@ -1,18 +1,14 @@
 import { readlink } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
-import {
-  type ArtifactReport,
-  type ArtifactSpec,
-  type DirectoryArtifact,
-  messageOf,
-  RollgateError,
-} from '../../core/index.js';
+import { type ArtifactSpec, type LaunchSpec, messageOf } from '../../core/index.js';
+import { errorCode } from '../../util/errors.js';
 import { digestDirectory, fingerprintDirectory } from '../artifact-digest.js';
-import { ensureDirectory, fileErrorCode, linkDurably } from './durable-file.js';
-import type { LastStep } from './last-step.js';
-import type { Layout } from './layout.js';
-
-type ArtifactState = ArtifactReport['state'];
+import { type ArtifactState, compareDigest, requireDirectory, requireUnchanged } from '../verify-artifact.js';
+import { ensureDirectory, linkDurably } from './durable-file.js';
+import { appendToJournal } from './journal.js';
+import { lastStep } from './last-step.js';
+import type { Layout, LocalNode } from './layout.js';
+import { requireStopped } from './running-process.js';
 
 type Digest = (path: string, onProgress: () => void) => Promise<string>;
 
@@ -48,74 +44,11 @@ export async function inspectArtifact(
 ): Promise<ArtifactState> {
   if (artifact?.path === undefined) return { kind: 'undeclared' };
   try {
-    const actual = await digest(artifact.path, onProgress);
-    return artifact.sha256 === undefined || actual === artifact.sha256
-      ? { kind: 'ok', sha256: actual }
-      : { kind: 'differs', expected: artifact.sha256, actual };
+    return compareDigest(artifact, await digest(artifact.path, onProgress));
   } catch (error) {
-    const code = fileErrorCode(error);
+    const code = errorCode(error);
     if (code === 'ENOENT' || code === 'ENOTDIR') return { kind: 'absent', path: artifact.path };
     return { kind: 'unknown', reason: messageOf(error) };
-  }
-}
-
-/** @throws ARTIFACT_ABSENT, ARTIFACT_MISMATCH, HOST_UNKNOWN */
-export async function requireArtifact(
-  node: string,
-  version: string,
-  artifact: ArtifactSpec | undefined,
-  onProgress: () => void,
-  digest: Digest,
-): Promise<DirectoryArtifact> {
-  const declared = requireDirectory(node, version, artifact);
-  requireUnchanged(node, version, declared, await inspectArtifact(declared, onProgress, digest));
-  return declared;
-}
-
-/** @throws ARTIFACT_ABSENT */
-export function requireDirectory(
-  node: string,
-  version: string,
-  artifact: ArtifactSpec | undefined,
-): DirectoryArtifact {
-  if (artifact?.path !== undefined) return artifact;
-  throw new RollgateError(
-    'ARTIFACT_ABSENT',
-    `node ${node} is installed from a directory, but the cluster file specifies no directory for version ${version}`,
-    `Set path and sha256 for ${version} under artifacts in the cluster file, then run the plan again.`,
-  );
-}
-
-/** @throws ARTIFACT_ABSENT, ARTIFACT_MISMATCH, HOST_UNKNOWN */
-export function requireUnchanged(
-  node: string,
-  version: string,
-  artifact: DirectoryArtifact,
-  state: ArtifactState,
-): void {
-  switch (state.kind) {
-    case 'ok':
-      return;
-    case 'absent':
-    case 'missing':
-    case 'undeclared':
-      throw new RollgateError(
-        'ARTIFACT_ABSENT',
-        `node ${node}: installation directory ${artifact.path} for version ${version} does not exist`,
-        `Unpack version ${version} into ${artifact.path}, or correct the path in the cluster file.`,
-      );
-    case 'differs':
-      throw new RollgateError(
-        'ARTIFACT_MISMATCH',
-        `node ${node}: installation directory ${artifact.path} for version ${version} has SHA-256 ${state.actual}, expected ${state.expected}`,
-        `Find out why the files differ, and restore the expected files. If you trust the current files, set sha256 to the output of "rollgate digest ${artifact.path}" instead.`,
-      );
-    case 'unknown':
-      throw new RollgateError(
-        'HOST_UNKNOWN',
-        `node ${node}: could not verify installation directory ${artifact.path} for version ${version}: ${state.reason}`,
-        'Nothing was installed. Give rollgate read access to the installation directory.',
-      );
   }
 }
 
@@ -141,18 +74,34 @@ export async function readInstalled(layout: Layout): Promise<Installed | undefin
   return { version: basename(version), artifact: resolve(layout.versions, artifact) };
 }
 
-/** The swap itself is the rename of `current`; the links of former versions stay. */
-export async function swapInstalled(layout: Layout, installed: Installed, { move }: LastStep): Promise<void> {
-  await ensureDirectory(layout.versions);
-  await linkDurably(installed.artifact, join(layout.versions, installed.version), move);
-  await linkDurably(join('versions', installed.version), layout.current, move);
+/** Installs a version by replacing the `current` link. The links of previous versions remain. */
+export async function installVersion(
+  local: LocalNode,
+  version: string,
+  artifact: ArtifactSpec | undefined,
+  launch: LaunchSpec,
+  digest: Digest,
+): Promise<void> {
+  const { node, ctx } = local;
+  const declared = requireDirectory(node, version, artifact);
+  requireUnchanged(node, version, declared, await inspectArtifact(declared, () => ctx.heartbeat(), digest));
+  const previous = await readInstalled(local);
+  const path = resolve(declared.path);
+  if (previous?.version === version && previous.artifact === path) return;
+  await requireStopped(local, launch, `install version ${version}`);
+  const { move } = lastStep(local, ctx);
+  await ensureDirectory(local.versions);
+  await linkDurably(path, join(local.versions, version), move);
+  await linkDurably(join('versions', version), local.current, move);
+  const detail = { version, former: previous?.version ?? null, sha256: declared.sha256 ?? null };
+  await appendToJournal(local, { action: 'install', detail });
 }
 
 async function linkTarget(path: string): Promise<string | undefined> {
   try {
     return await readlink(path);
   } catch (error) {
-    const code = fileErrorCode(error);
+    const code = errorCode(error);
     if (code === 'ENOENT') return undefined;
     if (code === 'EINVAL')
       throw new Error(`${path} is not a symbolic link created by rollgate`, { cause: error });

@@ -4,21 +4,28 @@ import {
   lchown,
   lstat,
   mkdir,
-  open,
   readdir,
   readlink,
   realpath,
   rename,
-  rm,
   symlink,
 } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, normalize, sep } from 'node:path';
-import type { EffectContext, LaunchSpec } from '../../core/index.js';
+import type { LaunchSpec } from '../../core/index.js';
+import { ifExists } from '../../util/errors.js';
 import { fingerprintDirectory } from '../artifact-digest.js';
-import { fileErrorCode, flushDirectory, unlessAbsent } from './durable-file.js';
+import { isWithin, pathRefused } from '../paths.js';
+import {
+  flushDirectory,
+  openNoFollow,
+  pathExists,
+  removeTree,
+  succeedsUnless,
+  withFile,
+} from './durable-file.js';
 import { appendToJournal } from './journal.js';
 import { lastStep } from './last-step.js';
-import { type Layout, pathRefused, unknownState } from './layout.js';
+import { type LocalNode, unknownState } from './layout.js';
 import { heartbeating } from './run-as.js';
 import { requireNoneRecorded, requireStopped } from './running-process.js';
 
@@ -28,39 +35,28 @@ import { requireNoneRecorded, requireStopped } from './running-process.js';
  *
  * Only what lies in a scratch directory is replaced; other data is never removed.
  */
-export async function copyData(
-  now: () => Date,
-  from: Layout,
-  to: Layout,
-  launch: LaunchSpec,
-  ctx: EffectContext,
-): Promise<void> {
+export async function copyData(from: LocalNode, to: LocalNode, launch: LaunchSpec): Promise<void> {
   await requireStopped(from, launch, 'copy the data directory');
   await requireStopped(to, launch, 'replace the data directory');
   await requireApart(from, to);
-  if (to.scratchOf === undefined && (await unlessAbsent(() => lstat(to.dataDir)))) {
+  if (to.scratchOf === undefined && (await pathExists(to.dataDir))) {
     throw pathRefused(
       to.node,
       `cannot copy the data of ${from.node} to ${to.dataDir}, which already exists`,
       'Move the existing directory elsewhere first. rollgate overwrites only its own temporary copies.',
     );
   }
-  ctx.signal.throwIfAborted();
-  const bytes = await makePartial(from, to, launch, ctx);
-  await lastStep(to, ctx).claim();
+  from.ctx.signal.throwIfAborted();
+  const bytes = await makePartial(from, to, launch);
+  await lastStep(to, to.ctx).claim();
   await takePlace(to);
   const detail = { from: from.dataDir, bytes };
-  await appendToJournal(to, ctx, now, { action: 'copy-data', detail });
+  await appendToJournal(to, { action: 'copy-data', detail });
 }
 
-async function makePartial(
-  from: Layout,
-  to: Layout,
-  launch: LaunchSpec,
-  ctx: EffectContext,
-): Promise<number> {
+async function makePartial(from: LocalNode, to: LocalNode, launch: LaunchSpec): Promise<number> {
   const before = await fingerprintDirectory(from.dataDir);
-  const bytes = await copyTo(to.partial, from, ctx);
+  const bytes = await copyTo(to.partial, from);
   try {
     // Started meanwhile, or started and stopped again: then the copy is of no one moment.
     await requireStopped(from, launch, 'finish copying the data directory');
@@ -68,7 +64,7 @@ async function makePartial(
       throw unknownState(from, `${from.dataDir} changed while it was being copied`);
     }
   } catch (error) {
-    await removeWhole(to.partial);
+    await removeTree(to.partial);
     throw error;
   }
   return bytes;
@@ -79,19 +75,19 @@ async function makePartial(
  * @returns the bytes of it
  * @throws HOST_PATH_REFUSED
  */
-async function copyTo(target: string, from: Layout, ctx: EffectContext): Promise<number> {
-  await removeWhole(target);
+async function copyTo(target: string, from: LocalNode): Promise<number> {
+  await removeTree(target);
   let copied = 0;
   const details = () => ({ node: from.node, copying: from.dataDir, bytes: copied });
   const onEntry = (bytes: number) => {
-    ctx.signal.throwIfAborted();
+    from.ctx.signal.throwIfAborted();
     copied = bytes;
-    ctx.heartbeat(details());
+    from.ctx.heartbeat(details());
   };
   try {
-    return await heartbeating(ctx, details, () => copyTree(from.dataDir, target, onEntry));
+    return await heartbeating(from.ctx, details, () => copyTree(from.dataDir, target, onEntry));
   } catch (error) {
-    await removeWhole(target);
+    await removeTree(target);
     if (!(error instanceof NotCopied)) throw error;
     throw pathRefused(
       from.node,
@@ -105,26 +101,23 @@ async function copyTo(target: string, from: Layout, ctx: EffectContext): Promise
  * At every moment there is a complete copy: at the place, or beside it. Between the two renames the place is empty,
  * which is no copy at all, never a mixture.
  */
-async function takePlace(to: Layout): Promise<void> {
-  if (await unlessAbsent(() => lstat(to.dataDir))) {
-    await removeWhole(to.replaced);
+async function takePlace(to: LocalNode): Promise<void> {
+  if (await pathExists(to.dataDir)) {
+    await removeTree(to.replaced);
     await rename(to.dataDir, to.replaced);
   }
   await rename(to.partial, to.dataDir);
   await flushDirectory(dirname(to.dataDir));
-  await removeWhole(to.replaced);
+  await removeTree(to.replaced);
 }
 
-const removeWhole = (path: string) => rm(path, { recursive: true, force: true, maxRetries: 3 });
-
 /** A directory cannot be copied into itself, nor replaced by a part of itself. */
-async function requireApart(from: Layout, to: Layout): Promise<void> {
+async function requireApart(from: LocalNode, to: LocalNode): Promise<void> {
   const source = await realpath(from.dataDir);
   const target =
-    (await unlessAbsent(() => realpath(to.dataDir))) ??
-    join(await realpath(dirname(to.dataDir)), basename(to.dataDir));
-  const within = (inner: string, outer: string) => inner === outer || inner.startsWith(outer + sep);
-  if (!within(source, target) && !within(target, source)) return;
+    (await ifExists(realpath(to.dataDir))) ?? join(await realpath(dirname(to.dataDir)), basename(to.dataDir));
+
+  if (!isWithin(source, target) && !isWithin(target, source)) return;
   throw pathRefused(
     to.node,
     `cannot copy ${from.dataDir} to ${to.dataDir}, because one directory contains the other`,
@@ -176,26 +169,23 @@ async function copyOne(from: string, to: string): Promise<number> {
 }
 
 async function finish(path: string, facts: Stats, flags: number): Promise<void> {
-  const handle = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | flags);
-  try {
+  await withFile(openNoFollow(path, flags), async (handle) => {
     const own = await handle.stat();
     if (own.uid !== facts.uid || own.gid !== facts.gid) await handle.chown(facts.uid, facts.gid);
     await handle.chmod(facts.mode & 0o7777);
     await handle.utimes(facts.atimeMs / 1000, facts.mtimeMs / 1000);
     await handle.sync();
-  } finally {
-    await handle.close();
-  }
+  });
 }
 
 async function copyLink(root: string, path: string, to: string): Promise<void> {
   const target = await readlink(join(root, path));
   const written = normalize(join(dirname(path), target));
-  const real = await unlessAbsent(() => realpath(join(root, path)));
+  const real = await ifExists(realpath(join(root, path)));
   const leaves = isAbsolute(target) || written === '..' || written.startsWith(`..${sep}`);
   if (real === undefined)
     throw new NotCopied(`symbolic link ${join(root, path)} points to ${target}, which does not exist`);
-  if (leaves || (real !== root && !real.startsWith(root + sep))) {
+  if (leaves || !isWithin(real, root)) {
     throw new NotCopied(
       `symbolic link ${join(root, path)} points to ${target}, so the copy and the original data directory would share the same files`,
     );
@@ -206,14 +196,9 @@ async function copyLink(root: string, path: string, to: string): Promise<void> {
 }
 
 /** Rename the data directory of one node to that of another, where none may be. */
-export async function adoptData(
-  now: () => Date,
-  from: Layout,
-  to: Layout,
-  ctx: EffectContext,
-): Promise<void> {
-  const isAtSource = await exists(from.dataDir);
-  const isAtTarget = await exists(to.dataDir);
+export async function adoptData(from: LocalNode, to: LocalNode): Promise<void> {
+  const isAtSource = await pathExists(from.dataDir);
+  const isAtTarget = await pathExists(to.dataDir);
   if (isAtSource && isAtTarget) {
     throw pathRefused(
       to.node,
@@ -222,29 +207,24 @@ export async function adoptData(
     );
   }
   if (isAtTarget) {
-    await removeLeftOver(from);
+    await removeTree(from.adopted);
     return;
   }
   await requireNoneRecorded(from, 'move the data directory to another node');
   await requireNoneRecorded(to, "take over another node's data directory");
-  if (!isAtSource && !(await exists(from.adopted))) {
+  if (!isAtSource && !(await pathExists(from.adopted))) {
     throw unknownState(to, `cannot take over data directory ${from.dataDir}, which does not exist`);
   }
-  ctx.signal.throwIfAborted();
-  await lastStep(to, ctx).claim();
-  if (!(isAtSource && (await renamed(from, to)))) await moveByCopy(from, to, ctx);
+  from.ctx.signal.throwIfAborted();
+  await lastStep(to, to.ctx).claim();
+  if (!(isAtSource && (await renamed(from, to)))) await moveByCopy(from, to);
   const detail = { from: from.dataDir };
-  await appendToJournal(to, ctx, now, { action: 'adopt-data', detail });
+  await appendToJournal(to, { action: 'adopt-data', detail });
 }
 
 /** @returns `false` when the two are not on the same disk */
-async function renamed(from: Layout, to: Layout): Promise<boolean> {
-  try {
-    await rename(from.dataDir, to.dataDir);
-  } catch (error) {
-    if (fileErrorCode(error) === 'EXDEV') return false;
-    throw error;
-  }
+async function renamed(from: LocalNode, to: LocalNode): Promise<boolean> {
+  if (!(await succeedsUnless('EXDEV', rename(from.dataDir, to.dataDir)))) return false;
   await flushDirectory(dirname(to.dataDir));
   await flushDirectory(dirname(from.dataDir));
   return true;
@@ -254,19 +234,15 @@ async function renamed(from: Layout, to: Layout): Promise<boolean> {
  * To another disk: the original goes out of its place only after its copy is complete and flushed, so that after a
  * crash its absence says that the copy beside the target is complete.
  */
-async function moveByCopy(from: Layout, to: Layout, ctx: EffectContext): Promise<void> {
-  if (await exists(from.dataDir)) {
-    await removeLeftOver(from);
-    await copyTo(to.partial, from, ctx);
+async function moveByCopy(from: LocalNode, to: LocalNode): Promise<void> {
+  if (await pathExists(from.dataDir)) {
+    await removeTree(from.adopted);
+    await copyTo(to.partial, from);
     await flushDirectory(dirname(to.partial));
     await rename(from.dataDir, from.adopted);
     await flushDirectory(dirname(from.dataDir));
   }
   await rename(to.partial, to.dataDir);
   await flushDirectory(dirname(to.dataDir));
-  await removeLeftOver(from);
+  await removeTree(from.adopted);
 }
-
-const removeLeftOver = (from: Layout) => rm(from.adopted, { recursive: true, force: true, maxRetries: 3 });
-
-const exists = async (path: string) => (await unlessAbsent(() => lstat(path))) !== undefined;

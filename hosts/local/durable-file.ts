@@ -1,16 +1,28 @@
 import { constants } from 'node:fs';
-import { mkdir, open, rename, rm, symlink } from 'node:fs/promises';
+import { type FileHandle, lstat, mkdir, open, rename, rm, symlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { errorCode } from '../../util/errors.js';
 
-/** Make what was renamed into or removed from a directory outlive a power failure. */
-export async function flushDirectory(path: string): Promise<void> {
-  const handle = await open(path, constants.O_RDONLY | constants.O_DIRECTORY);
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
+/** Passes a file to `use` once it is open, and closes it afterwards. */
+export async function withFile<T>(
+  opening: Promise<FileHandle>,
+  use: (file: FileHandle) => Promise<T>,
+): Promise<T> {
+  const file = await opening;
+  return use(file).finally(() => file.close());
 }
+
+/** Opens a file for reading without following a symbolic link, and without waiting for a writer if it is a FIFO. */
+export const openNoFollow = (path: string, flags = 0): Promise<FileHandle> =>
+  open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK | flags);
+
+/** Opens a file for appending. The node's user may own the directory, so a symbolic link is not followed. */
+export const openForAppend = (path: string, mode: number): Promise<FileHandle> =>
+  open(path, constants.O_WRONLY | constants.O_CREAT | constants.O_APPEND | constants.O_NOFOLLOW, mode);
+
+/** Makes renames and removals in a directory survive a power failure. */
+export const flushDirectory = (path: string): Promise<void> =>
+  withFile(open(path, constants.O_RDONLY | constants.O_DIRECTORY), (directory) => directory.sync());
 
 /** How a file takes its place; by itself it is `rename`. */
 type Move = (from: string, to: string) => Promise<void>;
@@ -30,15 +42,12 @@ export async function writeDurably(
   const temporary = temporaryFor(path);
   await rm(temporary, { force: true });
   const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
-  const handle = await open(temporary, flags, options.mode);
-  try {
+  await withFile(open(temporary, flags, options.mode), async (handle) => {
     await handle.writeFile(content);
     if (options.owner) await handle.chown(options.owner.uid, options.owner.gid);
     await handle.chmod(options.mode);
     await handle.sync();
-  } finally {
-    await handle.close();
-  }
+  });
   await (options.move ?? rename)(temporary, path);
   await flushDirectory(dirname(path));
 }
@@ -54,25 +63,24 @@ export async function linkDurably(target: string, path: string, move: Move): Pro
 
 /** Make one directory in a parent that must exist already. */
 export async function ensureDirectory(path: string): Promise<void> {
-  try {
-    await mkdir(path, { mode: 0o755 });
-    await flushDirectory(dirname(path));
-  } catch (error) {
-    if (fileErrorCode(error) !== 'EEXIST') throw error;
-  }
+  if (await succeedsUnless('EEXIST', mkdir(path, { mode: 0o755 }))) await flushDirectory(dirname(path));
 }
 
-/** The `code` of a file system error, such as `ENOENT`; `undefined` for any other error. */
-export function fileErrorCode(error: unknown): string | undefined {
-  return error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : undefined;
-}
-
-/** What `read` gives, or `undefined` when there is no such file. Any other error is passed on. */
-export async function unlessAbsent<T>(read: () => Promise<T>): Promise<T | undefined> {
-  try {
-    return await read();
-  } catch (error) {
-    if (fileErrorCode(error) === 'ENOENT') return undefined;
+/** Returns the result of an operation, or undefined if it fails with one of the given error codes. */
+export const ignoring = <T>(codes: readonly string[], operation: Promise<T>): Promise<T | undefined> =>
+  operation.catch((error: unknown) => {
+    if (codes.includes(errorCode(error) ?? '')) return undefined;
     throw error;
-  }
+  });
+
+/** Returns true if an operation succeeds, and false if it fails with the given error code. */
+export async function succeedsUnless(code: string, operation: Promise<unknown>): Promise<boolean> {
+  const succeeded = operation.then(() => true);
+  return (await ignoring([code], succeeded)) ?? false;
 }
+
+/** A dangling symbolic link counts as existing. */
+export const pathExists = (path: string): Promise<boolean> => succeedsUnless('ENOENT', lstat(path));
+
+export const removeTree = (path: string): Promise<void> =>
+  rm(path, { recursive: true, force: true, maxRetries: 3 });

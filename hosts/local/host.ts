@@ -1,38 +1,31 @@
-import { resolve } from 'node:path';
 import {
-  type EffectContext,
   bindHost,
+  type EffectContext,
   type HostLookup,
   type HostStatus,
   type LaunchSpec,
   messageOf,
   RollgateError,
+  type ToolRun,
 } from '../../core/index.js';
-import {
-  createKeptDigest,
-  inspectArtifact,
-  readInstalled,
-  requireArtifact,
-  requireDirectory,
-  swapInstalled,
-} from './artifact.js';
+import { acquireLock, holderOf, releaseLock } from '../records/run-lock.js';
+import { checkRunnable, requireDirectory } from '../verify-artifact.js';
+import { createKeptDigest, inspectArtifact, installVersion, readInstalled } from './artifact.js';
 import { adoptData, copyData } from './copy-data.js';
 import { dataFacts, makeDataDirectory, moveDataAside } from './data-directory.js';
-import { readDataFile, readHead, removeDataFile, writeDataFile } from './data-file.js';
-import { acquireLock, holderOf, releaseLock } from '../run-lock.js';
+import { readDataFile, readHead, setDataFile } from './data-file.js';
 import { lockFileOf } from './holder.js';
-import { appendToJournal, stoppedByUs } from './journal.js';
+import { stoppedByUs } from './journal.js';
 import { lastStep } from './last-step.js';
-import { type Layout, layoutOf, unknownState } from './layout.js';
+import { type Layout, layoutOf, type LocalNode, unknownState } from './layout.js';
 import { changeMode, readMode } from './mode.js';
 import { placeObstacles, signalObstacles } from './obstacles.js';
 import { ownerOf } from './run-as.js';
-import { locateProcess, requireStopped } from './running-process.js';
-import { notRunnable } from './runnable.js';
+import { locateProcess } from './running-process.js';
 import { makeScratchDirectory, removeScratch, scratchNode } from './scratch.js';
 import { startNode } from './start.js';
 import { stopNode } from './stop.js';
-import { runTool } from './tool.js';
+import { runTool, whyToolFails } from './tool.js';
 
 interface LocalHostDeps {
   readonly now?: () => Date;
@@ -54,81 +47,53 @@ export function createLocalHost(deps: LocalHostDeps = {}): HostLookup {
 
   return (node) => {
     const layout = layoutOf(node);
+    const bind = (ctx: EffectContext, paths = layout): LocalNode => ({ ...paths, ctx, now });
     return bindHost(node, {
       lifecycle: {
         status: (launch) => statusOf(layout, launch),
-        start: (launch, ctx) =>
-          onReadyHost(layout, ctx, () => startNode({ now, graceMs }, layout, launch, ctx)),
-        stop: (launch, options, ctx) =>
-          onHost(layout, ctx, () => stopNode(now, layout, launch, options, ctx)),
+        start: (launch, ctx) => onReadyHost(bind(ctx), (local) => startNode(local, launch, graceMs)),
+        stop: (launch, options, ctx) => onHost(bind(ctx), (local) => stopNode(local, launch, options)),
         preflight: (launch, _artifacts, ctx) =>
-          onHost(layout, ctx, async () => [
+          onHost(bind(ctx), async () => [
             ...(await placeObstacles(layout)),
             ...(await signalObstacles(layout, launch)),
           ]),
       },
       software: {
         installedVersion: (ctx) =>
-          onHost(layout, ctx, async () => {
+          onHost(bind(ctx), async () => {
             await ownerOf(layout);
             return (await readInstalled(layout))?.version;
           }),
         async verify(version, artifact, ctx, launch) {
           const state = await inspectArtifact(artifact, () => ctx.heartbeat(), keptDigest);
-          const failing =
-            state.kind === 'ok' && launch && artifact?.path !== undefined
-              ? await notRunnable(layout, artifact.path, launch, ctx)
-              : undefined;
-          return { node: node.id, version, state: failing ?? state };
+          const whyFails = (tool: ToolRun) => whyToolFails(bind(ctx), tool);
+          return { node: node.id, version, state: await checkRunnable(state, artifact, launch, whyFails) };
         },
         install: (version, artifact, launch, ctx) =>
-          onReadyHost(layout, ctx, async () => {
-            const declared = await requireArtifact(
-              node.id,
-              version,
-              artifact,
-              () => ctx.heartbeat(),
-              keptDigest,
-            );
-            const former = await readInstalled(layout);
-            const path = resolve(declared.path);
-            if (former?.version === version && former.artifact === path) return;
-            await requireStopped(layout, launch, `install version ${version}`);
-            await swapInstalled(layout, { version, artifact: path }, lastStep(layout, ctx));
-            const detail = { version, former: former?.version ?? null, sha256: declared.sha256 ?? null };
-            await appendToJournal(layout, ctx, now, { action: 'install', detail });
-          }),
+          onReadyHost(bind(ctx), (local) => installVersion(local, version, artifact, launch, keptDigest)),
       },
       lock: {
-        claim: (ctx) => onHost(layout, ctx, () => lastStep(layout, ctx).claim()),
-        holder: (ctx) => onHost(layout, ctx, () => holderOf(lockFileOf(layout))),
-        acquire: (holder, ctx) => onHost(layout, ctx, () => acquireLock(lockFileOf(layout), holder)),
-        release: (runId, ctx) => onHost(layout, ctx, () => releaseLock(lockFileOf(layout), runId)),
+        claim: (ctx) => onHost(bind(ctx), (local) => lastStep(local, ctx).claim()),
+        holder: (ctx) => onHost(bind(ctx), () => holderOf(lockFileOf(layout))),
+        acquire: (holder, ctx) => onHost(bind(ctx), () => acquireLock(lockFileOf(layout), holder)),
+        release: (runId, ctx) => onHost(bind(ctx), () => releaseLock(lockFileOf(layout), runId)),
       },
       files: {
-        read: (path, ctx) => onHost(layout, ctx, async () => (await readDataFile(layout, path))?.content),
-        readHead: (of, ctx) => onHost(layout, ctx, () => readHead(layout, of)),
-        write: (path, content, ctx) =>
-          onHost(layout, ctx, async () => {
-            if (!(await writeDataFile(layout, path, content, lastStep(layout, ctx)))) return;
-            // The path alone: what is written may hold a secret.
-            await appendToJournal(layout, ctx, now, { action: 'write', detail: { path } });
-          }),
-        remove: (path, ctx) =>
-          onHost(layout, ctx, async () => {
-            if (!(await removeDataFile(layout, path, lastStep(layout, ctx)))) return;
-            await appendToJournal(layout, ctx, now, { action: 'remove', detail: { path } });
-          }),
+        read: (path, ctx) => onHost(bind(ctx), async () => (await readDataFile(layout, path))?.content),
+        readHead: (of, ctx) => onHost(bind(ctx), (local) => readHead(local, of)),
+        write: (path, content, ctx) => onHost(bind(ctx), (local) => setDataFile(local, path, content)),
+        remove: (path, ctx) => onHost(bind(ctx), (local) => setDataFile(local, path, undefined)),
       },
       data: {
-        inspect: (ctx, below) => onHost(layout, ctx, () => dataFacts(layout, ctx, below)),
-        create: (ctx) => onReadyHost(layout, ctx, () => makeDataDirectory(now, layout, ctx)),
+        inspect: (ctx, below) => onHost(bind(ctx), (local) => dataFacts(local, below)),
+        create: (ctx) => onReadyHost(bind(ctx), makeDataDirectory),
         moveAside: (suffix, launch, ctx) =>
-          onHost(layout, ctx, () => moveDataAside(now, layout, suffix, launch, ctx)),
-        readMode: (ctx) => onHost(layout, ctx, () => readMode(layout)),
-        writeMode: (record, ctx) => onReadyHost(layout, ctx, () => changeMode(now, layout, record, ctx)),
+          onHost(bind(ctx), (local) => moveDataAside(local, suffix, launch)),
+        readMode: (ctx) => onHost(bind(ctx), readMode),
+        writeMode: (record, ctx) => onReadyHost(bind(ctx), (local) => changeMode(local, record)),
       },
-      exec: { run: (tool, ctx) => onReadyHost(layout, ctx, () => runTool(layout, tool, ctx)) },
+      exec: { run: (tool, ctx) => onReadyHost(bind(ctx), (local) => runTool(local, tool)) },
       scratch: {
         node: (name) => scratchNode(node, name),
         fetchBinaries: (version, artifact) =>
@@ -136,9 +101,9 @@ export function createLocalHost(deps: LocalHostDeps = {}): HostLookup {
       },
       copies: {
         copyTo: (to, launch, ctx) =>
-          onReadyHost(layoutOf(to), ctx, () => copyData(now, layout, layoutOf(to), launch, ctx)),
-        moveTo: (to, ctx) => onReadyHost(layoutOf(to), ctx, () => adoptData(now, layout, layoutOf(to), ctx)),
-        removeScratch: (ctx) => onHost(layout, ctx, () => removeScratch(now, layout, ctx)),
+          onReadyHost(bind(ctx, layoutOf(to)), (target) => copyData(bind(ctx), target, launch)),
+        moveTo: (to, ctx) => onReadyHost(bind(ctx, layoutOf(to)), (target) => adoptData(bind(ctx), target)),
+        removeScratch: (ctx) => onHost(bind(ctx), removeScratch),
       },
     });
   };
@@ -147,37 +112,29 @@ export function createLocalHost(deps: LocalHostDeps = {}): HostLookup {
 async function statusOf(layout: Layout, launch: LaunchSpec): Promise<HostStatus> {
   try {
     const version = (await readInstalled(layout))?.version;
-    const located = await locateProcess(layout, launch);
-    switch (located.kind) {
-      case 'unknown':
-        return located;
-      case 'stopped':
-        return { kind: 'stopped', version, ours: await stoppedByUs(layout, launch) };
-      case 'running': {
-        const { pid, startedAt } = located.process;
-        return { kind: 'running', pid, startedAt: startedAt.toISOString(), version };
-      }
-    }
+    const server = await locateProcess(layout, launch);
+    if (!server) return { kind: 'stopped', version, ours: await stoppedByUs(layout, launch) };
+    return { kind: 'running', pid: server.pid, startedAt: server.startedAt.toISOString(), version };
   } catch (error) {
     return { kind: 'unknown', reason: messageOf(error) };
   }
 }
 
 /** Errors of the operating system become HOST_UNKNOWN; a cancellation stays what it is. */
-async function onHost<T>(layout: Layout, ctx: EffectContext, act: () => Promise<T>): Promise<T> {
+async function onHost<T>(local: LocalNode, act: (local: LocalNode) => Promise<T>): Promise<T> {
   try {
-    return await act();
+    return await act(local);
   } catch (error) {
     if (error instanceof RollgateError) throw error;
-    ctx.signal.throwIfAborted();
-    throw unknownState(layout, messageOf(error), error);
+    local.ctx.signal.throwIfAborted();
+    throw unknownState(local, messageOf(error), error);
   }
 }
 
 /** The same for what needs the node's directory, which is made first if it is one of ours for scratch work. */
-function onReadyHost<T>(layout: Layout, ctx: EffectContext, act: () => Promise<T>): Promise<T> {
-  return onHost(layout, ctx, async () => {
-    await makeScratchDirectory(layout);
-    return act();
+function onReadyHost<T>(local: LocalNode, act: (local: LocalNode) => Promise<T>): Promise<T> {
+  return onHost(local, async () => {
+    await makeScratchDirectory(local);
+    return act(local);
   });
 }

@@ -4,33 +4,19 @@ import { type FileHandle, open } from 'node:fs/promises';
 import { type EffectContext, messageOf, RollgateError } from '../../core/index.js';
 import { environment } from '../../shell/environment.js';
 import { program } from '../../shell/load-script.js';
+import { throwIfSuperseded, tokenArgument } from '../records/fencing-token.js';
+import { contentDiffers } from '../records/run-lock.js';
 import { type Layout, unknownState } from './layout.js';
-import { processFacts, type ProcessFacts } from './running-process.js';
+import { processFacts, type ProcessFacts } from './process-facts.js';
 
-/**
- * Each effect has a token that only grows ({@link EffectContext.token}). The latest lies beside the node's data, and
- * whatever is changed there is changed by a short-lived program that compares the two first, under a lock. So a worker
- * that was frozen in the middle of an effect, and wakes up when another one has gone on, changes nothing.
- */
-
-/** The exit code of what comes too late. */
-export const overtaken = 75;
+/** The exit code of a script that could not lock the token file. */
 const unreadable = 74;
-/** The exit code of a compare-and-swap that has found other content. */
-export const contentDiffers = 44;
 
 const script = program(import.meta.url, './last-step.sh');
 const ifUnchanged = program(import.meta.url, './if-unchanged.sh');
-const startScript = program(import.meta.url, './start.sh');
 
 /** Neither option follows a link at the destination: -T of GNU and BusyBox, -h of BSD. */
 const move = ['mv', process.platform === 'darwin' ? '-fh' : '-fT'];
-
-export const startArguments = (
-  { token }: Pick<Layout, 'token'>,
-  ctx: EffectContext,
-  argv: readonly string[],
-): string[] => ['-c', startScript, 'rollgate', token, String(ctx.token ?? ''), ...argv];
 
 export interface LastStep {
   /** From now on no older effect changes anything on this host. */
@@ -46,12 +32,12 @@ export interface LastStep {
 export function lastStep(layout: Layout, ctx: EffectContext): LastStep {
   const run = async (...argv: string[]): Promise<string | undefined> => {
     ctx.signal.throwIfAborted();
-    const args = ['-c', script, 'rollgate', String(ctx.token ?? ''), ...argv];
+    const args = ['-c', script, 'rollgate', tokenArgument(ctx), ...argv];
     const { code, stderr } = await (ctx.token === undefined
       ? runShell(args, [])
       : withToken(layout, (files) => runShell(args, files)));
     if (code === 0) return undefined;
-    if (code === overtaken) throw effectOvertaken(layout.node, ctx);
+    throwIfSuperseded(layout.node, ctx, code);
     if (code === unreadable)
       throw unknownState(layout, `could not check whether a newer operation superseded this one: ${stderr}`);
     return stderr === '' ? `${argv[0] ?? ''} failed with exit code ${String(code)}` : stderr;
@@ -108,13 +94,9 @@ async function withToken<T>(layout: Layout, body: (files: readonly number[]) => 
     if (one?.ino !== other?.ino) throw new Error('the file was replaced while it was being opened');
     return await body(files.map((file) => file.fd));
   } catch (error) {
-    throw error instanceof RollgateError
-      ? error
-      : unknownState(
-          layout,
-          `could not open rollgate's state file ${layout.token}: ${messageOf(error)}`,
-          error,
-        );
+    if (error instanceof RollgateError) throw error;
+    const reason = `could not open rollgate's state file ${layout.token}: ${messageOf(error)}`;
+    throw unknownState(layout, reason, error);
   } finally {
     await Promise.all(files.map((file) => file.close()));
   }
@@ -132,11 +114,3 @@ const runShell = (
     child.once('error', (error) => done({ code: messageOf(error), stderr }));
     child.once('close', (code, signal) => done({ code: code ?? signal ?? '', stderr: stderr.trim() }));
   });
-
-/** What an effect ends with when a newer one has begun. */
-export const effectOvertaken = (node: string, { token = 0 }: EffectContext): RollgateError =>
-  new RollgateError(
-    'EFFECT_OVERTAKEN',
-    `an operation on ${node} that was scheduled at ${new Date(token).toISOString()} was superseded by a newer operation`,
-    'No action is needed. The outdated change was not applied, and the run continues with the newer operation.',
-  );

@@ -1,19 +1,16 @@
 import { basename, dirname, join, resolve } from 'node:path';
-import { type NodeSpec, RollgateError } from '../../core/index.js';
+import { type EffectContext, type NodeSpec, RollgateError } from '../../core/index.js';
+import { parseHostSettings } from '../parse-settings.js';
+import { recordPaths, type RecordPaths } from '../records/paths.js';
 import { LocalHostSettings } from './settings.js';
 
 /** Where everything of one node is. */
-export interface Layout {
+export interface Layout extends RecordPaths {
   readonly node: string;
   readonly runAs: string | undefined;
   readonly directory: string;
   readonly dataDir: string;
-  /** Beside the data directory: what it is on the way from a standalone to a member. */
-  readonly mode: string;
-  /** Beside the data directory: the token of the latest effect on it. */
-  readonly token: string;
-  /** Beside the data directory: the run that works on it. */
-  readonly holder: string;
+
   /** Beside the data directory: a copy that has not taken its place yet. */
   readonly partial: string;
   /** Beside the data directory: what a complete copy has taken the place of. */
@@ -34,6 +31,12 @@ export interface Layout {
   readonly scratchOf: string | undefined;
 }
 
+/** A local node, bound to the operation that works on it. */
+export interface LocalNode extends Layout {
+  readonly ctx: EffectContext;
+  readonly now: () => Date;
+}
+
 /** The name of the directory below a node's own that holds our record of it. */
 export const recordName = 'rollgate';
 /** The name of a scratch directory in that record. */
@@ -41,28 +44,17 @@ export const scratchName = /^scratch-[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$/;
 
 /** @throws SPEC_INVALID when the node's host settings are not those of a local host */
 export function layoutOf(node: NodeSpec): Layout {
-  const parsed = LocalHostSettings.safeParse(node.host);
-  if (!parsed.success) {
-    const issue = parsed.error.issues[0];
-    throw new RollgateError(
-      'SPEC_INVALID',
-      `invalid host setting "${issue?.path.join('.') ?? ''}" for node ${node.id} (${issue?.message ?? 'validation failed'})`,
-      "Correct the node's host settings in the cluster file.",
-    );
-  }
-  const { runAs } = parsed.data;
+  const settings = parseHostSettings(LocalHostSettings, node);
   // Without the slash that may end a path, so that names beside it can be made of it.
-  const directory = resolve(parsed.data.directory);
-  const dataDir = resolve(parsed.data.dataDir ?? join(directory, 'data'));
+  const directory = resolve(settings.directory);
+  const dataDir = resolve(settings.dataDir ?? join(directory, 'data'));
   const record = join(directory, recordName);
   return {
     node: node.id,
-    runAs,
+    runAs: settings.runAs,
     directory,
     dataDir,
-    mode: `${dataDir}.rollgate-mode.json`,
-    token: `${dataDir}.rollgate-token`,
-    holder: `${dataDir}.rollgate-run`,
+    ...recordPaths(dataDir),
     partial: `${dataDir}.rollgate-partial`,
     replaced: `${dataDir}.rollgate-replaced`,
     adopted: `${dataDir}.rollgate-adopted`,
@@ -84,11 +76,6 @@ function scratchOf(directory: string, dataDir: string): string | undefined {
     basename(place) === recordName &&
     dataDir === join(directory, 'data');
   return isScratch ? dirname(place) : undefined;
-}
-
-/** The error for a place that rollgate will not touch, or not in this way. */
-export function pathRefused(node: string, seen: string, remedy: string): RollgateError {
-  return new RollgateError('HOST_PATH_REFUSED', `node ${node}: ${seen}`, remedy);
 }
 
 /** The error for a host that could not be understood, or is not in the state that a change needs. */

@@ -2,9 +2,10 @@ import { constants } from 'node:fs';
 import { access, lstat, stat, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { type LaunchSpec, messageOf, type Obstacle } from '../../core/index.js';
-import { unlessAbsent } from './durable-file.js';
+import { ifExists } from '../../util/errors.js';
 import type { Layout } from './layout.js';
-import { locateProcess, maySignal } from './running-process.js';
+import { maySignal } from './process-facts.js';
+import { locateProcess } from './running-process.js';
 
 /** What a server needs to start, and more than anything of ours, bytes. */
 const leastFree = 32 * 1024 * 1024;
@@ -35,22 +36,23 @@ export async function placeObstacles(layout: Layout): Promise<Obstacle[]> {
 
 /** A server that others have started may belong to another user. */
 export async function signalObstacles(layout: Layout, launch: LaunchSpec): Promise<Obstacle[]> {
-  const located = await locateProcess(layout, launch);
-  if (located.kind !== 'running' || maySignal(located.process.pid)) return [];
+  // The status of the node reports a process that cannot be located.
+  const server = await locateProcess(layout, launch).catch(() => undefined);
+  if (!server || maySignal(server.pid)) return [];
   const { node } = layout;
   return [
     {
       code: 'HOST_RIGHTS',
       node,
       remedy: 'Run the worker as root or as the user that owns the server process.',
-      message: `the worker (UID ${String(process.getuid?.())}) lacks permission to stop ${node} (process ${located.process.pid})`,
+      message: `the worker (UID ${String(process.getuid?.())}) lacks permission to stop ${node} (process ${server.pid})`,
     },
   ];
 }
 
 /** What is not there yet is made. */
 async function wrongDirectory(path: string): Promise<Found | undefined> {
-  const found = await unlessAbsent(() => stat(path));
+  const found = await ifExists(stat(path));
   if (found && !found.isDirectory()) {
     return {
       path,
@@ -82,7 +84,7 @@ const closed = (path: string, mode: number): Promise<Found | undefined> =>
   );
 
 async function full(path: string): Promise<Found | undefined> {
-  const disk = await unlessAbsent(() => statfs(path));
+  const disk = await ifExists(statfs(path));
   const free = disk ? disk.bavail * disk.bsize : leastFree;
   if (free >= leastFree) return undefined;
   const seen = `has only ${free} bytes of free disk space, but ${leastFree} bytes are required to start the server`;

@@ -1,11 +1,19 @@
-import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
-import { chmod, lstat, open, realpath, rename, rm, stat } from 'node:fs/promises';
+import { chmod, lstat, realpath, rename, stat } from 'node:fs/promises';
 import { basename, dirname, join, relative } from 'node:path';
-import type { EffectContext, NodeSpec } from '../../core/index.js';
-import { ensureDirectory, flushDirectory, unlessAbsent } from './durable-file.js';
+import type { NodeSpec } from '../../core/index.js';
+import { sha256Hex } from '../artifact-digest.js';
+import { pathRefused } from '../paths.js';
+import {
+  ensureDirectory,
+  flushDirectory,
+  openNoFollow,
+  pathExists,
+  removeTree,
+  withFile,
+} from './durable-file.js';
 import { appendToJournal } from './journal.js';
-import { type Layout, layoutOf, pathRefused, recordName, scratchName } from './layout.js';
+import { layoutOf, type LocalNode, recordName, scratchName } from './layout.js';
 import { heartbeating, ownerOf, type ProcessOwner } from './run-as.js';
 import { requireNoneRecorded } from './running-process.js';
 import { requireNoTools } from './tool.js';
@@ -31,7 +39,7 @@ export function scratchNode(node: NodeSpec, name: string): NodeSpec {
 /** A cut id ends in a part of its digest, so that two long ones do not become the same. */
 function idWith(id: string, name: string): string {
   if (id.length + 1 + name.length <= longestId) return `${id}-${name}`;
-  const digest = createHash('sha256').update(id).digest('hex').slice(0, 8);
+  const digest = sha256Hex(id).slice(0, 8);
   const room = longestId - name.length - digest.length - 2;
   return `${id.slice(0, room).replace(/[.-]+$/, '')}-${digest}-${name}`;
 }
@@ -41,59 +49,56 @@ function idWith(id: string, name: string): string {
  * that is not mounted. The node's user may make files in it, and not replace ours: it is sticky, and our own
  * directories are in it before that user may write.
  */
-export async function makeScratchDirectory(layout: Layout): Promise<void> {
-  if (layout.scratchOf === undefined) return;
-  const record = dirname(layout.directory);
-  await realpath(layout.scratchOf);
+export async function makeScratchDirectory(local: LocalNode): Promise<void> {
+  if (local.scratchOf === undefined) return;
+  const record = dirname(local.directory);
+  await realpath(local.scratchOf);
   await ensureDirectory(record);
-  await requireInPlace(layout, layout.scratchOf, record);
-  await ensureDirectory(layout.directory);
-  await requireInPlace(layout, layout.scratchOf, layout.directory);
-  for (const path of [layout.record, layout.versions, dirname(layout.log)]) await ensureDirectory(path);
-  const owner = await ownerOf(layout);
+  await requireInPlace(local, local.scratchOf, record);
+  await ensureDirectory(local.directory);
+  await requireInPlace(local, local.scratchOf, local.directory);
+  for (const path of [local.record, local.versions, dirname(local.log)]) await ensureDirectory(path);
+  const owner = await ownerOf(local);
   if (!owner) return;
   const { mode } = await stat(record);
   if ((mode & 0o011) !== 0o011) await chmod(record, (mode & 0o777) | 0o011);
-  await share(layout.directory, owner);
+  await share(local.directory, owner);
 }
 
 async function share(directory: string, owner: ProcessOwner): Promise<void> {
   const shared = 0o1775;
-  const handle = await open(directory, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW);
-  try {
+  await withFile(openNoFollow(directory, constants.O_DIRECTORY), async (handle) => {
     const found = await handle.stat();
     if (found.gid !== owner.gid) await handle.chown(found.uid, owner.gid);
     if ((found.mode & 0o7777) !== shared) await handle.chmod(shared);
-  } finally {
-    await handle.close();
-  }
+  });
 }
 
 /**
  * Remove the directory of a scratch node with all that is in it. It is renamed first, so that it is there as a
  * whole or not at all.
  */
-export async function removeScratch(now: () => Date, layout: Layout, ctx: EffectContext): Promise<void> {
-  const { scratchOf, directory } = layout;
+export async function removeScratch(local: LocalNode): Promise<void> {
+  const { scratchOf, directory } = local;
   if (scratchOf === undefined) {
-    throw refused(layout, 'is not a temporary directory created by rollgate');
+    throw refused(local, 'is not a temporary directory created by rollgate');
   }
   await realpath(scratchOf);
   const record = dirname(directory);
   const removing = join(record, `.removing-${basename(directory)}`);
-  const found = await unlessAbsent(() => lstat(directory));
-  const left = await unlessAbsent(() => lstat(removing));
+  const found = await pathExists(directory);
+  const left = await pathExists(removing);
   if (!found && !left) return;
-  await requireInPlace(layout, scratchOf, record);
+  await requireInPlace(local, scratchOf, record);
   if (found) {
-    await requireInPlace(layout, scratchOf, directory);
-    await requireNoneRecorded(layout, `remove ${directory}`);
-    await requireNoTools([layout.tools, join(record, 'tools')], layout);
-    ctx.signal.throwIfAborted();
+    await requireInPlace(local, scratchOf, directory);
+    await requireNoneRecorded(local, `remove ${directory}`);
+    await requireNoTools([local.tools, join(record, 'tools')], local);
+    local.ctx.signal.throwIfAborted();
   }
   await heartbeating(
-    ctx,
-    () => ({ node: layout.node, removing: directory }),
+    local.ctx,
+    () => ({ node: local.node, removing: directory }),
     async () => {
       await removeWhole(removing);
       if (!found) return;
@@ -102,28 +107,28 @@ export async function removeScratch(now: () => Date, layout: Layout, ctx: Effect
       await removeWhole(removing);
     },
   );
-  const journal = join(record, basename(layout.journal));
+  const journal = join(record, basename(local.journal));
   const detail = { directory };
-  await appendToJournal({ record, journal }, ctx, now, { action: 'remove-scratch', detail });
+  await appendToJournal({ ...local, record, journal }, { action: 'remove-scratch', detail });
 }
 
 async function removeWhole(path: string): Promise<void> {
-  await rm(path, { recursive: true, force: true, maxRetries: 3 });
+  await removeTree(path);
   await flushDirectory(dirname(path));
 }
 
 /** Neither the scratch directory nor the record that it is in may be a link to somewhere else. */
-async function requireInPlace(layout: Layout, scratchOf: string, path: string): Promise<void> {
+async function requireInPlace(local: LocalNode, scratchOf: string, path: string): Promise<void> {
   const real = await realpath(path);
   if (real !== join(await realpath(scratchOf), relative(scratchOf, path))) {
-    throw refused(layout, `is redirected by a symbolic link from ${path} to ${real}`);
+    throw refused(local, `is redirected by a symbolic link from ${path} to ${real}`);
   }
-  if (!(await lstat(real)).isDirectory()) throw refused(layout, 'is not a directory');
+  if (!(await lstat(real)).isDirectory()) throw refused(local, 'is not a directory');
 }
 
-const refused = (layout: Layout, why: string) =>
+const refused = (local: LocalNode, why: string) =>
   pathRefused(
-    layout.node,
-    `${layout.directory} ${why} (rollgate's temporary directories must be real directories inside the node's "${recordName}" subdirectory)`,
+    local.node,
+    `${local.directory} ${why} (rollgate's temporary directories must be real directories inside the node's "${recordName}" subdirectory)`,
     `Check the node's host.directory setting, and remove any symbolic links from its "${recordName}" subdirectory.`,
   );

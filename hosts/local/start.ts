@@ -1,70 +1,62 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { constants } from 'node:fs';
-import { access, type FileHandle, open, stat } from 'node:fs/promises';
+import { access, open, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { type EffectContext, type LaunchSpec, messageOf, RollgateError } from '../../core/index.js';
+import { type LaunchSpec, messageOf, RollgateError } from '../../core/index.js';
 import { environment } from '../../shell/environment.js';
+import { program } from '../../shell/load-script.js';
+import { supersededExitCode, throwIfSuperseded, tokenArgument } from '../records/fencing-token.js';
 import { readInstalled } from './artifact.js';
 import { readDataFile } from './data-file.js';
-import { ensureDirectory } from './durable-file.js';
+import { ensureDirectory, openForAppend, withFile } from './durable-file.js';
 import { appendToJournal } from './journal.js';
-import { effectOvertaken, lastStep, overtaken, startArguments } from './last-step.js';
-import { type Layout, unknownState } from './layout.js';
+import { lastStep } from './last-step.js';
+import { type LocalNode, unknownState } from './layout.js';
 import { refuseIfPreparing } from './mode.js';
+import { processFacts } from './process-facts.js';
 import { ownerOf, type ProcessOwner } from './run-as.js';
-import { locateProcess, processFacts, recordProcess } from './running-process.js';
+import { findServer, locateProcess, recordProcess } from './running-process.js';
 
-interface StartDeps {
-  readonly now: () => Date;
-  /** A process that has lived this long counts as started, ms. */
-  readonly graceMs: number;
-}
+const startScript = program(import.meta.url, './start.sh');
 
-/** Start what is installed unless it runs. */
-export async function startNode(
-  deps: StartDeps,
-  layout: Layout,
-  launch: LaunchSpec,
-  ctx: EffectContext,
-): Promise<void> {
-  await refuseIfPreparing(layout);
-  const located = await locateProcess(layout, launch);
-  if (located.kind === 'running') return;
-  if (located.kind === 'unknown') throw unknownState(layout, located.reason);
-  const installed = await readInstalled(layout);
-  if (!installed) throw unknownState(layout, `no version is installed (${layout.current} does not exist)`);
-  const owner = await ownerOf(layout);
+/** Starts the installed version unless it is running. A process that survives `graceMs` counts as started. */
+export async function startNode(local: LocalNode, launch: LaunchSpec, graceMs: number): Promise<void> {
+  await refuseIfPreparing(local);
+  if (await findServer(local, launch)) return;
+  const installed = await readInstalled(local);
+  if (!installed) throw unknownState(local, `no version is installed (${local.current} does not exist)`);
+  const owner = await ownerOf(local);
 
-  await ensureDirectory(layout.record);
-  ctx.signal.throwIfAborted();
-  const launched = await launchProcess(layout, installed.artifact, launch, owner, ctx);
+  await ensureDirectory(local.record);
+  local.ctx.signal.throwIfAborted();
+  const launched = await launchProcess(local, installed.artifact, launch, owner);
   try {
     const facts = launched.pid === undefined ? undefined : await processFacts(launched.pid);
     if (facts) {
-      await recordProcess(layout, facts, lastStep(layout, ctx));
+      await recordProcess(local, facts, lastStep(local, local.ctx));
       const detail = { version: installed.version, pid: facts.pid, process: facts.token };
-      await appendToJournal(layout, ctx, deps.now, { action: 'start', detail });
+      await appendToJournal(local, { action: 'start', detail });
     }
     // Whoever sets a mode after this look sees the process, because it is recorded.
-    await refuseIfPreparing(layout);
+    await refuseIfPreparing(local);
   } catch (error) {
     await launched.withdraw();
     throw error;
   }
   launched.run();
-  const end = await endUnlessReady(layout, launch, launched, deps.graceMs);
+  const end = await endUnlessReady(local, launch, launched, graceMs);
   if (end === undefined) return;
   // It may have ended because somebody else started the node at the same time: then what was wanted is there.
-  if ((await locateProcess(layout, launch)).kind === 'running') return;
-  if (end === overtakenEnd) throw effectOvertaken(layout.node, ctx);
-  throw await startFailed(layout, installed.version, end, launched);
+  if (await locateProcess(local, launch).catch(() => undefined)) return;
+  if (end === exited(supersededExitCode)) throwIfSuperseded(local.node, local.ctx, supersededExitCode);
+  throw startFailed(local, installed.version, end, await launched.lastLines());
 }
 
 const readyPollMs = 10;
 
 /** How it has ended within this time; `undefined`: it lives. One that takes clients is not watched any longer. */
 async function endUnlessReady(
-  layout: Layout,
+  local: LocalNode,
   { pidFile, readyMark }: LaunchSpec,
   launched: Launched,
   withinMs: number,
@@ -73,25 +65,19 @@ async function endUnlessReady(
   for (const until = performance.now() + withinMs; performance.now() < until;) {
     const end = await launched.endedWithin(readyPollMs);
     if (end !== undefined) return end;
-    const said = (await readDataFile(layout, pidFile))?.content.toString('utf8') ?? '';
+    const said = (await readDataFile(local, pidFile))?.content.toString('utf8') ?? '';
     // A server that has crashed leaves its file.
     if (said.startsWith(`${String(launched.pid)}\n`) && said.includes(readyMark)) break;
   }
   return undefined;
 }
 
-async function startFailed(
-  layout: Layout,
-  version: string,
-  end: string,
-  launched: Launched,
-): Promise<RollgateError> {
-  const lines = await launched.lastLines();
+function startFailed(local: LocalNode, version: string, end: string, lines: string): RollgateError {
   const said = lines === '' ? 'The server wrote no log output.' : `Last lines of the server log:\n${lines}`;
   return new RollgateError(
     'HOST_START_FAILED',
-    `node ${layout.node}: version ${version} failed to start (${end}). ${said}`,
-    `Check ${layout.log} on the node's host. Fix the problem and retry, or roll back.`,
+    `node ${local.node}: version ${version} failed to start (${end}). ${said}`,
+    `Check ${local.log} on the node's host. Fix the problem and retry, or roll back.`,
   );
 }
 
@@ -116,26 +102,23 @@ const keptBytes = 16 * 1024;
  * fixed script becomes the program; the arguments are handed over as they are and are never part of the script.
  */
 async function launchProcess(
-  layout: Layout,
+  local: LocalNode,
   artifact: string,
   launch: LaunchSpec,
   owner: ProcessOwner | undefined,
-  ctx: EffectContext,
 ): Promise<Launched> {
-  await ensureDirectory(dirname(layout.log));
-  // The log's directory may belong to the node's user: a link there must not make us write elsewhere.
-  const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_APPEND | constants.O_NOFOLLOW;
-  const log = await open(layout.log, flags, 0o640);
-  try {
+  await ensureDirectory(dirname(local.log));
+  return withFile(openForAppend(local.log, 0o640), async (log) => {
     const offset = (await log.stat()).size;
-    const lastLines = () => tail(layout.log, offset);
+    const lastLines = () => tail(local.log, offset);
     // Without this check a missing data directory would read as a missing executable.
-    await stat(layout.dataDir);
-    const program = join(artifact, launch.executable);
-    const absent = await access(program, constants.X_OK).then(() => undefined, messageOf);
+    await stat(local.dataDir);
+    const binary = join(artifact, launch.executable);
+    const absent = await access(binary, constants.X_OK).then(() => undefined, messageOf);
     if (absent !== undefined) return notLaunched(`could not execute the binary: ${absent}`);
-    const child = spawn('/bin/sh', startArguments(layout, ctx, [program, ...launch.args]), {
-      cwd: layout.dataDir,
+    const args = ['-c', startScript, 'rollgate', local.token, tokenArgument(local.ctx), binary];
+    const child = spawn('/bin/sh', [...args, ...launch.args], {
+      cwd: local.dataDir,
       env: environment(launch.env),
       detached: true,
       stdio: ['pipe', log.fd, log.fd],
@@ -155,9 +138,7 @@ async function launchProcess(
       endedWithin: (ms) => firstWithin(ended, ms),
       lastLines,
     };
-  } finally {
-    await log.close();
-  }
+  });
 }
 
 const notLaunched = (why: string): Launched => ({
@@ -169,7 +150,6 @@ const notLaunched = (why: string): Launched => ({
 });
 
 const exited = (code: number | null): string => `exit code ${String(code)}`;
-const overtakenEnd = exited(overtaken);
 
 function endOf(child: ChildProcess): Promise<string> {
   return new Promise((resolve) => {
@@ -191,15 +171,12 @@ async function firstWithin<T>(promise: Promise<T>, ms: number): Promise<T | unde
   }
 }
 
-async function tail(path: string, offset: number): Promise<string> {
-  const log: FileHandle = await open(path, 'r');
-  try {
+function tail(path: string, offset: number): Promise<string> {
+  return withFile(open(path, 'r'), async (log) => {
     const { size } = await log.stat();
     const from = Math.max(offset, size - keptBytes);
     const buffer = Buffer.alloc(Math.max(0, size - from));
     await log.read(buffer, 0, buffer.length, from);
     return buffer.toString('utf8').trimEnd().split('\n').slice(-keptLines).join('\n');
-  } finally {
-    await log.close();
-  }
+  });
 }

@@ -1,17 +1,20 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { setMaxListeners } from 'node:events';
 import { readdir, readFile, rm, stat } from 'node:fs/promises';
-import { isAbsolute, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import type { Readable } from 'node:stream';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { type EffectContext, messageOf, RollgateError, type ToolRun } from '../../core/index.js';
-import { pauseAfter } from '../../core/soon.js';
+import { messageOf, RollgateError, type ToolRun } from '../../core/index.js';
+import type { ToolResult } from '../../core/ports/node/exec.js';
 import { closeAfterExit } from '../../shell/last-output.js';
 import { environment } from '../../shell/environment.js';
-import { ensureDirectory, fileErrorCode, unlessAbsent, writeDurably } from './durable-file.js';
-import { type Layout, pathRefused, unknownState } from './layout.js';
+import { errorCode, ifExists } from '../../util/errors.js';
+import { poll } from '../../util/poll.js';
+import { isNormalizedRelative, pathRefused } from '../paths.js';
+import { ensureDirectory, writeDurably } from './durable-file.js';
+import { type LocalNode, unknownState } from './layout.js';
+import { processFacts } from './process-facts.js';
 import { heartbeating, ownerOf, type ProcessOwner } from './run-as.js';
-import { processFacts } from './running-process.js';
+import type { PidRecord } from './running-process.js';
 
 /** Of each of the two outputs; more is read and dropped. */
 const keptBytes = 1024 * 1024;
@@ -27,37 +30,44 @@ type End =
  * @throws HOST_UNKNOWN when it cannot be executed, takes too long (then it has been killed) or is ended by a signal;
  *   HOST_PATH_REFUSED when it is not in its artifact
  */
-export async function runTool(
-  layout: Layout,
-  tool: ToolRun,
-  ctx: EffectContext,
-): Promise<{ code: number; stdout: string; stderr: string }> {
-  const program = programOf(layout, tool);
-  const owner = await ownerOf(layout);
+export async function runTool(local: LocalNode, tool: ToolRun): Promise<ToolResult> {
+  const program = programOf(local, tool);
+  const owner = await ownerOf(local);
   // Without this check a missing directory would read as a missing program.
-  await stat(layout.directory);
-  await untilToolsEnd(layout, tool.timeoutMs, ctx);
-  ctx.signal.throwIfAborted();
+  await stat(local.directory);
+  await untilToolsEnd(local, tool.timeoutMs);
+  local.ctx.signal.throwIfAborted();
 
-  const child = begin(layout, program, tool, owner);
+  const child = begin(local, program, tool, owner);
   // One that does not read it may have ended before.
   child.stdin.on('error', () => undefined).end(tool.input);
   const [stdout, stderr] = [keep(child.stdout), keep(child.stderr)];
-  const end = await endOf(layout, child, tool, ctx);
+  const end = await endOf(local, child, tool);
 
-  if (end.kind === 'failed') throw notExecuted(layout, program, end.error);
+  if (end.kind === 'failed') throw notExecuted(local, program, end.error);
   if (end.code !== null) return { code: end.code, stdout: stdout(), stderr: stderr() };
   throw unknownState(
-    layout,
+    local,
     `${program} was terminated by ${String(end.signal)}. Last output: ${stderr().trimEnd().slice(-1000)}`,
   );
 }
 
+/** Runs a tool and returns the reason for its failure, or undefined if it succeeds. */
+export async function whyToolFails(local: LocalNode, tool: ToolRun): Promise<string | undefined> {
+  try {
+    const { code, stderr } = await runTool(local, tool);
+    return code === 0 ? undefined : `exit code ${code}: ${stderr.trim().slice(-1000)}`;
+  } catch (error) {
+    local.ctx.signal.throwIfAborted();
+    return messageOf(error);
+  }
+}
+
 /** Some errors come at once, others as an event. */
-function begin(layout: Layout, program: string, tool: ToolRun, owner: ProcessOwner | undefined) {
+function begin(local: LocalNode, program: string, tool: ToolRun, owner: ProcessOwner | undefined) {
   try {
     return spawn(program, [...tool.args], {
-      cwd: layout.directory,
+      cwd: local.directory,
       env: { ...environment({}), ...tool.env },
       // A group of its own, so that what it starts can be ended with it.
       detached: true,
@@ -65,11 +75,11 @@ function begin(layout: Layout, program: string, tool: ToolRun, owner: ProcessOwn
       ...owner,
     });
   } catch (error) {
-    throw notExecuted(layout, program, error);
+    throw notExecuted(local, program, error);
   }
 }
 
-async function endOf(layout: Layout, child: ChildProcess, tool: ToolRun, ctx: EffectContext): Promise<End> {
+async function endOf(local: LocalNode, child: ChildProcess, tool: ToolRun): Promise<End> {
   const limit = new AbortController();
   const ended = ending(child);
   const kill = () => killGroup(child);
@@ -78,19 +88,19 @@ async function endOf(layout: Layout, child: ChildProcess, tool: ToolRun, ctx: Ef
     kill();
   }, tool.timeoutMs);
   // One effect may run a tool for each node at once.
-  setMaxListeners(0, ctx.signal);
-  ctx.signal.addEventListener('abort', kill, { once: true });
+  setMaxListeners(0, local.ctx.signal);
+  local.ctx.signal.addEventListener('abort', kill, { once: true });
   let record: string | undefined;
   try {
-    if (child.pid !== undefined) record = await recordTool(layout, child.pid, tool.executable);
-    const details = () => ({ node: layout.node, tool: tool.executable, pid: child.pid });
-    const end = await heartbeating(ctx, details, () => ended);
-    ctx.signal.throwIfAborted();
-    if (limit.signal.aborted && end.kind === 'ended' && end.code === null) throw tookTooLong(layout, tool);
+    if (child.pid !== undefined) record = await recordTool(local, child.pid, tool.executable);
+    const details = () => ({ node: local.node, tool: tool.executable, pid: child.pid });
+    const end = await heartbeating(local.ctx, details, () => ended);
+    local.ctx.signal.throwIfAborted();
+    if (limit.signal.aborted && end.kind === 'ended' && end.code === null) throw tookTooLong(local, tool);
     return end;
   } finally {
     clearTimeout(timer);
-    ctx.signal.removeEventListener('abort', kill);
+    local.ctx.signal.removeEventListener('abort', kill);
     kill();
     await ended;
     if (record !== undefined) await rm(record, { force: true });
@@ -111,15 +121,14 @@ function killGroup(child: ChildProcess): void {
   try {
     process.kill(-child.pid, 'SIGKILL');
   } catch (error) {
-    if (fileErrorCode(error) !== 'ESRCH') throw error;
+    if (errorCode(error) !== 'ESRCH') throw error;
   }
 }
 
-function programOf(layout: Layout, tool: ToolRun): string {
-  const parts = tool.executable.split('/');
-  if (isAbsolute(tool.executable) || parts.some((p) => p === '' || p === '.' || p === '..')) {
+function programOf(local: LocalNode, tool: ToolRun): string {
+  if (!isNormalizedRelative(tool.executable)) {
     throw pathRefused(
-      layout.node,
+      local.node,
       `${JSON.stringify(tool.executable)} is not a normalized relative path inside ${tool.artifact}`,
       'Specify an executable inside the installation directory.',
     );
@@ -143,66 +152,63 @@ function keep(stream: Readable): () => string {
   };
 }
 
-const notExecuted = (layout: Layout, program: string, error: unknown) =>
-  unknownState(layout, `could not execute ${program}: ${messageOf(error)}`, error);
+const notExecuted = (local: LocalNode, program: string, error: unknown) =>
+  unknownState(local, `could not execute ${program}: ${messageOf(error)}`, error);
 
-const tookTooLong = (layout: Layout, tool: ToolRun) =>
+const tookTooLong = (local: LocalNode, tool: ToolRun) =>
   new RollgateError(
     'HOST_UNKNOWN',
-    `node ${layout.node}: ${tool.executable} from ${tool.artifact} did not finish within ${tool.timeoutMs} ms and was killed, so its work may be incomplete`,
-    `Run ${tool.executable} manually in ${layout.directory} on the node's host to find out why it does not finish, then retry.`,
+    `node ${local.node}: ${tool.executable} from ${tool.artifact} did not finish within ${tool.timeoutMs} ms and was killed, so its work may be incomplete`,
+    `Run ${tool.executable} manually in ${local.directory} on the node's host to find out why it does not finish, then retry.`,
   );
 
 /**
  * Which tools run on a node: one file a process. A tool outlives a worker that is killed, and the next worker must
  * not begin the same work beside it.
  */
-interface ToolRecord {
-  readonly pid: number;
-  readonly token: string;
+interface ToolRecord extends PidRecord {
   readonly program: string;
 }
 
 const pollMs = 50;
 
 /** @returns the record, to be forgotten when the process has ended; `undefined`: it has ended already */
-async function recordTool(layout: Layout, pid: number, program: string): Promise<string | undefined> {
+async function recordTool(local: LocalNode, pid: number, program: string): Promise<string | undefined> {
   const facts = await processFacts(pid);
   if (!facts) return undefined;
-  await ensureDirectory(layout.record);
-  await ensureDirectory(layout.tools);
-  const path = join(layout.tools, `${pid}.json`);
+  await ensureDirectory(local.record);
+  await ensureDirectory(local.tools);
+  const path = join(local.tools, `${pid}.json`);
   const record: ToolRecord = { pid, token: facts.token, program };
   await writeDurably(path, `${JSON.stringify(record)}\n`, { mode: 0o644 });
   return path;
 }
 
 /** Wait for tools that an earlier worker began. @throws HOST_UNKNOWN when they take longer than `timeoutMs` */
-async function untilToolsEnd(layout: Layout, timeoutMs: number, ctx: EffectContext): Promise<void> {
-  const began = performance.now();
-  const deadline = began + timeoutMs;
-  for (;;) {
-    const [running] = await runningTools(layout.tools);
-    if (!running) return;
-    if (performance.now() >= deadline) throw stillRuns(layout, running);
-    ctx.heartbeat({ node: layout.node, waitingFor: running.program, pid: running.pid });
-    await sleep(pauseAfter(performance.now() - began, pollMs), undefined, { signal: ctx.signal });
-  }
+async function untilToolsEnd(local: LocalNode, timeoutMs: number): Promise<void> {
+  const details = ([tool]: ToolRecord[]) => ({ node: local.node, waitingFor: tool?.program, pid: tool?.pid });
+  const [running] = await poll(
+    () => runningTools(local.tools),
+    (tools) => tools.length === 0,
+    { pollMs, timeoutMs, soon: true, details },
+    local.ctx,
+  );
+  if (running) throw stillRuns(local, running);
 }
 
 /** @throws HOST_UNKNOWN */
-export async function requireNoTools(places: readonly string[], layout: Layout): Promise<void> {
+export async function requireNoTools(places: readonly string[], local: LocalNode): Promise<void> {
   for (const place of places) {
     const [running] = await runningTools(place);
-    if (running) throw stillRuns(layout, running);
+    if (running) throw stillRuns(local, running);
   }
 }
 
 async function runningTools(place: string): Promise<ToolRecord[]> {
   const running: ToolRecord[] = [];
-  for (const name of (await unlessAbsent(() => readdir(place))) ?? []) {
+  for (const name of (await ifExists(readdir(place))) ?? []) {
     if (!/^\d+\.json$/.test(name)) continue;
-    const text = await unlessAbsent(() => readFile(join(place, name), 'utf8'));
+    const text = await ifExists(readFile(join(place, name), 'utf8'));
     if (text === undefined) continue;
     const record = JSON.parse(text) as ToolRecord;
     if ((await processFacts(record.pid))?.token === record.token) running.push(record);
@@ -211,5 +217,5 @@ async function runningTools(place: string): Promise<ToolRecord[]> {
   return running;
 }
 
-const stillRuns = (layout: Layout, tool: ToolRecord) =>
-  unknownState(layout, `an earlier invocation of ${tool.program} is still running as process ${tool.pid}`);
+const stillRuns = (local: LocalNode, tool: ToolRecord) =>
+  unknownState(local, `an earlier invocation of ${tool.program} is still running as process ${tool.pid}`);

@@ -10,10 +10,10 @@ import {
   nodeSpec,
   NodeSpec,
 } from '../../core/index.js';
-import { unlessAbsent } from '../../hosts/local/durable-file.js';
 import { createLocalHost } from '../../hosts/local/host.js';
 import { layoutOf } from '../../hosts/local/layout.js';
 import { launch } from '../../systems/etcd/launch.js';
+import { ifExists } from '../../util/errors.js';
 import { until } from '../postgres/sample-cluster.js';
 import { type EtcdMember, type EtcdStatus, getAt, membersAt, putAt, statusOf } from './inspect.js';
 
@@ -145,7 +145,7 @@ async function nodesBelow(directory: string): Promise<readonly NodeSpec[]> {
   const found: NodeSpec[] = [];
   const isRecord = basename(directory) === basename(record);
   // What a running member removes in the meantime is not what is looked for.
-  const entries = (await unlessAbsent(() => readdir(directory, { withFileTypes: true }))) ?? [];
+  const entries = (await ifExists(readdir(directory, { withFileTypes: true }))) ?? [];
   for (const entry of entries) {
     if (entry.isDirectory()) found.push(...(await nodesBelow(join(directory, entry.name))));
     else if (isRecord && entry.name === basename(pid)) found.push(nodeAt(dirname(directory)));

@@ -1,9 +1,9 @@
 import { chown, copyFile, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { NodeSpec } from '../../core/index.js';
-import { unlessAbsent } from '../../hosts/local/durable-file.js';
 import { layoutOf } from '../../hosts/local/layout.js';
 import { ownerOf } from '../../hosts/local/run-as.js';
+import { ifExists } from '../../util/errors.js';
 import { freePort } from '../free-port.js';
 import { newReachableDirectory } from '../kept-artifact.js';
 import { preparePostgres } from './binaries.js';
@@ -54,7 +54,7 @@ export const workOf = (node: NodeSpec): string => `${layoutOf(node).dataDir}.rol
 export async function killCopy(node: NodeSpec): Promise<number> {
   let killed = 0;
   for (const file of ['job/pid', 'old/postmaster.pid', 'new/postmaster.pid']) {
-    const pid = parseInt((await unlessAbsent(() => readFile(join(workOf(node), file), 'utf8'))) ?? '', 10);
+    const pid = parseInt((await ifExists(readFile(join(workOf(node), file), 'utf8'))) ?? '', 10);
     // Its number may be another one's by now.
     const command = await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '');
     if (!command.includes(workOf(node))) continue;

@@ -11,10 +11,10 @@ import {
   nodeSpec,
   type NodeSpec,
 } from '../../core/index.js';
-import { unlessAbsent } from '../../hosts/local/durable-file.js';
 import { createLocalHost } from '../../hosts/local/host.js';
 import { layoutOf } from '../../hosts/local/layout.js';
-import { processFacts } from '../../hosts/local/running-process.js';
+import { processFacts } from '../../hosts/local/process-facts.js';
+import { ifExists } from '../../util/errors.js';
 import { superuser } from './configuration.js';
 
 /** How to connect to one node with `pg`. */
@@ -118,7 +118,7 @@ async function end(node: NodeSpec): Promise<void> {
 }
 
 async function isAbsent(node: NodeSpec): Promise<boolean> {
-  return (await unlessAbsent(() => stat(layoutOf(node).directory))) === undefined;
+  return (await ifExists(stat(layoutOf(node).directory))) === undefined;
 }
 
 /**

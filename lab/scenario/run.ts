@@ -12,8 +12,9 @@ import {
   type RunState,
 } from '../../core/index.js';
 import { RollingUpgradeSpec } from '../../core/spec.js';
-import { readJournal, type JournalLine } from '../../hosts/local/journal.js';
+import { readJournal } from '../../hosts/local/journal.js';
 import { layoutOf } from '../../hosts/local/layout.js';
+import type { JournalLine } from '../../hosts/records/journal.js';
 import { connectTemporal } from '../../temporal/connection.js';
 import { faultFiles, firedFaults, startedCalls, type FiredFault, type PlannedFault } from '../faults.js';
 import { createSampleCluster, type SampleClusterOptions } from '../postgres/cluster.js';

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { plural } from '../../core/format.js';
 import type { ClusterSpec, Obstacle } from '../../core/index.js';
 import type { NodeServer } from './of-nodes.js';
 import { HaproxySettings } from './settings.js';
@@ -52,7 +53,7 @@ export function obstaclesIn(
     if (missing.length > 0) {
       add(
         'ROUTER_LACKS_NAME',
-        `backend ${backend} has no server for ${missing.map((n) => n.id).join(', ')}, so writes would fail after a switchover to ${missing.length === 1 ? 'that node' : 'one of those nodes'}`,
+        `backend ${backend} has no server for ${missing.map((n) => n.id).join(', ')}, so writes would fail after a switchover to ${plural(missing.length, 'that node', 'one of those nodes')}`,
         `Add a server for each node to backend ${backend}. If the backend finds the primary through DNS, remove the backend from routing.writes instead.`,
       );
     }

@@ -14,7 +14,6 @@ import {
 } from '../../lab/postgres/sample-cluster.js';
 import { runOn, type ScenarioContext } from '../../lab/scenario/run.js';
 import { makeSmallDisk, type SmallDisk } from '../../lab/small-disk.js';
-import { unlessAbsent } from '../../hosts/local/durable-file.js';
 import { createLocalHost } from '../../hosts/local/host.js';
 import { readJournal } from '../../hosts/local/journal.js';
 import { layoutOf } from '../../hosts/local/layout.js';
@@ -22,6 +21,7 @@ import { createSessions } from '../../systems/postgres/server/sessions.js';
 import { createPostgresSystem } from '../../systems/postgres/system.js';
 import { createSwitchover } from '../../systems/postgres/upgrade/switchover/switchover.js';
 import { createSecretResolver } from '../../registry/secrets.js';
+import { ifExists } from '../../util/errors.js';
 import type { MortalTemporal } from '../support/mortal-temporal.js';
 import { findLost, type IndependentClient, startClient } from './client.js';
 import type { RandomRun } from './generate.js';
@@ -149,7 +149,7 @@ async function checkLedger(
 async function countFences(context: Context): Promise<number> {
   if (context.sample.target) return context.calls().filter(({ activity }) => activity === 'fenceSide').length;
   const logs = await Promise.all(
-    context.cluster.nodes.map((node) => unlessAbsent(() => readFile(layoutOf(node).log, 'utf8'))),
+    context.cluster.nodes.map((node) => ifExists(readFile(layoutOf(node).log, 'utf8'))),
   );
   return logs.join().match(/checkpoint starting: shutdown/g)?.length ?? 0;
 }

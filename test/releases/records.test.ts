@@ -7,7 +7,7 @@ import { type NodeSpec, type ProbeKey } from '../../core/index.js';
 import { ClusterSpec } from '../../core/spec.js';
 import type { Train } from '../../core/train/state.js';
 import { lockFileOf } from '../../hosts/local/holder.js';
-import { holderOf } from '../../hosts/run-lock.js';
+import { holderOf } from '../../hosts/records/run-lock.js';
 import { createLocalHost } from '../../hosts/local/host.js';
 import { readJournal } from '../../hosts/local/journal.js';
 import { lastStep } from '../../hosts/local/last-step.js';

@@ -1,26 +1,30 @@
-import {
-  type ArtifactReport,
-  type DirectoryArtifact,
-  type EffectContext,
-  RollgateError,
-} from '../../../core/index.js';
+import { basename } from 'node:path';
+import type { DirectoryArtifact } from '../../../core/index.js';
 import { program } from '../../../shell/load-script.js';
 import { digestOf, type DigestedEntry } from '../../artifact-digest.js';
+import {
+  type ArtifactState,
+  compareDigest,
+  requireDirectory,
+  requireUnchanged,
+} from '../../verify-artifact.js';
 import { newLink } from '../access.js';
-import { requireDirectory, requireUnchanged } from '../../local/artifact.js';
 import type { Machine } from '../machine.js';
 import { must, unknownHost } from '../unknown.js';
 import type { PackageSettings } from '../settings.js';
-import { installing, type Package, versionIn } from './package.js';
+import { installFailed, installing, type Package, versionIn } from './package.js';
 
 const absent = 44;
 
 /** A directory for each version, such as /opt/etcd-v3.5.35, and a link that leads to the installed one. */
-export const linkedDirectory = ({ link }: Extract<PackageSettings, { kind: 'directory' }>): Package => ({
-  async installed(machine, ctx) {
-    const target = await targetOf(machine, link, ctx);
+export const linkedDirectory = (
+  machine: Machine,
+  { link }: Extract<PackageSettings, { kind: 'directory' }>,
+): Package => ({
+  async installed() {
+    const target = await targetOf(machine, link);
     if (target === undefined) return undefined;
-    const version = versionIn(lastOf(target));
+    const version = versionIn(basename(target));
     if (version !== undefined) return version;
     throw unknownHost(
       machine.node,
@@ -28,36 +32,30 @@ export const linkedDirectory = ({ link }: Extract<PackageSettings, { kind: 'dire
     );
   },
 
-  async inspect(machine, version, artifact, ctx) {
+  async inspect(version, artifact) {
     if (artifact?.path === undefined) return { kind: 'undeclared' };
-    if (versionIn(lastOf(artifact.path)) !== version) {
+    if (versionIn(basename(artifact.path)) !== version) {
       const reason = `the name of directory ${artifact.path} must contain ${version}, because rollgate reads the installed version from the target of ${link}`;
       return { kind: 'unknown', reason };
     }
-    return stateOf(machine, artifact, ctx);
+    return stateOf(machine, artifact);
   },
 
-  async install(machine, version, artifact, stopped, ctx) {
+  async install(version, artifact, stopped) {
     const declared = requireDirectory(machine.node, version, artifact);
     const { path } = declared;
-    requireUnchanged(machine.node, version, declared, await stateOf(machine, declared, ctx));
-    if ((await targetOf(machine, link, ctx)) === path) return;
+    requireUnchanged(machine.node, version, declared, await stateOf(machine, declared));
+    if ((await targetOf(machine, link)) === path) return;
     await stopped();
-    const { said } = await installing(machine, putLink, [path, newLink(link), link], ctx);
-    if ((await targetOf(machine, link, ctx)) === path) return;
-    throw new RollgateError(
-      'HOST_INSTALL_FAILED',
-      `node ${machine.node}: could not point symbolic link ${link} to ${path}: ${said}`,
-      'Fix the problem on the host and retry, or roll back.',
-    );
+    const { said } = await installing(machine, putLink, [path, newLink(link), link]);
+    if ((await targetOf(machine, link)) === path) return;
+    throw installFailed(machine, `could not point symbolic link ${link} to ${path}: ${said}`);
   },
 });
 
-const lastOf = (path: string): string => path.replace(/\/+$/, '').split('/').at(-1) ?? '';
-
-async function targetOf(machine: Machine, link: string, ctx: EffectContext): Promise<string | undefined> {
+async function targetOf(machine: Machine, link: string): Promise<string | undefined> {
   const script = `[ -L "$1" ] && exec readlink "$1"; [ -e "$1" ] || exit ${absent}; echo "$1 is not a symbolic link" >&2; exit 1`;
-  const answer = await machine.asLogin(script, [link], ctx);
+  const answer = await machine.asLogin(script, [link]);
   if (answer.code === absent) return undefined;
   return must(machine, `read ${link}`, answer).stdout.toString('utf8').trim();
 }
@@ -65,36 +63,20 @@ async function targetOf(machine: Machine, link: string, ctx: EffectContext): Pro
 const list = program(import.meta.url, './list.sh');
 const putLink = program(import.meta.url, './put-link.sh');
 
-async function stateOf(
-  machine: Machine,
-  artifact: DirectoryArtifact,
-  ctx: EffectContext,
-): Promise<ArtifactReport['state']> {
-  const actual = await digestThere(machine, artifact.path, ctx);
-  return actual === undefined ? { kind: 'absent', path: artifact.path } : compared(artifact, actual);
+async function stateOf(machine: Machine, artifact: DirectoryArtifact): Promise<ArtifactState> {
+  const actual = await digestThere(machine, artifact.path);
+  return actual === undefined ? { kind: 'absent', path: artifact.path } : compareDigest(artifact, actual);
 }
 
-export const compared = ({ sha256 }: DirectoryArtifact, actual: string): ArtifactReport['state'] =>
-  sha256 === undefined || actual === sha256
-    ? { kind: 'ok', sha256: actual }
-    : { kind: 'differs', expected: sha256, actual };
-
 /** `undefined`: there is no such directory. @throws HOST_UNKNOWN */
-export async function digestThere(
-  machine: Machine,
-  path: string,
-  ctx: EffectContext,
-): Promise<string | undefined> {
-  const entries = await entriesThere(machine, path, ctx);
+export async function digestThere(machine: Machine, path: string): Promise<string | undefined> {
+  const entries = await entriesThere(machine, path);
   return entries && digestOf(entries);
 }
 
 /** What its digest is made of. `undefined`: there is no such directory. @throws HOST_UNKNOWN */
-export const entriesThere = (
-  machine: Machine,
-  path: string,
-  ctx: EffectContext,
-): Promise<readonly DigestedEntry[] | undefined> => entriesBy(machine, path, list, [path], ctx);
+export const entriesThere = (machine: Machine, path: string): Promise<readonly DigestedEntry[] | undefined> =>
+  entriesBy(machine, path, list, [path]);
 
 /** @param script prints what `list.sh` does */
 export async function entriesBy(
@@ -102,9 +84,8 @@ export async function entriesBy(
   path: string,
   script: string,
   args: readonly string[],
-  ctx: EffectContext,
 ): Promise<readonly DigestedEntry[] | undefined> {
-  const answer = await machine.asLogin(script, args, ctx, 600_000);
+  const answer = await machine.asLogin(script, args, 600_000);
   if (answer.code === absent) return undefined;
   const found = entriesIn(must(machine, `read ${path}`, answer).stdout.toString('utf8'));
   if (typeof found === 'string')

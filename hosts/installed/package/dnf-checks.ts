@@ -1,18 +1,18 @@
-import type { ArtifactReport, EffectContext, PackageArtifact } from '../../../core/index.js';
+import type { PackageArtifact } from '../../../core/index.js';
+import { type ArtifactState, unavailable } from '../../verify-artifact.js';
 import type { Machine } from '../machine.js';
 import { architectures, exactRpms } from './dnf-commands.js';
 
-type Blocker = ArtifactReport['state'] | undefined;
+type Blocker = ArtifactState | undefined;
 
 /** dnf 5 lacks `--disableexcludes` and `--downloaddir`, and stores version locks in another file. */
-export async function unsupportedDnf(machine: Machine, ctx: EffectContext): Promise<Blocker> {
-  const { stdout } = await machine.asLogin('readlink -f "$(command -v dnf)"', [], ctx);
+export async function unsupportedDnf(machine: Machine): Promise<Blocker> {
+  const { stdout } = await machine.asLogin('readlink -f "$(command -v dnf)"', []);
   if (!stdout.toString('utf8').trim().endsWith('/dnf5')) return undefined;
-  return {
-    kind: 'missing',
-    seen: 'the host uses dnf 5, but rollgate supports only dnf 4',
-    remedy: 'Set host.package.kind to "command" and provide custom commands to check and install a version',
-  };
+  return unavailable(
+    'the host uses dnf 5, but rollgate supports only dnf 4',
+    'Set host.package.kind to "command" and provide custom commands to check and install a version',
+  );
 }
 
 /** Name, architecture and version in dnf's transaction table. A long name wraps the row. */
@@ -28,9 +28,8 @@ export function undeclaredDependencies(artifact: PackageArtifact, transaction: s
     name in artifact.packages ? [] : [`${name}-${version}`],
   );
   if (others.length === 0) return undefined;
-  return {
-    kind: 'missing',
-    seen: `installing ${exactRpms(artifact).join(' ')} also requires ${others.join(', ')}`,
-    remedy: `First install the dependencies on the host with "dnf install ${others.join(' ')}". If a dependency requires the new server version, add that dependency to the package list of each version in spec.artifacts instead`,
-  };
+  return unavailable(
+    `installing ${exactRpms(artifact).join(' ')} also requires ${others.join(', ')}`,
+    `First install the dependencies on the host with "dnf install ${others.join(' ')}". If a dependency requires the new server version, add that dependency to the package list of each version in spec.artifacts instead`,
+  );
 }

@@ -60,7 +60,7 @@ export function keepRpms(artifact: PackageArtifact): readonly RootCommand[] {
  * Makes them anew of their installed files where no repository has them any more, without those that are missing, such as manuals:
  * https://rpmrebuild.sourceforge.net
  */
-export const remakeRpms = (artifact: PackageArtifact): readonly (readonly string[])[] =>
+export const remakeRpms = (artifact: PackageArtifact): readonly RootCommand[] =>
   Object.keys(artifact.packages)
     .sort()
     .map((name) => [

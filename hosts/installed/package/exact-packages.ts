@@ -1,4 +1,7 @@
 import { type PackageArtifact, RollgateError } from '../../../core/index.js';
+import { type ArtifactState, unavailable } from '../../verify-artifact.js';
+import type { Machine } from '../machine.js';
+import { installFailed, stagingFailed } from './package.js';
 
 /* What installers of packages with exact versions say alike, whatever they are called. */
 
@@ -15,21 +18,39 @@ export const notDeclared = (node: string, version: string): RollgateError =>
     `List the packages for ${version} under artifacts in the cluster file, then run the plan again.`,
   );
 
-export const notFetched = (node: string, wanted: readonly string[], said: string): RollgateError =>
-  new RollgateError(
-    'HOST_INSTALL_FAILED',
-    `node ${node}: could not stage ${wanted.join(' ')} on the host. Last output:\n${said}`,
-    'The installed version has not changed. Fix the problem on the host and retry.',
+export const notFetched = (machine: Machine, wanted: readonly string[], said: string): RollgateError =>
+  stagingFailed(machine, `could not stage ${wanted.join(' ')} on the host. Last output:\n${said}`);
+
+export const notInstalled = (machine: Machine, wanted: readonly string[], output: string): RollgateError =>
+  installFailed(
+    machine,
+    `${machine.package.kind} failed to install ${wanted.join(' ')}. Last output:\n${output}`,
   );
 
-export const notInstalled = (
-  node: string,
-  installer: 'apt' | 'dnf',
-  wanted: readonly string[],
-  said: string,
-): RollgateError =>
-  new RollgateError(
-    'HOST_INSTALL_FAILED',
-    `node ${node}: ${installer} failed to install ${wanted.join(' ')}. Last output:\n${said}`,
-    'Fix the problem on the host and retry, or roll back.',
+export const notOffered = (name: string, version: string, listCommand: string): ArtifactState =>
+  unavailable(
+    `no repository configured on the host provides ${name} ${version}`,
+    `Add a repository that provides ${name} ${version} to the host ("${listCommand} ${name}" lists the available versions)`,
   );
+
+export const wrongVersion = (name: string, version: string, declared: string | undefined): ArtifactState => ({
+  kind: 'unknown',
+  reason: `the spec.artifacts entry for ${version} specifies ${declared ? `version ${declared}` : 'no version'} of package ${name}`,
+});
+
+/**
+ * The package manager would also upgrade the packages that require the exact version of `name`. Unless the artifact
+ * lists them, nothing verifies that a rollback can restore them.
+ */
+export function checkDependents(
+  name: string,
+  dependents: readonly string[],
+  { packages }: PackageArtifact,
+): ArtifactState | undefined {
+  const omitted = dependents.filter((dependent) => packages[dependent] === undefined);
+  if (omitted.length === 0) return undefined;
+  return unavailable(
+    `${omitted.join(', ')} must be upgraded together with ${name} because of an exact version dependency`,
+    `Add ${omitted.join(', ')} to the package list of each version in spec.artifacts`,
+  );
+}

@@ -46,7 +46,7 @@ export function keepPrograms(program: string, release: string): readonly RootCom
 }
 
 /** A release as its makers have it becomes the directory of its version. */
-export function getRelease(from: string, version: string, release: string): readonly (readonly string[])[] {
+export function getRelease(from: string, version: string, release: string): readonly RootCommand[] {
   const made = `${release}.rollgate-new`;
   const archive = `${made}.tar.gz`;
   return [

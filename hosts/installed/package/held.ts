@@ -1,9 +1,9 @@
-import type { ArtifactSpec, EffectContext, Obstacle } from '../../../core/index.js';
+import type { ArtifactSpec, Obstacle } from '../../../core/index.js';
+import { outputLines } from '../../../shell/output.js';
 import { holdCommands, packageNames } from '../access.js';
 import { program } from '../../../shell/load-script.js';
 import type { Machine } from '../machine.js';
 import { missingRights } from '../rights.js';
-import { must } from '../unknown.js';
 
 const lockedOnes = program(import.meta.url, './locked.sh');
 
@@ -14,7 +14,6 @@ const lockedOnes = program(import.meta.url, './locked.sh');
 export async function heldObstacles(
   machine: Machine,
   artifacts: Readonly<Record<string, ArtifactSpec>>,
-  ctx: EffectContext,
 ): Promise<Obstacle[]> {
   const { package: installer } = machine;
   const names = 'name' in installer ? packageNames(artifacts) : [];
@@ -23,10 +22,9 @@ export async function heldObstacles(
     installer.kind === 'dnf'
       ? [`${lockedOnes}\nlocked "$@"`, 'dnf versionlock list']
       : ['apt-mark showhold', 'apt-mark showhold'];
-  const answer = await machine.asLogin(script, names, ctx);
-  const all = must(machine, 'list the held packages', answer).stdout.toString('utf8').split('\n');
+  const all = outputLines(await machine.query('list the held packages', script, names));
   const held = names.filter((name) => all.includes(name));
-  const missing = held.length === 0 ? [] : await missingRights(machine, holdCommands(installer, held), ctx);
+  const missing = held.length === 0 ? [] : await missingRights(machine, holdCommands(installer, held));
   return missing.map((o) => ({
     ...o,
     message: `the package hold on ${held.join(', ')} (see "${how}") would be lost in the upgrade, because ${o.message}`,

@@ -1,4 +1,4 @@
-import type { PackageSettings } from '../settings.js';
+import type { Machine } from '../machine.js';
 import { apt } from './apt.js';
 import { ownCommands } from './command.js';
 import { linkedDirectory } from './directory.js';
@@ -6,17 +6,18 @@ import { dnf } from './dnf.js';
 import { programFile } from './file.js';
 import type { Package } from './package.js';
 
-export function installerOf(settings: PackageSettings): Package {
+export function installerOf(machine: Machine): Package {
+  const settings = machine.package;
   switch (settings.kind) {
     case 'apt':
-      return apt(settings);
+      return apt(machine, settings);
     case 'dnf':
-      return dnf(settings);
+      return dnf(machine, settings);
     case 'directory':
-      return linkedDirectory(settings);
+      return linkedDirectory(machine, settings);
     case 'file':
-      return programFile(settings);
+      return programFile(machine, settings);
     case 'command':
-      return ownCommands(settings);
+      return ownCommands(machine, settings);
   }
 }

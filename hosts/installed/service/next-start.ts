@@ -1,15 +1,13 @@
-import type { EffectContext, NextStart } from '../../../core/index.js';
+import type { NextStart } from '../../../core/index.js';
 import { program } from '../../../shell/load-script.js';
 import type { Machine } from '../machine.js';
-import { must } from '../unknown.js';
 
 const look = program(import.meta.url, './next-start.sh');
 
 /** What systemd gives the program of a node at its next start, which its process may not have yet; `undefined`: others start it. */
-export async function nextStart(machine: Machine, ctx: EffectContext): Promise<NextStart | undefined> {
+export async function nextStart(machine: Machine): Promise<NextStart | undefined> {
   if (machine.service.kind !== 'systemd') return undefined;
-  const answer = await machine.asLogin(look, [machine.service.unit], ctx);
-  const said = must(machine, 'read the systemd unit configuration', answer).stdout.toString('utf8');
+  const said = await machine.query('read the systemd unit configuration', look, [machine.service.unit]);
   const [shown = '', ...words] = said.split('\0');
   const env = shownVariables(/^Environment=(.*)$/m.exec(shown)?.[1] ?? '');
   const unread: { path: string; changedAt?: string }[] = [];

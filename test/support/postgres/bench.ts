@@ -4,12 +4,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { createRollgateClient, type RunHandle } from '../../../client/index.js';
-import { type NodeId, type RunState } from '../../../core/index.js';
+import type { NodeId, RunState } from '../../../core/index.js';
 import { RollingUpgradeSpec } from '../../../core/spec.js';
+import type { JournalLine } from '../../../hosts/records/journal.js';
 import { createSampleCluster, type SampleClusterOptions } from '../../../lab/postgres/cluster.js';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 import { statusOrNothing, superviseWorker } from '../../../lab/worker-process.js';
-import { readJournal, type JournalLine } from '../../../hosts/local/journal.js';
+import { readJournal } from '../../../hosts/local/journal.js';
 import { layoutOf } from '../../../hosts/local/layout.js';
 import { connectTemporal } from '../../../temporal/connection.js';
 

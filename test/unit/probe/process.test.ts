@@ -12,7 +12,7 @@ import {
   RollgateError,
   type WriteLedger,
 } from '../../../core/index.js';
-import { processFacts } from '../../../hosts/local/running-process.js';
+import { processFacts } from '../../../hosts/local/process-facts.js';
 import { probeLayout, type ProbeLayout, writeLease } from '../../../probe/files.js';
 import type { Operation } from '../../../probe/history.js';
 import { createProbeRunner, type ProbeRunnerDependencies } from '../../../probe/runner.js';

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { afterEach, beforeAll, expect, test } from 'vitest';
 import { loadSpecs } from '../../../../client/spec/index.js';
 import { type NodeId, NodeSpec } from '../../../../core/index.js';
+import { processFacts } from '../../../../hosts/local/process-facts.js';
 import { prepareEtcd } from '../../../../lab/etcd/binaries.js';
 import { createEtcdSampleCluster, type EtcdSampleClusterOptions } from '../../../../lab/etcd/cluster.js';
 import { inspectMembers } from '../../../../lab/etcd/inspect.js';
@@ -13,7 +14,6 @@ import {
 } from '../../../../lab/etcd/sample-cluster.js';
 import { freePort } from '../../../../lab/free-port.js';
 import { createLocalHost } from '../../../../hosts/local/host.js';
-import { processFacts } from '../../../../hosts/local/running-process.js';
 
 const made: EtcdSampleCluster[] = [];
 beforeAll(async () => {

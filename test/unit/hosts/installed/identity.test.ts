@@ -66,7 +66,7 @@ test.each([
     desk.stand('uname', 'echo pg-master');
     desk.stand('getent', 'case $2 in [a-z]*) echo 192.0.2.1 STREAM ;; esac');
     desk.stand('cat', `echo '${keepalived}'`);
-    expect(await floatingObstacles(createMachines()(node), `${address}:5432`, ctx)).toMatchObject(
+    expect(await floatingObstacles(createMachines()(node, ctx), `${address}:5432`)).toMatchObject(
       floats ? [{ code: 'FLOATING_ADDRESS', remedy: /192\.0\.2\.1\b/ }] : [],
     );
   },
@@ -81,6 +81,6 @@ test.each([
 ])('R-PLAN-5: a Pacemaker that %s', async (_, cibadmin, isRejected) => {
   desk.stand('systemctl');
   desk.stand('cibadmin', cibadmin);
-  const found = await pacemakerObstacles(createMachines()(node), ctx);
+  const found = await pacemakerObstacles(createMachines()(node, ctx));
   expect(found.map((o) => [o.code, o.acceptAs])).toEqual(isRejected ? [['RESOURCE_MANAGER', undefined]] : []);
 });

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { expect, test } from 'vitest';
+import { processFacts, processFactsFromPs } from '../../../../hosts/local/process-facts.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
-import { processFacts, processFactsFromPs } from '../../../../hosts/local/running-process.js';
 
 test.each([
   ['the way of this platform', processFacts],

@@ -10,7 +10,7 @@ import {
 } from '../../../../core/index.js';
 import { digestDirectory } from '../../../../hosts/artifact-digest.js';
 import { createLocalHost } from '../../../../hosts/local/host.js';
-import type { JournalLine } from '../../../../hosts/local/journal.js';
+import type { JournalLine } from '../../../../hosts/records/journal.js';
 
 export const isRoot = process.getuid?.() === 0;
 /** As root the server runs as another user, otherwise as ourselves: both suites are the same tests. */

@@ -3,8 +3,8 @@ import { existsSync } from 'node:fs';
 import { chmod, mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { processFacts } from '../../../../hosts/local/process-facts.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
-import { processFacts } from '../../../../hosts/local/running-process.js';
 import { nobody, serverFixture, type ServerFixture } from './server-fixture.js';
 
 const program = `#!/bin/sh

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { EffectContext, NodeSpec } from '../../../../core/index.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
 import { createLocalHost } from '../../../../hosts/local/host.js';
-import { processFacts } from '../../../../hosts/local/running-process.js';
+import { processFacts } from '../../../../hosts/local/process-facts.js';
 import { endJob, type Job, runJob } from '../../../../systems/postgres/server/job.js';
 import { createDesk, type Desk } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { describeHolder, type Holder, isAnothers, RollgateError } from '../core/index.js';
+import { describeHolder, type Holder, isAnothers, RollgateError } from '../../core/index.js';
 
 /** The file next to a node's data directory that names the run which has locked the node. */
 export interface LockFile {
@@ -14,6 +14,9 @@ export interface LockFile {
   /** Creates the host's HOST_UNKNOWN error. */
   unknown(reason: string, cause: unknown): RollgateError;
 }
+
+/** The exit code of `require_content` in `fencing-token.sh` if the lock file has changed. */
+export const contentDiffers = 44;
 
 const HolderFile = z.object({
   cluster: z.string(),

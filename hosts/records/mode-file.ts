@@ -1,5 +1,8 @@
+import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import { messageOf, type ModeRecord, RollgateError } from '../core/index.js';
+import { messageOf, type ModeRecord, RollgateError } from '../../core/index.js';
+import type { DataDirectory } from '../paths.js';
+import type { FileChange } from './file-change.js';
 
 const ModeFile = z.strictObject({
   mode: z.enum(['standalone', 'preparing', 'seeded', 'cluster']),
@@ -12,23 +15,36 @@ const ModeFile = z.strictObject({
 }) satisfies z.ZodType<ModeRecord>;
 
 /** Where the mode of a node's data is written down, on whichever kind of host. */
-interface Place {
-  readonly node: string;
-  readonly dataDir: string;
+interface Place extends DataDirectory {
   /** Path of the file. */
   readonly mode: string;
 }
 
 /** @throws FORMAT_UNKNOWN */
-export function parseMode(place: Place, read: () => unknown): ModeRecord {
+export function parseMode(place: Place, text: string): ModeRecord {
   try {
-    return ModeFile.parse(read());
+    return ModeFile.parse(JSON.parse(text));
   } catch (error) {
     throw notUnderstood(place, error);
   }
 }
 
-export const modeText = (record: ModeRecord): string => `${JSON.stringify(record, null, 2)}\n`;
+/**
+ * Returns the change that stores `record`, or removes the mode file if `record` is undefined. Repeating a record is
+ * not a change, so the file keeps the time at which the checkpoint was first reached.
+ * @throws FORMAT_UNKNOWN if `record` could not be read back.
+ */
+export function modeChange(
+  place: Place,
+  present: ModeRecord | undefined,
+  record: ModeRecord | undefined,
+): FileChange | undefined {
+  const wanted = record && parseMode(place, JSON.stringify(record));
+  if (present && wanted ? isDeepStrictEqual(present, { ...wanted, at: present.at }) : present === wanted)
+    return undefined;
+  const detail = { mode: wanted?.mode ?? 'standalone', checkpoint: wanted?.checkpoint ?? null };
+  return { action: 'mode', detail, content: wanted && `${JSON.stringify(wanted, null, 2)}\n` };
+}
 
 export function notUnderstood({ node, dataDir, mode }: Place, error: unknown): RollgateError {
   const why =
@@ -44,10 +60,7 @@ export function notUnderstood({ node, dataDir, mode }: Place, error: unknown): R
 }
 
 /** @throws HOST_PREPARING */
-export function requireStartable(
-  { node, dataDir }: Omit<Place, 'mode'>,
-  found: ModeRecord | undefined,
-): void {
+export function requireStartable({ node, dataDir }: DataDirectory, found: ModeRecord | undefined): void {
   if (found?.mode !== 'preparing') return;
   throw new RollgateError(
     'HOST_PREPARING',
@@ -55,11 +68,3 @@ export function requireStartable(
     found.resumeHint === '' ? `Wait for run ${found.runId} to finish, or roll it back.` : found.resumeHint,
   );
 }
-
-export const isSameMode = (a: ModeRecord, b: ModeRecord): boolean =>
-  a.mode === b.mode &&
-  a.checkpoint === b.checkpoint &&
-  a.runId === b.runId &&
-  a.resumeHint === b.resumeHint &&
-  a.wasRunning === b.wasRunning &&
-  a.kept === b.kept;

@@ -1,0 +1,25 @@
+# Fencing and locking for every kind of host. The caller opens the token file as descriptor 3, and the lock lasts until that
+# descriptor is closed. Released workers lock the same file with flock(2), so they are fenced out too.
+
+# `lock_token [FLOCK_OPTION...]`. macOS has no flock(1), so Perl takes the lock there, without the options.
+# shellcheck disable=SC2120 # The options are optional.
+lock_token() {
+  if command -v flock >/dev/null; then flock "$@" 3
+  else perl -e 'use Fcntl ":flock"; open(my $f, "<&=", 3) or exit 1; exit !flock($f, LOCK_EX)'; fi
+}
+# `check_token TOKEN` exits with 75 if a newer operation has started.
+check_token() {
+  seen=''; read -r seen <&3
+  [ "${seen:-0}" -le "$1" ] || exit 75
+}
+# `advance_token TOKEN` also stores the token. Standard output must be the token file, opened without truncation. The fixed width
+# makes the new token overwrite the old one completely.
+advance_token() {
+  check_token "$1"
+  [ "${seen:-0}" -eq "$1" ] || printf '%015d\n' "$1"
+}
+# `require_content FILE CONTENT` is the comparison in a compare-and-swap of the run lock. It exits with 44 if the content differs.
+require_content() {
+  found=$([ ! -e "$1" ] || cat "$1") || exit 1
+  [ "$found" = "$(printf '%s' "$2")" ] || exit 44
+}

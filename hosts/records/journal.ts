@@ -1,0 +1,35 @@
+/** The journal actions that every kind of host records. */
+export type CommonAction = 'start' | 'stop' | 'write' | 'remove' | 'mode' | 'make-data' | 'move-data-aside';
+type Action = CommonAction | 'install' | 'copy-data' | 'adopt-data' | 'remove-scratch';
+
+/** A change that rollgate makes to a node. */
+export interface JournalEntry<A extends Action = Action> {
+  readonly action: A;
+  readonly detail: Readonly<Record<string, string | number | null>>;
+}
+
+/** One line of a node's journal. */
+export interface JournalLine extends JournalEntry {
+  /** The worker's time, in ISO 8601 format. */
+  readonly at: string;
+  readonly runId: string;
+  /** The host's time, in seconds since the epoch. Only installed hosts add it. */
+  readonly clock?: number;
+}
+
+export const formatJournalLine = ({ action, detail }: JournalEntry, runId: string, at: Date): string =>
+  JSON.stringify({ at: at.toISOString(), runId, action, detail } satisfies JournalLine);
+
+/** Parses a journal, oldest line first. A last line that a power failure has truncated is ignored. */
+export const parseJournal = (text: string): JournalLine[] =>
+  text
+    .split('\n')
+    .slice(0, -1)
+    .map((line) => JSON.parse(line) as JournalLine);
+
+/** Returns the host's time of rollgate's last stop in milliseconds, unless rollgate has started the node since. */
+export function lastStopTime(journal: readonly JournalLine[]): number | undefined {
+  const last = journal.findLast(({ action }) => action === 'stop' || action === 'start');
+  if (last?.action !== 'stop') return undefined;
+  return last.clock === undefined ? Date.parse(last.at) : last.clock * 1000;
+}
