@@ -1,9 +1,10 @@
-import type { ArtifactSpec, EffectContext, SecretResolver } from '../core/index.js';
+import { type ArtifactSpec, type EffectContext, messageOf, type SecretResolver } from '../core/index.js';
 import type { FindOwnAddress, FoundCluster } from '../core/ports/discovery.js';
 import { type FoundHost, lookAtMachine } from '../hosts/installed/discover.js';
 import { ownAddressOn } from '../hosts/installed/floating.js';
 import { hostForMajor } from '../hosts/installed/next-major.js';
 import { type FoundRouter, routersBeside } from '../routers/discover.js';
+import type { Reach } from '../shell/settings.js';
 import { discoverMajor, discoverSystem, type NewMachine, passwordIn } from './systems.js';
 import { createSecretResolver } from '../registry/secrets.js';
 
@@ -49,6 +50,8 @@ export interface Discovered {
 
 const loopback = ['localhost', '127.0.0.1', '[::1]'];
 
+const hostPart = (address: string): string => address.slice(0, address.lastIndexOf(':'));
+
 /**
  * Inspects a running cluster and its hosts, and returns the cluster's configuration. This function is read-only and does not
  * require Temporal.
@@ -63,9 +66,7 @@ const loopback = ['localhost', '127.0.0.1', '[::1]'];
  * ```
  */
 export async function discoverCluster(options: DiscoverOptions): Promise<Discovered> {
-  const { url, tls } = options;
-  const findOwnAddress = ownAddressFinder(options);
-  return onItsMachines(await discoverSystem({ url, tls, secrets: secretsOf(url), findOwnAddress }), options);
+  return onItsMachines(await findCluster(options), options);
 }
 
 /** The configuration of a PostgreSQL major upgrade, as returned by {@link discoverUpgrade}. */
@@ -89,14 +90,8 @@ export interface DiscoveredUpgrade {
 export async function discoverUpgrade(
   options: Omit<DiscoverOptions, 'to'> & { readonly major: number; readonly machines: readonly NewMachine[] },
 ): Promise<DiscoveredUpgrade> {
-  const { url, tls, major } = options;
-  const secrets = secretsOf(url);
-  const findOwnAddress = ownAddressFinder(options);
-  const found = await discoverMajor(
-    await discoverSystem({ url, tls, secrets, findOwnAddress }),
-    options,
-    secrets,
-  );
+  const { url, major } = options;
+  const found = await discoverMajor(await findCluster(options), options, secretsOf(url));
   const source = await onItsMachines(found.source, options);
   // A name has at most 63 characters.
   const named = (end: string): string => `${source.name.slice(0, 63 - end.length)}${end}`;
@@ -159,11 +154,8 @@ function withTwinsNamed(destination: Discovered, source: Discovered): Discovered
   return { ...destination, decide };
 }
 
-function reachOf(
-  address: string,
-  { login, sshConfig: config }: DiscoverOptions,
-): Parameters<typeof lookAtMachine>[0] {
-  const host = address.slice(0, address.lastIndexOf(':'));
+function reachOf(address: string, { login, sshConfig: config }: DiscoverOptions): Reach {
+  const host = hostPart(address);
   if (loopback.includes(host)) return { kind: 'local' };
   const destination = login === undefined ? host : `${login}@${host}`;
   return { kind: 'ssh', destination, ...(config !== undefined && { config }) };
@@ -175,10 +167,12 @@ const contextOf = ({ signal }: DiscoverOptions): EffectContext => ({
   runId: 'discover',
 });
 
-const ownAddressFinder =
-  (options: DiscoverOptions): FindOwnAddress =>
-  (address, via) =>
+function findCluster(options: DiscoverOptions): Promise<FoundCluster> {
+  const { url, tls } = options;
+  const findOwnAddress: FindOwnAddress = (address, via) =>
     ownAddressOn(reachOf(via, options), address, contextOf(options));
+  return discoverSystem({ url, tls, secrets: secretsOf(url), findOwnAddress });
+}
 
 function secretsOf(url: URL | string): SecretResolver {
   const password = passwordIn(url);
@@ -204,11 +198,11 @@ async function onItsMachines(found: FoundCluster, options: DiscoverOptions): Pro
     };
     const seen = await look().catch((error: unknown): FoundHost => {
       signal.throwIfAborted();
-      const said = error instanceof Error ? error.message : String(error);
+
       return {
         host: { kind: 'installed', machine: at, dataDir: node.process.dataDir },
         artifacts: {},
-        decide: [`Could not inspect the host of this node: ${said}`],
+        decide: [`Could not inspect the host of this node: ${messageOf(error)}`],
       };
     });
     nodes.push({ id: node.id, address: node.address, host: seen.host });
@@ -225,10 +219,7 @@ async function onItsMachines(found: FoundCluster, options: DiscoverOptions): Pro
       artifacts[version] ??= artifact;
     }
   }
-  const hosts = [
-    ...loopback,
-    ...found.nodes.map(({ address }) => address.slice(0, address.lastIndexOf(':'))),
-  ];
+  const hosts = [...loopback, ...found.nodes.map(({ address }) => hostPart(address))];
   const clients = new Set(found.nodes.flatMap((node) => node.clients ?? []));
   return {
     name: options.name ?? found.name,

@@ -1,17 +1,34 @@
 import { createHash, randomUUID } from 'node:crypto';
-import { type EffectContext, messageOf, type Obstacle, RollgateError } from '../core/index.js';
+import { type EffectContext, type Errand, messageOf, type Obstacle, RollgateError } from '../core/index.js';
 import { callOffErrand, setErrand } from '../shell/watchdog.js';
 import type { RunScript } from '../shell/scripts.js';
 import type { Answer } from '../shell/shell.js';
 
-/** What is asked of a router's machine. @throws ROUTER_UNREACHABLE when there is no answer */
-export async function ask<T>(router: string, question: () => Promise<T>, ctx: EffectContext): Promise<T> {
-  try {
-    return await question();
-  } catch (error) {
-    ctx.signal.throwIfAborted();
-    throw unreachable(router, messageOf(error), error);
-  }
+/** The host of a proxy. Every method throws ROUTER_UNREACHABLE if the host returns no result. */
+interface RouterHost {
+  readonly run: RunScript;
+  /** Runs a script that must succeed, and returns its trimmed output. @throws ROUTER_REFUSED */
+  query(...script: Parameters<RunScript>): Promise<string>;
+  /** Returns false if the watchdog's action is currently running. */
+  armWatchdog(watchdog: Errand, ctx: EffectContext): Promise<boolean>;
+  cancelWatchdog(name: string, ctx: EffectContext): Promise<boolean>;
+}
+
+/** @param router Names the proxy in error messages. */
+export function routerHost(router: string, runScript: RunScript): RouterHost {
+  const orUnreachable = <T>(request: Promise<T>, signal: AbortSignal): Promise<T> =>
+    request.catch((error: unknown) => {
+      signal.throwIfAborted();
+      throw unreachable(router, messageOf(error), error);
+    });
+  const run: RunScript = (script, args, ctx, timeoutMs) =>
+    orUnreachable(runScript(script, args, ctx, timeoutMs), ctx.signal);
+  return {
+    run,
+    query: async (...script) => must(router, await run(...script)),
+    armWatchdog: (watchdog, ctx) => orUnreachable(setErrand(runScript, watchdog, ctx), ctx.signal),
+    cancelWatchdog: (name, ctx) => orUnreachable(callOffErrand(runScript, name, ctx), ctx.signal),
+  };
 }
 
 export const unreachable = (router: string, message: string, cause?: unknown): RollgateError =>
@@ -37,7 +54,7 @@ export const notHeld = (router: string, why: string, remedy: string): RollgateEr
   );
 
 /** What it wrote. @throws ROUTER_REFUSED with what it said */
-export function must(router: string, { code, stdout, stderr }: Answer): string {
+function must(router: string, { code, stdout, stderr }: Answer): string {
   const said = stdout.toString('utf8').trim();
   if (code === 0) return said;
   const why = stderr || said || `exit code ${code}`;

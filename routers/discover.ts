@@ -1,5 +1,5 @@
 import type { EffectContext, NodeId } from '../core/index.js';
-import { ask, must } from './ask-router.js';
+import { routerHost } from './ask-router.js';
 import { program } from '../shell/load-script.js';
 import { createScripts } from '../shell/scripts.js';
 import type { Reach } from '../shell/settings.js';
@@ -25,8 +25,7 @@ export async function routersBeside(
   scriptsOn = createScripts(),
 ): Promise<readonly Beside[]> {
   const what = `the host of ${node} (while checking for PgBouncer and HAProxy)`;
-  const run = scriptsOn(machine).asLogin();
-  const said = must(what, await ask(what, () => run(look, [], ctx), ctx));
+  const said = await routerHost(what, scriptsOn(machine).asLogin()).query(look, [], ctx);
   const [, ...found] = `\n${said}`.split('\nrouter ');
   return found.map((text) => {
     const [first = '', ...file] = text.split('\n');

@@ -6,10 +6,9 @@ import {
   type Router,
   type RoutingState,
 } from '../../core/index.js';
-import { ask, errandName, must, notHeld, refused, withoutErrands } from '../ask-router.js';
-import { callOffErrand, setErrand } from '../../shell/watchdog.js';
+import { errandName, notHeld, refused, routerHost, withoutErrands } from '../ask-router.js';
 import { program } from '../../shell/load-script.js';
-import type { Scripts } from '../../shell/scripts.js';
+import type { RunScript, Scripts } from '../../shell/scripts.js';
 import type { Reach } from '../../shell/settings.js';
 import type { CommandRoutingSettings } from './settings.js';
 
@@ -24,17 +23,17 @@ const findMissing =
 
 const holdMeanwhile = program(import.meta.url, './hold.sh');
 
+const commandHost = (command: readonly string[], run: RunScript) =>
+  routerHost(`routing command "${command.join(' ')}"`, run);
+
 /** The user's own programs. They are asked for the state after each change. */
 export function createCommandRouter(
   settings: CommandRoutingSettings,
   scriptsOn: (at: Reach) => Scripts,
 ): Router {
   const run = scriptsOn(settings.machine).asLogin();
-  const call = async (command: readonly string[], { id, address }: NodeSpec, ctx: EffectContext) => {
-    const name = `routing command "${command.join(' ')}"`;
-    const question = () => run('"$@"', [...command, id, address], ctx, settings.timeout);
-    return must(name, await ask(name, question, ctx));
-  };
+  const call = (command: readonly string[], { id, address }: NodeSpec, ctx: EffectContext) =>
+    commandHost(command, run).query('"$@"', [...command, id, address], ctx, settings.timeout);
   const state = async (node: NodeSpec, ctx: EffectContext): Promise<RoutingState> => {
     const said = await call(settings.state, node, ctx);
     if (states.includes(said)) return said as RoutingState;
@@ -57,7 +56,7 @@ export function createCommandRouter(
         (c) => c?.slice(0, 1) ?? [],
       );
       const name = 'the host that runs the routing commands';
-      const missing = must(name, await ask(name, () => run(findMissing, [...new Set(programs)], ctx), ctx));
+      const missing = await routerHost(name, run).query(findMissing, [...new Set(programs)], ctx);
       if (missing !== '')
         throw refused(name, `command not found or not executable: ${missing.replaceAll('\n', ', ')}`);
       for (const node of cluster.nodes) {
@@ -72,21 +71,20 @@ export function createCommandRouter(
 
 function holding(
   settings: CommandRoutingSettings,
-  run: ReturnType<Scripts['asLogin']>,
+  run: RunScript,
   call: (command: readonly string[], node: NodeSpec, ctx: EffectContext) => Promise<string>,
 ): Pick<Router, 'hold' | 'prolong' | 'release'> {
   const { hold, release, limit } = settings;
   if (!release) return {};
-  const name = `routing command "${release.join(' ')}"`;
+  const host = commandHost(release, run);
   const sendTo: Router['release'] = async ({ name: cluster }, primary, ctx) => {
     await call(release, primary, ctx);
-    if (hold) await ask(name, () => callOffErrand(run, errandName(cluster, settings), ctx), ctx);
+    if (hold) await host.cancelWatchdog(errandName(cluster, settings), ctx);
   };
   if (!hold) return { release: sendTo };
   const setOff = (cluster: ClusterSpec, ctx: EffectContext): Promise<boolean> => {
-    const left = { afterMs: limit, script: untilDone, args: release };
-    const question = () => setErrand(run, { name: errandName(cluster.name, settings), ...left }, ctx);
-    return ask(name, question, ctx);
+    const name = errandName(cluster.name, settings);
+    return host.armWatchdog({ name, afterMs: limit, script: untilDone, args: release }, ctx);
   };
   return {
     release: sendTo,
@@ -102,15 +100,8 @@ function holding(
         );
       }
       try {
-        const question = () =>
-          run(
-            holdMeanwhile,
-            [errandName(cluster.name, settings), ...hold, primary.id, primary.address],
-            ctx,
-            settings.timeout,
-          );
-        const asked = `routing command "${hold.join(' ')}"`;
-        must(asked, await ask(asked, question, ctx));
+        const args = [errandName(cluster.name, settings), ...hold, primary.id, primary.address];
+        await commandHost(hold, run).query(holdMeanwhile, args, ctx, settings.timeout);
       } catch (error) {
         ctx.signal.throwIfAborted();
         await sendTo(cluster, primary, ctx);

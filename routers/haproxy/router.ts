@@ -1,7 +1,6 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterSpec, EffectContext, NodeId, Router } from '../../core/index.js';
-import { ask, errandName, must, refused, unreachable, withoutErrands } from '../ask-router.js';
-import { setErrand } from '../../shell/watchdog.js';
+import { waitUntil } from '../../util/poll.js';
+import { errandName, refused, routerHost, unreachable, withoutErrands } from '../ask-router.js';
 import { program } from '../../shell/load-script.js';
 import type { Scripts } from '../../shell/scripts.js';
 import type { Reach } from '../../shell/settings.js';
@@ -29,17 +28,18 @@ export function createHaproxy(settings: HaproxySettings, scriptsOn: (at: Reach) 
   const run = settings.user === undefined ? scripts.asLogin() : scripts.as(settings.user);
   const { machine } = settings;
   const name = `HAProxy at ${settings.socket}${machine.kind === 'ssh' ? ` on ${machine.destination}` : ''}`;
+  const host = routerHost(name, run);
 
-  const say = async (commands: readonly string[], ctx: EffectContext, undoneBy?: string): Promise<string> => {
+  const say = (commands: readonly string[], ctx: EffectContext, undoneBy?: string): Promise<string> => {
     const script = undoneBy === undefined ? talk : talkMeanwhile;
     const words = [settings.socket, commands.join(';'), undoneBy ?? ''];
-    return must(name, await ask(name, () => run(script, words, ctx), ctx));
+    return host.query(script, words, ctx);
   };
   const all = async ({ nodes }: ClusterSpec, ctx: EffectContext): Promise<readonly NodeServer[]> => {
     const said = await say(askForServers, ctx);
     try {
       return await ofNodes(serversIn(said), nodes, settings.servers, async (hosts) => {
-        const lines = must(name, await ask(name, () => run(findAddresses, hosts, ctx), ctx));
+        const lines = await host.query(findAddresses, hosts, ctx);
         return new Set(lines.split('\n'));
       });
     } catch (error) {
@@ -83,7 +83,7 @@ export function createHaproxy(settings: HaproxySettings, scriptsOn: (at: Reach) 
       script: talk,
       args: [settings.socket, [...checksOn].join(';')],
     };
-    await ask(name, () => setErrand(run, errand, ctx), ctx);
+    await host.armWatchdog(errand, ctx);
     return () =>
       change(
         [
@@ -113,7 +113,8 @@ export function createHaproxy(settings: HaproxySettings, scriptsOn: (at: Reach) 
 
     async restore(cluster, node, ctx) {
       const began = performance.now();
-      for (let isExpected = false; ;) {
+      let isExpected = false;
+      const tryRestore = async (): Promise<boolean> => {
         const { of, left } = takenOut(settings, await all(cluster, ctx));
         const found = of(node.id);
         const isLate = performance.now() - began >= upWithinMs;
@@ -123,9 +124,9 @@ export function createHaproxy(settings: HaproxySettings, scriptsOn: (at: Reach) 
         await change(makeReady([...found, ...left].filter((s) => !falling.includes(s))), ctx);
         // One that DNS has dropped comes back when DNS has it again.
         isExpected ||= found.length > 0 || left.length > 0;
-        if (isLate || !isExpected || (falling.length === 0 && found.some((s) => s.up))) return;
-        await sleep(lookEveryMs, undefined, { signal: ctx.signal });
-      }
+        return isLate || !isExpected || (falling.length === 0 && found.some((s) => s.up));
+      };
+      await waitUntil(tryRestore, { pollMs: lookEveryMs }, { signal: ctx.signal });
     },
 
     async state(cluster, node, ctx) {

@@ -1,40 +1,72 @@
 import type { Obstacle } from '../../core/index.js';
 import type { PgbouncerSettings } from './settings.js';
 
-/** From the lines of `inspectScript`: what would keep a run from holding clients and sending them on. */
+interface InspectionOptions {
+  /** Clients will be redirected to another cluster. */
+  readonly migrates?: boolean | undefined;
+  /** The address of the node in `routing.beside`. */
+  readonly here?: string | undefined;
+}
+
+/** The parsed output of `inspect.sh`, and what the checks compare it with. */
+interface Inspection extends InspectionOptions {
+  readonly settings: PgbouncerSettings;
+  /** The addresses of the nodes. */
+  readonly nodes: readonly string[];
+  readonly config: ReadonlyMap<string, string>;
+  /** Maps other addresses of a node to its address in `nodes`. */
+  readonly aliases: ReadonlyMap<string, string>;
+  /** Returns the remaining words of each line that starts with `kind`. */
+  rows(kind: string): string[][];
+  /** Reports a failed check. Duplicates from several PgBouncer processes are dropped. */
+  add(code: string, message: string, remedy: string, acceptAs?: string): void;
+}
+
+/** Lists what would prevent a run from pausing and redirecting clients, given the output of `inspect.sh`. */
 export function obstaclesIn(
   router: string,
   settings: PgbouncerSettings,
   nodes: readonly string[],
-  said: string,
-  {
-    migrates = false,
-    here,
-  }: { readonly migrates?: boolean | undefined; readonly here?: string | undefined } = {},
+  output: string,
+  options: InspectionOptions = {},
 ): readonly Obstacle[] {
-  const lines = said.split('\n').map((line) => line.trim().split(' '));
-  const of = (kind: string): string[][] => lines.filter(([k]) => k === kind).map(([, ...rest]) => rest);
-  const [silent] = of('console');
-  if (silent) {
-    const [socket = '', ...why] = silent;
-    return [
-      {
-        code: 'ROUTER_UNREACHABLE',
-        message: `${router}: could not run admin commands as ${settings.admin} through ${socket}: ${why.join(' ')}`,
-        remedy: `Check routing.sockets, routing.port, routing.user and routing.admin in the cluster file, or add ${settings.admin} to PgBouncer's admin_users. If you generated the file before installing the sudo rules, run rollgate discover again.`,
-      },
-    ];
-  }
-  const config = new Map(of('config').map(([key = '', value = '']) => [key, value]));
+  const lines = output.split('\n').map((line) => line.trim().split(' '));
+  const rows = (kind: string): string[][] => lines.filter(([k]) => k === kind).map(([, ...rest]) => rest);
   const found: Obstacle[] = [];
-  const add = (code: string, what: string, remedy: string, acceptAs?: string): void => {
+  const add: Inspection['add'] = (code, what, remedy, acceptAs) => {
     const message = `${router}: ${what}`;
     if (found.some((o) => o.message === message)) return;
     found.push({ code, message, remedy, ...(acceptAs !== undefined && { acceptAs }) });
   };
-  const aliases = new Map(of('alias').map(([at = '', node = '']) => [at, node]));
-  const entries = of('entry');
-  const pools = of('pool');
+  const [silent] = rows('console');
+  if (silent) {
+    const [socket = '', ...why] = silent;
+    add(
+      'ROUTER_UNREACHABLE',
+      `could not run admin commands as ${settings.admin} through ${socket}: ${why.join(' ')}`,
+      `Check routing.sockets, routing.port, routing.user and routing.admin in the cluster file, or add ${settings.admin} to PgBouncer's admin_users. If you generated the file before installing the sudo rules, run rollgate discover again.`,
+    );
+    return found;
+  }
+  const config = new Map(rows('config').map(([key = '', value = '']) => [key, value]));
+  const aliases = new Map(rows('alias').map(([at = '', node = '']) => [at, node]));
+  const inspection: Inspection = { ...options, settings, nodes, config, aliases, rows, add };
+  checkEntries(inspection);
+  checkInstance(inspection);
+  checkConfigFiles(inspection, output);
+  for (const [node = '', ...why] of rows('login')) {
+    add(
+      'ROUTER_NO_LOGIN',
+      `system user ${settings.user} could not connect from the PgBouncer host to the node at ${node}: ${why.join(' ')}`,
+      `Allow role ${settings.login.user} in the node's pg_hba.conf, and add its password to the .pgpass file of ${settings.user} on the PgBouncer host. rollgate uses this connection to find the primary.`,
+    );
+  }
+  return found;
+}
+
+function checkEntries(inspection: Inspection): void {
+  const { settings, nodes, aliases, rows, add } = inspection;
+  const entries = rows('entry');
   for (const name of [...settings.writes, ...settings.reads]) {
     if (entries.filter(([entry]) => entry === name).length >= settings.sockets.length) continue;
     add(
@@ -53,64 +85,9 @@ export function obstaclesIn(
       );
       continue;
     }
-    const node = aliases.get(at);
-    if (settings.beside !== undefined) {
-      const there = node ?? (nodes.includes(at) ? at : undefined);
-      if (here !== undefined && there !== undefined && there !== here) {
-        add(
-          'ROUTER_ENTRY',
-          `database entry ${entry} points to the node at ${there}, but routing.beside assigns this PgBouncer to ${settings.beside}`,
-          `Point the PgBouncer entry to ${settings.beside}, or remove routing.beside.`,
-        );
-      }
-    } else {
-      const ofList = nodesInTurn(at, nodes);
-      if (ofList !== undefined) {
-        add(
-          'ROUTER_ENTRY',
-          `database entry ${entry} rotates between several hosts, including ${ofList}, instead of always using the primary`,
-          'Set a single host in the PgBouncer entry, either the primary or a load balancer.',
-        );
-      } else if (node !== undefined && isSocket(at)) {
-        add(
-          'ROUTER_ENTRY',
-          `database entry ${entry} connects to the node at ${node} through a Unix socket, so it cannot be redirected to another host`,
-          `Set host= and port= in the PgBouncer entry to the primary's address, in the same form as ${node}. ${ofItsOwn}`,
-        );
-      } else if (node !== undefined) {
-        add(
-          'ROUTER_OTHER_NAME',
-          `database entry ${entry} points to ${at}, an alias for the node at ${node}, and would not be redirected to the new primary`,
-          `Use the address from the cluster file in the PgBouncer configuration, or declare the alias in routing.nodes. ${ofItsOwn}`,
-          // In a migration nobody else takes it to the other cluster.
-          migrates ? undefined : 'router-follows-by-name',
-        );
-      } else if (migrates && !nodes.includes(at)) {
-        add(
-          'ROUTER_BETWEEN',
-          `database entry ${entry} points to ${at}, which is not a node address, so it would not be redirected at cutover`,
-          'In routing.nodes, list the addresses that PgBouncer uses for the nodes of each cluster. Alternatively, remove this PgBouncer from routing.',
-        );
-      }
-    }
-    // A user may have a mode of his own, which counts more than that of the entry.
-    const own = pools.filter(([of]) => of === entry);
-    const absent = of('user').filter(([name]) => !pools.some(([, user]) => user === name));
-    const sessions = [
-      ...own.filter(([, , pool]) => pool === 'session').map(([, user]) => user),
-      ...absent.map(([name]) => name),
-    ];
-    if (
-      own.length === 0 ? (mode === '-' ? config.get('pool_mode') : mode) === 'session' : sessions.length > 0
-    ) {
-      add(
-        'ROUTER_SESSION_POOL',
-        `database entry ${entry} uses pool_mode=session${sessions.length === 0 ? '' : ` for ${sessions.join(', ')}`}, so clients cannot be paused between transactions. Existing sessions fail with an error during the switchover${settings.beside === undefined ? '. New connections wait and are then sent to the new primary' : ''}`,
-        'If the applications support transaction pooling, set pool_mode=transaction in the [databases] or [users] section.',
-        'router-session-pools',
-      );
-    }
-    if (paused !== '0' && of('holding').length > 0) {
+    checkWriteTarget(inspection, entry, at);
+    checkPoolMode(inspection, entry, mode);
+    if (paused !== '0' && rows('holding').length > 0) {
       const remedy =
         'Wait for the run to resume the clients. If its worker has crashed, the watchdog on the PgBouncer host resumes them as soon as a node accepts writes.';
       add('ROUTER_PAUSED', `database entry ${entry} is paused by a rollgate run`, remedy);
@@ -122,6 +99,72 @@ export function obstaclesIn(
       );
     }
   }
+}
+
+/** Checks that an entry of `routing.writes`, which points to the address `at`, can follow the primary. */
+function checkWriteTarget(inspection: Inspection, entry: string, at: string): void {
+  const { settings, nodes, aliases, here, migrates, add } = inspection;
+  const node = aliases.get(at);
+  const ofList = nodesInTurn(at, nodes);
+  if (settings.beside !== undefined) {
+    const there = node ?? (nodes.includes(at) ? at : undefined);
+    if (here !== undefined && there !== undefined && there !== here) {
+      add(
+        'ROUTER_ENTRY',
+        `database entry ${entry} points to the node at ${there}, but routing.beside assigns this PgBouncer to ${settings.beside}`,
+        `Point the PgBouncer entry to ${settings.beside}, or remove routing.beside.`,
+      );
+    }
+  } else if (ofList !== undefined) {
+    add(
+      'ROUTER_ENTRY',
+      `database entry ${entry} rotates between several hosts, including ${ofList}, instead of always using the primary`,
+      'Set a single host in the PgBouncer entry, either the primary or a load balancer.',
+    );
+  } else if (node !== undefined && isSocket(at)) {
+    add(
+      'ROUTER_ENTRY',
+      `database entry ${entry} connects to the node at ${node} through a Unix socket, so it cannot be redirected to another host`,
+      `Set host= and port= in the PgBouncer entry to the primary's address, in the same form as ${node}. ${ofItsOwn}`,
+    );
+  } else if (node !== undefined) {
+    add(
+      'ROUTER_OTHER_NAME',
+      `database entry ${entry} points to ${at}, an alias for the node at ${node}, and would not be redirected to the new primary`,
+      `Use the address from the cluster file in the PgBouncer configuration, or declare the alias in routing.nodes. ${ofItsOwn}`,
+      // A DNS name can follow a switchover, but not a cutover to another cluster.
+      migrates ? undefined : 'router-follows-by-name',
+    );
+  } else if (migrates && !nodes.includes(at)) {
+    add(
+      'ROUTER_BETWEEN',
+      `database entry ${entry} points to ${at}, which is not a node address, so it would not be redirected at cutover`,
+      'In routing.nodes, list the addresses that PgBouncer uses for the nodes of each cluster. Alternatively, remove this PgBouncer from routing.',
+    );
+  }
+}
+
+/** A user's pool mode overrides that of the entry, which overrides the global setting. */
+function checkPoolMode({ settings, config, rows, add }: Inspection, entry: string, mode: string): void {
+  const pools = rows('pool');
+  const own = pools.filter(([database]) => database === entry);
+  const absent = rows('user').filter(([name]) => !pools.some(([, user]) => user === name));
+  const sessions = [
+    ...own.filter(([, , pool]) => pool === 'session').map(([, user]) => user),
+    ...absent.map(([name]) => name),
+  ];
+  const entryMode = mode === '-' ? config.get('pool_mode') : mode;
+  if (own.length === 0 ? entryMode === 'session' : sessions.length > 0) {
+    add(
+      'ROUTER_SESSION_POOL',
+      `database entry ${entry} uses pool_mode=session${sessions.length === 0 ? '' : ` for ${sessions.join(', ')}`}, so clients cannot be paused between transactions. Existing sessions fail with an error during the switchover${settings.beside === undefined ? '. New connections wait and are then sent to the new primary' : ''}`,
+      'If the applications support transaction pooling, set pool_mode=transaction in the [databases] or [users] section.',
+      'router-session-pools',
+    );
+  }
+}
+
+function checkInstance({ settings, nodes, config, aliases, here, migrates, rows, add }: Inspection): void {
   if (settings.beside !== undefined && here === undefined) {
     add(
       'ROUTER_LACKS_NAME',
@@ -137,7 +180,7 @@ export function obstaclesIn(
     );
   }
   const leftOut = new Set(
-    of('other').flatMap(([entry = '', at = '']) =>
+    rows('other').flatMap(([entry = '', at = '']) =>
       nodes.includes(at) || aliases.has(at) ? [`${entry} (at ${at})`] : [],
     ),
   );
@@ -158,8 +201,11 @@ export function obstaclesIn(
       'Raise query_wait_timeout, or lower routing.hold.limit.',
     );
   }
-  // They have names of files, in which there may be blanks.
-  for (const line of said.split('\n')) {
+}
+
+function checkConfigFiles({ settings, add }: Inspection, output: string): void {
+  // These lines are separated by tabs, because file names can contain spaces.
+  for (const line of output.split('\n')) {
     const [kind, entry = '', why = ''] = line.split('\t');
     if (kind !== 'stuck') continue;
     if (entry === '-') {
@@ -175,14 +221,6 @@ export function obstaclesIn(
       );
     }
   }
-  for (const [node = '', ...why] of of('login')) {
-    add(
-      'ROUTER_NO_LOGIN',
-      `system user ${settings.user} could not connect from the PgBouncer host to the node at ${node}: ${why.join(' ')}`,
-      `Allow role ${settings.login.user} in the node's pg_hba.conf, and add its password to the .pgpass file of ${settings.user} on the PgBouncer host. rollgate uses this connection to find the primary.`,
-    );
-  }
-  return found;
 }
 
 const ofItsOwn =

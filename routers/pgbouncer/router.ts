@@ -5,8 +5,7 @@ import {
   RollgateError,
   type Router,
 } from '../../core/index.js';
-import { ask, errandName, must, notHeld, refused, withoutErrands } from '../ask-router.js';
-import { callOffErrand, setErrand } from '../../shell/watchdog.js';
+import { errandName, notHeld, refused, routerHost, withoutErrands } from '../ask-router.js';
 import type { Scripts } from '../../shell/scripts.js';
 import type { Reach } from '../../shell/settings.js';
 import { obstaclesIn } from './obstacles.js';
@@ -26,8 +25,9 @@ const tries = 100;
  */
 export function createPgbouncer(settings: PgbouncerSettings, scriptsOn: (at: Reach) => Scripts): Router {
   const run = scriptsOn(settings.machine).as(settings.user);
-  const host = settings.machine.kind === 'ssh' ? ` on ${settings.machine.destination}` : '';
-  const name = `PgBouncer at ${settings.sockets.join(', ')}${host}`;
+  const location = settings.machine.kind === 'ssh' ? ` on ${settings.machine.destination}` : '';
+  const name = `PgBouncer at ${settings.sockets.join(', ')}${location}`;
+  const host = routerHost(name, run);
   const addressOf = ({ id, address }: NodeSpec): string => settings.nodes[id] ?? address;
   /** The address of the node whose clients alone it serves. */
   const hereIn = (cluster: ClusterSpec): string | undefined =>
@@ -37,20 +37,19 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsOn: (at: Rea
   const errand = (cluster: ClusterSpec): string => errandName(cluster.name, settings);
   const { within, limit } = settings.hold;
 
-  const beside = (script: string, cluster: ClusterSpec, more: readonly string[], ctx: EffectContext) =>
-    ask(name, () => run(script, [...before(cluster), ...more], ctx), ctx);
+  const query = (script: string, cluster: ClusterSpec, more: readonly string[], ctx: EffectContext) =>
+    host.query(script, [...before(cluster), ...more], ctx);
   const setOff = (cluster: ClusterSpec, ctx: EffectContext): Promise<boolean> => {
     const left = { name: errand(cluster), afterMs: limit, script: scripts.errand, args: before(cluster) };
-    return ask(name, () => setErrand(run, left, ctx), ctx);
+    return host.armWatchdog(left, ctx);
   };
   /** One that is being done ends by itself, with the same outcome. */
-  const callOff = (cluster: ClusterSpec, ctx: EffectContext) =>
-    ask(name, () => callOffErrand(run, errand(cluster), ctx), ctx);
+  const callOff = (cluster: ClusterSpec, ctx: EffectContext) => host.cancelWatchdog(errand(cluster), ctx);
 
   /** Each connection of `reads` is made anew as soon as its transaction has ended. */
   const reconnect = async (cluster: ClusterSpec, ctx: EffectContext): Promise<void> => {
     if (settings.reads.length === 0) return;
-    must(name, await beside(scripts.reconnect, cluster, [settings.reads.join(' ')], ctx));
+    await query(scripts.reconnect, cluster, [settings.reads.join(' ')], ctx);
   };
 
   const hold = async (cluster: ClusterSpec, ctx: EffectContext): Promise<void> => {
@@ -60,7 +59,7 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsOn: (at: Rea
       throw notHeld(name, why, 'rollgate retries the pause automatically.');
     }
     const more = [String(within / 1000), errand(cluster)];
-    const { code, stderr } = await beside(scripts.hold, cluster, more, ctx);
+    const { code, stderr } = await host.run(scripts.hold, [...before(cluster), ...more], ctx);
     if (code === 0) return;
     await callOff(cluster, ctx);
     if (code === leadsNowhere) {
@@ -91,17 +90,14 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsOn: (at: Rea
         if (error instanceof RollgateError && error.code === 'CLIENTS_NOT_HELD') return;
         throw error;
       }
-      must(name, await beside(scripts.leave, cluster, [], ctx));
+      await query(scripts.leave, cluster, [], ctx);
       await callOff(cluster, ctx);
     },
     restore: () => Promise.resolve(),
     state: () => Promise.resolve('not-managed'),
 
     async obstacles(cluster, ctx, migrates) {
-      const said = must(
-        name,
-        await beside(scripts.inspect, cluster, [settings.reads.join(' '), errand(cluster)], ctx),
-      );
+      const said = await query(scripts.inspect, cluster, [settings.reads.join(' '), errand(cluster)], ctx);
       const nodes = cluster.nodes.map(addressOf);
       const found = obstaclesIn(name, settings, nodes, said, { migrates, here: hereIn(cluster) });
       return [...found, ...(await withoutErrands(name, run, ctx))];
@@ -112,7 +108,7 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsOn: (at: Rea
     },
 
     async waiting(cluster, ctx) {
-      const held = must(name, await beside(scripts.held, cluster, [], ctx));
+      const held = await query(scripts.held, cluster, [], ctx);
       if (held === '') return [];
       return [
         { key: `${name} ${held}`, what: `clients of ${held.replaceAll(' ', ', ')} are paused by ${name}` },
@@ -124,10 +120,8 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsOn: (at: Rea
     },
 
     async release(cluster, primary, ctx) {
-      const resumed = must(
-        name,
-        await beside(scripts.release, cluster, [addressOf(primary), String(tries), errand(cluster)], ctx),
-      );
+      const args = [addressOf(primary), String(tries), errand(cluster)];
+      const resumed = await query(scripts.release, cluster, args, ctx);
       // Also where nobody was held, beside another node: `prolong` has set it there, too.
       if (resumed === '' && settings.beside === undefined) return;
       await callOff(cluster, ctx);
