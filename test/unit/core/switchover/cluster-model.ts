@@ -83,6 +83,9 @@ export class ClusterModel {
         node.fault = { kind: this.random.pick(['unreachable', 'silent', 'lagging']), until };
       }
       if (node.promotionPending && this.random.chance(0.2)) this.promote(node);
+      // A watchdog restarts a fenced primary that no other node is replacing.
+      const isReplaced = this.nodes.some((n) => n.promotionPending === true || n.epoch > node.epoch);
+      if (node.role === 'primary' && !isReplaced && this.injectsFault(0.1)) this.makeWritable(node);
       if (isWritable(node)) this.acknowledged = ++node.offset;
       if (isWritable(node) && this.injectsFault(0.05)) node.process = 'crashed';
       if (node.upstream !== undefined && node.process === 'running' && node.fault?.kind !== 'lagging')
