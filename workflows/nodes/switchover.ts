@@ -3,7 +3,7 @@ import type { Gate } from '../../core/gates/gate.js';
 import { promotedGates, switchoverGates } from '../../core/gates/of-step.js';
 import type { NextStep } from '../../core/kinds/rolling-upgrade/next-step.js';
 import { seesToPrimary } from '../../core/plan/capabilities.js';
-import type { NotAfter, SettledPrimary } from '../../core/run/activities.js';
+import type { NotAfter, SettledPrimary, Settling } from '../../core/run/activities.js';
 import type { SwitchoverRecord, UpgradeRunState } from '../../core/run/state.js';
 import { failedWith } from '../../core/run/status.js';
 import type { Move } from '../../core/switchover/next-step.js';
@@ -155,75 +155,91 @@ export async function settlePrimary(
   leave: readonly NodeId[] = [],
   limit: NotAfter = {},
 ): Promise<SettledPrimary> {
-  const { state, settings, target } = run;
-  const { timeouts, poll } = settings;
-  const what = move
+  const { state, settings } = run;
+  // A run that is ending waits for a primary as long as for a server to start. An aborted run does not wait.
+  const waitMs =
+    run.ending === undefined ? undefined : run.ending === 'aborted' ? 0 : settings.timeouts.start;
+  const previousFailure = failedWith(state);
+  const summary = move
     ? `Switch over from ${move.from} in group ${group}`
     : `Ensure that group ${group} has a primary`;
-  // A group without a primary is not given up; a transfer leaves one in any case.
-  const call = seesToPrimary(state.plan?.means) ? actPatiently : actUrgently;
-  // A run that ends waits for a primary as long as for a server that starts; an aborted run does not wait.
-  const waitMs = run.ending === undefined ? undefined : run.ending === 'aborted' ? 0 : timeouts.start;
-  const before = failedWith(state);
-  let reported: string | undefined;
-  let refused: SettledPrimary['refused'];
-  let wanted = move;
+  const request: ReconcileRequest = {
+    group,
+    leave,
+    waitMs,
+    move: move && { ...move, timeoutMs: settings.timeouts.switchover },
+  };
   for (;;) {
-    const ask = (): Promise<SettledPrimary> => {
-      const input = {
-        ...target,
-        group,
-        leave,
-        reported,
-        waitMs,
-        asides: asidesIn(run),
-        ...(refused && { refused }),
-        // A switchover that has left the group without a primary has begun.
-        ...(reported === undefined && wanted && limit),
-        ...(wanted && { move: { ...wanted, timeoutMs: timeouts.switchover } }),
-        stopMs: timeouts.stop,
-        startMs: timeouts.start,
-        pollMs: Math.min(poll, 20),
-      };
-      const settle = (): Promise<SettledPrimary> => call('settlePrimary', what, input);
-      const mayFence = wanted && reported === undefined && seesToPrimary(state.plan?.means);
-      return mayFence ? withStandBy(run, input, settle) : settle();
-    };
     const scheduledAt = now();
-    const settled = await (reported === undefined ? unlessStalled : unlessAsked)(run, ask);
-    const isAborted = run.interrupt === 'abort';
-    // A node takes writes, but they do not pass: writers are let go where the run turns.
-    if (!settled && state.stall?.relief) throw new Interrupted(run.interrupt ?? '');
-    if (!settled && !isAborted) {
-      // Without a wanted move the former primary goes on at once, if it can.
-      if (state.stall) wanted = undefined;
+    const isBlocked = request.reported !== undefined;
+    const result = await (isBlocked ? unlessAsked : unlessStalled)(run, () =>
+      scheduleReconcile(run, summary, request, limit),
+    );
+    if (!result) {
+      // The primary is up, but its commits are blocked. The run unblocks them at its next safe point.
+      if (state.stall?.relief) throw new Interrupted(run.interrupt ?? '');
+      if (run.interrupt === 'abort') failWithoutPrimary(group, request.reported ?? state.stall?.what);
+      // Dropping the switchover lets the next call restore the previous primary immediately.
+      if (state.stall) request.move = undefined;
       continue;
     }
-    recordChanges(run, 'switchover', settled?.did ?? [], scheduledAt);
-    if (settled?.primary !== undefined) takeRoles(run, group, settled.primary);
-    if (settled && settled.waiting === undefined) {
-      if (reported !== undefined) changeStatus(state, { ...openOf(state), failure: before });
-      if (wanted !== move) throw new Interrupted(run.interrupt ?? '');
-      return settled;
+    recordChanges(run, 'switchover', result.did, scheduledAt);
+    if (result.primary !== undefined) takeRoles(run, group, result.primary);
+    if (result.waiting === undefined) {
+      if (isBlocked) changeStatus(state, { ...openOf(state), failure: previousFailure });
+      if (move && !request.move) throw new Interrupted(run.interrupt ?? '');
+      return result;
     }
-    if (settled?.refused && !refused) {
-      refused = settled.refused;
-      addEvent(run, 'switchover', `Reverting the failed switchover: ${settled.refused.message}`);
-    }
-    const waiting = settled?.waiting ?? reported ?? state.stall?.what ?? '';
-    const remedy =
-      'Fix the problem, and the run will continue automatically. Aborting the run leaves the cluster without a primary.';
-    if (settled?.primary !== undefined) {
-      failStep('NODE_UNHEALTHY', waiting, 'Fix the problem, then retry the step.');
-    }
-    if (isAborted || waitMs !== undefined) {
-      failStep('NO_PRIMARY', waiting, `Restore a single writable primary in group ${group}.`);
-    }
-    reported = waiting;
-    const failure = { code: 'NO_PRIMARY', message: waiting, remedy, at: now() };
-    changeStatus(state, { ...openOf(state), kind: 'blocked', failure });
-    addEvent(run, 'failure', `Group ${group} has no primary: ${waiting}`);
+    reportBlocker(run, request, result, result.waiting);
   }
+}
+
+/** The activity arguments that {@link settlePrimary} carries from one call to the next. */
+type ReconcileRequest = Pick<Settling, 'group' | 'leave' | 'waitMs' | 'move' | 'reported' | 'refused'>;
+
+function scheduleReconcile(
+  run: Run,
+  summary: string,
+  request: ReconcileRequest,
+  limit: NotAfter,
+): Promise<SettledPrimary> {
+  const { timeouts, poll } = run.settings;
+  // Once a switchover has left the group without a primary, the maintenance window no longer applies.
+  const startsSwitchover = request.move !== undefined && request.reported === undefined;
+  const input = {
+    ...run.target,
+    ...request,
+    ...(startsSwitchover && limit),
+    asides: asidesIn(run),
+    stopMs: timeouts.stop,
+    startMs: timeouts.start,
+    pollMs: Math.min(poll, 20),
+  };
+  // A failed leadership transfer still leaves a primary, so only fencing needs persistent retries.
+  if (!seesToPrimary(run.state.plan?.means)) return actUrgently('settlePrimary', summary, input);
+  const schedule = (): Promise<SettledPrimary> => actPatiently('settlePrimary', summary, input);
+  return startsSwitchover ? withStandBy(run, input, schedule) : schedule();
+}
+
+/** Blocks the run and updates `request` for the next call. Fails the step if there is a primary or the run is ending. */
+function reportBlocker(run: Run, request: ReconcileRequest, result: SettledPrimary, message: string): void {
+  if (result.refused && !request.refused) {
+    request.refused = result.refused;
+    addEvent(run, 'switchover', `Reverting the failed switchover: ${result.refused.message}`);
+  }
+  if (result.primary !== undefined)
+    failStep('NODE_UNHEALTHY', message, 'Fix the problem, then retry the step.');
+  if (run.interrupt === 'abort' || request.waitMs !== undefined) failWithoutPrimary(request.group, message);
+  request.reported = message;
+  const remedy =
+    'Fix the problem, and the run will continue automatically. Aborting the run leaves the cluster without a primary.';
+  const failure = { code: 'NO_PRIMARY', message, remedy, at: now() };
+  changeStatus(run.state, { ...openOf(run.state), kind: 'blocked', failure });
+  addEvent(run, 'failure', `Group ${request.group} has no primary: ${message}`);
+}
+
+function failWithoutPrimary(group: GroupId, message = ''): never {
+  failStep('NO_PRIMARY', message, `Restore a single writable primary in group ${group}.`);
 }
 
 /**
