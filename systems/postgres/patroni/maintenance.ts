@@ -1,7 +1,6 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterSpec, EffectContext, HostLookup, NodeId, NodeSpec } from '../../../core/index.js';
 import { nodeSpec, RollgateError } from '../../../core/index.js';
-import { waitUntil } from '../../../util/poll.js';
+import { sleep, waitUntil } from '../../../util/poll.js';
 import type { PatroniClient } from './client.js';
 import { endMaintenanceErrand, errandName, patienceMs } from './watchdog.js';
 import { changeNothing, changeShared, readShared } from './shared-settings.js';
@@ -124,7 +123,7 @@ export function createMaintenance(client: PatroniClient, hostOf: HostLookup): Ma
           'Check the Patroni logs. Maintenance mode ends automatically.',
         );
       }
-      await sleep(settleMs, undefined, { signal: ctx.signal });
+      await sleep(settleMs, ctx.signal);
     },
     async keep(cluster, ctx) {
       if (performance.now() - (askedAt.get(cluster.name) ?? -Infinity) < keepEveryMs) return;

@@ -1,0 +1,66 @@
+import {
+  type ClusterSpec,
+  type EffectContext,
+  type FencedSwitchover,
+  type NodeId,
+  RollgateError,
+} from '../../../core/index.js';
+import { saveUnarchived } from '../upgrade/promotion/unarchived.js';
+import { answersAs } from '../upgrade/switchover/resume.js';
+import { type Dependencies, endedByOthers } from './lead.js';
+import { logFailure } from './log-failure.js';
+import { isLeader } from './status.js';
+
+export interface PatroniSwitchoverDeps extends Dependencies {
+  /** The same dependencies, except that stopping a server leaves its Patroni running. */
+  readonly idle: Dependencies;
+  /** The plain PostgreSQL switchover, which promotes through Patroni. */
+  readonly postgres: FencedSwitchover;
+  /** The `on_stop` callbacks by node address. They are read before the fence, so that clients do not wait for that. */
+  readonly stopCallbacks: Map<string, readonly string[]>;
+}
+
+export const isPaused = async (deps: Dependencies, cluster: ClusterSpec): Promise<boolean> =>
+  (await deps.maintenance.look(cluster)).pause === true;
+
+/** @param fenced The node that its watchdog would restart as the primary if the switchover stalled. */
+export const requireMaintenance = async (
+  deps: Dependencies,
+  cluster: ClusterSpec,
+  fenced: NodeId,
+  ctx: EffectContext,
+): Promise<void> => {
+  if ((await deps.maintenance.holds(cluster, fenced, ctx)) && (await isPaused(deps, cluster))) return;
+  throw endedByOthers(cluster);
+};
+
+/** Outside maintenance mode, Patroni demotes a primary that lacks the leader lock, and its writes are lost. */
+export const endMaintenance = async (
+  deps: Dependencies,
+  cluster: ClusterSpec,
+  ctx: EffectContext,
+): Promise<void> => {
+  const { pause, members } = await deps.maintenance.look(cluster);
+  const leader = members.find(isLeader)?.name;
+  if (pause !== true) return deps.maintenance.end(cluster, ctx);
+  if (leader !== undefined && (await answersAs(deps, cluster, leader, 'primary'))) {
+    // Patroni is about to restart the previous primary as a standby. An unreachable host must not prevent that, and `rejoin` tries again.
+    const stopped = members.filter(
+      ({ name, state }) =>
+        name !== leader && state !== 'streaming' && cluster.nodes.some(({ id }) => id === name),
+    );
+    for (const { name: node } of stopped)
+      await saveUnarchived(deps, cluster, { node, upstream: leader }, ctx).catch(
+        logFailure(ctx, `save the unarchived WAL of ${node}`),
+      );
+    return deps.maintenance.end(cluster, ctx);
+  }
+  await Promise.all(cluster.nodes.map(({ id }) => deps.maintenance.wake(cluster, id)));
+  throw new RollgateError(
+    'NO_PRIMARY',
+    leader === undefined
+      ? 'no node holds the Patroni leader lock'
+      : `${leader} holds the Patroni leader lock but does not accept writes`,
+    'Check the Patroni logs. rollgate keeps the cluster in maintenance mode until the primary holds the leader lock.',
+  );
+};

@@ -1,0 +1,229 @@
+// The switchover steps that restore a primary, or return a node to Patroni's control.
+import {
+  type ClusterSpec,
+  type EffectContext,
+  type FencedSwitchover,
+  type NodeId,
+  nodeSpec,
+  RollgateError,
+} from '../../../core/index.js';
+import { sleepUnlessAborted, waitUntil } from '../../../util/poll.js';
+import { saveUnarchived } from '../upgrade/promotion/unarchived.js';
+import { standbySignal } from '../upgrade/replica.js';
+import { liftResuming } from '../upgrade/switchover/guard.js';
+import { requireNoPrimary } from '../upgrade/switchover/node-state.js';
+import { awaitStream } from '../upgrade/switchover/rejoin.js';
+import { answersAs, awaitRole } from '../upgrade/switchover/resume.js';
+import { type Dependencies, endLingering, wakeEveryMs } from './lead.js';
+import { logFailure } from './log-failure.js';
+import { ClusterStatus, confirms, isLeader, isSynchronous, SharedSettings } from './status.js';
+import {
+  endMaintenance,
+  isPaused,
+  type PatroniSwitchoverDeps,
+  requireMaintenance,
+} from './switchover-context.js';
+
+/** The timeout of a restart request. Patroni responds only after the restart. */
+const restartMs = 120_000;
+/** How long a crashed primary may take to restart before Patroni elects another. `prepare` has run a checkpoint. */
+const recoverMs = 15_000;
+
+/** Patroni recovers the cluster according to the state of the leader lock. */
+export const revive =
+  (deps: PatroniSwitchoverDeps): FencedSwitchover['revive'] =>
+  async (cluster, _node, { timeoutMs }, ctx) => {
+    await deps.maintenance.end(cluster, ctx);
+    await awaitLeader(deps, cluster, timeoutMs, ctx);
+  };
+
+/**
+ * Restarts the previous primary before maintenance mode ends. It may have released the leader lock, and a replica
+ * that lacks the last writes could otherwise acquire it.
+ */
+export const resume =
+  (deps: PatroniSwitchoverDeps): FencedSwitchover['resume'] =>
+  async (cluster, node, options, ctx) => {
+    const { client, idle } = deps;
+    const spec = nodeSpec(cluster, node);
+    const host = deps.host(spec);
+    if (!(await answersAs(deps, cluster, node, 'primary'))) {
+      await awaitLock(deps, cluster, node, options.timeoutMs, ctx);
+      await requireMaintenance(deps, cluster, node, ctx);
+      await requireNoOtherPrimary(idle, cluster, node, ctx);
+      await endLingering(idle, cluster, node, options, ctx);
+      await host.files.remove(standbySignal, ctx);
+      await client.send(cluster, node, 'POST', '/restart', {}, Math.max(options.timeoutMs, restartMs));
+      await awaitRole(idle, cluster, node, 'primary', options, ctx);
+      await awaitLeader(deps, cluster, options.timeoutMs, ctx, node);
+    }
+    await host.files.remove(standbySignal, ctx);
+    await liftResuming(host, ctx);
+  };
+
+export const restrain =
+  (deps: PatroniSwitchoverDeps): FencedSwitchover['restrain'] =>
+  async (cluster, node, limits, ctx) => {
+    if (await isPaused(deps, cluster)) {
+      await requireMaintenance(deps, cluster, node, ctx);
+      return deps.postgres.restrain(cluster, node, limits, ctx);
+    }
+    const spec = nodeSpec(cluster, node);
+    const stop = new AbortController();
+    // Patroni first lets another standby confirm the commits, as soon as the leader notices.
+    const waking = wakeLeader(deps, cluster, {
+      ...ctx,
+      signal: AbortSignal.any([ctx.signal, stop.signal]),
+    });
+    try {
+      await deps.host(spec).lifecycle.stop(deps.launch(cluster, node), limits, ctx);
+    } finally {
+      stop.abort();
+      await waking;
+    }
+  };
+
+export const rejoin =
+  (deps: PatroniSwitchoverDeps): FencedSwitchover['rejoin'] =>
+  async (cluster, node, upstream, { timeoutMs, pollMs }, ctx) => {
+    await endMaintenance(deps, cluster, ctx);
+    await saveUnarchived(deps, cluster, { node, upstream }, ctx);
+    const spec = nodeSpec(cluster, node);
+    const runs = await deps.client
+      .get(cluster, node, '/cluster', ClusterStatus)
+      .catch(logFailure(ctx, 'query Patroni'));
+    if (!runs) await deps.host(spec).lifecycle.start(deps.launch(cluster, node), ctx);
+    await awaitStream(deps, cluster, node, upstream, { timeoutMs, pollMs }, ctx);
+    await awaitSynchronous(deps, cluster, upstream, timeoutMs, ctx);
+  };
+
+/** Like Patroni, tries to restart a crashed primary first, because it has every write. */
+export const recover =
+  (deps: PatroniSwitchoverDeps): FencedSwitchover['recover'] =>
+  async (cluster, node, { pollMs }, ctx) => {
+    const { client, idle, maintenance } = deps;
+    if (!(await maintenance.isOurs(cluster))) return;
+    // Another node that has the lock is being promoted.
+    const holder = (await maintenance.look(cluster)).members.find(isLeader)?.name;
+    if (holder !== undefined && holder !== node) return;
+    // The node's watchdog may be starting it concurrently.
+    await requireMaintenance(deps, cluster, node, ctx);
+    const limits = { timeoutMs: recoverMs, pollMs };
+    try {
+      await requireNoOtherPrimary(idle, cluster, node, ctx);
+      await client.send(cluster, node, 'POST', '/restart', {}, limits.timeoutMs);
+      await awaitRole(idle, cluster, node, 'primary', limits, ctx);
+      await awaitLeader(deps, cluster, limits.timeoutMs, ctx, node);
+    } catch (error) {
+      ctx.signal.throwIfAborted();
+      logFailure(ctx, `restart ${node} as the primary, so Patroni will elect a primary`)(error);
+      await maintenance.end(cluster, ctx);
+    }
+  };
+
+function requireNoOtherPrimary(
+  deps: Dependencies,
+  cluster: ClusterSpec,
+  node: NodeId,
+  ctx: EffectContext,
+): Promise<void> {
+  const others = cluster.nodes.map((n) => n.id).filter((id) => id !== node);
+  const remedy = `Do not start ${node} manually. Patroni will restart it as a replica.`;
+  return requireNoPrimary(deps, cluster, others, remedy, ctx);
+}
+
+/** Another node that has the lock may still be promoted, e.g. when its `pre_promote` has ended. */
+async function awaitLock(
+  { maintenance }: Dependencies,
+  cluster: ClusterSpec,
+  node: NodeId,
+  timeoutMs: number,
+  ctx: EffectContext,
+): Promise<void> {
+  let holder: NodeId | undefined;
+  const isFree = async (): Promise<boolean> => {
+    holder = (await maintenance.look(cluster)).members.find(isLeader)?.name;
+    if (holder === undefined || holder === node) return true;
+    // The holder's Patroni gives the lock up when it notices that its server is stopped.
+    void maintenance.keep(cluster, ctx).catch(logFailure(ctx, 'reset the watchdog timers'));
+    await maintenance.wake(cluster, holder);
+    return false;
+  };
+  if (await waitUntil(isFree, { timeoutMs, pollMs: wakeEveryMs }, ctx)) return;
+  throw new RollgateError(
+    'NO_PRIMARY',
+    `${node} cannot resume as the primary because ${holder ?? ''} still holds the Patroni leader lock`,
+    `Check the Patroni log on ${holder ?? ''}. Patroni may be waiting for its pre_promote script.`,
+  );
+}
+
+/** @param wanted the node that has to lead; default: any */
+async function awaitLeader(
+  { client, maintenance }: Dependencies,
+  cluster: ClusterSpec,
+  timeoutMs: number,
+  ctx: EffectContext,
+  wanted?: NodeId,
+): Promise<void> {
+  const leads = async (): Promise<boolean> => {
+    for (const { id } of cluster.nodes) await maintenance.wake(cluster, id);
+    for (const { id } of cluster.nodes) {
+      const seen = await client
+        .get(cluster, id, '/cluster', ClusterStatus)
+        .catch(logFailure(ctx, 'query Patroni'));
+      if (seen) return seen.members.some((m) => isLeader(m) && (wanted === undefined || m.name === wanted));
+    }
+    return false;
+  };
+  if (await waitUntil(leads, { timeoutMs, pollMs: wakeEveryMs }, ctx)) return;
+  throw new RollgateError(
+    'NO_PRIMARY',
+    `${wanted === undefined ? 'no node acquired' : `${wanted} did not acquire`} the Patroni leader lock within ${timeoutMs} ms`,
+    'Check the Patroni logs.',
+  );
+}
+
+/** After every promotion commits wait for nobody, until Patroni has chosen who confirms them. */
+async function awaitSynchronous(
+  { client, maintenance }: Dependencies,
+  cluster: ClusterSpec,
+  primary: NodeId,
+  timeoutMs: number,
+  ctx: EffectContext,
+): Promise<void> {
+  if (!isSynchronous(await client.get(cluster, primary, '/config', SharedSettings))) return;
+  const isBack = async (): Promise<boolean> => {
+    if ((await client.get(cluster, primary, '/cluster', ClusterStatus)).members.some(confirms)) return true;
+    await maintenance.wake(cluster, primary);
+    return false;
+  };
+  if (await waitUntil(isBack, { timeoutMs, pollMs: 500 }, ctx)) return;
+  throw new RollgateError(
+    'NODE_UNHEALTHY',
+    `Patroni did not select a synchronous standby within ${timeoutMs} ms`,
+    `Check the Patroni log on ${primary}. Until a synchronous standby is selected, new commits may exist only on the primary.`,
+  );
+}
+
+/** Wake the leader again and again, until told to stop. */
+async function wakeLeader(
+  { client, maintenance }: Dependencies,
+  cluster: ClusterSpec,
+  ctx: EffectContext,
+): Promise<void> {
+  const { signal } = ctx;
+  const [any] = cluster.nodes;
+  while (any && !signal.aborted) {
+    await sleepUnlessAborted(1000, signal);
+    const seen = await client
+      .get(cluster, any.id, '/cluster', ClusterStatus)
+      .catch(logFailure(ctx, 'query Patroni'));
+    // All nodes are woken if there is no answer: one of them leads.
+    const leader = seen?.members.find(isLeader)?.name;
+    await Promise.all(
+      (leader === undefined ? cluster.nodes.map((n) => n.id) : [leader]).map((id) =>
+        maintenance.wake(cluster, id),
+      ),
+    );
+  }
+}
