@@ -8,10 +8,7 @@ import {
   type EffectContext,
   type GateVerdict,
   type GateWait,
-  known,
-  messageOf,
   type NodeId,
-  nodeSpec,
   type Observed,
   type ReadingActivities,
   type RoutingState,
@@ -20,6 +17,7 @@ import {
 } from '../core/index.js';
 import { pauseAfter } from '../core/soon.js';
 import { type ActivityDependencies, needed, sleep } from './effect.js';
+import { observed } from './observed.js';
 
 type Input = Parameters<ReadingActivities['awaitGates']>[0];
 
@@ -119,12 +117,8 @@ async function learn<T>(
   ctx: EffectContext,
   look: () => Promise<T> | T,
 ): Promise<Observed<T>> {
-  try {
-    return known(await look());
-  } catch (error) {
-    ctx.signal.throwIfAborted();
-    return unknown(deps.secrets.redact(messageOf(error)));
-  }
+  const result = await observed(async () => look(), ctx);
+  return result.kind === 'known' ? result : unknown(deps.secrets.redact(result.reason));
 }
 
 async function routingStates(
@@ -136,8 +130,7 @@ async function routingStates(
   const router = deps.router(input.cluster);
   const states = await Promise.all(
     input.cluster.nodes.map(async (node): Promise<[NodeId, RoutingState]> => {
-      const spec = nodeSpec(input.cluster, node.id);
-      const seen = await learn(deps, ctx, () => router.state(input.cluster, spec, ctx));
+      const seen = await learn(deps, ctx, () => router.state(input.cluster, node, ctx));
       return [node.id, seen.kind === 'known' ? seen.value : 'unknown'];
     }),
   );

@@ -5,7 +5,7 @@ import { findNode, nodeSpec, otherServer, RollgateError, valueOf } from '../core
 import { changeLevel } from './change-level.js';
 import { lockData, unlockData } from './data-lock.js';
 import type { ActivityDependencies } from './effect.js';
-import { changing, needed, sleep, switchoverBy, versionSwitchBy } from './effect.js';
+import { changing, needed, pollInActivity, switchoverBy, versionSwitchBy } from './effect.js';
 import { outliveStart } from './outlive-start.js';
 import { requireRehearsed } from './rehearsals.js';
 import { settlePrimary } from './settle-primary.js';
@@ -173,18 +173,17 @@ async function untilNotNeeded(
   timeoutMs: number,
   ctx: EffectContext,
 ): Promise<void> {
-  const began = performance.now();
-  for (;;) {
-    try {
-      await requireNotNeeded(deps, cluster, node, accept, ctx);
-      return;
-    } catch (error) {
-      const isHeld = error instanceof RollgateError && error.code === 'GATE_HELD';
-      if (!isHeld || performance.now() - began >= timeoutMs) throw error;
-      ctx.heartbeat({ node, waitingFor: error.message });
-      await sleep(500, ctx.signal);
-    }
-  }
+  const check = (): Promise<RollgateError | undefined> =>
+    requireNotNeeded(deps, cluster, node, accept, ctx).then(
+      () => undefined,
+      (error: unknown) => {
+        if (error instanceof RollgateError && error.code === 'GATE_HELD') return error;
+        throw error;
+      },
+    );
+  const details = (error?: RollgateError): object => ({ node, waitingFor: error?.message });
+  const blocker = await pollInActivity(check, (error) => !error, { timeoutMs, pollMs: 500, details }, ctx);
+  if (blocker) throw blocker;
 }
 
 /**

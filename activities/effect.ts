@@ -1,5 +1,4 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { setTimeout as delay } from 'node:timers/promises';
 import { ApplicationFailure, CancelledFailure, Context } from '@temporalio/activity';
 import type { Identities } from '../core/identity.js';
 import {
@@ -19,6 +18,7 @@ import {
   type Switchover,
   type VersionSwitchFacet,
 } from '../core/index.js';
+import { poll, sleep as delay } from '../util/poll.js';
 import { requireInTime } from './not-after.js';
 import type { RehearsedActivities } from './rehearsals.js';
 
@@ -140,15 +140,21 @@ export function toFailure(
   return failure;
 }
 
-/** Wait, or end at once as cancelled when the activity is. */
-export async function sleep(ms: number, signal: AbortSignal): Promise<void> {
-  try {
-    await delay(ms, undefined, { signal });
-  } catch (error) {
-    if (signal.aborted) throw new CancelledFailure('the activity was canceled while waiting');
-    throw error;
-  }
+/** Temporal records an activity as canceled only if it throws `CancelledFailure`. */
+function rethrowAsCanceled(error: unknown, signal: AbortSignal | undefined): never {
+  const isAbort = signal?.aborted && error instanceof Error && error.name === 'AbortError';
+  throw isAbort ? new CancelledFailure('the activity was canceled while waiting') : error;
 }
+
+/** Waits, and throws `CancelledFailure` if the activity is canceled. */
+export const sleep = (ms: number, signal: AbortSignal): Promise<void> =>
+  delay(ms, signal).catch((error: unknown) => rethrowAsCanceled(error, signal));
+
+/** Like {@link poll}, but throws `CancelledFailure`, and replaces the heartbeat details only if `details` is set. */
+export const pollInActivity: typeof poll = (observe, isDone, options, ctx = {}) =>
+  poll(observe, isDone, options, options.details ? ctx : { signal: ctx.signal }).catch((error: unknown) =>
+    rethrowAsCanceled(error, ctx.signal),
+  );
 
 /** What the activities act through; wired by the worker, faked by tests of the activities' own logic. */
 export interface ActivityDependencies {

@@ -10,12 +10,11 @@ import {
   type Patience,
   RollgateError,
   type StandaloneView,
-  type Target,
   valueOf,
 } from '../core/index.js';
 import { planFormation } from '../core/kinds/cluster-formation/plan.js';
 import { withCalendars } from '../core/schedule/in-plans.js';
-import { type ActivityDependencies, changing, looking, needed, sleep } from './effect.js';
+import { type ActivityDependencies, changing, looking, needed, pollInActivity } from './effect.js';
 import { pinArtifacts } from './pin-artifacts.js';
 import { observed } from './observed.js';
 import { emptyOnes, observeMembers, sha256 } from './plan-facts.js';
@@ -23,10 +22,8 @@ import { onHost } from './rehearsals.js';
 
 /** What a formation is decided from (R-FORM); changes nothing. */
 export function createFormationReading(deps: ActivityDependencies) {
-  const look = (input: Target & { formation: ClusterFormationSpec } & Patience, ctx: EffectContext) =>
-    inspect(deps, input, ctx);
   return looking(deps, {
-    inspectFormation: (input, ctx) => look(input, ctx),
+    inspectFormation: (input, ctx) => inspect(deps, input, ctx),
     observeMembers: (input, ctx) => observeMembers(deps, input.cluster, input.joining, ctx, input.patienceMs),
     makeFormationPlan: async (input, ctx) => {
       const { cluster, formation, stages } = input;
@@ -43,7 +40,7 @@ export function createFormationReading(deps: ActivityDependencies) {
         cluster: { ...cluster, artifacts: pinned.artifacts },
         formation,
         stages,
-        view: await look(input, ctx),
+        view: await inspect(deps, input, ctx),
         artifacts: pinned.reports,
         rehearsed: rehearsed.flat(),
         startsAsBefore: cluster.nodes.find((node) => deps.host(node).lifecycle.usesServiceConfig)?.id,
@@ -149,19 +146,15 @@ async function requireAnswer(
   { timeoutMs, pollMs }: { timeoutMs: number; pollMs: number },
   ctx: EffectContext,
 ): Promise<void> {
-  const deadline = Date.now() + timeoutMs;
-  for (;;) {
-    const { coherent, content } = await look();
-    if (valueOf(coherent) === true) return;
-    if (Date.now() >= deadline) {
-      throw new RollgateError(
-        'NODE_UNHEALTHY',
-        `${seed} was restarted as a standalone node but did not respond within ${timeoutMs} ms${content.kind === 'unknown' ? `: ${content.reason}` : ''}`,
-        `Check the server log on ${seed}. The cluster formation did not modify its data.`,
-      );
-    }
-    await sleep(pollMs, ctx.signal);
-  }
+  const isCoherent = (view: StandaloneView): boolean => valueOf(view.coherent) === true;
+  const view = await pollInActivity(look, isCoherent, { timeoutMs, pollMs }, ctx);
+  if (isCoherent(view)) return;
+  const { content } = view;
+  throw new RollgateError(
+    'NODE_UNHEALTHY',
+    `${seed} was restarted as a standalone node but did not respond within ${timeoutMs} ms${content.kind === 'unknown' ? `: ${content.reason}` : ''}`,
+    `Check the server log on ${seed}. The cluster formation did not modify its data.`,
+  );
 }
 
 async function requirePreparing(host: NodeHost, ctx: EffectContext): Promise<void> {

@@ -29,7 +29,7 @@ import type { MigrationPlanInput } from '../core/kinds/major-upgrade/plan.js';
 import type { PlanFacts } from '../core/plan/input.js';
 import type { StorageMigrationSpec } from '../core/spec.js';
 import { lockConflict } from './data-lock.js';
-import { type ActivityDependencies, needed, sleep } from './effect.js';
+import { type ActivityDependencies, needed, pollInActivity } from './effect.js';
 import { observed } from './observed.js';
 import { pinArtifacts } from './pin-artifacts.js';
 import { rehearseAll, withoutEchoes } from './rehearsals.js';
@@ -230,13 +230,13 @@ export async function observeMembers(
   patienceMs = 0,
 ): Promise<MembersView> {
   const empty = await emptyOnes(deps, cluster, joining, ctx);
-  const deadline = Date.now() + patienceMs;
-  for (;;) {
-    const seen = await look(deps, cluster, ctx);
-    const led = seen.members.kind === 'known' && seen.view.groups[0]?.primaries.length === 1;
-    if (led || Date.now() >= deadline) return { ...seen, empty };
-    await sleep(pauseMs, ctx.signal);
-  }
+  const seen = await pollInActivity(
+    () => look(deps, cluster, ctx),
+    ({ members, view }) => members.kind === 'known' && view.groups[0]?.primaries.length === 1,
+    { timeoutMs: patienceMs, pollMs: pauseMs },
+    ctx,
+  );
+  return { ...seen, empty };
 }
 
 async function look(deps: ActivityDependencies, cluster: ClusterSpec, ctx: EffectContext) {

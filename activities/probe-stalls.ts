@@ -1,7 +1,7 @@
 import type { EffectContext, ReadingActivities, WatchedWriters } from '../core/index.js';
 import type { UnwritableGroup } from '../core/ports/probe.js';
 import type { Stall } from '../core/run/state.js';
-import { type ActivityDependencies, effect, looking, sleep } from './effect.js';
+import { type ActivityDependencies, effect, looking, pollInActivity } from './effect.js';
 
 type WatchInput = Parameters<ReadingActivities['watchProbe']>[0];
 
@@ -27,13 +27,14 @@ async function watchProbe(
   { runId, place, forMs, known }: WatchInput,
   { signal }: EffectContext,
 ): Promise<WatchedWriters> {
-  for (;;) {
-    const groups = await probe.stalled?.(runId, place, forMs);
-    const stall = stallOf(groups ?? []);
-    if (stall?.what !== known?.what)
-      return stall ? { kind: 'stalled', stall } : { kind: groups ? 'pass' : 'unwatched' };
-    await sleep(pollMs, signal);
-  }
+  const groups = await pollInActivity(
+    () => probe.stalled?.(runId, place, forMs),
+    (stalled) => stallOf(stalled ?? [])?.what !== known?.what,
+    { pollMs },
+    { signal },
+  );
+  const stall = stallOf(groups ?? []);
+  return stall ? { kind: 'stalled', stall } : { kind: groups ? 'pass' : 'unwatched' };
 }
 
 function stallOf(groups: readonly UnwritableGroup[]): Stall | undefined {

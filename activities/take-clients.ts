@@ -14,7 +14,7 @@ import {
 } from '../core/index.js';
 import { isRoutingError } from '../core/switchover/failures.js';
 import { clientsOf } from './clients.js';
-import { type ActivityDependencies, sleep, toFailure } from './effect.js';
+import { type ActivityDependencies, pollInActivity, sleep, toFailure } from './effect.js';
 
 /**
  * The source of a migration with the nodes of both sides, and with those of its routers that can hold clients: they take them to
@@ -90,17 +90,16 @@ export async function takeClients(
   const both = bothSides(deps, pair);
   if (!both) return {};
   const clients = clientsOf(deps.router(both), both, ctx);
-  const end = performance.now() + patienceMs;
-  for (;;) {
+  const release = async (): Promise<{ error?: string }> => {
     try {
       await clients.sendTo(to);
-      return { clients: {} };
+      return {};
     } catch (error) {
       if (!(error instanceof RollgateError && isRoutingError(error))) throw error;
-      // The writes have moved all the same.
-      if (performance.now() >= end)
-        return { clients: { error: deps.secrets.redact(`${error.message}. ${error.remedy}`) } };
+      // The cutover has already happened, so a routing error is reported instead of thrown.
+      return { error: deps.secrets.redact(`${error.message}. ${error.remedy}`) };
     }
-    await sleep(againMs, ctx.signal);
-  }
+  };
+  const limits = { timeoutMs: patienceMs, pollMs: againMs };
+  return { clients: await pollInActivity(release, ({ error }) => error === undefined, limits, ctx) };
 }

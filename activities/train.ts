@@ -8,7 +8,7 @@ import type { ReleaseTrainSpec } from '../core/train/spec.js';
 import { termsIn, upgradeOf } from '../core/train/upgrade.js';
 import type { ActionOutcome, RunMark, SeenRun, Train, TrainDecision } from '../core/train/state.js';
 import { clipped } from '../core/train/words.js';
-import { type ActivityDependencies, effect, sleep } from './effect.js';
+import { type ActivityDependencies, effect, pollInActivity } from './effect.js';
 import { makePlan } from './make-plan.js';
 import { sha256 } from './plan-facts.js';
 
@@ -53,12 +53,11 @@ async function watch(
 ): Promise<TrainDecision | undefined> {
   const train = { ...given, requests: [] };
   ctx.heartbeat({ waitingFor: train.progress.waits.map((w) => w.text) });
-  for (const began = performance.now(); performance.now() - began < quietMs;) {
-    const decision = decide(train, await lookAt(means, train), means.now(), sha256);
-    if (decision) return { ...decision, memo: memoOf(train, decision) };
-    await sleep(train.spec.lookEvery, ctx.signal);
-  }
-  return undefined;
+  const check = async (): Promise<TrainDecision | undefined> =>
+    decide(train, await lookAt(means, train), means.now(), sha256);
+  const limits = { timeoutMs: quietMs, pollMs: train.spec.lookEvery };
+  const decision = await pollInActivity(check, Boolean, limits, ctx);
+  return decision && { ...decision, memo: memoOf(train, decision) };
 }
 
 /** What lists and metrics know of a train without asking it. */

@@ -2,7 +2,7 @@ import type { CalendarLook, ClusterView } from '../core/index.js';
 import { messageOf, nodesOf, valueOf } from '../core/index.js';
 import { type Calendar, timeZoneOf } from '../core/schedule/calendar.js';
 import { opennessAt, wallTime } from '../core/schedule/openings.js';
-import { type ActivityDependencies, looking, sleep } from './effect.js';
+import { type ActivityDependencies, looking, pollInActivity } from './effect.js';
 
 /** What a run asks before a step that disturbs clients, and while that waits. */
 export const createWindowActivities = (deps: ActivityDependencies) =>
@@ -10,11 +10,9 @@ export const createWindowActivities = (deps: ActivityDependencies) =>
     lookAtCalendars: ({ calendars }) => Promise.resolve(lookAt(calendars, Date.now())),
 
     watchPrimaries: async ({ cluster, known, pollMs }, ctx) => {
-      for (;;) {
-        const seen = rolesIn(await deps.system(cluster).observe(cluster, ctx));
-        if (seen !== known) return seen;
-        await sleep(pollMs, ctx.signal);
-      }
+      const readRoles = async (): Promise<string> =>
+        rolesIn(await deps.system(cluster).observe(cluster, ctx));
+      return pollInActivity(readRoles, (roles) => roles !== known, { pollMs }, ctx);
     },
   });
 

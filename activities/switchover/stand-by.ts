@@ -7,6 +7,7 @@ import {
   type StandByActivities,
   type StoodIn,
 } from '../../core/index.js';
+import { poll } from '../../util/poll.js';
 import { type ActivityDependencies, effect, sleep, withToken } from '../effect.js';
 import { settlePrimary } from '../settle-primary.js';
 import { type Journal, reportOf } from './journal.js';
@@ -104,13 +105,10 @@ async function takeOver(
   const journal: Journal = { did: [] };
   const over = new AbortController();
   const signal = AbortSignal.any([ctx.signal, over.signal]);
-  const watch = async (): Promise<void> => {
-    while ((await ahead()) !== 'over') await sleep(againMs, signal);
-  };
   // It ends when the next attempt has begun, and also when Temporal cannot say whether it has.
   let unknown: string | undefined;
   const end = (): void => over.abort();
-  const watching = watch()
+  const watching = poll(ahead, (attempt) => attempt === 'over', { pollMs: againMs }, { signal })
     .catch((error: unknown) => {
       if (!signal.aborted)
         unknown = `could not query Temporal for the status of the switchover: ${messageOf(error)}`;

@@ -1,6 +1,6 @@
 import type { ClientBase } from 'pg';
 import { type EffectContext, RollgateError } from '../../../core/index.js';
-import { waitUntil } from '../../../util/poll.js';
+import { poll } from '../../../util/poll.js';
 import { senders, streamName } from '../server/objects.js';
 import { takesWrites } from '../server/primary.js';
 import { columnOf, scalar } from '../server/query.js';
@@ -36,12 +36,10 @@ export async function requireCommits(
   const rule = parseStandbyNames(value ?? (await settingBelow(client, 'synchronous_standby_names')) ?? '');
   // The stream of a storage migration is not looked for: the migration itself says when it is gone.
   if (!rule || rule.names.includes(streamName('back'))) return;
-  let there: string[] = [];
-  const enough = async (): Promise<boolean> => {
-    there = await streamingFor(client, rule);
-    return there.length >= rule.count;
-  };
-  if (await waitUntil(enough, { timeoutMs: comeBackMs, pollMs: 100 }, ctx)) return;
+  const isEnough = (standbys: string[]): boolean => standbys.length >= rule.count;
+  const limits = { timeoutMs: comeBackMs, pollMs: 100 };
+  const there = await poll(() => streamingFor(client, rule), isEnough, limits, ctx);
+  if (isEnough(there)) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
     `restoring synchronous_standby_names on ${node} would block commits, because it requires ${rule.count} of (${rule.names.join(', ')}) and too few are streaming (streaming: ${there.join(', ') || 'none'})`,

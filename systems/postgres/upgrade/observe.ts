@@ -15,6 +15,7 @@ import {
 } from '../../../core/index.js';
 import type { SystemDependencies } from '../../../core/ports/data-system.js';
 import { parseLsn } from '../server/primary.js';
+import { scalar } from '../server/query.js';
 import { findHostMismatch } from '../server/same-server.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
 import { markAsides } from './aside.js';
@@ -99,11 +100,8 @@ async function ask(sessions: Sessions, secrets: SecretResolver, cluster: Cluster
             told();
             await Promise.all(firstRound);
             if (!facts.inRecovery) return { spec, facts };
-            const { rows } = await client.query<{ at: string | null }>(
-              'SELECT pg_last_wal_replay_lsn()::text AS at',
-            );
-            const at = rows[0]?.at;
-            return { spec, facts, replayed: at === null || at === undefined ? undefined : parseLsn(at) };
+            const at = await scalar<string | null>(client, 'SELECT pg_last_wal_replay_lsn()::text AS at');
+            return { spec, facts, replayed: at ? parseLsn(at) : undefined };
           },
           { statementTimeoutMs: 3000, fresh: true, anyServer: true },
         );

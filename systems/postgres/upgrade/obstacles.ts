@@ -1,5 +1,5 @@
 import type { Obstacle } from '../../../core/index.js';
-import { duration } from '../../../core/format.js';
+import { duration, plural } from '../../../core/format.js';
 import { bookkeeping } from '../server/objects.js';
 import { slotOf } from './carry-slots.js';
 import { type Answer, type NodeFacts, replicationOf, ruleOf } from './facts.js';
@@ -127,7 +127,7 @@ function nodeObstacles(node: string, facts: NodeFacts, isAside: boolean): Obstac
     found.push({
       code: 'PG_BACKUP_IN_PROGRESS',
       node,
-      message: `${facts.baseBackups} base ${facts.baseBackups === 1 ? 'backup is' : 'backups are'} in progress on ${node}`,
+      message: `${facts.baseBackups} base ${plural(facts.baseBackups, 'backup is', 'backups are')} in progress on ${node}`,
       remedy: 'Wait until no backup is running. Stopping the node would abort the backup.',
     });
   }

@@ -1,3 +1,4 @@
+import { plural } from '../../../core/format.js';
 import type { Obstacle } from '../../../core/index.js';
 import { slotOf } from './carry-slots.js';
 import type { Answer, NodeFacts } from './facts.js';
@@ -61,7 +62,7 @@ function copiesGivenUp(primary: Node, replicas: readonly Node[]): Obstacle[] {
     {
       code: 'PG_LOGICAL_SLOTS',
       node: primary.id,
-      message: `after becoming a replica, ${primary.id} would not synchronize its logical slots (${copied.map((s) => s.name).join(', ')}) because ${lacking.join(' and ')} ${lacking.length === 1 ? 'is' : 'are'} off`,
+      message: `after becoming a replica, ${primary.id} would not synchronize its logical slots (${copied.map((s) => s.name).join(', ')}) because ${lacking.join(' and ')} ${plural(lacking.length, 'is', 'are')} off`,
       remedy: `On ${primary.id}, run: ${settings} SELECT pg_reload_conf();`,
       acceptAs: 'logical-slots-lost',
     },

@@ -7,7 +7,7 @@ import {
   nodeSpec,
   RollgateError,
 } from '../../../core/index.js';
-import { waitUntil } from '../../../util/poll.js';
+import { poll, waitUntil } from '../../../util/poll.js';
 import {
   endpointOf,
   formatConninfo,
@@ -144,12 +144,9 @@ export async function restoreVirtualIp(
   const address = settingsOf(cluster).primaryAddress;
   const done: Done[] = [];
   if (address === undefined) return { done };
-  let failure: string | undefined;
-  const hasArrived = async (): Promise<boolean> => {
-    failure = await whyNotAtPrimary(sessions, cluster, primary, address);
-    return failure === undefined;
-  };
-  if (!(await waitUntil(hasArrived, limits, ctx))) return { done, failure };
+  const check = (): Promise<string | undefined> => whyNotAtPrimary(sessions, cluster, primary, address);
+  let failure = await poll(check, (reason) => reason === undefined, limits, ctx);
+  if (failure !== undefined) return { done, failure };
   for (const replica of await bypassingReplicas(sessions, cluster, primary)) {
     const reason = await reconnect(sessions, cluster, replica, { primary, address }, ctx);
     if (reason === undefined) done.push({ node: replica.id, text: `now streams through ${address}` });

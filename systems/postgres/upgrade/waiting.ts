@@ -1,3 +1,4 @@
+import { plural } from '../../../core/format.js';
 import type { ClusterSpec, WaitingWriter } from '../../../core/index.js';
 import { senders } from '../server/objects.js';
 import { queryInTime } from '../server/response-times.js';
@@ -66,11 +67,11 @@ function commitsOn(
     const seen =
       there.length === 0
         ? 'none of them is streaming'
-        : `only ${there.join(', ')} ${there.length === 1 ? 'is' : 'are'} streaming`;
+        : `only ${there.join(', ')} ${plural(there.length, 'is', 'are')} streaming`;
     return transactions
       .slice(0, 1)
       .map(() => ({ ...of, key: `${node} ${text}`, what: `${what}, but ${seen}` }));
   }
-  const slow = `${what}, but ${there.join(', ')} ${there.length === 1 ? 'is' : 'are'} connected without acknowledging them`;
+  const slow = `${what}, but ${there.join(', ')} ${plural(there.length, 'is', 'are')} connected without acknowledging them`;
   return transactions.map((id) => ({ ...of, key: `${node} ${id}`, what: slow }));
 }

@@ -1,3 +1,4 @@
+import { plural } from '../../../../core/format.js';
 import type { ClusterSpec, NodeId, Obstacle } from '../../../../core/index.js';
 import { isUnreachable } from '../../server/primary.js';
 import { scalar, sqlState } from '../../server/query.js';
@@ -20,14 +21,8 @@ export async function connectionObstacles(
   const found = nodes.map(async (node) => {
     try {
       const free = (await sessions.on(cluster, node, (client) => scalar<number>(client, available))) ?? 0;
-      return free < needed
-        ? [
-            shortage(
-              node,
-              `only ${free} free ${free === 1 ? 'connection' : 'connections'}, including those reserved for superusers`,
-            ),
-          ]
-        : [];
+      const observed = `only ${free} free ${plural(free, 'connection')}, including those reserved for superusers`;
+      return free < needed ? [shortage(node, observed)] : [];
     } catch (error) {
       if (!isUnreachable(error)) throw error;
       return sqlState(error.cause) === tooManyConnections ? [shortage(node, 'no free connections')] : [];

@@ -1,7 +1,6 @@
 import { type ClusterSpec, listed, type NodeId, type Obstacle } from '../../../../core/index.js';
-import { columnOf } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
-import { toldBy } from './told.js';
+import { firstColumn, toldBy } from './told.js';
 
 /**
  * Settings that need a restart, and whose entry in the files has changed or was removed. A command-line option overrides
@@ -20,9 +19,7 @@ export async function pendingRestarts(
   cluster: ClusterSpec,
   nodes: readonly NodeId[],
 ): Promise<Obstacle[]> {
-  const { told, silent } = await toldBy(sessions, cluster, nodes, (client) =>
-    columnOf<string>(client, statement),
-  );
+  const { told, silent } = await toldBy(sessions, cluster, nodes, firstColumn(statement));
   const pending = told.filter(([, names]) => names.length > 0);
   return [
     ...silent,

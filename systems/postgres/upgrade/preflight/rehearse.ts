@@ -4,7 +4,7 @@ import { connectionTo } from '../replica.js';
 import type { SwitchoverDependencies } from '../switchover/control-file.js';
 import { usesVirtualIp } from '../virtual-ip.js';
 import { clientsTurnedAway } from './client-rules.js';
-import { type LogIn, tryLogIns } from './log-ins.js';
+import { type LogIn, type Pair, tryLogIns } from './log-ins.js';
 import { type Answering, askAll } from './node.js';
 import { hangingCommits } from './quorum.js';
 import { pairsToTry } from './sample.js';
@@ -38,10 +38,7 @@ export async function rehearse(
 }
 
 /** All other nodes have to follow a new primary, the present one too. A pair that streams already needs no try. */
-export const pairsOf = (
-  nodes: readonly Answering[],
-  heirs: readonly string[],
-): { readonly follower: Answering; readonly heir: Answering }[] =>
+export const pairsOf = (nodes: readonly Answering[], heirs: readonly string[]): Pair[] =>
   nodes
     .filter((heir) => heirs.includes(heir.id))
     .flatMap((heir) =>

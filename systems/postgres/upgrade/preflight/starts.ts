@@ -11,9 +11,8 @@ import {
 import { hostUnreadable } from '../../../../core/plan/refusals.js';
 import { program } from '../../../../shell/load-script.js';
 import { DataDirectory } from '../../../data-directory.js';
-import { columnOf } from '../../server/query.js';
 import { type ReplicaDependencies, serverProgram } from '../replica.js';
-import { toldBy } from './told.js';
+import { firstColumn, toldBy } from './told.js';
 
 const tryStart = program(import.meta.url, './try-start.sh');
 const timeoutMs = 20_000;
@@ -102,9 +101,7 @@ async function brokenRules(
   node: string,
 ): Promise<readonly Obstacle[]> {
   const statement = `SELECT format('line %s of pg_hba.conf: %s', line_number, error) FROM pg_hba_file_rules WHERE error IS NOT NULL`;
-  const { told, silent } = await toldBy(sessions, cluster, [node], (client) =>
-    columnOf<string>(client, statement),
-  );
+  const { told, silent } = await toldBy(sessions, cluster, [node], firstColumn(statement));
   const wrong = told.flatMap(([, lines]) => lines);
   return wrong.length === 0 ? silent : [wouldNotStart(node, 'again', wrong.join('; '))];
 }

@@ -1,7 +1,7 @@
 import { type ClusterSpec, messageOf, notTried, type Obstacle } from '../../../../core/index.js';
 import type { ClientBase } from 'pg';
 import { isUnreachable } from '../../server/primary.js';
-import { sqlState } from '../../server/query.js';
+import { columnOf, sqlState } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 
 const insufficientPrivilege = '42501';
@@ -35,3 +35,9 @@ export async function toldBy<T>(
   );
   return { told: told.sort(([a], [b]) => nodes.indexOf(a) - nodes.indexOf(b)), silent };
 }
+
+/** Builds a query for {@link toldBy} that returns the first column of every row. */
+export const firstColumn =
+  <T = string>(statement: string) =>
+  (client: ClientBase): Promise<T[]> =>
+    columnOf<T>(client, statement);

@@ -1,8 +1,7 @@
 import type { ClusterSpec, NodeId } from '../../../../core/index.js';
 import type { FollowUp } from '../../../../core/ports/consumers.js';
-import { columnOf } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
-import { toldBy } from '../preflight/told.js';
+import { firstColumn, toldBy } from '../preflight/told.js';
 
 const unsynchronized = `
   SELECT slot_name::text FROM pg_replication_slots s
@@ -18,9 +17,7 @@ export async function findAbandonedSlots(
   cluster: ClusterSpec,
   nodes: readonly NodeId[],
 ): Promise<FollowUp[]> {
-  const { told, silent } = await toldBy(sessions, cluster, nodes, (client) =>
-    columnOf<string>(client, unsynchronized),
-  );
+  const { told, silent } = await toldBy(sessions, cluster, nodes, firstColumn(unsynchronized));
   return [
     ...told.flatMap(([node, slots]) =>
       slots.map((slot) => ({

@@ -14,7 +14,7 @@ import { DataDirectory } from '../../../data-directory.js';
 import { runScript } from '../../server/job.js';
 import { columnOf, scalar } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
-import { toldBy } from '../preflight/told.js';
+import { firstColumn, toldBy } from '../preflight/told.js';
 import type { ReplicaDependencies } from '../replica.js';
 
 /*
@@ -44,9 +44,7 @@ const backlog = `
 const allNodes = ({ nodes }: ClusterSpec): NodeId[] => nodes.map(({ id }) => id);
 
 export async function backlogObstacles(sessions: Sessions, cluster: ClusterSpec): Promise<Obstacle[]> {
-  const { told, silent } = await toldBy(sessions, cluster, allNodes(cluster), (client) =>
-    columnOf<number>(client, backlog),
-  );
+  const { told, silent } = await toldBy(sessions, cluster, allNodes(cluster), firstColumn<number>(backlog));
   const found = told.flatMap(([node, counts]) =>
     counts.map((count): Obstacle => ({
       code: 'PG_ARCHIVE_BACKLOG',

@@ -2,7 +2,7 @@ import { type ClusterSpec, listed, messageOf, type NodeId, type Obstacle } from 
 import { isUnreachable } from '../../server/primary.js';
 import { columnOf } from '../../server/query.js';
 import { inDatabase, type Sessions } from '../../server/sessions.js';
-import { toldBy } from '../preflight/told.js';
+import { firstColumn, toldBy } from '../preflight/told.js';
 
 /** The databases of a primary; a replica returns none. A connection limit of -2 marks a database whose `DROP DATABASE` was interrupted. */
 const databases = `SELECT datname::text FROM pg_database WHERE NOT pg_is_in_recovery() AND datallowconn AND datconnlimit <> -2 ORDER BY 1`;
@@ -24,9 +24,7 @@ const acceptAs = 'unlogged-data-lost';
  */
 export async function unloggedObstacles(sessions: Sessions, cluster: ClusterSpec): Promise<Obstacle[]> {
   const ids = cluster.nodes.map((node) => node.id);
-  const { told, silent } = await toldBy(sessions, cluster, ids, (client) =>
-    columnOf<string>(client, databases),
-  );
+  const { told, silent } = await toldBy(sessions, cluster, ids, firstColumn(databases));
   const found = told.map(([node, names]) => checkDatabases(sessions, cluster, node, names));
   return [...silent, ...(await Promise.all(found)).flat()];
 }

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import type { EffectContext, Guard, NodeHost } from '../../../../core/index.js';
+import { jsonIn } from '../../../../util/json.js';
 import { standbySignal } from '../replica.js';
 
 const GuardNote = z.object({
@@ -37,14 +38,8 @@ export const liftResuming = (host: NodeHost, ctx: EffectContext): Promise<void> 
   host.files.remove(resuming, ctx);
 
 /** Text that others have written there is no guard of ours. */
-function parse(text: string): Guard | undefined {
-  if (!text.startsWith('{')) return undefined;
-  try {
-    return GuardNote.safeParse(JSON.parse(text)).data;
-  } catch {
-    return undefined;
-  }
-}
+const parse = (text: string): Guard | undefined =>
+  text.startsWith('{') ? GuardNote.safeParse(jsonIn(text)).data : undefined;
 
 export const writeGuard = (host: NodeHost, guard: Guard, ctx: EffectContext): Promise<void> =>
   host.files.write(standbySignal, `${JSON.stringify(guard)}\n`, ctx);

@@ -1,3 +1,4 @@
+import { plural } from '../../../../core/format.js';
 import {
   type ClusterSpec,
   type EffectContext,
@@ -244,7 +245,7 @@ export async function requireNoPrimary(
   if (primaries.length === 0) return;
   throw new RollgateError(
     'PRIMARY_MOVED',
-    `${primaries.join(' and ')} ${primaries.length === 1 ? 'is now a primary' : 'are now primaries'}`,
+    `${primaries.join(' and ')} ${plural(primaries.length, 'is now a primary', 'are now primaries')}`,
     consequence,
   );
 }
