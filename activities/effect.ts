@@ -3,12 +3,14 @@ import { ApplicationFailure, CancelledFailure, Context } from '@temporalio/activ
 import type { Identities } from '../core/identity.js';
 import {
   type Activities,
+  type ChangingActivities,
   type ClusterSpec,
   type DataSystem,
   type EffectContext,
   type Holder,
   type HostLookup,
   messageOf,
+  type MigrationChangingActivities,
   type NotAfter,
   type ProbeRunner,
   RollgateError,
@@ -20,7 +22,6 @@ import {
 } from '../core/index.js';
 import { poll, sleep as delay } from '../util/poll.js';
 import { requireInTime } from './not-after.js';
-import type { RehearsedActivities } from './rehearsals.js';
 
 /** How often a living effect tells Temporal so, ms: well below the shortest heartbeat timeout. */
 const heartbeatEvery = 250;
@@ -92,6 +93,8 @@ type Effects<A> = {
     ? (input: I, ctx: EffectContext) => R
     : never;
 };
+
+export type RehearsedActivities = ChangingActivities & MigrationChangingActivities;
 
 type Made<A, E> = Pick<A, keyof E & keyof A>;
 type Needed = Pick<ActivityDependencies, 'secrets' | 'system' | 'router'>;

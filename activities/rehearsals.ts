@@ -1,14 +1,12 @@
 import { asObstacle } from '../core/as-obstacle.js';
 import {
   asidesOf,
-  type ChangingActivities,
   type ClusterSpec,
   type ClusterView,
   type EffectContext,
   errorCatalogue,
   type ErrorCode,
   isNotTried,
-  type MigrationChangingActivities,
   type NodeId,
   nodesOf,
   type NodeSpec,
@@ -19,7 +17,7 @@ import {
 } from '../core/index.js';
 import { whyUnreachable } from '../core/gates/facts.js';
 import { distinctObstacles } from '../core/plan/distinct-obstacles.js';
-import { type ActivityDependencies, sleep } from './effect.js';
+import { type ActivityDependencies, type RehearsedActivities, sleep } from './effect.js';
 import { observed } from './observed.js';
 import { inRouting } from './routing-obstacles.js';
 
@@ -68,8 +66,6 @@ const inspects = {
 const undoes = {
   none: 'this operation reverts an earlier change and needs only the access already checked for that change',
 };
-
-export type RehearsedActivities = ChangingActivities & MigrationChangingActivities;
 
 /** The compiler asks for an entry for each effect. */
 const rehearsals: Rehearsals<RehearsedActivities> = {

@@ -4,7 +4,7 @@ import type { Conninfo } from '../../server/conninfo.js';
 import type { SwitchoverDependencies } from '../switchover/control-file.js';
 import type { Answering } from './node.js';
 import { type LogInResult, type Psql, psqlOf, type Untried } from './psql.js';
-import { remedyOf } from './remedy.js';
+import { type Failure, remedyOf } from './remedy.js';
 
 /** A node that would have to follow another one, and does not now. */
 export interface Pair {
@@ -50,13 +50,6 @@ export async function tryLogIns(
     return [...(await Promise.all(failed)), ...untriedOf(follower.id, untried)];
   });
   return (await Promise.all(found)).flat();
-}
-
-/** Why a log-in fails. `elsewhere`: it succeeds on another server. */
-export interface Failure {
-  readonly kind: 'failed';
-  readonly words: string;
-  readonly elsewhere?: true;
 }
 
 /** Physical replication knows these two statements: https://www.postgresql.org/docs/17/protocol-replication.html */

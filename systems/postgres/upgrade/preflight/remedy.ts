@@ -3,11 +3,19 @@ import { type Conninfo, formatConninfo } from '../../server/conninfo.js';
 import { primaryIfThere } from '../../server/primary.js';
 import { columnOf } from '../../server/query.js';
 import { isManaged, type Sessions } from '../../server/sessions.js';
-import type { Failure, LogIn } from './log-ins.js';
+import type { Answering } from './node.js';
 
-interface Tried extends Pick<LogIn, 'connection'> {
-  readonly follower: Pick<LogIn['follower'], 'id'>;
-  readonly heir: Pick<LogIn['heir'], 'id' | 'hbaFile'>;
+/** Why a log-in fails. `elsewhere`: it succeeds on another server. */
+export interface Failure {
+  readonly kind: 'failed';
+  readonly words: string;
+  readonly elsewhere?: true;
+}
+
+interface Tried {
+  readonly connection: { readonly conninfo: Conninfo };
+  readonly follower: Pick<Answering, 'id'>;
+  readonly heir: Pick<Answering, 'id' | 'hbaFile'>;
 }
 
 /** What lets a follower log in, and on which node it is to be done. The words are those of libpq and of the server. */
