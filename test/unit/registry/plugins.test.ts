@@ -29,7 +29,7 @@ function moduleOf(text: string): string {
 const toy = `export default {
   protocol: 1,
   systems: { toy: { settings: z.strictObject({ colour: z.enum(['red', 'blue']) }), create: () => ({ name: 'toy' }) } },
-  hosts: { shed: { settings: z.strictObject({ kind: z.literal('shed'), door: z.int() }), create: () => ({ here: 'shed' }) } },
+  hosts: { shed: { settings: z.strictObject({ kind: z.literal('shed'), door: z.int() }), create: () => ({ scratchNode: ({ id }) => ({ id: id + '-shed' }) }) } },
   routers: { bell: { settings: z.strictObject({ kind: z.literal('bell') }), create: (deps) => deps } },
 };`;
 
@@ -76,7 +76,7 @@ describe('a plugin', () => {
     const adapters = createAdapters({ secrets, plugins: await loadPlugins(files) });
     if (!spec?.nodes[0]) throw new Error('no node');
     expect(adapters.system('toy')).toEqual({ name: 'toy' });
-    expect(adapters.host(spec.nodes[0])).toEqual({ here: 'shed' });
+    expect(adapters.host(spec.nodes[0]).scratch.node('copy')).toEqual({ id: 't-1-shed' });
     expect(adapters.router(spec)).toEqual({ secrets, settings: { kind: 'bell' } });
     expect(adapters.system('etcd').name).toBe('etcd');
     const wrong = NodeSpec.parse({ ...spec.nodes[0], host: { kind: 'shed', door: 'front' } });
