@@ -8,17 +8,13 @@ import { benchNodes } from './nodes.js';
 import { benchPatroni, rollUnderPatroni } from './patroni.js';
 import { benchPlan } from './plan.js';
 import { benchTrace } from './trace/trace.js';
-import { benchKilled, benchUpgrade, localRoll } from './upgrade.js';
+import { benchKilled, benchRelease, benchUpgrade, localRoll } from './upgrade.js';
 
-/**
- * `npm run bench` measures a switchover and a roll of PostgreSQL against a plain script, and `-- killed` a switchover whose worker dies; `npm run bench -- migration` a
- * storage migration against plain COPY, plain scans and data-diff, and `-- commits` its commits alone; `-- major` its start from a standby against its copy of rows;
- * `-- plan` a plan against that of an earlier release; `-- nodes` 30 nodes against 3; `-- machines` a switchover over ssh and systemd; `-- patroni` what an application notices of a switchover and an upgrade
- * under Patroni, behind HAProxy and PgBouncer; `-- trace`, `-- trace machines` and `-- trace patroni` where the time of one switchover goes.
- */
+/** The benchmarks that `npm run bench -- NAME` selects. docs/performance.md describes their methods and results. */
 const benches: Readonly<Record<string, (signal: AbortSignal) => Promise<void>>> = {
   upgrade: benchUpgrade,
   killed: benchKilled,
+  release: benchRelease,
   migration: benchMigration,
   commits: benchCommits,
   major: benchStarts,
@@ -41,7 +37,7 @@ if (!chosen) {
   process.exitCode = await besideMachines('dist/lab/bench/main.js', words);
 } else {
   const interrupt = new AbortController();
-  // `npm` hands Ctrl-C on a second time. Machines end with their bench, and with them what it has started there.
+  // npm forwards Ctrl-C, so it arrives twice. Test machines need no cleanup, because they stop with this process.
   for (const signal of onMachines ? [] : (['SIGINT', 'SIGTERM'] as const)) {
     process.on(signal, () => interrupt.abort(new Error(`interrupted by ${signal}`)));
   }
@@ -52,7 +48,7 @@ if (!chosen) {
     console.log(`load average: ${before.toFixed(1)} before, ${after.toFixed(1)} in the last five minutes`);
   } catch (error) {
     process.exitCode = 1;
-    if (interrupt.signal.aborted) console.error('interrupted; everything is cleared away');
+    if (interrupt.signal.aborted) console.error('Interrupted. All temporary clusters were removed.');
     else if (error instanceof RollgateError) {
       console.error(`error ${error.code}: ${error.message}\n  remedy: ${error.remedy}`);
     } else throw error;

@@ -16,11 +16,13 @@ import { type SampleCluster, sampleContext, sampleLaunch } from '../postgres/sam
 import { runScenario, type Scenario } from '../scenario/run.js';
 import { median, pauses } from './figures.js';
 import { completed, unwatched, withTemporal } from './stage.js';
+import { prepareRelease } from '../released.js';
 
-/**
- * Our switchover and roll against a plain script on clusters of the same make, in turns, under the same eight
- * writers; each figure is a ratio within this run. `ROLLGATE_BENCH_ROUNDS` sets the number of rounds (5).
+/*
+ * Compares rollgate's switchover and rolling upgrade with a plain script or an earlier release. The variants
+ * alternate on identical clusters with eight writers. `ROLLGATE_BENCH_ROUNDS` sets the number of rounds.
  */
+
 const rounds = Number(process.env.ROLLGATE_BENCH_ROUNDS ?? 5);
 const intervalMs = 20;
 const writers = { writers: 8, interval: `${intervalMs}ms` };
@@ -31,30 +33,49 @@ const killed = async (workers: number): Promise<number> =>
 
 export async function benchUpgrade(): Promise<void> {
   const none = (): number[] => [];
-  const gaps = { script: none(), ours: none(), one: none(), two: none() };
-  const rolls = { script: none(), ours: none() };
+  const gaps = { script: none(), rollgate: none(), one: none(), two: none() };
+  const rolls = { script: none(), rollgate: none() };
   for (let round = 1; round <= rounds; round++) {
     gaps.script.push((await measured((sample) => plainSwitchover(sample, 'pg-1', 'pg-2'))).gapMs);
     rolls.script.push((await measured((sample) => plainRoll(sample, '17.10'))).tookMs);
     await withTemporal(async () => {
-      const ours = figuresOf(await localRoll());
-      gaps.ours.push(ours.gapMs);
-      rolls.ours.push(ours.tookMs);
+      const rollgate = figuresOf(await localRoll());
+      gaps.rollgate.push(rollgate.gapMs);
+      rolls.rollgate.push(rollgate.tookMs);
       gaps.one.push(await killed(1));
       gaps.two.push(await killed(2));
     });
     console.error(`round ${round}: ${JSON.stringify({ gaps, rolls })}`);
   }
-  const beside = ({ script, ours }: typeof rolls): string =>
-    `script ${median(script)} ms   rollgate ${median(ours)} ms   ratio ${(median(ours) / median(script)).toFixed(2)}`;
+  const compare = ({ script, rollgate }: typeof rolls): string =>
+    `script ${median(script)} ms   rollgate ${median(rollgate)} ms   ratio ${(median(rollgate) / median(script)).toFixed(2)}`;
   console.log(`median of ${rounds}, 8 writers with a pause of ${intervalMs} ms, 3 nodes, synchronous ANY 1
-write gap of a switchover        ${beside(gaps)}
+write gap of a switchover        ${compare(gaps)}
   the only worker is killed      ${pauses(gaps.one)}
   one of two workers is killed   ${pauses(gaps.two)}
-whole roll                       ${beside(rolls)}`);
+whole roll                       ${compare(rolls)}`);
 }
 
-/** One of those figures alone. */
+/** Compares the write gap of a switchover with that of a worker from the previous release. */
+export async function benchRelease(): Promise<void> {
+  const release = '7f9897c1';
+  const builds = { released: await prepareRelease(release, console.error), current: inCheckout() };
+  const gaps = { released: new Array<number>(), current: new Array<number>() };
+  const order: (keyof typeof builds)[] = ['released', 'current'];
+  await withTemporal(async () => {
+    for (let round = 1; round <= rounds; round++) {
+      for (const name of order.reverse())
+        gaps[name].push(figuresOf(await localRoll({ ...unwatched, firstBuild: builds[name] })).gapMs);
+      console.error(`round ${round}: ${JSON.stringify(gaps)}`);
+    }
+  });
+  console.log(`Write gap of a switchover in ${rounds} rounds
+release ${release}   ${pauses(gaps.released)}
+this checkout      ${pauses(gaps.current)}
+ratio of medians   ${(median(gaps.current) / median(gaps.released)).toFixed(2)}`);
+}
+
+/** Measures the write gap when one of two workers is killed during the promotion. */
 export async function benchKilled(): Promise<void> {
   const gaps: number[] = [];
   await withTemporal(async () => {
@@ -63,10 +84,11 @@ export async function benchKilled(): Promise<void> {
   console.log(`write gap when one of two workers is killed   ${pauses(gaps)}`);
 }
 
-export const localRoll = (how: Pick<Scenario, 'faults' | 'workers' | 'env'> = unwatched): Promise<RunState> =>
-  runScenario({ ...how, upgrade: { soak: '0ms', probe: writers } }).then(completed);
+export const localRoll = (
+  options: Pick<Scenario, 'faults' | 'workers' | 'env' | 'firstBuild'> = unwatched,
+): Promise<RunState> => runScenario({ ...options, upgrade: { soak: '0ms', probe: writers } }).then(completed);
 
-/** Its write gap, and its time from the first drain to the last node complete. */
+/** Returns the longest write gap, and the time from the first drain until the last node is upgraded. */
 function figuresOf(state: RunState): { gapMs: number; tookMs: number } {
   const starts = state.nodes.flatMap((n) => (n.startedAt === undefined ? [] : [Date.parse(n.startedAt)]));
   const ends = state.nodes.flatMap((n) => (n.endedAt === undefined ? [] : [Date.parse(n.endedAt)]));
@@ -76,7 +98,7 @@ function figuresOf(state: RunState): { gapMs: number; tookMs: number } {
   };
 }
 
-/** A script under the same probe that our runs use. */
+/** Runs a script on a new cluster and measures it with rollgate's write probe. */
 async function measured(
   script: (sample: SampleCluster) => Promise<void>,
 ): Promise<{ gapMs: number; tookMs: number }> {
@@ -93,9 +115,9 @@ async function measured(
     await system.scratch.create(sample.cluster, ctx);
     await probe.start(sample.cluster, 'bench', { writers: 8, interval: intervalMs, timeout: 5000 }, ctx);
     await delay(1000);
-    const began = performance.now();
+    const startedAt = performance.now();
     await script(sample);
-    const tookMs = Math.round(performance.now() - began);
+    const tookMs = Math.round(performance.now() - startedAt);
     await delay(1000);
     await probe.stop('bench', ctx);
     const ledger = await probe.ledger(sample.cluster, 'bench', ctx);
@@ -107,12 +129,16 @@ async function measured(
 }
 
 /**
- * What an operator's script does, without any check: the measure for what ours costs. It uses the same way of
- * stopping and starting processes, so that only the procedure differs.
+ * The baseline is an operator's script without safety checks. It stops and starts processes as rollgate does,
+ * so that only the procedure differs.
  */
 const host = createLocalHost();
 
-async function on<T>(sample: SampleCluster, node: string, body: (client: Client) => Promise<T>): Promise<T> {
+async function withClient<T>(
+  sample: SampleCluster,
+  node: string,
+  body: (client: Client) => Promise<T>,
+): Promise<T> {
   const client = new Client(sample.connection(node));
   client.on('error', (error) => {
     console.error(`${node}: ${error.message}`);
@@ -125,10 +151,10 @@ async function on<T>(sample: SampleCluster, node: string, body: (client: Client)
   }
 }
 
-/** Checkpoint, fast stop, `pg_promote`, re-point the others. */
+/** Checkpoints and stops the primary, promotes a replica, and repoints the other replicas. */
 async function plainSwitchover(sample: SampleCluster, from: string, to: string): Promise<void> {
   const others = sample.cluster.nodes.map((n) => n.id).filter((id) => id !== from && id !== to);
-  await on(sample, to, async (client) => {
+  await withClient(sample, to, async (client) => {
     for (const node of sample.cluster.nodes.filter((n) => n.id !== to)) {
       await client.query(
         'SELECT pg_create_physical_replication_slot($1, true) WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $1::text)',
@@ -136,16 +162,16 @@ async function plainSwitchover(sample: SampleCluster, from: string, to: string):
       );
     }
   });
-  await on(sample, from, (client) => client.query('CHECKPOINT'));
+  await withClient(sample, from, (client) => client.query('CHECKPOINT'));
   const spec = nodeSpec(sample.cluster, from);
   await host(spec).lifecycle.stop(sampleLaunch(spec), { timeoutMs: 60_000, pollMs: 20 }, sampleContext);
-  await on(sample, to, (client) => client.query('SELECT pg_promote(true)'));
+  await withClient(sample, to, (client) => client.query('SELECT pg_promote(true)'));
   for (const other of others) await repoint(sample, other, to);
 }
 
 async function repoint(sample: SampleCluster, node: string, to: string): Promise<void> {
   const { port } = sample.connection(to);
-  await on(sample, node, async (client) => {
+  await withClient(sample, node, async (client) => {
     const { rows } = await client.query<{ conninfo: string }>(
       "SELECT current_setting('primary_conninfo') AS conninfo",
     );
@@ -155,7 +181,7 @@ async function repoint(sample: SampleCluster, node: string, to: string): Promise
   });
 }
 
-/** Replicas first, the switchover, the old primary last: the whole roll as a script. */
+/** Upgrades the replicas, switches over, and upgrades the old primary. */
 async function plainRoll(sample: SampleCluster, version: string): Promise<void> {
   for (const id of ['pg-2', 'pg-3']) {
     await swap(sample, id, version);
@@ -163,7 +189,7 @@ async function plainRoll(sample: SampleCluster, version: string): Promise<void> 
   }
   await plainSwitchover(sample, 'pg-1', 'pg-2');
   const spec = nodeSpec(sample.cluster, 'pg-1');
-  const conninfo = await on(sample, 'pg-3', async (client) => {
+  const conninfo = await withClient(sample, 'pg-3', async (client) => {
     const { rows } = await client.query<{ conninfo: string }>(
       "SELECT current_setting('primary_conninfo') AS conninfo",
     );
@@ -187,20 +213,20 @@ async function swap(sample: SampleCluster, id: string, version: string): Promise
   const artifact = sample.cluster.artifacts[version];
   if (!artifact) throw new Error(`no artifact of ${version}`);
   await host(spec).lifecycle.stop(launch, { timeoutMs: 60_000, pollMs: 20 }, sampleContext);
-  // A script keeps nothing between two nodes: it reads the artifact each time.
+  // A new host has no cached digest, so it reads the binaries for each node, as a script would.
   await createLocalHost()(spec).software.install(version, artifact, launch, sampleContext);
   await host(spec).lifecycle.start(launch, sampleContext);
 }
 
 async function streaming(sample: SampleCluster, primary: string, count: number): Promise<void> {
   for (;;) {
-    const seen = await on(sample, primary, async (client) => {
+    const caughtUp = await withClient(sample, primary, async (client) => {
       const { rows } = await client.query<{ n: number }>(
         "SELECT count(*)::int AS n FROM pg_stat_replication WHERE state = 'streaming' AND replay_lsn = sent_lsn",
       );
       return rows[0]?.n ?? 0;
     });
-    if (seen >= count) return;
+    if (caughtUp >= count) return;
     await delay(50);
   }
 }
