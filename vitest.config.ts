@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { createReporter } from './lab/tests/reporter.js';
 import { retry } from './lab/tests/retry.js';
+import { sourceDirectories } from './lab/source-directories.js';
 
 /* A project provides what the tests of one folder need. `lab/tests/parts.ts` assigns the files to tiers. */
 
@@ -47,6 +48,12 @@ export default defineConfig({
     // Print one line for each file, and the output of failed tests only.
     slowTestThreshold: minutes(30),
     silent: 'passed-only',
+    coverage: {
+      include: sourceDirectories.map((directory) => `${directory}/**/*.ts`),
+      reporter: ['text-summary', 'html'],
+      reportsDirectory: '.cache/coverage',
+      reportOnFailure: true,
+    },
     projects: [
       project('unit', [], minutes(5), sharing),
       project('releases', [], minutes(10), sharing),
