@@ -69,6 +69,11 @@ const importZones = (root, table, alwaysAllowed) =>
     message: `${directory}/ may import only: ${[alwaysAllowed, ...allowed].join(', ')} (see ARCHITECTURE.md)`,
   }));
 
+const literalSpread = {
+  selector: 'ObjectExpression > SpreadElement > ObjectExpression, SpreadElement > ArrayExpression',
+  message: 'List the elements directly instead of spreading a literal.',
+};
+
 export default tseslint.config(
   { ignores: ['dist', 'node_modules', 'artifacts', '.cache', 'test/histories', 'test/releases/*/**'] },
   ...tseslint.configs.strictTypeChecked.map((c) => ({
@@ -109,6 +114,8 @@ export default tseslint.config(
       ],
     },
   },
+  { rules: { complexity: ['error', 25] } },
+  { ignores: ['test/releases/**'], rules: { 'no-restricted-syntax': ['error', literalSpread] } },
   {
     files: ['**/*.cts'],
     rules: { '@typescript-eslint/no-require-imports': ['error', { allowAsImport: true }] },
@@ -129,6 +136,7 @@ export default tseslint.config(
     rules: {
       'no-restricted-syntax': [
         'error',
+        literalSpread,
         {
           selector: "ImportDeclaration[importKind='value'][source.value=/openings|luxon|train\\u002Fdecide/]",
           message: 'Call this from an activity, so that the history records the result.',
