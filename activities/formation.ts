@@ -19,6 +19,7 @@ import { pinArtifacts } from './pin-artifacts.js';
 import { observed } from './observed.js';
 import { emptyOnes, observeMembers, sha256 } from './plan-facts.js';
 import { onHost } from './rehearsals.js';
+import { systemForPlan } from './required-ports.js';
 
 /** What a formation is decided from (R-FORM); changes nothing. */
 export function createFormationReading(deps: ActivityDependencies) {
@@ -27,6 +28,9 @@ export function createFormationReading(deps: ActivityDependencies) {
     observeMembers: (input, ctx) => observeMembers(deps, input.cluster, input.joining, ctx, input.patienceMs),
     makeFormationPlan: async (input, ctx) => {
       const { cluster, formation, stages } = input;
+      // The planner has a more specific failed check for nodes that run as services.
+      const serviceNode = cluster.nodes.find((node) => deps.host(node).lifecycle.usesServiceConfig);
+      const system = systemForPlan(deps, cluster, serviceNode ? [] : ['data', 'copies']);
       const artifact = cluster.artifacts[formation.version];
       const [artifacts, rehearsed] = await Promise.all([
         Promise.all(
@@ -34,7 +38,6 @@ export function createFormationReading(deps: ActivityDependencies) {
         ),
         Promise.all(cluster.nodes.map((node) => onHost(deps, cluster, node, ctx))),
       ]);
-      const system = deps.system(cluster);
       const pinned = pinArtifacts(cluster.artifacts, artifacts);
       const plan = planFormation({
         cluster: { ...cluster, artifacts: pinned.artifacts },
@@ -43,7 +46,7 @@ export function createFormationReading(deps: ActivityDependencies) {
         view: await inspect(deps, input, ctx),
         artifacts: pinned.reports,
         rehearsed: rehearsed.flat(),
-        startsAsBefore: cluster.nodes.find((node) => deps.host(node).lifecycle.usesServiceConfig)?.id,
+        startsAsBefore: serviceNode?.id,
         capabilities: {
           formation: system.formation !== undefined && system.membership !== undefined,
           switchover: system.switchover?.kind,

@@ -14,6 +14,7 @@ import { pinArtifacts } from './pin-artifacts.js';
 import { emptyOnes, factsOf, hostsOf, servicesOf } from './plan-facts.js';
 import { onHost } from './rehearsals.js';
 import { inRouting, withLoginsAt } from './routing-obstacles.js';
+import { systemForPlan } from './required-ports.js';
 
 /** Everything that the plan of a growth is made from, and the plan. Changes nothing. */
 export async function makeGrowthPlan(
@@ -21,7 +22,7 @@ export async function makeGrowthPlan(
   { cluster, growth }: GrowthRunSpec,
   ctx: EffectContext,
 ): Promise<Plan> {
-  const system = deps.system(cluster);
+  const system = systemForPlan(deps, cluster, ['data', 'exec']);
   const [modes, empty, all] = await Promise.all([
     modesOf(deps, cluster, [...growth.rebuild, ...growth.add], ctx),
     emptyOnes(deps, cluster, growth.add, ctx),

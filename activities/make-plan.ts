@@ -8,6 +8,7 @@ import { planPipeline, type SeenStage } from '../core/pipeline/plan.js';
 import { isByCaller, type PlanFacts } from '../core/plan/input.js';
 import type { ActivityDependencies } from './effect.js';
 import { factsOf, observeMembers, seePair, servicesOf, sha256 } from './plan-facts.js';
+import { systemForPlan } from './required-ports.js';
 
 /** Everything that a plan is made from, and the plan. Changes nothing. */
 export async function makePlan(
@@ -15,7 +16,7 @@ export async function makePlan(
   { cluster, upgrade }: Parameters<ReadingActivities['makePlan']>[0],
   ctx: EffectContext,
 ): Promise<Plan> {
-  const system = deps.system(cluster);
+  const system = systemForPlan(deps, cluster, upgrade.strategy === 'by-membership' ? ['data'] : []);
   if (upgrade.strategy !== 'by-membership') {
     const view = await system.observe(cluster, ctx);
     const targets = isByCaller(upgrade) ? undefined : [upgrade.to];
@@ -65,7 +66,7 @@ export async function makeDrainPlan(
   { cluster, drain }: Parameters<ReadingActivities['makeDrainPlan']>[0],
   ctx: EffectContext,
 ): Promise<Plan> {
-  const view = await deps.system(cluster).observe(cluster, ctx);
+  const view = await systemForPlan(deps, cluster).observe(cluster, ctx);
   return planNodeDrain({ ...(await factsOf(deps, cluster, view, undefined, ctx, false)), drain });
 }
 
@@ -75,7 +76,7 @@ export async function makeSwitchPlan(
   { cluster, versionSwitch }: Parameters<ReadingActivities['makeSwitchPlan']>[0],
   ctx: EffectContext,
 ): Promise<Plan> {
-  const view = await deps.system(cluster).observe(cluster, ctx);
+  const view = await systemForPlan(deps, cluster).observe(cluster, ctx);
   return planVersionSwitch({ ...(await factsOf(deps, cluster, view, [], ctx)), versionSwitch });
 }
 
@@ -98,7 +99,7 @@ export async function makePipelinePlan(
     }
     const targets = upgrades.filter((u) => u.cluster === cluster.name).map((u) => u.to);
     const look = async () => {
-      const view = await deps.system(cluster).observe(cluster, ctx);
+      const view = await systemForPlan(deps, cluster).observe(cluster, ctx);
       return factsOf(deps, cluster, view, targets, ctx);
     };
     const found = facts.get(cluster.name) ?? look();

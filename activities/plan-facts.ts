@@ -35,6 +35,7 @@ import { pinArtifacts } from './pin-artifacts.js';
 import { rehearseAll, withoutEchoes } from './rehearsals.js';
 import { inRouting } from './routing-obstacles.js';
 import { bothSides } from './take-clients.js';
+import { systemForPlan } from './required-ports.js';
 
 /** Everything that a plan of any kind is made from. Changes nothing. */
 export async function factsOf(
@@ -176,7 +177,8 @@ export async function seePair(
   from: StorageMigrationSpec['copy']['from'] = 'rows',
 ): Promise<Omit<MigrationPlanInput, 'migration'>> {
   const { source, destination } = pair;
-  const system = source.system === destination.system ? deps.system(source) : undefined;
+  const [sourceSystem] = [source, destination].map((cluster) => systemForPlan(deps, cluster));
+  const system = source.system === destination.system ? sourceSystem : undefined;
   const facet = from === 'rows' ? system?.migration : system?.standbyStart;
   const running = from === 'rows' ? [source, destination] : [source];
   const views = await Promise.all(running.map((cluster) => deps.system(cluster).observe(cluster, ctx)));

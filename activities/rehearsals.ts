@@ -282,6 +282,7 @@ async function leftPreparing(
   node: NodeSpec,
   ctx: EffectContext,
 ): Promise<readonly Obstacle[]> {
+  if (!host(node).has('data')) return [];
   let record;
   try {
     record = await host(node).data.readMode(ctx);

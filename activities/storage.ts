@@ -8,6 +8,7 @@ import { type ActivityDependencies, changing, looking, needed } from './effect.j
 import { observed } from './observed.js';
 import { factsOf } from './plan-facts.js';
 import { requireNone } from './rehearsals.js';
+import { systemForPlan } from './required-ports.js';
 
 /** The activities of a change of storage (R-MIG 6). */
 export function createStorageActivities(deps: ActivityDependencies) {
@@ -38,7 +39,7 @@ export function createStorageActivities(deps: ActivityDependencies) {
   return {
     ...looking(deps, {
       makeStoragePlan: async ({ cluster, storageChange }, ctx) => {
-        const system = deps.system(cluster);
+        const system = systemForPlan(deps, cluster);
         const nodes = changingNodes({ cluster, storageChange });
         const [facts, prospect, storages] = await Promise.all([
           factsOf(deps, cluster, await system.observe(cluster, ctx), undefined, ctx, false),

@@ -100,6 +100,8 @@ export function modelHost(model: Model): HostLookup {
         write: () => Promise.resolve(),
         remove: () => Promise.resolve(),
       },
+      exec: { run: noFiles },
+      copies: { copyTo: noFiles, moveTo: noFiles, removeScratch: noFiles },
       data: {
         inspect: () =>
           Promise.resolve(

@@ -43,7 +43,7 @@ it('R-ROLL-7: a step waits for a machine that upgrades its packages and for a no
   const node = { id: 'n-1' };
   const deps = {
     system: () => ({ launch: () => ({}) }),
-    host: () => ({ lifecycle: { preflight: () => Promise.resolve(seen.shift()) } }),
+    host: () => ({ has: () => false, lifecycle: { preflight: () => Promise.resolve(seen.shift()) } }),
   } as unknown as Parameters<typeof requireRehearsed>[0];
   const cluster = { nodes: [node] } as unknown as ClusterSpec;
   const beats: unknown[] = [];

@@ -1,0 +1,49 @@
+import { expect, test } from 'vitest';
+import type { ActivityDependencies } from '../../../activities/index.js';
+import { makeGrowthPlan } from '../../../activities/growth-plan.js';
+import { makePlan } from '../../../activities/make-plan.js';
+import { ClusterGrowthSpec, ClusterSpec, RollingUpgradeSpec } from '../../../core/index.js';
+import { createAdapters } from '../../../registry/adapters.js';
+import { loadPlugins } from '../../../registry/plugins.js';
+import { createSecretResolver } from '../../../registry/secrets.js';
+import { inCheckout } from '../../../lab/checkout.js';
+
+const plugins = await loadPlugins([inCheckout('test/support/plugin/minimal-host.mjs')]);
+const { host, system } = createAdapters({ secrets: createSecretResolver(), plugins });
+const deps = { host, system: (cluster) => system(cluster.system) } as ActivityDependencies;
+const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };
+const node = {
+  id: 'n-1',
+  group: 'default',
+  address: 'localhost:1',
+  host: { kind: 'minimal', script: '/none', directory: '/none' },
+};
+const clusterOf = (name: string, settings = {}) =>
+  ClusterSpec.parse({ name: 'c', system: name, settings, nodes: [node] });
+const adapter = { adapter: ['/none'], process: 'none' };
+const lacks = (ports: string) => ({
+  code: 'SPEC_INVALID',
+  message: expect.stringMatching(`"minimal".* n-1 .*: ${ports}$`),
+});
+
+test.each([
+  ['postgres', 'files, data, exec', {}],
+  ['etcd', 'files, data, exec, scratch', {}],
+  ['program', 'exec', { ...adapter, runs: 'node' }],
+])('R-PLAN-2: planning a %s upgrade rejects a host without %s', async (name, ports, settings) => {
+  const upgrade = RollingUpgradeSpec.parse({ name: 'u', cluster: 'c', to: '2.0.0' });
+  await expect(
+    makePlan(deps, { cluster: clusterOf(name, settings), upgrade, runId: 'r' }, ctx),
+  ).rejects.toMatchObject(lacks(ports));
+});
+
+test('R-PLAN-2: cluster growth needs more ports than an upgrade of the same service', async () => {
+  const growth = ClusterGrowthSpec.parse({ name: 'g', cluster: 'c', add: ['n-1'] });
+  await expect(
+    makeGrowthPlan(deps, { cluster: clusterOf('program', adapter), growth }, ctx),
+  ).rejects.toMatchObject(lacks('data, exec'));
+});
+
+test('calling a missing port names it', () => {
+  expect(() => host(node).files.read('PG_VERSION', ctx)).toThrow(expect.objectContaining(lacks('files')));
+});
