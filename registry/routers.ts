@@ -1,4 +1,5 @@
 import type { ClusterSpec, Router } from '../core/index.js';
+import { InstalledHostSettings } from '../hosts/installed/settings.js';
 import { createScripts } from '../shell/scripts.js';
 import { createPgbouncer } from '../routers/pgbouncer/router.js';
 import { adaptersByKind, type AddedKinds } from './by-kind.js';
@@ -18,7 +19,13 @@ const routers = (
 ): Readonly<Record<keyof typeof routingSettings, () => FromSettings>> => ({
   none: () => () => ({
     ...createNoRouter(),
-    obstacles: (cluster, ctx) => unnamedRouters(scriptsOn, cluster, ctx),
+    obstacles: (cluster, ctx) =>
+      unnamedRouters(
+        scriptsOn,
+        ({ host }) => InstalledHostSettings.safeParse(host).data?.machine,
+        cluster,
+        ctx,
+      ),
   }),
   haproxy: () => (settings) => createHaproxy(routingSettings.haproxy.parse(settings), scriptsOn),
   pgbouncer: () => (settings) => createPgbouncer(routingSettings.pgbouncer.parse(settings), scriptsOn),

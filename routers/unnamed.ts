@@ -1,20 +1,21 @@
-import type { ClusterSpec, EffectContext, Obstacle } from '../core/index.js';
+import type { ClusterSpec, EffectContext, NodeSpec, Obstacle } from '../core/index.js';
 import type { createScripts } from '../shell/scripts.js';
-import { InstalledHostSettings } from '../hosts/installed/settings.js';
+import type { Reach } from '../shell/settings.js';
 import { isHere, routersBeside } from './discover.js';
 
 /** A PgBouncer beside a node that leads there by its file leaves its clients behind when the primary has moved. */
 export async function unnamedRouters(
   scriptsOn: ReturnType<typeof createScripts>,
+  connectionOf: (node: NodeSpec) => Reach | undefined,
   { system, nodes }: ClusterSpec,
   ctx: EffectContext,
 ): Promise<readonly Obstacle[]> {
   if (system !== 'postgres') return [];
   const ofNodes = nodes.map(({ address }) => address.slice(0, address.lastIndexOf(':')));
-  const found = nodes.map(async ({ id, host }): Promise<readonly Obstacle[]> => {
-    const { data } = InstalledHostSettings.safeParse(host);
-    if (!data) return [];
-    const beside = await routersBeside(data.machine, id, ctx, scriptsOn);
+  const found = nodes.map(async (node): Promise<readonly Obstacle[]> => {
+    const connection = connectionOf(node);
+    if (!connection) return [];
+    const beside = await routersBeside(connection, node.id, ctx, scriptsOn);
     const leaves = beside.some(
       ({ router, hosts }) =>
         router.kind === 'pgbouncer' &&
@@ -24,9 +25,9 @@ export async function unnamedRouters(
     return [
       {
         code: 'ROUTER_UNNAMED',
-        node: id,
+        node: node.id,
         acceptAs: 'router-unnamed',
-        message: `PgBouncer on the host of ${id} appears to point directly to a node but is not listed in the routing section of the cluster file. After a switchover, its clients would still be sent to the old primary and their writes would fail`,
+        message: `PgBouncer on the host of ${node.id} appears to point directly to a node but is not listed in the routing section of the cluster file. After a switchover, its clients would still be sent to the old primary and their writes would fail`,
         remedy:
           'Add PgBouncer to the routing section of the cluster file. You can generate the entry with rollgate discover.',
       },
