@@ -128,7 +128,7 @@ export function formationCases(version: EtcdVersion): void {
       const snapshot = await seeded();
       const verified = await formation.verify(cluster, seed, { version, snapshot }, ctx);
       expect(verified).toMatchObject({ verdict: 'pass' });
-      expect(verified.observed).toContain('40 keys');
+      expect(verified.observed).toMatch(/key count.*: 40$/);
       expect(await digest(dataDir)).toBe(before);
 
       const { kept } = await formation.finalize(cluster, seed, version, ctx);

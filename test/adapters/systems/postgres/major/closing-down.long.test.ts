@@ -222,7 +222,7 @@ describe('R-MIG-5: discarded', () => {
     await kill('destination');
     await expect(discard()).rejects.toMatchObject({
       code: 'SYSTEM_UNREACHABLE',
-      message: expect.stringContaining('rollgate_forward') as string,
+      remedy: expect.stringContaining('rollgate_forward') as string,
     });
     expect(await listing('source')).toEqual(before.source);
   });
@@ -269,7 +269,7 @@ describe('R-MIG-2: accepted', () => {
     await kill('source');
     await expect(accept()).rejects.toMatchObject({
       code: 'SYSTEM_UNREACHABLE',
-      message: expect.stringContaining('rollgate_back') as string,
+      remedy: expect.stringContaining('rollgate_back') as string,
     });
     const destination = await listing('destination');
     for (const kind of ['slots', 'subscriptions', 'origins', 'eventTriggers', 'held'])

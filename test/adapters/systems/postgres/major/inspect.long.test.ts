@@ -954,7 +954,7 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
 
   it('every code is made by a test', async () => {
     const at = (path: string): URL => new URL(path, import.meta.url);
-    const folder = at('../../../../../systems/postgres/migration/obstacles/');
+    const folder = at('../../../../../systems/postgres/major/obstacles/');
     const sources = await Promise.all(
       (await readdir(folder)).map((name) => readFile(new URL(name, folder), 'utf8')),
     );

@@ -146,7 +146,7 @@ describe('R-MIG-8: a destination that is made of a standby of a source at rest',
     const position = await standby.promote(pair, 'new-1', ctx);
     expect(await standby.promote(pair, 'new-1', ctx)).toEqual(position);
     // Cut off when the files are linked and nothing says so yet.
-    const cutOff = stage.altered({ 'note upgraded yes': 'exit 137' });
+    const cutOff = stage.altered({ 'write_state upgraded yes': 'exit 137' });
     await expect(cutOff.upgrade(pair, 'new-1', { jobs: 1 }, ctx)).rejects.toMatchObject({
       code: 'SYSTEM_UNREACHABLE',
     });
