@@ -14,7 +14,8 @@ const layers = {
   routers: ['core', 'util', 'shell', 'systems/postgres/server/objects.ts'],
   compat: ['core', 'util'],
   registry: ['core', 'util', 'shell', 'systems', 'hosts', 'routers', 'compat'],
-  temporal: ['core', 'util'],
+  // These activities declare the types of the Temporal queries that they need.
+  temporal: ['core', 'util', 'activities/index.ts', 'activities/switchover'],
   report: ['core', 'util'],
   trains: ['core', 'util', 'temporal'],
   probe: ['core', 'util', 'hosts/local', 'registry'],

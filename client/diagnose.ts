@@ -1,11 +1,11 @@
 import { whyUnreachable, whyUnhealthy } from '../core/gates/facts.js';
-import { orAccept } from '../core/plan/input.js';
 import type { ClusterView, NodeView, Observed } from '../core/index.js';
-import { nodesOf, RollgateError, searchAttributes, valueOf } from '../core/index.js';
+import { nodesOf, searchAttributes, valueOf } from '../core/index.js';
+import { orAccept } from '../core/plan/input.js';
 import { addingSearchAttributes, missingSearchAttributes, temporalAddress } from '../temporal/connection.js';
+import { asRollgateError, noNamespace } from '../temporal/errors.js';
 import { otherRelease } from '../temporal/worker-identity.js';
 import { type Session, type SessionSource, workersOf } from './session.js';
-import { asRollgateError } from './temporal-errors.js';
 
 /** The result of one setup check from {@link RollgateClient.diagnose}. */
 export interface Check {
@@ -66,13 +66,7 @@ async function checkNamespace(session: Session): Promise<Omit<Check, 'name'>> {
     return { ok: true, observed: `${namespace} exists` };
   } catch (error) {
     const known = asRollgateError(error, `namespace ${namespace}`);
-    if (known.code !== 'RUN_NOT_FOUND') throw known;
-    throw new RollgateError(
-      'TEMPORAL_UNREACHABLE',
-      `namespace ${namespace} does not exist on the Temporal server`,
-      `Set TEMPORAL_NAMESPACE to an existing namespace, or create the namespace with: temporal operator namespace create --namespace ${namespace}`,
-      { cause: error },
-    );
+    throw known.code === 'RUN_NOT_FOUND' ? noNamespace(namespace, error) : known;
   }
 }
 

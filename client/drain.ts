@@ -1,7 +1,8 @@
-import { setTimeout as delay } from 'node:timers/promises';
-import type { ControlInput, ErrorCode, NodeId, RunState } from '../core/index.js';
-import { drainedIn, errorCatalogue, failedWith, isOver, outcomeOf, RollgateError } from '../core/index.js';
+import type { ControlInput, NodeId, RunState } from '../core/index.js';
+import { drainedIn, failedWith, isOver, outcomeOf, RollgateError } from '../core/index.js';
 import { isByCaller } from '../core/plan/input.js';
+import { hasCode, isErrorCode } from '../temporal/errors.js';
+import { poll } from '../util/poll.js';
 import type { RunHandle, WaitOptions } from './run-handle.js';
 import type { StartDrainInput } from './run-start.js';
 
@@ -29,7 +30,7 @@ export async function drainNode(
     );
   }
   const handle = await runs.begin().catch(async (error: unknown) => {
-    if (!(error instanceof RollgateError) || error.code !== 'RUN_ALREADY_RUNNING') throw error;
+    if (!hasCode(error, 'RUN_ALREADY_RUNNING')) throw error;
     const there = await runs.get(cluster.name);
     const state = await there.status();
     if (isDrainOf(state, node) && !isOver(state)) return there;
@@ -72,11 +73,9 @@ export async function rejoinNode(
 
 function whyNot(state: RunState, what: string): RollgateError {
   const failure = failedWith(state) ?? state.cause;
-  const isKnown = (code: string | undefined): code is ErrorCode =>
-    code !== undefined && code in errorCatalogue;
   const left = state.leftUndone.map((l) => `; ${l.what}: ${l.command}`).join('');
   return new RollgateError(
-    isKnown(failure?.code) ? failure.code : 'STUCK',
+    failure && isErrorCode(failure.code) ? failure.code : 'STUCK',
     `${what}: ${failure?.message ?? `the run status is ${outcomeOf(state)}`}${left}`,
     failure?.remedy ?? `Check the run with: rollgate status ${state.run.cluster}`,
   );
@@ -89,24 +88,22 @@ async function until(
   { signal, timeoutMs = Infinity }: WaitOptions = {},
 ): Promise<RunState> {
   const deadline = performance.now() + timeoutMs;
-  for (;;) {
+  const read = (): Promise<RunState | undefined> => {
     signal?.throwIfAborted();
-    const state = await handle.status().catch((error: unknown) => {
+    return handle.status().catch((error: unknown) => {
       if (error instanceof RollgateError && error.retryable) return undefined;
       throw error;
     });
-    const left = deadline - performance.now();
-    // Its outcome stands before its workflow has ended.
-    if (state && isOver(state))
-      return handle.wait({ signal, ...(left < Infinity && { timeoutMs: Math.max(0, left) }) });
-    if (state && holds(state)) return state;
-    if (left <= 0) {
-      throw new RollgateError(
-        'WAIT_TIMED_OUT',
-        `timed out after ${timeoutMs / 1000} s waiting for ${handle.workflowId}`,
-        `The run continues in the background. Repeat the command to keep waiting, or use: rollgate watch ${handle.cluster}`,
-      );
-    }
-    await delay(Math.min(200, left), undefined, { signal });
-  }
+  };
+  const isDone = (s: RunState | undefined): boolean => s !== undefined && (isOver(s) || holds(s));
+  const state = await poll(read, isDone, { pollMs: 200, timeoutMs }, { signal });
+  // A run reports its outcome before its workflow closes, and the next run cannot start until then.
+  if (state && isOver(state))
+    return handle.wait({ signal, timeoutMs: Math.max(0, deadline - performance.now()) });
+  if (state && holds(state)) return state;
+  throw new RollgateError(
+    'WAIT_TIMED_OUT',
+    `timed out after ${timeoutMs / 1000} s waiting for ${handle.workflowId}`,
+    `The run continues in the background. Repeat the command to keep waiting, or use: rollgate watch ${handle.cluster}`,
+  );
 }

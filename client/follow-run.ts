@@ -1,50 +1,49 @@
 import type { WorkflowExecutionDescription } from '@temporalio/client';
 import type { ControlAction, ControlInput, ControlReply, RunState } from '../core/index.js';
-import { failedWith } from '../core/run/status.js';
+import { controlActions, failedWith, isOver } from '../core/index.js';
+import { hasCode } from '../temporal/errors.js';
 import { stateNow, waitForEnd } from './follow-workflow.js';
 import { type ToldRunState, withFormerNames } from './former-names.js';
 import { withLiveEvents } from './live-events.js';
-import { controlRun, type RunHandle, type RunKey, type WaitOptions } from './run-handle.js';
+import { type RunHandle, type RunKey, sendControl, type WaitOptions } from './run-handle.js';
 import type { SessionSource } from './session.js';
+import { storedStep } from './spec/former-spellings.js';
 
 /** A handle on the run whose first execution is `runId`. */
 export function followRun(sessions: SessionSource, run: RunKey): RunHandle {
-  const { cluster, workflowId, runId } = run;
-
-  const status = (): Promise<RunState> => stateNow(sessions, run, endedInTemporal, withLiveEvents);
-
-  const wait = (options?: WaitOptions): Promise<RunState> =>
-    waitForEnd<RunState>(
-      sessions,
-      run,
-      `The run continues in the background. To watch it, use: rollgate watch ${cluster}`,
-      options,
-    );
-
-  const told = async (options?: WaitOptions): Promise<ToldRunState> => withFormerNames(await wait(options));
-
-  const control = async (action: ControlAction, input: ControlInput = {}): Promise<ControlReply> =>
-    controlRun(await sessions.open(), run, action, input);
-
+  const commands = { status: `rollgate status ${run.cluster}`, list: 'rollgate list' };
+  const remedy = `The run continues in the background. To watch it, use: rollgate watch ${run.cluster}`;
+  const wait = async (options?: WaitOptions): Promise<ToldRunState> =>
+    withFormerNames(await waitForEnd<RunState>(sessions, run, remedy, options));
+  const control =
+    (action: ControlAction) =>
+    async (input: ControlInput = {}): Promise<ControlReply> => {
+      const stored = input.step === undefined ? input : { ...input, step: storedStep(input.step) };
+      return sendControl(await sessions.open(), { ...run, noun: 'run', ...commands }, action, stored);
+    };
+  const controls = Object.fromEntries(controlActions.map((action) => [action, control(action)]));
   return {
-    cluster,
-    workflowId,
-    runId,
-    status: async () => withFormerNames(await status()),
-    result: () => told(),
-    wait: told,
-    pause: (input) => control('pause', input),
-    resume: (input) => control('resume', input),
-    approve: (input) => control('approve', input),
-    reject: (input) => control('reject', input),
-    retry: (input) => control('retry', input),
-    skip: (input) => control('skip', input),
-    rollback: (input) => control('rollback', input),
-    abort: (input) => control('abort', input),
-    rejoin: (input) => control('rejoin', input),
-    proceed: (input) => control('proceed', input),
-    reschedule: (input) => control('reschedule', input),
+    ...run,
+    ...(controls as Record<ControlAction, ReturnType<typeof control>>),
+    status: async () => withFormerNames(await stateNow(sessions, run, endedInTemporal, withLiveEvents)),
+    result: () => wait(),
+    wait,
   };
+}
+
+/** Returns the run in progress on a cluster, if any. Errors such as `NO_WORKER` do not count as "no run". */
+export async function activeRun(
+  get: (cluster: string) => Promise<RunHandle>,
+  cluster: string,
+): Promise<{ readonly handle: RunHandle; readonly state: RunState } | undefined> {
+  try {
+    const handle = await get(cluster);
+    const state = await handle.status();
+    return isOver(state) ? undefined : { handle, state };
+  } catch (error) {
+    if (hasCode(error, 'RUN_NOT_FOUND')) return undefined;
+    throw error;
+  }
 }
 
 /** The last state of a run whose workflow did not end by itself: it says `running`, but nothing runs any more. */

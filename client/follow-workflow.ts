@@ -1,21 +1,21 @@
 import { setMaxListeners } from 'node:events';
-import { setTimeout as delay } from 'node:timers/promises';
 import type { WorkflowExecutionDescription, WorkflowHandle } from '@temporalio/client';
-import { QueryNotRegisteredError, WorkflowFailedError } from '@temporalio/client';
+import { QueryNotRegisteredError } from '@temporalio/client';
 import type { LoadedDataConverter } from '@temporalio/common';
-import { RollgateError, type RunState, statusQuery } from '../core/index.js';
-import { stateAtEnd } from '../temporal/run-end.js';
-import { answerMs, describeLatest, isOpen, type WaitOptions, type WorkflowKey } from './run-handle.js';
+import { RollgateError, statusQuery } from '../core/index.js';
+import { asRollgateError, grpcCode, grpcErrorIn } from '../temporal/errors.js';
+import { isOpen, readState, stateAtEnd, type WorkflowKey } from '../temporal/executions.js';
+import { poll, sleep } from '../util/poll.js';
+import { answerMs, describeLatest, type WaitOptions } from './run-handle.js';
 import { noWorker, requireWorker, type Session, type SessionSource } from './session.js';
-import { asRollgateError, grpcCode, grpcStatusOf } from './temporal-errors.js';
-
-/* Runs and trains alike answer a query with their state, and end with it: as their result, or inside their failure. */
 
 /** An answer that takes longer than this makes one ask whether there is a worker at all. */
 const slowMs = 1000;
 
-const endOf = <S>(execution: WorkflowHandle): Promise<S> =>
-  stateAtEnd(execution.result() as Promise<RunState>) as Promise<S>;
+/** `setTimeout` fires immediately if the delay is longer than this. */
+const maxTimerMs = 2 ** 31 - 1;
+
+const endOf = <S>(execution: WorkflowHandle): Promise<S> => stateAtEnd(execution.result() as Promise<S>);
 
 /**
  * @param cutOff turns the last state into a final one, if the workflow was closed externally
@@ -34,58 +34,72 @@ export async function stateNow<S>(
   const session = await sessions.open();
   try {
     const latest = await describeLatest(session, key);
-    const execution = session.client.workflow.getHandle(key.workflowId, latest.runId);
-    if (isOpen(latest)) {
-      const state = await query<S>(session, execution);
-      return (await whileOpen?.(state, latest, session.client.options.loadedDataConverter)) ?? state;
-    }
-    const { name } = latest.status;
-    if (name === 'COMPLETED' || name === 'CONTINUED_AS_NEW') return await endOf<S>(execution);
-    const ended = name === 'FAILED' ? await endOf<S>(execution).catch(unlessFailed) : undefined;
-    return ended ?? cutOff(await query<S>(session, execution), latest);
+    const { client } = session;
+    const state = await readState(client, latest, (handle) => query<S>(session, handle));
+    if (state !== undefined)
+      return whileOpen && isOpen(latest)
+        ? await whileOpen(state, latest, client.options.loadedDataConverter)
+        : state;
+    const execution = client.workflow.getHandle(key.workflowId, latest.runId);
+    // An execution that continued as new has an outdated state, so report the failure of its successor instead.
+    if (latest.status.name === 'CONTINUED_AS_NEW') return await endOf<S>(execution);
+    return cutOff(await query<S>(session, execution), latest);
   } catch (error) {
     throw asRollgateError(error, key.workflowId);
   }
 }
 
-function unlessFailed(error: unknown): undefined {
-  if (!(error instanceof WorkflowFailedError)) throw error;
-}
-
-/** The final state. @param goesOn the remedy when the time is over */
-export async function waitForEnd<S>(
+/** Waits for the final state of a workflow. The wait continues through Temporal outages. */
+export const waitForEnd = <S>(
   sessions: SessionSource,
   { workflowId, runId }: WorkflowKey,
-  goesOn: string,
-  options: WaitOptions = {},
-): Promise<S> {
-  const { signal, timeoutMs } = options;
-  const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(Math.ceil(timeoutMs));
-  const ends = AbortSignal.any([signal, timeout].filter((s) => s !== undefined));
-  // Each long poll of the SDK listens to it, and a run may take days.
-  setMaxListeners(0, ends);
-  for (;;) {
+  remedy: string,
+  options?: WaitOptions,
+): Promise<S> =>
+  waitForWorkflow({ ...options, workflowId, remedy, pollMs: 1000 }, async (signal) => {
     try {
-      const session = await sessions.open();
-      ends.throwIfAborted();
-      const ended = session.connection.withAbortSignal(ends, () =>
-        endOf<S>(session.client.workflow.getHandle(workflowId, runId)),
-      );
-      // The SDK does not see a signal that is aborted between two of its long polls.
-      return await Promise.race([ended, aborted(ends)]);
+      const { client, connection } = await sessions.open();
+      signal.throwIfAborted();
+      const execution = client.workflow.getHandle(workflowId, runId);
+      return await connection.withAbortSignal(signal, () => endOf<S>(execution));
     } catch (error) {
-      if (signal?.aborted) throw signal.reason;
-      if (timeout?.aborted)
-        throw new RollgateError(
-          'WAIT_TIMED_OUT',
-          `timed out after ${(timeoutMs ?? 0) / 1000} s waiting for ${workflowId} to finish`,
-          goesOn,
-        );
       const known = asRollgateError(error, workflowId);
       if (known.code !== 'TEMPORAL_UNREACHABLE') throw known;
-      // The run outlives an outage of Temporal, and so does the wait for it.
-      await delay(1000);
+      return undefined;
     }
+  });
+
+/**
+ * Repeats `attempt` until it returns a state. The timeout and the signal also end the wait during an attempt, because the
+ * SDK misses a signal that is aborted between two long polls.
+ *
+ * @throws `WAIT_TIMED_OUT` with the given remedy, or the abort reason.
+ */
+export async function waitForWorkflow<S>(
+  options: WaitOptions & { readonly workflowId: string; readonly remedy: string; readonly pollMs: number },
+  attempt: (signal: AbortSignal) => Promise<S | undefined>,
+): Promise<S> {
+  const { workflowId, remedy, pollMs, timeoutMs = Infinity } = options;
+  const finished = new AbortController();
+  const signal = AbortSignal.any([finished.signal, options.signal].filter((s) => s !== undefined));
+  // Each long poll of the SDK adds a listener, and a run can take days.
+  setMaxListeners(0, signal);
+  const expire = async (): Promise<never> => {
+    for (let left = timeoutMs; left > 0; left -= maxTimerMs) await sleep(Math.min(left, maxTimerMs), signal);
+    const message = `timed out after ${timeoutMs / 1000} s waiting for ${workflowId} to finish`;
+    throw new RollgateError('WAIT_TIMED_OUT', message, remedy);
+  };
+  const hasState = (state: S | undefined): boolean => state !== undefined;
+  try {
+    return (await Promise.race([
+      poll(() => attempt(signal), hasState, { pollMs }, { signal }),
+      expire(),
+    ])) as S;
+  } catch (error) {
+    options.signal?.throwIfAborted();
+    throw error;
+  } finally {
+    finished.abort();
   }
 }
 
@@ -96,10 +110,10 @@ async function query<S>(session: Session, execution: WorkflowHandle): Promise<S>
       execution.query<S>(statusQuery),
     );
     // Temporal holds a query for a worker that may come; without one we need not wait for the deadline.
-    const unserved = delay(slowMs, undefined, { signal: over.signal }).then(() => requireWorker(session));
+    const unserved = sleep(slowMs, over.signal).then(() => requireWorker(session));
     return await Promise.race([asked, unserved.then(() => asked)]);
   } catch (error) {
-    const grpc = grpcStatusOf(error);
+    const grpc = grpcErrorIn(error)?.code;
     if (grpc === grpcCode.deadlineExceeded || grpc === grpcCode.failedPrecondition) {
       throw noWorker(session, `the ${statusQuery} query for ${execution.workflowId} received no response`);
     }
@@ -114,10 +128,3 @@ async function query<S>(session: Session, execution: WorkflowHandle): Promise<S>
     over.abort();
   }
 }
-
-const aborted = (signal: AbortSignal): Promise<never> =>
-  new Promise((_, reject) => {
-    const stop = (): void => reject(new Error('aborted'));
-    if (signal.aborted) stop();
-    else signal.addEventListener('abort', stop, { once: true });
-  });

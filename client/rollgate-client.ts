@@ -1,4 +1,4 @@
-import { type Connection, WorkflowNotFoundError } from '@temporalio/client';
+import type { Connection } from '@temporalio/client';
 import {
   type ClusterFormationSpec,
   type ClusterSpec,
@@ -22,29 +22,29 @@ import {
   workflowTypes,
 } from '../core/index.js';
 import type { RunMark } from '../core/train/state.js';
+import { rethrowFor } from '../temporal/errors.js';
+import { describeIfExists, firstRunIdOf, isOpen } from '../temporal/executions.js';
+import { attributeOf, kindsOfRuns, type RunStart, runStartOf } from '../temporal/runs.js';
 import { type Check, diagnose } from './diagnose.js';
 import { drainNode, rejoinNode, type RejoinOptions } from './drain.js';
 import { followRun } from './follow-run.js';
-import { firstRunIdOf, isOpen, type RunHandle, runToEnd, type WaitOptions } from './run-handle.js';
-import { attributeKeys, isRun, listRuns, type RunFilter, type RunListing } from './run-list.js';
+import { type RunHandle, runToEnd, type WaitOptions } from './run-handle.js';
+import { listRuns, type RunFilter, type RunListing } from './run-list.js';
 import {
-  announced,
   drainRun,
   pipelineRun,
-  type RunStart,
   type StartDrainInput,
   type StartFormationInput,
   type StartGrowthInput,
   type StartInput,
   type StartMigrationInput,
   type StartPipelineInput,
-  startRun,
   type StartStorageChangeInput,
   type StartSwitchInput,
+  submitRun,
 } from './run-start.js';
 import { createSessionSource, type WorkerSeen, workersOf } from './session.js';
 import type { TrainSpecs } from './spec/train-problems.js';
-import { asRollgateError } from './temporal-errors.js';
 import { followTrain, getTrain, type TrainHandle } from './train/handle.js';
 import { listTrains, type TrainListing } from './train/list.js';
 import { planTrain, type TrainPlan } from './train/plan.js';
@@ -303,11 +303,8 @@ export interface RollgateClient {
 export function createRollgateClient(options: RollgateClientOptions = {}): RollgateClient {
   const sessions = createSessionSource({ ...options, taskQueue: options.taskQueue ?? defaultTaskQueue });
 
-  async function begin(run: RunStart): Promise<RunHandle> {
-    const runId = await startRun(await sessions.open(), run);
-    const { name } = run.cluster;
-    return followRun(sessions, { cluster: name, workflowId: workflowIdOf(name), runId });
-  }
+  const begin = async (run: RunStart): Promise<RunHandle> =>
+    followRun(sessions, await submitRun(await sessions.open(), run));
 
   /** A short workflow, which changes nothing and is over with its answer. */
   const ask = async <T>(
@@ -328,20 +325,15 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
       : workflowIdOf(clusterOrWorkflowId);
     const session = await sessions.open();
     const about = runId === undefined ? workflowId : `${workflowId} ${runId}`;
-    try {
-      const found = await session.client.workflow.getHandle(workflowId, runId).describe();
-      if (!isRun(found.type)) throw notARun(about, found.type);
-      const cluster = found.typedSearchAttributes.get(attributeKeys.cluster);
-      const { train } = (found.memo?.['train'] ?? {}) as Partial<RunMark>;
-      const handle = followRun(sessions, {
-        cluster: cluster ?? workflowId.slice(workflowIdOf('').length),
-        workflowId,
-        runId: firstRunIdOf(found),
-      });
-      return train === undefined ? handle : { ...handle, train };
-    } catch (error) {
-      throw asRollgateError(error, about);
-    }
+    const found = await session.client.workflow
+      .getHandle(workflowId, runId)
+      .describe()
+      .catch(rethrowFor(about));
+    if (!kindsOfRuns.has(found.type)) throw notARun(about, found.type);
+    const cluster = attributeOf(found, 'cluster') ?? workflowId.slice(workflowIdOf('').length);
+    const { train } = (found.memo?.['train'] ?? {}) as Partial<RunMark>;
+    const handle = followRun(sessions, { cluster, workflowId, runId: firstRunIdOf(found) });
+    return train === undefined ? handle : { ...handle, train };
   };
 
   const plan: RollgateClient['plan'] = (cluster, upgrade) => {
@@ -351,24 +343,21 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
 
   async function isBusy(cluster: string): Promise<boolean> {
     const { client } = await sessions.open();
-    try {
-      return isOpen(await client.workflow.getHandle(workflowIdOf(cluster)).describe());
-    } catch (error) {
-      if (error instanceof WorkflowNotFoundError) return false;
-      throw asRollgateError(error, workflowIdOf(cluster));
-    }
+    const handle = client.workflow.getHandle(workflowIdOf(cluster));
+    const latest = await describeIfExists(handle).catch(rethrowFor(handle.workflowId));
+    return latest !== undefined && isOpen(latest);
   }
 
   return {
     plan,
 
-    start: (input) => begin(announced(input)),
-    startSwitch: (input) => begin(announced(input)),
-    startFormation: (input) => begin(announced(input)),
+    start: (input) => begin(runStartOf(input)),
+    startSwitch: (input) => begin(runStartOf(input)),
+    startFormation: (input) => begin(runStartOf(input)),
     startPipeline: (input) => begin(pipelineRun(input)),
-    startMigration: (input) => begin(announced(input)),
-    startGrowth: (input) => begin(announced(input)),
-    startStorageChange: (input) => begin(announced(input)),
+    startMigration: (input) => begin(runStartOf(input)),
+    startGrowth: (input) => begin(runStartOf(input)),
+    startStorageChange: (input) => begin(runStartOf(input)),
     planGrowth: (input) => ask<Plan>('planGrowth', 'plan adding or rebuilding nodes', input),
     planStorageChange: (input) => ask<Plan>('planStorageChange', 'plan the storage change', input),
 
@@ -436,14 +425,7 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
       );
     },
 
-    workers: async () => {
-      try {
-        return await workersOf(await sessions.open());
-      } catch (error) {
-        throw asRollgateError(error, 'the list of workers');
-      }
-    },
-
+    workers: () => sessions.open().then(workersOf).catch(rethrowFor('the list of workers')),
     diagnose: () => diagnose(sessions),
     close: () => sessions.close(),
   };

@@ -5,17 +5,11 @@ import {
   WorkflowUpdateFailedError,
   WorkflowUpdateRPCTimeoutOrCancelledError,
 } from '@temporalio/client';
-import {
-  type ControlAction,
-  type ControlInput,
-  type ControlReply,
-  messageOf,
-  RollgateError,
-} from '../core/index.js';
+import { type ControlInput, type ControlReply, messageOf, RollgateError } from '../core/index.js';
+import { asRollgateError } from '../temporal/errors.js';
+import { firstRunIdOf, isOpen, sendUpdate, type WorkflowKey } from '../temporal/executions.js';
 import type { ToldRunState } from './former-names.js';
 import { noWorker, requireWorker, type Session, unclaimedTask } from './session.js';
-import { storedStep } from './spec/former-spellings.js';
-import { asRollgateError } from './temporal-errors.js';
 
 /** Limits how long a method waits. Neither option stops the run or release train. */
 export interface WaitOptions {
@@ -118,19 +112,6 @@ export interface RunHandle {
   reschedule(input: ControlInput): Promise<ControlReply>;
 }
 
-export const controlRun = (
-  session: Session,
-  run: RunKey,
-  action: ControlAction,
-  input: ControlInput,
-): Promise<ControlReply> =>
-  sendControl(
-    session,
-    { ...run, noun: 'run', status: `rollgate status ${run.cluster}`, list: 'rollgate list' },
-    action,
-    input.step === undefined ? input : { ...input, step: storedStep(input.step) },
-  );
-
 /** A run or a train, with the commands that show it and its like. */
 interface Steered extends WorkflowKey {
   readonly noun: 'run' | 'train';
@@ -145,18 +126,11 @@ export async function sendControl(
   action: string,
   input: object,
 ): Promise<ControlReply> {
-  // The first execution's id keeps a control from reaching a later run of the same cluster.
-  const chain = session.client.workflow.getHandle(run.workflowId, undefined, {
-    firstExecutionRunId: run.runId,
-  });
   try {
     await requireOpen(session, run, action);
     await requireWorker(session);
     return await session.connection.withDeadline(Date.now() + answerMs, () =>
-      chain.executeUpdate<ControlReply, [object]>(action, {
-        args: [input],
-        updateId: randomUUID(),
-      }),
+      sendUpdate(session.client, run, action, input),
     );
   } catch (error) {
     throw controlError(error, session, run, action);
@@ -251,28 +225,12 @@ export async function runToEnd<T>(
   }
 }
 
-/** Which run or train: that of the chain of executions whose first has the id `runId`. */
-export interface WorkflowKey {
-  readonly workflowId: string;
-  readonly runId: string;
-}
-
 export interface RunKey extends WorkflowKey {
   readonly cluster: string;
 }
 
 /** A worker answers within milliseconds; one that was killed is replaced within seconds. */
 export const answerMs = 10_000;
-
-/** The id of the first execution of a chain that continues as new: what the run calls its id. */
-export const firstRunIdOf = (description: WorkflowExecutionDescription): string => {
-  const first = description.raw.workflowExecutionInfo?.firstRunId;
-  return first === undefined || first === null || first === '' ? description.runId : first;
-};
-
-/** Temporal itself can pause a workflow; that one is not over. */
-export const isOpen = ({ status }: WorkflowExecutionDescription): boolean =>
-  status.name === 'RUNNING' || status.name === 'PAUSED';
 
 /** The newest execution of the run's own chain, also when a later run of the cluster has taken the workflow id. */
 export async function describeLatest(

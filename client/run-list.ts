@@ -1,4 +1,3 @@
-import { defineSearchAttributeKey, SearchAttributeType } from '@temporalio/common';
 import type { WorkflowExecutionInfo } from '@temporalio/client';
 import {
   type Phase,
@@ -8,37 +7,13 @@ import {
   searchAttributes,
   withoutSearchAttributes,
   workflowIdOf,
-  workflowTypes,
 } from '../core/index.js';
-import { runKinds } from '../core/kinds/registry.js';
+import { asRollgateError, hasCode, lacksSearchAttribute } from '../temporal/errors.js';
+import { attributeOf, kindsOfRuns } from '../temporal/runs.js';
 import { followRun } from './follow-run.js';
 import { endings, finished, type FormerPhase } from './former-names.js';
 import type { RunHandle } from './run-handle.js';
-import type { SessionSource } from './session.js';
-import { asRollgateError, lacksSearchAttribute } from './temporal-errors.js';
-
-type Keyword = typeof SearchAttributeType.KEYWORD;
-
-// Its type is written out, because the SDK does not export its name.
-const key = (name: string): { name: string; type: Keyword } =>
-  defineSearchAttributeKey(name, SearchAttributeType.KEYWORD);
-
-/** The search attributes of every run, typed for the SDK. */
-export const attributeKeys = {
-  cluster: key(searchAttributes.cluster),
-  system: key(searchAttributes.system),
-  phase: key(searchAttributes.phase),
-  target: key(searchAttributes.target),
-};
-
-/** Workflow type → the kind of its runs. */
-const kindsOfRuns: ReadonlyMap<string, RunListing['kind']> = new Map([
-  ...(Object.keys(runKinds) as RunState['kind'][]).map((kind) => [runKinds[kind].workflow, kind] as const),
-  [workflowTypes.pipeline, 'Pipeline'] as const,
-]);
-
-/** Whether workflows of this type are runs; the others plan and inspect. */
-export const isRun = (workflowType: string): boolean => kindsOfRuns.has(workflowType);
+import type { Session, SessionSource } from './session.js';
 
 /** Selects the runs that {@link RollgateClient.list} returns. */
 export interface RunFilter {
@@ -88,26 +63,16 @@ export async function listRuns(sessions: SessionSource, filter: RunFilter): Prom
   const { limit = 50 } = filter;
   const terms = [
     `WorkflowType IN (${[...kindsOfRuns.keys()].map((type) => `'${type}'`).join(', ')})`,
-    `ExecutionStatus != 'ContinuedAsNew'`,
     ...(filter.cluster === undefined ? [] : [`WorkflowId = '${workflowIdOf(named(filter.cluster))}'`]),
     ...(filter.phase === finished
       ? [`${searchAttributes.phase} IN (${endings.map((phase) => `'${phase}'`).join(', ')})`]
       : equals(searchAttributes.phase, filter.phase)),
   ];
-  const runs: Promise<RunListing>[] = [];
-  if (limit < 1) return [];
   try {
-    const found = session.client.workflow.list({
-      query: terms.join(' AND '),
-      pageSize: Math.min(limit, 200),
-    });
-    for await (const run of found) {
+    const runs = (await listWorkflows(session, terms, limit)).flatMap((run) => {
       const kind = kindsOfRuns.get(run.type);
-      // Only these were asked for.
-      if (!kind) continue;
-      runs.push(listingOf(sessions, run, kind));
-      if (runs.length >= limit) break;
-    }
+      return kind ? [listingOf(sessions, run, kind)] : [];
+    });
     return await Promise.all(runs);
   } catch (error) {
     if (lacksSearchAttribute(error)) throw notSearchable(session.namespace, error);
@@ -115,27 +80,43 @@ export async function listRuns(sessions: SessionSource, filter: RunFilter): Prom
   }
 }
 
+/** Lists the last execution of each workflow that matches all of the query terms. */
+export async function listWorkflows(
+  { client }: Session,
+  terms: readonly string[],
+  limit: number,
+): Promise<WorkflowExecutionInfo[]> {
+  const query = [...terms, `ExecutionStatus != 'ContinuedAsNew'`].join(' AND ');
+  const found: WorkflowExecutionInfo[] = [];
+  if (limit < 1) return found;
+  for await (const workflow of client.workflow.list({ query, pageSize: Math.min(limit, 200) })) {
+    found.push(workflow);
+    if (found.length >= limit) break;
+  }
+  return found;
+}
+
 async function listingOf(
   sessions: SessionSource,
   run: WorkflowExecutionInfo,
   kind: RunListing['kind'],
 ): Promise<RunListing> {
-  const { workflowId, typedSearchAttributes: attributes } = run;
+  const { workflowId } = run;
   const first = run.raw.firstRunId ?? '';
   const runId = first === '' ? run.runId : first;
-  const cluster = attributes.get(attributeKeys.cluster) ?? workflowId.slice(workflowIdOf('').length);
+  const cluster = attributeOf(run, 'cluster') ?? workflowId.slice(workflowIdOf('').length);
   const said = run.memo?.[withoutSearchAttributes] as { system?: string; target?: string } | undefined;
   return {
     workflowId,
     runId,
     cluster,
-    system: attributes.get(attributeKeys.system) ?? said?.system ?? '',
+    system: attributeOf(run, 'system') ?? said?.system ?? '',
     kind,
-    target: attributes.get(attributeKeys.target) ?? said?.target ?? '',
+    target: attributeOf(run, 'target') ?? said?.target ?? '',
     ...pipelineIn(run.memo),
     phase: said
       ? await phaseSaid(followRun(sessions, { cluster, workflowId, runId }))
-      : (attributes.get(attributeKeys.phase) ?? ''),
+      : (attributeOf(run, 'phase') ?? ''),
     workflow: run.status.name.toLowerCase(),
     startedAt: run.startTime.toISOString(),
     endedAt: run.closeTime?.toISOString(),
@@ -147,7 +128,7 @@ async function phaseSaid(run: RunHandle): Promise<string> {
   try {
     return phaseOf(await run.status());
   } catch (error) {
-    if (error instanceof RollgateError && error.code === 'NO_WORKER') return 'unknown';
+    if (hasCode(error, 'NO_WORKER')) return 'unknown';
     throw error;
   }
 }

@@ -1,29 +1,25 @@
-import { WorkflowExecutionAlreadyStartedError, type WorkflowStartOptions } from '@temporalio/client';
-import { TypedSearchAttributes } from '@temporalio/common';
 import {
   type ClusterSpec,
   type FormationRunSpec,
-  type InputOfEvery,
   type MigrationRunSpec,
   NodeDrainSpec,
   type NodeId,
   type PipelineInput,
   type PipelineSpec,
   RollgateError,
-  type RunSpec,
-  type RunState,
+  searchAttributes,
   type StageSpec,
   type SwitchRunSpec,
   type UpgradeRunSpec,
-  withoutSearchAttributes,
   workflowIdOf,
   workflowTypes,
 } from '../core/index.js';
 import { kindOfSpec } from '../core/kinds/registry.js';
 import type { GrowthRunSpec, StorageRunSpec } from '../core/run/specs.js';
-import { attributeKeys } from './run-list.js';
+import { lacksSearchAttribute, rethrowFor } from '../temporal/errors.js';
+import { type RunStart, runStartOf, startRun } from '../temporal/runs.js';
+import type { RunKey } from './run-handle.js';
 import { requireWorker, type Session } from './session.js';
-import { asRollgateError, lacksSearchAttribute } from './temporal-errors.js';
 
 interface Expecting {
   /** The hash of the plan that you reviewed. If the plan has changed, the run stops without making changes. */
@@ -63,14 +59,6 @@ export function pipelineRun({ cluster, pipeline, stages, expectPlan }: StartPipe
     memo: { pipeline: pipeline.name, stages: pipeline.stages, to: goals },
     input: { cluster, pipeline, stages, expectPlan } satisfies PipelineInput,
   };
-}
-
-/** The start of a run, as its kind announces it. */
-export function announced(input: RunSpec & InputOfEvery & { readonly rollback?: boolean }): RunStart {
-  const { cluster } = input;
-  const { workflow: type, start } = kindOfSpec(input);
-  const { target, aim, memo } = start(input, input.rollback);
-  return { type, cluster, target, summary: `${cluster.name}: ${cluster.system} ${aim}`, memo, input };
 }
 
 /** The input for adding or rebuilding nodes. Use {@link checkGrowth} to build it from configuration files. */
@@ -123,66 +111,29 @@ export function drainRun({
     onFailure: 'rollback',
     probe: { enabled: false },
   });
-  return announced({ cluster, drain });
-}
-
-/** The workflow of one run, and how it is shown. */
-export interface RunStart {
-  readonly type: string;
-  readonly cluster: ClusterSpec;
-  /** Where it is going, in a few words; a search attribute. */
-  readonly target: string;
-  readonly summary: string;
-  readonly memo: Readonly<Record<string, unknown>>;
-  readonly input: InputOfEvery | PipelineInput;
+  return runStartOf({ cluster, drain });
 }
 
 /**
- * @returns the id of the run: that of the first execution
- * @throws RollgateError `RUN_ALREADY_RUNNING`; `NO_WORKER` when the namespace has never had a worker of rollgate
+ * Starts a run on behalf of a client, which does not know whether the search attributes are registered.
+ *
+ * @throws `RUN_ALREADY_RUNNING`, or `NO_WORKER` if the attributes are missing and no worker is available.
  */
-export async function startRun(session: Session, run: RunStart): Promise<string> {
-  const { cluster, target } = run;
-  const workflowId = workflowIdOf(cluster.name);
-  const start = async (
-    shown: Pick<WorkflowStartOptions, 'memo' | 'typedSearchAttributes'>,
-  ): Promise<string> => {
-    const handle = await session.client.workflow.start<(input: unknown) => Promise<RunState>>(run.type, {
-      workflowId,
-      taskQueue: session.taskQueue,
-      workflowIdConflictPolicy: 'FAIL',
-      workflowIdReusePolicy: 'ALLOW_DUPLICATE',
-      staticSummary: run.summary,
-      ...shown,
-      args: [run.input],
-    });
-    return handle.firstExecutionRunId;
-  };
-  try {
-    return await start({
-      memo: run.memo,
-      typedSearchAttributes: new TypedSearchAttributes([
-        { key: attributeKeys.cluster, value: cluster.name },
-        { key: attributeKeys.system, value: cluster.system },
-        { key: attributeKeys.target, value: target },
-        { key: attributeKeys.phase, value: 'planning' },
-      ]),
-    }).catch(async (error: unknown) => {
+export async function submitRun(session: Session, run: RunStart): Promise<RunKey> {
+  const cluster = run.cluster.name;
+  const workflowId = workflowIdOf(cluster);
+  const runId = await startRun(session, run)
+    .catch(async (error: unknown) => {
       if (!lacksSearchAttribute(error)) throw error;
-      // It adds them at its start, where it may: one that is there could not.
+      // Workers register the attributes at startup. If a worker is running, it was unable to register them.
       await requireWorker(session);
-      const said = { system: cluster.system, target };
-      return start({ memo: { ...run.memo, [withoutSearchAttributes]: said } });
-    });
-  } catch (error) {
-    if (error instanceof WorkflowExecutionAlreadyStartedError) {
-      throw new RollgateError(
-        'RUN_ALREADY_RUNNING',
-        `cluster ${cluster.name} already has a run in progress (${workflowId})`,
-        `Wait for the run to finish with "rollgate watch ${cluster.name}", or stop it with "rollgate abort ${cluster.name}".`,
-        { cause: error },
-      );
-    }
-    throw asRollgateError(error, workflowId);
-  }
+      return startRun({ ...session, missing: Object.values(searchAttributes) }, run);
+    })
+    .catch(rethrowFor(workflowId));
+  if (runId !== undefined) return { cluster, workflowId, runId };
+  throw new RollgateError(
+    'RUN_ALREADY_RUNNING',
+    `cluster ${cluster} already has a run in progress (${workflowId})`,
+    `Wait for the run to finish with "rollgate watch ${cluster}", or stop it with "rollgate abort ${cluster}".`,
+  );
 }

@@ -1,14 +1,14 @@
-import { setTimeout as delay } from 'node:timers/promises';
 import {
   Client,
   type Connection,
   type WorkflowExecutionDescription,
   type WorkflowHandle,
 } from '@temporalio/client';
-import proto from '@temporalio/proto';
 import { RollgateError } from '../core/index.js';
 import { loadCodec } from '../registry/codec.js';
 import { connectTemporal } from '../temporal/connection.js';
+import { sleepUnlessAborted, waitUntil } from '../util/poll.js';
+import proto from '@temporalio/proto';
 
 /** An open connection to Temporal, and where runs live in it. */
 export interface Session {
@@ -65,7 +65,7 @@ export function createSessionSource(options: {
   };
 }
 
-const { TASK_QUEUE_TYPE_WORKFLOW, TASK_QUEUE_TYPE_ACTIVITY } = proto.temporal.api.enums.v1.TaskQueueType;
+const { TASK_QUEUE_TYPE_WORKFLOW } = proto.temporal.api.enums.v1.TaskQueueType;
 const { PENDING_WORKFLOW_TASK_STATE_STARTED } = proto.temporal.api.enums.v1.PendingWorkflowTaskState;
 const { PENDING_ACTIVITY_STATE_SCHEDULED } = proto.temporal.api.enums.v1.PendingActivityState;
 
@@ -81,14 +81,11 @@ export interface WorkerSeen {
  * Workers that have polled the task queue lately. Temporal forgets a poller only after five minutes, so one in
  * this list may be dead; none in it is certain.
  */
-export async function workersOf(
-  session: Session,
-  kind: 'workflow' | 'activity' = 'workflow',
-): Promise<readonly WorkerSeen[]> {
+export async function workersOf(session: Session): Promise<readonly WorkerSeen[]> {
   const { pollers } = await session.connection.workflowService.describeTaskQueue({
     namespace: session.namespace,
     taskQueue: { name: session.taskQueue },
-    taskQueueType: kind === 'workflow' ? TASK_QUEUE_TYPE_WORKFLOW : TASK_QUEUE_TYPE_ACTIVITY,
+    taskQueueType: TASK_QUEUE_TYPE_WORKFLOW,
   });
   return pollers.map((p) => ({
     identity: p.identity ?? '',
@@ -108,11 +105,9 @@ const graceMs = 2000;
 
 /** @throws RollgateError `NO_WORKER` when nobody has polled the queue lately, nor begins to within 2 s */
 export async function requireWorker(session: Session): Promise<void> {
-  const deadline = performance.now() + graceMs;
-  while ((await workersOf(session)).length === 0) {
-    if (performance.now() >= deadline) throw noWorker(session, 'the queue has not been polled recently');
-    await delay(200);
-  }
+  const isPolled = async (): Promise<boolean> => (await workersOf(session)).length > 0;
+  if (!(await waitUntil(isPolled, { pollMs: 200, timeoutMs: graceMs })))
+    throw noWorker(session, 'the queue has not been polled recently');
 }
 
 /** Longer than a worker needs to be started again, short enough for a person who waits. */
@@ -147,9 +142,7 @@ export async function unclaimedTask(
     if (performance.now() - since >= unclaimedMs) {
       return noWorker(session, 'a queued task was not picked up within 8 s');
     }
-    await delay(1000, undefined, { signal }).catch((error: unknown) => {
-      if (!signal.aborted) throw error;
-    });
+    await sleepUnlessAborted(1000, signal);
   }
   return undefined;
 }

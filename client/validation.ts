@@ -1,5 +1,6 @@
-import { isOver, RollgateError, type RunState, type ValidationInput } from '../core/index.js';
+import { RollgateError, type RunState, type ValidationInput } from '../core/index.js';
 import { flowing } from '../core/kinds/major-upgrade/phases.js';
+import { activeRun } from './follow-run.js';
 import type { RunHandle } from './run-handle.js';
 
 /** How many names of cuts there may be beside each other: two comparisons at once do not share one. */
@@ -59,17 +60,11 @@ export async function requireNoRun(
   get: (cluster: string) => Promise<RunHandle>,
   cluster: string,
 ): Promise<void> {
-  let state: RunState;
-  try {
-    state = await (await get(cluster)).status();
-  } catch (error) {
-    if (error instanceof RollgateError && error.code === 'RUN_NOT_FOUND') return;
-    throw error;
-  }
-  if (isOver(state)) return;
+  const active = await activeRun(get, cluster);
+  if (!active) return;
   throw new RollgateError(
     'RUN_ALREADY_RUNNING',
-    `cluster ${cluster} has a run in progress (${state.run.workflowId})`,
+    `cluster ${cluster} has a run in progress (${active.state.run.workflowId})`,
     `To roll back the run and remove the objects that it created, use: rollgate rollback ${cluster}`,
   );
 }

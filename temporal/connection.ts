@@ -1,8 +1,9 @@
-import { Connection, isGrpcServiceError } from '@temporalio/client';
+import { Connection } from '@temporalio/client';
 import { type ClientConnectConfig, loadClientConnectConfig } from '@temporalio/envconfig';
-import proto from '@temporalio/proto';
 import type { NativeConnectionOptions } from '@temporalio/worker';
 import { messageOf, RollgateError, searchAttributes } from '../core/index.js';
+import { grpcCode, grpcErrorIn } from './errors.js';
+import proto from '@temporalio/proto';
 
 /** Long enough for TLS across a continent, short enough that nobody wonders whether it hangs. */
 const connectTimeoutMs = 5000;
@@ -83,9 +84,6 @@ const badConfiguration = (error: unknown): RollgateError =>
     { cause: error },
   );
 
-/** gRPC status code of a search by an attribute that is not there. */
-const invalidArgument = 3;
-
 /** gRPC status codes of a server that answers, but not to us. */
 const refusals: Readonly<Record<number, string>> = { 7: 'permission denied', 16: 'not authenticated' };
 
@@ -106,11 +104,6 @@ function unreachable(address: string, error: unknown): RollgateError {
     'Set TEMPORAL_ADDRESS to a running server, and set TEMPORAL_TLS or TEMPORAL_API_KEY if the server requires them. To start a development server, run: temporal server start-dev --db-filename temporal.db',
     { cause: error },
   );
-}
-
-function grpcErrorIn(error: unknown): { code: number; details: string } | undefined {
-  if (isGrpcServiceError(error)) return error;
-  return error instanceof Error && error.cause !== undefined ? grpcErrorIn(error.cause) : undefined;
 }
 
 /**
@@ -144,7 +137,7 @@ export async function missingSearchAttributes(
     try {
       await connection.workflowService.countWorkflowExecutions({ namespace, query: `${name} = 'none'` });
     } catch (error) {
-      if (grpcErrorIn(error)?.code !== invalidArgument) throw error;
+      if (grpcErrorIn(error)?.code !== grpcCode.invalidArgument) throw error;
       missing.push(name);
     }
   }

@@ -1,17 +1,11 @@
 import { Context } from '@temporalio/activity';
 import type { Connection } from '@temporalio/client';
 import type { ActivityDependencies } from '../activities/index.js';
-import { runKinds } from '../core/kinds/registry.js';
-import { type Holder, workflowIdOf, workflowTypes } from '../core/index.js';
+import { type Holder, workflowIdOf } from '../core/index.js';
+import { grpcCode } from './errors.js';
+import { kindsOfRuns } from './runs.js';
 
 const requestTimeoutMs = 10_000;
-const grpcNotFound = 5;
-
-/** The workflow types of runs, as opposed to standalone plans and inspections. */
-const runTypes: readonly string[] = [
-  workflowTypes.pipeline,
-  ...Object.values(runKinds).map((kind) => kind.workflow),
-];
 
 /** Asks Temporal whether the run that holds a lock has ended. If Temporal does not answer, the call fails. */
 export function createWorkflowLookup(
@@ -39,7 +33,7 @@ export function createWorkflowLookup(
       // The workflow ID may have been reused. Older servers do not report the first run ID.
       return !info?.closeTime && ['', firstRunIdOf(lock)].includes(info?.firstRunId ?? '');
     } catch (error) {
-      if (error instanceof Error && 'code' in error && error.code === grpcNotFound) return false;
+      if (error instanceof Error && 'code' in error && error.code === grpcCode.notFound) return false;
       throw error;
     }
   }
@@ -49,7 +43,7 @@ export function createWorkflowLookup(
     async otherRunning(lock) {
       const { workflowType = '' } = Context.current().info;
       // A standalone plan describes the run that `rollgate start` would start.
-      const own = runTypes.includes(workflowType) ? ownId() : workflowIdOf(lock.cluster);
+      const own = kindsOfRuns.has(workflowType) ? ownId() : workflowIdOf(lock.cluster);
       const workflowId = await workflowIdOfLock(lock);
       // Temporal allows one open execution for a workflow ID, so any other run with the caller's ID has ended.
       return workflowId !== own && (await isOpen(workflowId, lock)) ? workflowId : undefined;

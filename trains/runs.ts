@@ -1,40 +1,20 @@
-import { randomUUID } from 'node:crypto';
-import { setTimeout as delay } from 'node:timers/promises';
 import {
   type Client,
   type Connection,
-  WorkflowExecutionAlreadyStartedError,
   type WorkflowExecutionDescription,
   type WorkflowExecutionInfo,
-  WorkflowFailedError,
   WorkflowNotFoundError,
   WorkflowUpdateFailedError,
 } from '@temporalio/client';
-import { defineSearchAttributeKey, SearchAttributeType } from '@temporalio/common';
-import type { ControlInput, ControlReply, RunState } from '../core/index.js';
-import {
-  failedWith,
-  phaseOf,
-  searchAttributes,
-  statusQuery,
-  waitingPhases,
-  waitsFor,
-  windowAwaited,
-} from '../core/index.js';
-import { withoutSearchAttributes, workflowIdOf } from '../core/index.js';
-import { kindOfSpec } from '../core/kinds/registry.js';
+import type { RunState } from '../core/index.js';
+import { failedWith, phaseOf, waitingPhases, waitsFor, windowAwaited } from '../core/index.js';
+import { workflowIdOf } from '../core/index.js';
 import type { TrainRuns } from '../core/ports/train.js';
 import { isRunEndingRejection } from '../core/run/control.js';
-import { type RunMark, type RunWait, type SeenRun, trainAttribute } from '../core/train/state.js';
-import { stateIn } from '../temporal/run-end.js';
-
-interface Temporal {
-  readonly client: Client;
-  readonly connection: Connection;
-  readonly taskQueue: string;
-  /** Search attributes that the namespace lacks: a start that names one is refused. */
-  readonly missing: readonly string[];
-}
+import type { RunMark, RunWait, SeenRun } from '../core/train/state.js';
+import { describeIfExists, firstRunIdOf, isOpen, readState, sendUpdate } from '../temporal/executions.js';
+import { attributeOf, runStartOf, type StartContext, startRun } from '../temporal/runs.js';
+import { poll } from '../util/poll.js';
 
 /** For one call, ms. */
 const answerMs = 15_000;
@@ -43,44 +23,30 @@ const skewMs = 300_000;
 /** Lists lag behind by seconds: so long they are waited for, ms. */
 const listLagMs = 10_000;
 
-const keyword = (name: string) => defineSearchAttributeKey(name, SearchAttributeType.KEYWORD);
-
-const isOpen = ({ status }: WorkflowExecutionDescription): boolean =>
-  status.name === 'RUNNING' || status.name === 'PAUSED';
-const chainOf = ({ raw, runId }: WorkflowExecutionDescription): string =>
-  [raw.workflowExecutionInfo?.firstRunId].find((id) => typeof id === 'string' && id !== '') ?? runId;
 const markIn = ({ memo }: Pick<WorkflowExecutionInfo, 'memo'>): Partial<RunMark> => memo?.['train'] ?? {};
 const isMarked = (run: Pick<WorkflowExecutionInfo, 'memo'>, { trainId, attempt }: RunMark): boolean =>
   markIn(run).trainId === trainId && markIn(run).attempt === attempt;
 
 /** Runs are asked by their ids, which says how they are now; a list only finds one that another run has followed. */
-export function createTrainRuns(temporal: Temporal): TrainRuns {
-  const { client, connection, taskQueue, missing } = temporal;
+export function createTrainRuns(temporal: StartContext & { readonly connection: Connection }): TrainRuns {
+  const { client, connection } = temporal;
   const inTime = <T>(call: () => Promise<T>): Promise<T> =>
     connection.withDeadline(Date.now() + answerMs, call);
-  const describe = async (
-    cluster: string,
-    runId?: string,
-  ): Promise<WorkflowExecutionDescription | undefined> => {
-    try {
-      return await client.workflow.getHandle(workflowIdOf(cluster), runId).describe();
-    } catch (error) {
-      if (error instanceof WorkflowNotFoundError) return undefined;
-      throw error;
-    }
-  };
+  const describe = (cluster: string, runId?: string): Promise<WorkflowExecutionDescription | undefined> =>
+    describeIfExists(client.workflow.getHandle(workflowIdOf(cluster), runId));
   /** A list that has the latest run has those before it. */
   const listed = async (latest: WorkflowExecutionDescription, mark: RunMark, from: number) => {
     const query = `WorkflowId = '${latest.workflowId}' AND StartTime >= '${new Date(from).toISOString()}'`;
-    for (const until = Date.now() + listLagMs; Date.now() < until;) {
-      let isCurrent = false;
+    const search = async (): Promise<{ isConclusive: boolean; runId?: string }> => {
+      let isConclusive = false;
       for await (const run of client.workflow.list({ query })) {
-        if (isMarked(run, mark)) return run.runId;
-        isCurrent ||= run.runId === latest.runId;
+        if (isMarked(run, mark)) return { isConclusive: true, runId: run.runId };
+        isConclusive ||= run.runId === latest.runId;
       }
-      if (isCurrent) return undefined;
-      await delay(250);
-    }
+      return { isConclusive };
+    };
+    const found = await poll(search, (result) => result.isConclusive, { pollMs: 250, timeoutMs: listLagMs });
+    if (found.isConclusive) return found.runId;
     throw new Error(
       `Temporal's workflow list is out of date: it does not include the latest run of ${latest.workflowId} and may also be missing earlier runs`,
     );
@@ -91,7 +57,7 @@ export function createTrainRuns(temporal: Temporal): TrainRuns {
         const latest = await describe(cluster);
         const other = { kind: latest && isOpen(latest) ? 'busy' : 'none' } as const;
         if (runId !== undefined) {
-          const known = latest && chainOf(latest) === runId ? latest : await describe(cluster, runId);
+          const known = latest && firstRunIdOf(latest) === runId ? latest : await describe(cluster, runId);
           return known ? seen(client, known) : other;
         }
         if (!latest) return other;
@@ -105,56 +71,16 @@ export function createTrainRuns(temporal: Temporal): TrainRuns {
         return ours ? seen(client, ours) : other;
       }),
 
-    async start(input, mark, notAfter) {
-      const { cluster } = input;
-      const { workflow, start } = kindOfSpec(input);
-      const { target, aim, memo } = start(input);
-      const shown = {
-        [searchAttributes.cluster]: cluster.name,
-        [searchAttributes.system]: cluster.system,
-        [searchAttributes.target]: target,
-        [searchAttributes.phase]: 'planning',
-        [trainAttribute]: mark.train,
-      };
-      const without = missing.some((name) => name !== trainAttribute);
-      try {
-        // Also a worker that has stood still since it looked at its clock starts nothing late.
-        const handle = await connection.withDeadline(Math.min(notAfter, Date.now() + answerMs), () =>
-          client.workflow.start(workflow, {
-            workflowId: workflowIdOf(cluster.name),
-            taskQueue,
-            args: [input],
-            workflowIdConflictPolicy: 'FAIL',
-            workflowIdReusePolicy: 'ALLOW_DUPLICATE',
-            staticSummary: `${cluster.name}: ${cluster.system} ${aim} (release train ${mark.train})`,
-            memo: {
-              ...memo,
-              train: mark,
-              ...(without && { [withoutSearchAttributes]: { system: cluster.system, target } }),
-            },
-            typedSearchAttributes: Object.entries(shown).flatMap(([name, value]) =>
-              without || missing.includes(name) ? [] : [{ key: keyword(name), value }],
-            ),
-          }),
-        );
-        return handle.firstExecutionRunId;
-      } catch (error) {
-        if (error instanceof WorkflowExecutionAlreadyStartedError) return undefined;
-        throw error;
-      }
-    },
+    // The deadline prevents a late start by a worker that was suspended after it checked the time.
+    start: (input, mark, notAfter) =>
+      connection.withDeadline(Math.min(notAfter, Date.now() + answerMs), () =>
+        startRun(temporal, runStartOf(input), mark),
+      ),
 
     async steer(cluster, runId, action, input) {
-      const chain = client.workflow.getHandle(workflowIdOf(cluster), undefined, {
-        firstExecutionRunId: runId,
-      });
+      const key = { workflowId: workflowIdOf(cluster), runId };
       try {
-        const { accepted, effect } = await inTime(() =>
-          chain.executeUpdate<ControlReply, [ControlInput]>(action, {
-            args: [input],
-            updateId: randomUUID(),
-          }),
-        );
+        const { accepted, effect } = await inTime(() => sendUpdate(client, key, action, input));
         // Nobody hears an attempt that is late. If a clock of Temporal was set back, the next one has a later token.
         if (!accepted)
           throw new Error(`the run on cluster ${cluster} did not accept the "${action}" request: ${effect}`);
@@ -170,20 +96,17 @@ export function createTrainRuns(temporal: Temporal): TrainRuns {
 }
 
 async function seen(client: Client, run: WorkflowExecutionDescription): Promise<SeenRun> {
-  const execution = client.workflow.getHandle<() => Promise<RunState>>(run.workflowId, run.runId);
-  const runId = chainOf(run);
+  const runId = firstRunIdOf(run);
   const startedAt = run.startTime.toISOString();
   if (isOpen(run)) {
     // The phase is there without a query, which would need the run's history in a worker.
-    const phase = run.typedSearchAttributes.get(keyword(searchAttributes.phase));
+    const phase = attributeOf(run, 'phase');
     const mayWait = phase === undefined || waitingPhases.some((waiting) => waiting === phase);
-    const waits = mayWait ? waitIn(await execution.query<RunState>(statusQuery)) : undefined;
+    const current = mayWait ? await readState<RunState>(client, run) : undefined;
+    const waits = current && waitIn(current);
     return { kind: 'open', runId, startedAt, ...(waits && { waits }) };
   }
-  const state = await execution.result().catch((error: unknown) => {
-    if (error instanceof WorkflowFailedError) return stateIn(error);
-    throw error;
-  });
+  const state = await readState<RunState>(client, run);
   if (state?.status.kind !== 'ended') {
     const why = `the workflow ended abnormally (Temporal status: ${run.status.name.toLowerCase()}) and may have left a node stopped`;
     return {

@@ -19,7 +19,7 @@ import {
 import { loadCodec } from '../registry/codec.js';
 import { countOpen } from './metrics.js';
 import { loadPlugins } from '../registry/plugins.js';
-import { lookAhead, standByQueue, standBysOf } from './backup-workers.js';
+import { lookAhead, standByQueue, standBysOf } from '../temporal/backup-workers.js';
 import { createTrainPorts } from '../trains/ports.js';
 import { workerIdentity } from '../temporal/worker-identity.js';
 import { wire } from './wiring.js';

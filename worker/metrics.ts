@@ -1,9 +1,10 @@
-import { setTimeout as delay } from 'node:timers/promises';
 import type { Client } from '@temporalio/client';
-import { defineSearchAttributeKey, type MetricMeter, SearchAttributeType } from '@temporalio/common';
+import type { MetricMeter } from '@temporalio/common';
 import type { Logger } from 'pino';
-import { messageOf, searchAttributes, waitingPhases, workflowIdOf } from '../core/index.js';
+import { messageOf, waitingPhases, workflowIdOf } from '../core/index.js';
 import { type TrainStatus, trainWorkflowType } from '../core/train/state.js';
+import { attributeOf } from '../temporal/runs.js';
+import { sleepUnlessAborted } from '../util/poll.js';
 
 const countEveryMs = 15_000;
 
@@ -11,8 +12,6 @@ const countEveryMs = 15_000;
 const statuses = ['running', 'waiting', 'waiting-for-person', 'paused', 'halted'] satisfies (
   TrainStatus | 'waiting-for-person'
 )[];
-
-const phaseKey = defineSearchAttributeKey(searchAttributes.phase, SearchAttributeType.KEYWORD);
 
 /**
  * Count the runs and trains of a task queue that are in progress, until told to stop. They are counted at Temporal: what a worker
@@ -25,17 +24,11 @@ export async function countOpen(
   logger: Logger,
   signal: AbortSignal,
 ): Promise<void> {
-  const runs = meter.createGauge('rollgate_runs', 'int', undefined, 'Number of runs in progress, by phase');
-  const trains = meter.createGauge(
-    'rollgate_trains',
-    'int',
-    undefined,
-    'Number of release trains in progress, by status',
-  );
-  const counted = meter.createGauge(
+  const gauge = (name: string, description: string) => meter.createGauge(name, 'int', undefined, description);
+  const runs = gauge('rollgate_runs', 'Number of runs in progress, by phase');
+  const trains = gauge('rollgate_trains', 'Number of release trains in progress, by status');
+  const counted = gauge(
     'rollgate_counted_timestamp_seconds',
-    'int',
-    undefined,
     'Unix time at which the run and release train counts were last read from Temporal',
   );
   while (!signal.aborted) {
@@ -47,7 +40,7 @@ export async function countOpen(
       })) {
         if (open.type === trainWorkflowType) ofTrains.push(statusIn(open.memo));
         else if (open.workflowId.startsWith(workflowIdOf('')))
-          ofRuns.push(phaseOf(open.typedSearchAttributes.get(phaseKey)));
+          ofRuns.push(phaseOf(attributeOf(open, 'phase')));
       }
       for (const phase of [...waitingPhases, 'working', 'unknown'])
         runs.set(ofRuns.filter((p) => p === phase).length, { phase });
@@ -56,9 +49,7 @@ export async function countOpen(
     } catch (error) {
       logger.warn({ reason: messageOf(error) }, 'could not update the run and train metrics');
     }
-    await delay(countEveryMs, undefined, { signal }).catch((error: unknown) => {
-      if (!signal.aborted) throw error;
-    });
+    await sleepUnlessAborted(countEveryMs, signal);
   }
 }
 

@@ -1,12 +1,13 @@
-import { type WorkflowExecutionDescription, WorkflowNotFoundError } from '@temporalio/client';
+import type { WorkflowExecutionDescription } from '@temporalio/client';
 import { type ControlReply, Name, RollgateError } from '../../core/index.js';
 import type { TrainControl, TrainControlInput } from '../../core/train/controls.js';
 import { type Train, trainIdOf } from '../../core/train/state.js';
+import { hasCode, rethrowFor } from '../../temporal/errors.js';
+import { describeIfExists, firstRunIdOf } from '../../temporal/executions.js';
 import { stateNow, waitForEnd } from '../follow-workflow.js';
-import { firstRunIdOf, sendControl, type WaitOptions } from '../run-handle.js';
+import { sendControl, type WaitOptions } from '../run-handle.js';
 import type { SessionSource } from '../session.js';
 import type { TrainSpecs } from '../spec/train-problems.js';
-import { asRollgateError } from '../temporal-errors.js';
 import { documentsOf } from './start.js';
 
 /** The operator name and reason to record with a request to a release train. */
@@ -81,7 +82,7 @@ export function followTrain(sessions: SessionSource, name: string, runId: string
         `The release train continues in the background. To watch it, use: rollgate train watch ${name}`,
         options,
       ).catch(async (error: unknown) => {
-        if (!(error instanceof RollgateError) || error.code !== 'INTERNAL') throw error;
+        if (!hasCode(error, 'INTERNAL')) throw error;
         const train = await status();
         if (train.progress.endedAt === undefined) throw error;
         return train;
@@ -107,19 +108,13 @@ export async function getTrain(
   if (!Name.safeParse(name).success)
     throw new RollgateError('USAGE', `invalid release train name "${name.slice(0, 80)}"`, listRemedy);
   const { client } = await sessions.open();
-  try {
-    return followTrain(
-      sessions,
-      name,
-      firstRunIdOf(await client.workflow.getHandle(trainIdOf(name), runId).describe()),
-    );
-  } catch (error) {
-    if (!(error instanceof WorkflowNotFoundError)) throw asRollgateError(error, trainIdOf(name));
-    const which = runId === undefined ? name : `${name} with ID ${runId}`;
-    throw new RollgateError('RUN_NOT_FOUND', `release train ${which} was not found`, listRemedy, {
-      cause: error,
-    });
-  }
+  const workflowId = trainIdOf(name);
+  const found = await describeIfExists(client.workflow.getHandle(workflowId, runId)).catch(
+    rethrowFor(workflowId),
+  );
+  if (found) return followTrain(sessions, name, firstRunIdOf(found));
+  const which = runId === undefined ? name : `${name} with ID ${runId}`;
+  throw new RollgateError('RUN_NOT_FOUND', `release train ${which} was not found`, listRemedy);
 }
 
 const listRemedy = 'Use "rollgate train list" to list the release trains in this namespace.';

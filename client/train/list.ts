@@ -1,6 +1,7 @@
 import { trainIdOf, trainWorkflowType } from '../../core/train/state.js';
+import { rethrowFor } from '../../temporal/errors.js';
+import { listWorkflows } from '../run-list.js';
 import type { Session } from '../session.js';
-import { asRollgateError } from '../temporal-errors.js';
 
 /** A summary of a release train from Temporal's workflow list. Listing trains does not require a worker. */
 export interface TrainListing {
@@ -27,32 +28,25 @@ export interface TrainListing {
 }
 
 /** Those in progress first, then the newest. Temporal's list lags behind by up to a second or two. */
-export async function listTrains({ client }: Session, limit: number): Promise<TrainListing[]> {
-  const query = `WorkflowType = '${trainWorkflowType}' AND ExecutionStatus != 'ContinuedAsNew'`;
-  const trains: TrainListing[] = [];
-  if (limit < 1) return trains;
-  try {
-    for await (const found of client.workflow.list({ query, pageSize: Math.min(limit, 200) })) {
-      const { workflowId, memo = {}, raw } = found;
-      const text = (key: string): string => (typeof memo[key] === 'string' ? memo[key] : '');
-      trains.push({
-        name: workflowId.slice(trainIdOf('').length),
-        workflowId,
-        // Not every server lists the first execution of a workflow that has continued as new.
-        runId: text('id') || (raw.firstRunId ?? '') || found.runId,
-        system: text('system'),
-        to: text('to'),
-        clusters: Number(memo['clusters'] ?? 0),
-        status: text('status'),
-        workflow: found.status.name.toLowerCase(),
-        // Its history begins anew every day.
-        startedAt: text('startedAt') || found.startTime.toISOString(),
-        endedAt: found.closeTime?.toISOString(),
-      });
-      if (trains.length >= limit) break;
-    }
-    return trains;
-  } catch (error) {
-    throw asRollgateError(error, 'the list of trains');
-  }
+export async function listTrains(session: Session, limit: number): Promise<TrainListing[]> {
+  const terms = [`WorkflowType = '${trainWorkflowType}'`];
+  const workflows = await listWorkflows(session, terms, limit).catch(rethrowFor('the list of trains'));
+  return workflows.map((found) => {
+    const { workflowId, memo = {}, raw } = found;
+    const text = (key: string): string => (typeof memo[key] === 'string' ? memo[key] : '');
+    return {
+      name: workflowId.slice(trainIdOf('').length),
+      workflowId,
+      // Not every server lists the first execution of a workflow that has continued as new.
+      runId: text('id') || (raw.firstRunId ?? '') || found.runId,
+      system: text('system'),
+      to: text('to'),
+      clusters: Number(memo['clusters'] ?? 0),
+      status: text('status'),
+      workflow: found.status.name.toLowerCase(),
+      // Its history begins anew every day.
+      startedAt: text('startedAt') || found.startTime.toISOString(),
+      endedAt: found.closeTime?.toISOString(),
+    };
+  });
 }

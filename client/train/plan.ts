@@ -1,11 +1,12 @@
 import { type ClusterSpec, type Plan, RollgateError, type RollingUpgradeSpec } from '../../core/index.js';
+import { orAccept } from '../../core/plan/input.js';
 import { deadlineOf, forecast, guessedMs } from '../../core/train/decide/forecast.js';
 import { zoneOf } from '../../core/train/decide/turn.js';
 import type { TrainCluster } from '../../core/train/state.js';
 import { termsIn, upgradeOf } from '../../core/train/upgrade.js';
+import { hasCode } from '../../temporal/errors.js';
 import type { TrainSpecs } from '../spec/train-problems.js';
 import { documentsOf } from './start.js';
-import { orAccept } from '../../core/plan/input.js';
 
 /** What the plan of one cluster says. */
 interface Verdict {
@@ -180,10 +181,7 @@ async function verdictOf(
       approvals: steps.filter((step) => step.approval).map((step) => step.id),
     };
   } catch (error) {
-    if (
-      !(error instanceof RollgateError) ||
-      ['NO_WORKER', 'TEMPORAL_UNREACHABLE', 'USAGE'].includes(error.code)
-    )
+    if (!(error instanceof RollgateError) || hasCode(error, 'NO_WORKER', 'TEMPORAL_UNREACHABLE', 'USAGE'))
       throw error;
     const { code, message, remedy } = error;
     return { ...busy, verdict: 'refused', refusals: [{ code, message, remedy }] };

@@ -1,12 +1,12 @@
-import { WorkflowExecutionAlreadyStartedError } from '@temporalio/client';
+import { counted } from '../../core/format.js';
 import { RollgateError } from '../../core/index.js';
 import { type TrainDocuments, trainIdOf, trainWorkflowType } from '../../core/train/state.js';
-import { counted } from '../../core/format.js';
+import { rethrowFor } from '../../temporal/errors.js';
+import { startUnlessRunning } from '../../temporal/runs.js';
 import { packTrain } from '../../temporal/train-payload.js';
 import type { Session } from '../session.js';
 import { writePath } from '../spec/document-schemas.js';
 import { trainProblems, type TrainSpecs } from '../spec/train-problems.js';
-import { asRollgateError } from '../temporal-errors.js';
 
 /** Specs that a program has made have not passed the checks of files. @throws RollgateError `SPEC_INVALID` */
 export function documentsOf(specs: TrainSpecs): TrainDocuments {
@@ -38,24 +38,15 @@ export async function startTrain(session: Session, documents: TrainDocuments): P
   const { name, to } = documents.spec;
   const { system, clusters } = documents.fleet;
   const workflowId = trainIdOf(name);
-  try {
-    const handle = await session.client.workflow.start(trainWorkflowType, {
-      workflowId,
-      taskQueue: session.taskQueue,
-      args: [documents],
-      workflowIdConflictPolicy: 'FAIL',
-      workflowIdReusePolicy: 'ALLOW_DUPLICATE',
-      staticSummary: `Release train ${name}: upgrade ${counted(clusters.length, `${system} cluster`)} to ${to}`,
-      memo: { to, system, clusters: clusters.length, status: 'running', startedAt: new Date().toISOString() },
-    });
-    return handle.firstExecutionRunId;
-  } catch (error) {
-    if (!(error instanceof WorkflowExecutionAlreadyStartedError)) throw asRollgateError(error, workflowId);
-    throw new RollgateError(
-      'RUN_ALREADY_RUNNING',
-      `release train ${name} is already in progress (${workflowId})`,
-      `Check the train with "rollgate train status ${name}". To apply changed files to it, use "rollgate train update -f FILE".`,
-      { cause: error },
-    );
-  }
+  const runId = await startUnlessRunning(session, trainWorkflowType, documents, {
+    workflowId,
+    staticSummary: `Release train ${name}: upgrade ${counted(clusters.length, `${system} cluster`)} to ${to}`,
+    memo: { to, system, clusters: clusters.length, status: 'running', startedAt: new Date().toISOString() },
+  }).catch(rethrowFor(workflowId));
+  if (runId !== undefined) return runId;
+  throw new RollgateError(
+    'RUN_ALREADY_RUNNING',
+    `release train ${name} is already in progress (${workflowId})`,
+    `Check the train with "rollgate train status ${name}". To apply changed files to it, use "rollgate train update -f FILE".`,
+  );
 }

@@ -5,7 +5,7 @@ import { outcomeTexts } from '../../core/run/wording.js';
 
 /**
  * What a run gives back at its end. A run that did not complete ends its workflow as failed, so that
- * Temporal's own lists and counters tell it; its state is the detail of the failure, see `temporal/run-end.ts`.
+ * Temporal's own lists and counters tell it; its state is the detail of the failure, see `temporal/executions.ts`.
  */
 export function outcome(state: RunState): RunState {
   const ended = state.pipeline?.outcome ?? outcomeOf(state);

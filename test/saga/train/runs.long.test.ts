@@ -4,7 +4,7 @@ import { phaseOf, type RunState } from '../../../core/index.js';
 import { pausesOf } from '../../../core/run/pauses.js';
 import { progressIn, type Train } from '../../../core/train/state.js';
 import { upgradeOf } from '../../../core/train/upgrade.js';
-import { stateAtEnd } from '../../../temporal/run-end.js';
+import { stateAtEnd } from '../../../temporal/executions.js';
 import { barrier, createTrainStage, type FleetCluster, type TrainStage } from '../../support/train/stage.js';
 import {
   actionsIn,

@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { Client, Connection, type WorkflowHandle } from '@temporalio/client';
 import { Worker } from '@temporalio/worker';
 import { type ActivityDependencies, createActivities } from '../../../activities/index.js';
-import { stateAtEnd } from '../../../temporal/run-end.js';
+import { stateAtEnd } from '../../../temporal/executions.js';
 import type {
   Activities,
   ClusterSpec,

@@ -1,7 +1,7 @@
 import proto from '@temporalio/proto';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { describe, expect, it } from 'vitest';
-import { aheadOf, lookAhead } from '../../../worker/backup-workers.js';
+import { aheadOf, lookAhead } from '../../../temporal/backup-workers.js';
 
 type Pending = Parameters<typeof aheadOf>[1][number];
 

@@ -2,7 +2,7 @@ import { Context } from '@temporalio/activity';
 import type { Connection } from '@temporalio/client';
 import proto from '@temporalio/proto';
 import type { Ahead, LookAhead } from '../activities/switchover/stand-by.js';
-import { workerIdentity, workerName } from '../temporal/worker-identity.js';
+import { workerIdentity, workerName } from './worker-identity.js';
 
 type Pending = proto.temporal.api.workflow.v1.IPendingActivityInfo;
 

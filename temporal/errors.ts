@@ -19,11 +19,16 @@ export const grpcCode = {
   unauthenticated: 16,
 } as const;
 
-/** The gRPC status behind an error of the SDK, if there is one. */
-export function grpcStatusOf(error: unknown): number | undefined {
-  if (isGrpcServiceError(error)) return error.code;
-  return error instanceof Error && error.cause !== undefined ? grpcStatusOf(error.cause) : undefined;
-}
+/** Returns an error followed by its causes, from the outermost to the innermost. */
+export const causeChain = (error: unknown): unknown[] =>
+  error instanceof Error && error.cause !== undefined ? [error, ...causeChain(error.cause)] : [error];
+
+/** Returns the gRPC error that caused an SDK error, if any. */
+export const grpcErrorIn = (error: unknown): { code: number; details: string } | undefined =>
+  causeChain(error).find(isGrpcServiceError);
+
+export const hasCode = (error: unknown, ...codes: readonly ErrorCode[]): boolean =>
+  error instanceof RollgateError && codes.includes(error.code);
 
 /**
  * What the SDK threw, in the words of the error catalogue.
@@ -32,11 +37,11 @@ export function grpcStatusOf(error: unknown): number | undefined {
  */
 export function asRollgateError(error: unknown, about: string): RollgateError {
   if (error instanceof RollgateError) return error;
-  if (error instanceof NamespaceNotFoundError) return noNamespace(error);
+  if (error instanceof NamespaceNotFoundError) return noNamespace(error.namespace, error);
   if (error instanceof WorkflowNotFoundError) return notFound(about, error);
   if (error instanceof WorkflowFailedError) return endedBadly(error, about);
   if (rootMessage(error).startsWith('Unknown encoding')) return encoded(error, about);
-  const status = grpcStatusOf(error);
+  const status = grpcErrorIn(error)?.code;
   if (status === grpcCode.notFound) return notFound(about, error);
   if (
     status === grpcCode.unavailable ||
@@ -48,6 +53,13 @@ export function asRollgateError(error: unknown, about: string): RollgateError {
     return refused(error, about);
   return unforeseen(error, about);
 }
+
+/** Returns a rejection handler that converts an SDK error with {@link asRollgateError}. */
+export const rethrowFor =
+  (about: string) =>
+  (error: unknown): never => {
+    throw asRollgateError(error, about);
+  };
 
 const encoded = (error: unknown, about: string): RollgateError =>
   new RollgateError(
@@ -73,11 +85,11 @@ const refused = (error: unknown, about: string): RollgateError =>
     { cause: error },
   );
 
-const noNamespace = (error: NamespaceNotFoundError): RollgateError =>
+export const noNamespace = (namespace: string, error: unknown): RollgateError =>
   new RollgateError(
     'TEMPORAL_UNREACHABLE',
-    `namespace ${error.namespace} does not exist on the Temporal server`,
-    `Set TEMPORAL_NAMESPACE to an existing namespace, or create the namespace with: temporal operator namespace create --namespace ${error.namespace}`,
+    `namespace ${namespace} does not exist on the Temporal server`,
+    `Set TEMPORAL_NAMESPACE to an existing namespace, or create the namespace with: temporal operator namespace create --namespace ${namespace}`,
     { cause: error },
   );
 
@@ -91,7 +103,7 @@ const notFound = (about: string, cause: unknown): RollgateError =>
 
 /** The namespace does not have an attribute by which a run is started or looked for. */
 export const lacksSearchAttribute = (error: unknown): boolean =>
-  grpcStatusOf(error) === grpcCode.invalidArgument && rootMessage(error).includes('search attribute');
+  grpcErrorIn(error)?.code === grpcCode.invalidArgument && rootMessage(error).includes('search attribute');
 
 const unforeseen = (error: unknown, about: string): RollgateError =>
   lacksSearchAttribute(error)
@@ -110,11 +122,11 @@ const unforeseen = (error: unknown, about: string): RollgateError =>
 
 /** A workflow that ended without a result. */
 function endedBadly(error: WorkflowFailedError, about: string): RollgateError {
-  const failure = applicationFailureIn(error.cause);
+  const failure = causeChain(error).find((cause) => cause instanceof ApplicationFailure);
   if (failure) {
     const code = failure.type ?? '';
     return new RollgateError(
-      isCode(code) ? code : 'INTERNAL',
+      isErrorCode(code) ? code : 'INTERNAL',
       failure.message,
       remedyOf(failure) ?? 'Inspect the workflow in the Temporal UI.',
       { cause: error },
@@ -135,21 +147,14 @@ function howItEnded(cause: Error | undefined): string {
   return `failed in Temporal: ${cause === undefined ? 'no cause was recorded' : cause.message}`;
 }
 
-function applicationFailureIn(error: unknown): ApplicationFailure | undefined {
-  if (error instanceof ApplicationFailure) return error;
-  return error instanceof Error && error.cause !== undefined ? applicationFailureIn(error.cause) : undefined;
-}
-
 function remedyOf(failure: ApplicationFailure): string | undefined {
   const detail: unknown = failure.details?.[0];
   if (typeof detail !== 'object' || detail === null || !('remedy' in detail)) return undefined;
   return typeof detail.remedy === 'string' ? detail.remedy : undefined;
 }
 
-const isCode = (code: string): code is ErrorCode => Object.hasOwn(errorCatalogue, code);
+export const isErrorCode = (code: string): code is ErrorCode => Object.hasOwn(errorCatalogue, code);
 
 /** The innermost message: the SDK's outer ones only say which call it was. */
-function rootMessage(error: unknown): string {
-  if (isGrpcServiceError(error)) return error.details;
-  return error instanceof Error && error.cause !== undefined ? rootMessage(error.cause) : messageOf(error);
-}
+const rootMessage = (error: unknown): string =>
+  grpcErrorIn(error)?.details ?? messageOf(causeChain(error).at(-1));

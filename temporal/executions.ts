@@ -1,0 +1,67 @@
+import { randomUUID } from 'node:crypto';
+import type { Client, WorkflowExecutionDescription, WorkflowHandle } from '@temporalio/client';
+import { WorkflowFailedError, WorkflowNotFoundError } from '@temporalio/client';
+import { ApplicationFailure } from '@temporalio/common';
+import { type ControlReply, statusQuery } from '../core/index.js';
+import { causeChain } from './errors.js';
+
+// Runs and release trains follow the same protocol. While the workflow is open, it returns its state from a query and
+// accepts controls as updates. Its final state is the workflow result, or the first detail of its failure.
+
+/** Identifies a run or release train across continue-as-new. `runId` is the ID of the first execution. */
+export interface WorkflowKey {
+  readonly workflowId: string;
+  readonly runId: string;
+}
+
+/** Returns the ID of the first execution in a continue-as-new chain. Older servers report only the current ID. */
+export const firstRunIdOf = ({ raw, runId }: WorkflowExecutionDescription): string =>
+  (raw.workflowExecutionInfo?.firstRunId ?? '') || runId;
+
+/** A workflow that was paused in Temporal is still open. */
+export const isOpen = ({ status }: WorkflowExecutionDescription): boolean =>
+  status.name === 'RUNNING' || status.name === 'PAUSED';
+
+export const describeIfExists = (handle: WorkflowHandle): Promise<WorkflowExecutionDescription | undefined> =>
+  handle.describe().catch((error: unknown) => {
+    if (error instanceof WorkflowNotFoundError) return undefined;
+    throw error;
+  });
+
+/**
+ * Returns the current state of an open workflow, or the final state of a closed one. Returns undefined if the workflow
+ * closed without a final state, for example because it was terminated.
+ */
+export function readState<S>(
+  client: Client,
+  description: WorkflowExecutionDescription,
+  query = (handle: WorkflowHandle): Promise<S> => handle.query<S>(statusQuery),
+): Promise<S | undefined> {
+  const handle = client.workflow.getHandle(description.workflowId, description.runId);
+  if (isOpen(description)) return query(handle);
+  return stateAtEnd(handle.result() as Promise<S>).catch((error: unknown) => {
+    if (error instanceof WorkflowFailedError) return undefined;
+    throw error;
+  });
+}
+
+/** Waits for a workflow result and returns the final state, even if the workflow failed. */
+export const stateAtEnd = <S>(result: Promise<S>): Promise<S> =>
+  result.catch((error: unknown) => {
+    for (const cause of causeChain(error)) {
+      const detail: unknown = cause instanceof ApplicationFailure ? cause.details?.[0] : undefined;
+      if (typeof detail === 'object' && detail !== null && 'schemaVersion' in detail) return detail as S;
+    }
+    throw error;
+  });
+
+/** Sends a control as an update. The ID of the first execution prevents it from reaching a later run. */
+export const sendUpdate = (
+  client: Client,
+  key: WorkflowKey,
+  action: string,
+  input: object,
+): Promise<ControlReply> =>
+  client.workflow
+    .getHandle(key.workflowId, undefined, { firstExecutionRunId: key.runId })
+    .executeUpdate<ControlReply, [object]>(action, { args: [input], updateId: randomUUID() });
