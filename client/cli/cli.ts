@@ -1,6 +1,7 @@
 import { userInfo } from 'node:os';
 import { styleText } from 'node:util';
 import type { Command } from 'commander';
+import { aligned } from '../../core/format.js';
 import type { RollgateClient } from '../rollgate-client.js';
 
 /** What a command works with. */
@@ -13,22 +14,26 @@ export interface Invocation extends GlobalOptions {
   readonly paint: Paint;
   /** Data: as JSON where JSON was asked for, otherwise the text. */
   data(value: unknown, text: string): void;
+  /** Writes a line of text to standard output. */
+  print(line: string): void;
+  /** Prints items as a table, as a JSON array, or as one JSON document per line. */
+  table<T>(items: readonly T[], head: readonly string[], row: (item: T) => readonly string[]): void;
   /** One JSON document on a line of its own. */
   jsonLine(value: unknown): void;
   /** For people, on stderr. */
   log(line: string): void;
 }
 
+/** Wraps the body of a command as a Commander action. The body returns the exit code. */
+type Action = <A extends unknown[]>(
+  body: (run: Invocation, ...args: A) => Promise<number>,
+) => (...args: A) => Promise<void>;
+
 export interface Cli {
-  /**
-   * Make an action of a command: it runs the body and keeps the exit code that it returns.
-   *
-   * @param options.ownsInterrupt the body ends by itself when interrupted; otherwise it is left where it is
-   */
-  action<A extends unknown[]>(
-    body: (run: Invocation, ...args: A) => Promise<number>,
-    options?: { readonly ownsInterrupt?: boolean },
-  ): (...args: A) => Promise<void>;
+  /** Creates an action that exits immediately on an interrupt. */
+  readonly action: Action;
+  /** Creates an action whose body handles interrupts itself, using `context.signal`. */
+  readonly gracefulAction: Action;
   exitCode(): number;
   close(): Promise<void>;
 }
@@ -40,36 +45,38 @@ export function createCli(context: CliContext, program: Command): Cli {
   function invocation(): Invocation {
     const globals = program.opts<GlobalOptions>();
     client = context.createClient({ taskQueue: globals.taskQueue, codec: globals.codec });
-    const jsonLine = (value: unknown): void => void context.stdout.write(`${JSON.stringify(value)}\n`);
+    const print = (line: string): void => void context.stdout.write(`${line}\n`);
+    const jsonLine = (value: unknown): void => print(JSON.stringify(value));
+    const data: Invocation['data'] = (value, text) => {
+      if (globals.output === 'ndjson') jsonLine(value);
+      else print(globals.output === 'json' ? JSON.stringify(value, undefined, 2) : text);
+    };
     return {
       ...globals,
       context,
       client,
       plugins: globals.plugin ?? [],
       paint: paintFor(context.stdout, context.env),
-      data: (value, text) => {
-        if (globals.output === 'ndjson') jsonLine(value);
-        else
-          context.stdout.write(`${globals.output === 'json' ? JSON.stringify(value, undefined, 2) : text}\n`);
+      data,
+      print,
+      table: (items, head, row) => {
+        if (globals.output === 'ndjson') for (const item of items) jsonLine(item);
+        else data(items, aligned([head, ...items.map(row)]).join('\n'));
       },
       jsonLine,
       log: (line) => void context.stderr.write(`${line}\n`),
     };
   }
 
+  const gracefulAction: Action =
+    (body) =>
+    async (...args) => {
+      exitCode = await body(invocation(), ...args);
+    };
+
   return {
-    action:
-      (body, options = {}) =>
-      async (...args) => {
-        const done = body(invocation(), ...args);
-        exitCode = await (options.ownsInterrupt === true
-          ? done
-          : untilInterrupted(
-              done,
-              context.signal,
-              'Interrupting this command does not stop a run that is in progress.',
-            ));
-      },
+    action: (body) => gracefulAction((...args) => untilInterrupted(body(...args), context.signal)),
+    gracefulAction,
     exitCode: () => exitCode,
     close: async () => {
       await client?.close();
@@ -126,11 +133,8 @@ export function whoAmI(): string {
 }
 
 /** The promise, or {@link Interrupted} as soon as the signal is aborted. */
-export async function untilInterrupted<T>(
-  promise: Promise<T>,
-  signal: AbortSignal,
-  remedy: string,
-): Promise<T> {
+async function untilInterrupted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
+  const remedy = 'Interrupting this command does not stop a run that is in progress.';
   let stop = (): void => undefined;
   const interrupted = new Promise<never>((_, reject) => {
     stop = () => reject(new Interrupted(remedy));

@@ -1,75 +1,54 @@
-import { setTimeout as delay } from 'node:timers/promises';
 import { RollgateError } from '../../core/index.js';
-import { untilInterrupted } from './cli.js';
+import { waitForWorkflow } from '../follow-workflow.js';
+import { Interrupted, type Invocation } from './cli.js';
 
-/** A run or a train. */
-interface Followed<S> {
-  readonly workflowId: string;
-  status(): Promise<S>;
+/** Whether events are the output of the command (`watch`) or progress messages (`start --wait`). */
+export type EventRole = 'data' | 'log';
+
+export const printsJsonEvents = ({ output }: Invocation, role: EventRole): boolean =>
+  output === 'ndjson' || (output === 'json' && role === 'data');
+
+export function printEvent(run: Invocation, role: EventRole, event: object, text: string): void {
+  if (printsJsonEvents(run, role)) run.jsonLine({ type: 'event', ...event });
+  else if (role === 'data') run.print(text);
+  else run.log(text);
 }
 
-interface Following<S> {
-  readonly handle: Followed<S>;
+interface Follower<S> {
+  readonly handle: { readonly workflowId: string; status(): Promise<S> };
   readonly signal: AbortSignal;
-  /** Milliseconds; default: as long as the run lasts. */
   readonly timeoutMs?: number;
-  /** The remedy when the wait is given up. */
-  readonly goesOn: string;
+  /** Tells the user how to resume watching after a timeout or an interrupt. */
+  readonly remedy: string;
   readonly pollMs: number;
   isEnd(state: S): boolean;
   onState(state: S): void;
-  /** Nobody answered; told once until somebody answers again. */
-  onSilence(error: RollgateError): void;
+  /** Called once at the start of each worker or Temporal outage. */
+  onOutage(error: RollgateError): void;
 }
 
 /**
- * Look again and again until the end that is waited for. A worker or a
- * Temporal server that is away for a while is waited for.
+ * Polls a run or release train until `isEnd` accepts its state. Polling continues through outages.
  *
- * @throws Interrupted; RollgateError `WAIT_TIMED_OUT`
+ * @throws `Interrupted` or `WAIT_TIMED_OUT`.
  */
-export async function follow<S extends object>(options: Following<S>): Promise<S> {
-  const { handle, signal, timeoutMs, goesOn } = options;
-  const deadline = timeoutMs === undefined ? Infinity : performance.now() + timeoutMs;
-  let silent = false;
-  for (;;) {
-    const left = deadline - performance.now();
-    if (left <= 0) throw timedOut(handle, timeoutMs ?? 0, goesOn);
-    const looked = await untilInterrupted(look(handle, left), signal, goesOn);
-    if (looked instanceof RollgateError) {
-      if (!silent) options.onSilence(looked);
-      silent = true;
-    } else if (looked) {
-      silent = false;
-      options.onState(looked);
-      if (options.isEnd(looked)) return looked;
+export function follow<S>(follower: Follower<S>): Promise<S> {
+  const { handle } = follower;
+  let isOutage = false;
+  return waitForWorkflow({ ...follower, workflowId: handle.workflowId }, async (signal) => {
+    try {
+      // Do not display a response that arrives after the wait has ended.
+      const state = await handle.status().finally(() => signal.throwIfAborted());
+      isOutage = false;
+      follower.onState(state);
+      return follower.isEnd(state) ? state : undefined;
+    } catch (error) {
+      if (!(error instanceof RollgateError && error.retryable)) throw error;
+      if (!isOutage) follower.onOutage(error);
+      isOutage = true;
+      return undefined;
     }
-    await untilInterrupted(
-      delay(Math.min(options.pollMs, Math.max(0, deadline - performance.now()))),
-      signal,
-      goesOn,
-    );
-  }
+  }).catch((error: unknown) => {
+    throw follower.signal.aborted ? new Interrupted(follower.remedy) : error;
+  });
 }
-
-/** The state; an error that time may heal; or nothing when the time to wait is over. */
-async function look<S>(handle: Followed<S>, leftMs: number): Promise<S | RollgateError | undefined> {
-  const over = new AbortController();
-  try {
-    const asked = handle.status();
-    if (leftMs === Infinity) return await asked;
-    return await Promise.race([asked, delay(leftMs, undefined, { signal: over.signal })]);
-  } catch (error) {
-    if (error instanceof RollgateError && error.retryable) return error;
-    throw error;
-  } finally {
-    over.abort();
-  }
-}
-
-const timedOut = (handle: Followed<unknown>, timeoutMs: number, goesOn: string): RollgateError =>
-  new RollgateError(
-    'WAIT_TIMED_OUT',
-    `timed out after ${timeoutMs / 1000} s waiting for ${handle.workflowId} to finish`,
-    goesOn,
-  );

@@ -11,10 +11,11 @@ import {
   type RunState,
   unknown,
 } from '../../core/index.js';
-import { aligned } from '../../core/format.js';
+import { line, type ViewBlock, type ViewLine } from '../../core/run/view-block.js';
+import { viewOf } from '../../core/run/view.js';
 import type { Paint } from './cli.js';
 import { type NamedFiles, stateWithFiles, withFiles } from './options.js';
-import { runFrame } from './run-frame.js';
+import { frameOf, linesOf } from './run-frame.js';
 
 /** A member of the new cluster, hosted by a node of the cluster file or not. */
 interface MemberStatus {
@@ -156,37 +157,37 @@ function appliedBy({ view }: FormationView, member: Member): Observed<number> {
   return node.position.kind === 'known' ? known(node.position.value.offset) : node.position;
 }
 
-/** Where a formation stands, as text: what `form status` prints. */
+/** Renders the text output of `form status`. */
 export function formationFrame(status: FormationStatus, paint: Paint): string {
-  const sections = [
-    head(status, paint),
+  const sections: ViewLine[][] = [
+    head(status),
     status.standalone ? standalone(status.standalone) : [],
-    cluster(status, paint),
+    [...memberLines(status), ...status.outside.map((node) => line(outsideLine(node)))],
     status.obstacles.flatMap((o) => [
-      paint('yellow', `${o.code}${o.node === undefined ? '' : ` (${o.node})`}: ${o.message}`),
-      `  Fix: ${o.remedy}`,
+      line(`${o.code}${o.node === undefined ? '' : ` (${o.node})`}: ${o.message}`, 'attention'),
+      line(`  Fix: ${o.remedy}`),
     ]),
-    status.unknown.map((u) => paint('yellow', `Could not determine the ${u.what}: ${u.reason}`)),
-    status.run ? [runFrame(status.run, paint)] : [],
+    status.unknown.map((u) => line(`Could not determine the ${u.what}: ${u.reason}`, 'attention')),
   ];
-  return sections
-    .filter((lines) => lines.length > 0)
-    .map((lines) => lines.join('\n'))
-    .join('\n\n');
+  const blocks = sections.flatMap((lines): ViewBlock[] =>
+    lines.length > 0 ? [{ kind: 'lines', lines }] : [],
+  );
+  return frameOf([...blocks, ...(status.run ? viewOf(status.run, new Date().toISOString()) : [])], paint);
 }
 
-function head(status: FormationStatus, paint: Paint): string[] {
-  const { cluster: name, system, formation, seed, checkpoint, checkpointAt, checkpointRun } = status;
+function head(status: FormationStatus): ViewLine[] {
+  const { cluster, system, formation, seed, mode, checkpoint, checkpointAt, checkpointRun } = status;
   const after = status.run ? ' (after the current run finishes)' : '';
+  const reached = `reached at ${checkpointAt ?? ''} by run ${checkpointRun ?? ''}`;
   return [
-    paint('bold', `${name}: ${system} cluster formation from ${seed} (${formation})`),
-    `Mode        ${paint(status.mode === 'cluster' ? 'green' : status.mode === 'unknown' ? 'red' : 'cyan', status.mode)}`,
-    `Checkpoint  ${checkpoint === null ? 'none' : `${checkpoint}, reached at ${checkpointAt ?? ''} by run ${checkpointRun ?? ''}`}`,
-    ...(status.resumeHint === null ? [] : [`Next step   ${status.resumeHint}${after}`]),
+    line(`${cluster}: ${system} cluster formation from ${seed} (${formation})`, 'title'),
+    line(`Mode        ${mode}`, mode === 'cluster' ? 'good' : mode === 'unknown' ? 'bad' : 'busy'),
+    line(`Checkpoint  ${checkpoint === null ? 'none' : `${checkpoint}, ${reached}`}`),
+    ...(status.resumeHint === null ? [] : [line(`Next step   ${status.resumeHint}${after}`)]),
   ];
 }
 
-function standalone(s: StandaloneStatus): string[] {
+function standalone(s: StandaloneStatus): ViewLine[] {
   const facts = [
     yes(s.running, 'running', 'stopped'),
     `version ${s.series ?? '?'}`,
@@ -195,22 +196,15 @@ function standalone(s: StandaloneStatus): string[] {
     `${s.bytes ?? '?'} bytes used, ${s.freeBytes ?? '?'} bytes free`,
     ...(s.content === null ? [] : [`contains ${s.content}`]),
   ];
-  return [`Standalone  ${facts.join('; ')}`];
+  return [line(`Standalone  ${facts.join('; ')}`)];
 }
 
-function cluster(status: FormationStatus, paint: Paint): string[] {
-  const { leader, term, members, outside } = status;
-  if (status.mode !== 'cluster' && members === null) return outside.map(outsideLine);
-  const rows = members?.map(memberRow) ?? [];
-  const [title = '', ...lines] = aligned([
-    ['MEMBER', 'NODE', 'MANAGED', 'ROLE', 'STARTED', 'APPLIED INDEX'],
-    ...rows,
-  ]);
-  return [
-    `Leader      ${leader ?? 'unknown'}, term ${term ?? 'unknown'}`,
-    ...(members === null ? [] : [paint('dim', title), ...lines]),
-    ...outside.map(outsideLine),
-  ];
+function memberLines({ mode, leader, term, members }: FormationStatus): ViewLine[] {
+  const leadership = line(`Leader      ${leader ?? 'unknown'}, term ${term ?? 'unknown'}`);
+  if (members === null) return mode === 'cluster' ? [leadership] : [];
+  const columns = ['member', 'node', 'managed', 'role', 'started', 'applied index'];
+  const rows = members.map((member) => ({ cells: memberRow(member), tone: 'plain' as const }));
+  return [leadership, ...linesOf({ kind: 'table', head: columns, rows })];
 }
 
 const memberRow = (m: MemberStatus): string[] => [

@@ -99,3 +99,22 @@ export const stateWithFiles = (state: RunState, files: NamedFiles): RunState => 
 /** As a POSIX shell reads it back. */
 const quoted = (text: string): string =>
   /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
+
+export interface FollowOptions {
+  readonly wait?: boolean;
+  readonly timeout?: number;
+  readonly exitOnApproval?: boolean;
+}
+
+export const planHashOption = (): Option =>
+  new Option(
+    '--plan-hash <hash>',
+    'Hash of the plan that you reviewed; if the plan has changed, the run stops without making changes',
+  );
+
+/** The options of every command that starts a run: whether and how it is followed. */
+export const addFollowOptions = (command: Command): Command =>
+  command
+    .option('--wait', 'Watch the run until it finishes, including while it waits for approval')
+    .addOption(timeoutOption())
+    .option('--exit-on-approval', 'With --wait, exit with code 5 when a step is waiting for approval');

@@ -1,6 +1,7 @@
-import { outcomeOf, waitsFor } from '../../core/run/status.js';
 import { CommanderError } from 'commander';
+import { counted } from '../../core/format.js';
 import { chaptersOf, isOver, type Plan, RollgateError, type RunState } from '../../core/index.js';
+import { outcomeOf, waitsFor } from '../../core/run/status.js';
 import { describeProblem, SpecError, type SpecProblem } from '../spec/index.js';
 import { type CliContext, Interrupted, type OutputFormat, paintFor } from './cli.js';
 
@@ -37,34 +38,18 @@ function inWords(error: unknown): Told {
   if (error instanceof Interrupted) {
     return { message: error.message, remedy: error.remedy, exitCode: exitCodes.interrupted };
   }
-  if (error instanceof CommanderError && error.code === 'commander.help') {
-    return {
-      code: 'USAGE',
-      message: 'no command specified',
-      remedy: 'Specify one of the commands listed above.',
-      exitCode: exitCodes.usage,
-    };
-  }
+  if (error instanceof CommanderError && error.code === 'commander.help')
+    return new RollgateError('USAGE', 'no command specified', 'Specify one of the commands listed above.');
   if (error instanceof CommanderError) {
-    return {
-      code: 'USAGE',
-      message: error.message.replace(/^error: /, ''),
-      remedy: 'Run "rollgate --help" or "rollgate <command> --help" for usage information.',
-      exitCode: exitCodes.usage,
-    };
+    const remedy = 'Run "rollgate --help" or "rollgate <command> --help" for usage information.';
+    return new RollgateError('USAGE', error.message.replace(/^error: /, ''), remedy);
   }
   if (error instanceof SpecError) {
     const { code, problems, exitCode } = error;
-    const message =
-      problems.length === 1
-        ? 'found 1 problem in the input files'
-        : `found ${problems.length} problems in the input files`;
+    const message = `found ${counted(problems.length, 'problem')} in the input files`;
     return { code, message, problems, exitCode };
   }
-  if (error instanceof RollgateError) {
-    const { code, message, remedy, exitCode } = error;
-    return { code, message, remedy, exitCode };
-  }
+  if (error instanceof RollgateError) return error;
   // A defect of ours: the stack is what its report needs.
   const message = error instanceof Error ? (error.stack ?? error.message) : String(error);
   return {
@@ -96,24 +81,9 @@ export function exitCodeOf(state: RunState): number {
     return waitsFor(state) ? exitCodes.waitingForApproval : exitCodes.done;
   const undone = chaptersOf(state).some((c) => c.leftUndone.length > 0 || c.borrowed.length > 0);
   if (undone) return exitCodes.compensationIncomplete;
-  switch (outcome) {
-    case 'completed':
-      return exitCodes.done;
-    case 'rolled-back':
-      return exitCodes.rolledBack;
-    case 'aborted':
-    case 'failed':
-      return exitCodes.failed;
-  }
+  if (outcome === 'rolled-back') return exitCodes.rolledBack;
+  return outcome === 'completed' ? exitCodes.done : exitCodes.failed;
 }
 
-export function exitCodeOfPlan(plan: Pick<Plan, 'kind'>): number {
-  switch (plan.kind) {
-    case 'possible':
-      return exitCodes.done;
-    case 'done':
-      return exitCodes.planAlreadyDone;
-    case 'refused':
-      return exitCodes.failed;
-  }
-}
+export const exitCodeOfPlan = ({ kind }: Pick<Plan, 'kind'>): number =>
+  ({ possible: exitCodes.done, done: exitCodes.planAlreadyDone, refused: exitCodes.failed })[kind];

@@ -55,7 +55,8 @@ function painted(blocks: readonly Lines[], paint: Paint, between: string): strin
   return blocks.map((lines) => lines.map(inTone).join('\n')).join(between);
 }
 
-function linesOf(block: ViewBlock): Lines {
+/** Lays out a block as lines of text. */
+export function linesOf(block: ViewBlock): Lines {
   if (block.kind === 'lines') return block.lines;
   const cells = block.rows.map((row) => row.cells);
   const [head = '', ...rows] = aligned([block.head.map((title) => title.toUpperCase()), ...cells]);

@@ -3,6 +3,7 @@ import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
 import { Argument, Command } from 'commander';
 import { messageOf, RollgateError } from '../../../core/index.js';
+import { errorCode } from '../../../util/errors.js';
 import type { Tried } from '../../../worker/index.js';
 import { checkCluster, loadSpecs } from '../../spec/index.js';
 import { type Cli, Interrupted, type Paint } from '../cli.js';
@@ -36,41 +37,38 @@ function testCommand(cli: Cli): Command {
     )
     .option('--accept <name...>', 'Acknowledge risks, using the names shown in the test output')
     .action(
-      cli.action(
-        async (run, options: TestOptions) => {
-          const { plugins } = run;
-          const cluster = checkCluster(
-            await loadSpecs(options.file, plugins),
-            'Pass the file of a single test cluster that is safe to disrupt.',
+      cli.gracefulAction(async (run, options: TestOptions) => {
+        const { plugins } = run;
+        const cluster = checkCluster(
+          await loadSpecs(options.file, plugins),
+          'Pass the file of a single test cluster that is safe to disrupt.',
+        );
+        const { signal } = run.context;
+        // Loaded here alone, as for the command `worker`.
+        const { testAdapter } = await import('../../../worker/index.js');
+        try {
+          const checks = await testAdapter({
+            cluster,
+            plugins,
+            signal,
+            breakNodes: options.breakNodes === true,
+            announce: run.log,
+            accept: options.accept,
+            onTried: (tried) => {
+              if (run.output !== 'json') run.data(tried, triedLines(tried, run.paint).join('\n'));
+            },
+          });
+          const ok = checks.every((c) => c.kind !== 'fails' && c.kind !== 'blocked');
+          if (run.output === 'json') run.data({ ok, checks }, '');
+          run.log(summary(checks));
+          return ok ? exitCodes.done : exitCodes.failed;
+        } catch (error) {
+          if (!signal.aborted) throw error;
+          throw new Interrupted(
+            'The changes made by the tests were reverted, except for any that are reported above.',
           );
-          const { signal } = run.context;
-          // Loaded here alone, as for the command `worker`.
-          const { testAdapter } = await import('../../../worker/index.js');
-          try {
-            const checks = await testAdapter({
-              cluster,
-              plugins,
-              signal,
-              breakNodes: options.breakNodes === true,
-              announce: run.log,
-              accept: options.accept,
-              onTried: (tried) => {
-                if (run.output !== 'json') run.data(tried, triedLines(tried, run.paint).join('\n'));
-              },
-            });
-            const ok = checks.every((c) => c.kind !== 'fails' && c.kind !== 'blocked');
-            if (run.output === 'json') run.data({ ok, checks }, '');
-            run.log(summary(checks));
-            return ok ? exitCodes.done : exitCodes.failed;
-          } catch (error) {
-            if (!signal.aborted) throw error;
-            throw new Interrupted(
-              'The changes made by the tests were reverted, except for any that are reported above.',
-            );
-          }
-        },
-        { ownsInterrupt: true },
-      ),
+        }
+      }),
     );
 }
 
@@ -169,7 +167,7 @@ async function writeNew(from: string, to: string): Promise<void> {
     await mkdir(dirname(to), { recursive: true });
     await copyFile(from, to, constants.COPYFILE_EXCL);
   } catch (error) {
-    const exists = error instanceof Error && 'code' in error && error.code === 'EEXIST';
+    const exists = errorCode(error) === 'EEXIST';
     throw new RollgateError(
       'USAGE',
       exists ? `file ${to} already exists` : `could not write ${to}: ${messageOf(error)}`,

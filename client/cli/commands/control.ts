@@ -1,26 +1,24 @@
-import { phaseOf, waitsFor } from '../../../core/run/status.js';
 import { Command, Option } from 'commander';
 import type { ControlAction, RunState } from '../../../core/index.js';
-import { clusterOfRun, controlActions, isOver, RollgateError } from '../../../core/index.js';
+import {
+  clusterOfRun,
+  controlActions,
+  type ControlInput,
+  isOver,
+  RollgateError,
+} from '../../../core/index.js';
+import { stepName } from '../../../core/plan/step-name.js';
+import { phaseOf, waitsFor } from '../../../core/run/status.js';
+import { approveCommand } from '../../../core/run/view.js';
+import { hasCode } from '../../../temporal/errors.js';
 import type { RunHandle } from '../../run-handle.js';
 import { wayBack } from '../../way-back.js';
-import { isYes } from '../asked-run.js';
 import type { Cli } from '../cli.js';
+import { type AskedOptions, confirm } from '../launch.js';
 import { byOption, verboseOption } from '../options.js';
 import { exitCodes } from '../print-error.js';
-import { upgradeAsked } from './upgrade.js';
-import { approveCommand } from '../../../core/run/view.js';
 import { acceptedText } from '../run-lines.js';
-import { stepName } from '../../../core/plan/step-name.js';
-
-interface ControlOptions {
-  readonly by: string;
-  readonly reason?: string;
-  readonly step?: string;
-  readonly planHash?: string;
-  readonly verbose?: boolean;
-  readonly yes?: boolean;
-}
+import { upgradeAsked } from './upgrade.js';
 
 /** Whoever gives a node back waits for what becomes of it, and calendars come from files: those are commands of their own. */
 type PlainControl = Exclude<ControlAction, 'rejoin' | 'reschedule'>;
@@ -70,36 +68,35 @@ export function controlCommand(cli: Cli, action: PlainControl): Command {
     command
       .addOption(verboseOption())
       .option('-y, --yes', 'Roll back a completed upgrade without a confirmation prompt');
+  // Rolling back a completed upgrade starts and watches a new run.
+  const toAction = action === 'rollback' ? cli.gracefulAction : cli.action;
   return command.action(
-    cli.action(
-      async (run, cluster: string, options: ControlOptions) => {
-        const handle = await run.client.get(cluster).catch((error: unknown) => {
-          throw action === 'rollback' ? orByFile(error) : error;
-        });
-        const { by, reason, step, planHash } = options;
-        if (action === 'approve' && (step === undefined || planHash === undefined)) {
-          throw approveWhat(await handle.status());
+    toAction(async (run, cluster: string, options: ControlInput & AskedOptions) => {
+      const handle = await run.client.get(cluster).catch((error: unknown) => {
+        throw action === 'rollback' ? orByFile(error) : error;
+      });
+      const { by, reason, step, planHash } = options;
+      if (action === 'approve' && (step === undefined || planHash === undefined)) {
+        throw approveWhat(await handle.status());
+      }
+      if (action === 'skip' && run.context.ask && options.yes !== true) {
+        const { kind } = await handle.status();
+        const question =
+          'In a major upgrade, "skip" permanently abandons the unreachable cluster (source or target). Continue?';
+        if (kind === 'StorageMigration' && !(await confirm(run, question))) {
+          run.log('Canceled. Nothing was skipped.');
+          return exitCodes.failed;
         }
-        if (action === 'skip' && run.context.ask && options.yes !== true) {
-          const { kind } = await handle.status();
-          const question =
-            'In a major upgrade, "skip" permanently abandons the unreachable cluster (source or target). Continue? [y/N] ';
-          if (kind === 'StorageMigration' && !isYes(await run.context.ask(question))) {
-            run.log('Canceled. Nothing was skipped.');
-            return exitCodes.failed;
-          }
-        }
-        const reply = await handle[action]({ by, reason, step, planHash }).catch(async (error: unknown) => {
-          const ended = action === 'rollback' ? await endedState(handle, error) : undefined;
-          if (!ended) throw error;
-          return wayBack(ended);
-        });
-        if ('upgrade' in reply) return upgradeAsked(run, reply.cluster, reply.upgrade, options);
-        run.data({ action, cluster: handle.cluster, ...reply }, acceptedText(action, reply));
-        return exitCodes.done;
-      },
-      { ownsInterrupt: action === 'rollback' },
-    ),
+      }
+      const reply = await handle[action]({ by, reason, step, planHash }).catch(async (error: unknown) => {
+        const ended = action === 'rollback' ? await endedState(handle, error) : undefined;
+        if (!ended) throw error;
+        return wayBack(ended);
+      });
+      if ('upgrade' in reply) return upgradeAsked(run, reply, options);
+      run.data({ action, cluster: handle.cluster, ...reply }, acceptedText(action, reply));
+      return exitCodes.done;
+    }),
   );
 }
 
@@ -112,8 +109,7 @@ function orByFile(error: unknown): unknown {
 
 /** The state of a run that refuses a control because it is over. */
 async function endedState(handle: RunHandle, refusal: unknown): Promise<RunState | undefined> {
-  const codes: readonly string[] = ['CONTROL_REFUSED', 'RUN_NOT_FOUND'];
-  if (!(refusal instanceof RollgateError) || !codes.includes(refusal.code)) return undefined;
+  if (!hasCode(refusal, 'CONTROL_REFUSED', 'RUN_NOT_FOUND')) return undefined;
   const state = await handle.status();
   return isOver(state) ? state : undefined;
 }

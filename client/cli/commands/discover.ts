@@ -1,12 +1,13 @@
 import { resolve } from 'node:path';
 import { Command, Option } from 'commander';
 import { Document, isMap, isSeq } from 'yaml';
+import { counted, plural } from '../../../core/format.js';
 import { apiVersion, listed, RollgateError } from '../../../core/index.js';
 import { Name, NodeName } from '../../../core/spec.js';
 import type { Discovered, DiscoveredUpgrade } from '../../../worker/index.js';
+import { kindName, selectedTargetHosts } from '../../spec/former-spellings.js';
 import type { Cli } from '../cli.js';
 import { exitCodes } from '../print-error.js';
-import { kindName, selectedTargetHosts } from '../../spec/former-spellings.js';
 
 interface DiscoverOptions {
   readonly name?: string;
@@ -87,7 +88,7 @@ export function discoverCommand(cli: Cli): Command {
         }
         if (open > 0)
           run.log(
-            `${open} ${open === 1 ? 'item needs' : 'items need'} your review. See the TODO comments in the generated file.`,
+            `${counted(open, 'item needs', 'items need')} your review. See the TODO comments in the generated file.`,
           );
         return exitCodes.done;
       }),
@@ -205,7 +206,7 @@ function routingQuestion({ between: { clients, routers, isGuess } }: Discovered)
   const seen = [
     ...(clients.length > 0 ? [`Clients connect from ${from}.`] : []),
     ...(kinds.length > 0
-      ? [`${listed(kinds)} ${kinds.length === 1 ? 'is' : 'are'} running on the database hosts.`]
+      ? [`${listed(kinds)} ${plural(kinds.length, 'is', 'are')} running on the database hosts.`]
       : []),
   ];
   const example = { kind: 'pgbouncer', machine: { kind: 'ssh', destination: first }, writes: ['*'] };

@@ -1,19 +1,27 @@
 import { Command } from 'commander';
 import type { ClusterFormationSpec, ClusterSpec, FormationStage, RunState } from '../../../core/index.js';
 import { formationStages, known, RollgateError, unknown } from '../../../core/index.js';
-import { clusterFormation } from '../../../core/kinds/cluster-formation/kind.js';
-import { describePlan } from '../../../core/plan/describe.js';
+import { activeRun } from '../../follow-run.js';
 import type { RollgateClient } from '../../rollgate-client.js';
+import { kindName } from '../../spec/former-spellings.js';
 import { checkFormation, loadSpecs } from '../../spec/index.js';
 import type { Cli, Invocation } from '../cli.js';
 import { formationFrame, formationStatus, isLearned, type RunLook } from '../formation-status.js';
-import { byOption, fileOption, type NamedFiles, stageOption, verboseOption } from '../options.js';
-import { exitCodeOf, exitCodeOfPlan, exitCodes } from '../print-error.js';
-import type { FollowOptions } from '../watch-run.js';
-import { addFollowOptions, followStarted, livingRun, planHashOption, tellStarted } from '../watch-run.js';
-import { addReportOptions, type ReportOptions, writeReport } from './runs.js';
+import { launch, type LaunchOptions, printPlan } from '../launch.js';
+import {
+  addFollowOptions,
+  byOption,
+  fileOption,
+  type FollowOptions,
+  type NamedFiles,
+  planHashOption,
+  stageOption,
+  verboseOption,
+} from '../options.js';
+import { exitCodeOf, exitCodes } from '../print-error.js';
 import { acceptedText } from '../run-lines.js';
-import { kindName } from '../../spec/former-spellings.js';
+import { watchRun } from '../watch-run.js';
+import { addReportOptions, type ReportOptions, writeReport } from './runs.js';
 
 /** From a standalone to a cluster, in one run or stage by stage. */
 export function formCommand(cli: Cli): Command {
@@ -59,17 +67,12 @@ function planFormationCommand(cli: Cli): Command {
     .action(
       cli.action(async (run, options: PlanOptions) => {
         const { cluster, formation } = await formationOf(run, options);
-        const plan = await run.client.planFormation(cluster, formation, options.stage);
-        run.data(plan, describePlan(plan, clusterFormation.plan, { verbose: options.verbose }));
-        return exitCodeOfPlan(plan);
+        return printPlan(run, { cluster, formation, stages: options.stage }, options.verbose);
       }),
     );
 }
 
-interface FormationReportOptions extends ReportOptions {
-  readonly file?: readonly string[];
-  readonly formation?: string;
-}
+type FormationReportOptions = ReportOptions & Partial<NamedFiles>;
 
 /** As `rollgate report`; the cluster may also be that of the files. */
 function formationReportCommand(cli: Cli): Command {
@@ -110,29 +113,26 @@ function rollbackFormationCommand(cli: Cli): Command {
     .option('--reason <text>', 'Reason to record in the history of the run in progress')
     .addOption(byOption());
   return addFollowOptions(command).action(
-    cli.action(
-      async (run, options: RollbackOptions) => {
-        const { cluster, formation } = await formationOf(run, options);
-        const living = await livingRun(run.client, cluster);
-        if (!living) {
-          const input = { cluster, formation, stages: formationStages, rollback: true };
-          return tellStarted(run, await run.client.startFormation(input), options, options);
-        }
-        const { handle, state } = living;
-        requireFormation(cluster, state);
-        const { by, reason, wait } = options;
-        const reply = await handle.rollback({ by, reason });
-        const said = acceptedText('rollback', reply);
-        if (wait === true) {
-          run.log(said);
-          return followStarted(run, handle, options, options);
-        }
-        const { workflowId, runId } = handle;
-        run.data({ action: 'rollback', cluster: cluster.name, workflowId, runId, ...reply }, said);
-        return exitCodes.done;
-      },
-      { ownsInterrupt: true },
-    ),
+    cli.gracefulAction(async (run, options: RollbackOptions) => {
+      const { cluster, formation } = await formationOf(run, options);
+      const living = await activeRun(run.client.get, cluster.name);
+      if (!living) {
+        const input = { cluster, formation, stages: formationStages, rollback: true };
+        return launch(run, input, options, options);
+      }
+      const { handle, state } = living;
+      requireFormation(cluster, state);
+      const { by, reason, wait } = options;
+      const reply = await handle.rollback({ by, reason });
+      const said = acceptedText('rollback', reply);
+      if (wait === true) {
+        run.log(said);
+        return watchRun(run, handle, options, 'log', options);
+      }
+      const { workflowId, runId } = handle;
+      run.data({ action: 'rollback', cluster: cluster.name, workflowId, runId, ...reply }, said);
+      return exitCodes.done;
+    }),
   );
 }
 
@@ -144,10 +144,6 @@ function requireFormation(cluster: ClusterSpec, state: RunState): void {
     `the run in progress on ${cluster.name} is ${kindName(kind)} "${run.name}", not a cluster formation`,
     `Check the run with "rollgate status ${cluster.name}". To roll it back, use "rollgate rollback ${cluster.name}".`,
   );
-}
-
-interface RunOptions extends NamedFiles, FollowOptions {
-  readonly planHash?: string;
 }
 
 const descriptions: Readonly<Record<FormationStage, string>> = {
@@ -167,15 +163,10 @@ const runFormationCommands = (cli: Cli): Command[] => [
 function runCommand(cli: Cli, name: string, description: string, stages: readonly FormationStage[]): Command {
   const command = formationCommand(name).description(description).addOption(planHashOption());
   return addFollowOptions(command).action(
-    cli.action(
-      async (run, options: RunOptions) => {
-        const { cluster, formation } = await formationOf(run, options);
-        const expectPlan = options.planHash;
-        const handle = await run.client.startFormation({ cluster, formation, stages, expectPlan });
-        return tellStarted(run, handle, options, options);
-      },
-      { ownsInterrupt: true },
-    ),
+    cli.gracefulAction(async (run, options: NamedFiles & LaunchOptions) => {
+      const { cluster, formation } = await formationOf(run, options);
+      return launch(run, { cluster, formation, stages }, options, options);
+    }),
   );
 }
 
@@ -200,7 +191,7 @@ function formationStatusCommand(cli: Cli): Command {
 /** A run that does not answer hides nothing of what the data says. */
 async function lookAtRun(client: RollgateClient, cluster: ClusterSpec): Promise<RunLook> {
   try {
-    const living = await livingRun(client, cluster);
+    const living = await activeRun(client.get, cluster.name);
     return known(living?.state);
   } catch (error) {
     if (!(error instanceof RollgateError)) throw error;

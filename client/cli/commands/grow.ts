@@ -3,8 +3,8 @@ import type { ZodType } from 'zod';
 import { RollgateError } from '../../../core/errors.js';
 import { ClusterGrowthSpec, type ClusterSpec, StorageChangeSpec } from '../../../core/spec.js';
 import { growthMistakes, type Mistake, storageMistakes } from '../../spec/node-lists.js';
-import { addAskedOptions, type AskedOptions, clusterIn, runAsked } from '../asked-run.js';
 import type { Cli } from '../cli.js';
+import { addAskedOptions, type AskedOptions, clusterIn, confirmAndLaunch } from '../launch.js';
 
 interface GrowOptions extends AskedOptions {
   readonly add?: readonly string[];
@@ -33,26 +33,14 @@ export function growCommand(cli: Cli): Command {
       'Restart every node at the end of the run, which requires two switchovers (default: restart only the new nodes)',
     );
   return addAskedOptions(command).action(
-    cli.action(
-      async (run, file: string, options: GrowOptions) => {
-        const cluster = await clusterIn(run, file, 'ClusterGrowth');
-        const { add = [], rebuild = [], synchronous, maxRate, restart } = options;
-        requireNodes(
-          cluster,
-          [...add, ...rebuild],
-          `Add an entry for each new node to spec.nodes in ${file}.`,
-        );
-        const fields = { name: 'grow', add, rebuild, synchronous, maxRate, restart };
-        const growth = documentOf(ClusterGrowthSpec, growthMistakes, cluster, fields, options);
-        return runAsked(run, cluster, {
-          question: 'Apply this plan?',
-          options,
-          plan: () => run.client.planGrowth({ cluster, growth }),
-          start: (expectPlan) => run.client.startGrowth({ cluster, growth, expectPlan }),
-        });
-      },
-      { ownsInterrupt: true },
-    ),
+    cli.gracefulAction(async (run, file: string, options: GrowOptions) => {
+      const cluster = await clusterIn(run, file, 'ClusterGrowth');
+      const { add = [], rebuild = [], synchronous, maxRate, restart } = options;
+      requireNodes(cluster, [...add, ...rebuild], `Add an entry for each new node to spec.nodes in ${file}.`);
+      const fields = { name: 'grow', add, rebuild, synchronous, maxRate, restart };
+      const growth = documentOf(ClusterGrowthSpec, growthMistakes, cluster, fields, options);
+      return confirmAndLaunch(run, { cluster, growth }, 'Apply this plan?', options);
+    }),
   );
 }
 
@@ -79,24 +67,16 @@ export function changeStorageCommand(cli: Cli): Command {
       'How long to replicate live writes to the new storage before comparing it with the old storage a second time (default: 1m)',
     );
   return addAskedOptions(command).action(
-    cli.action(
-      async (run, file: string, options: StorageOptions) => {
-        const cluster = await clusterIn(run, file, 'StorageChange');
-        const { checksums, engine, nodes, feedFor } = options;
-        requireNodes(cluster, nodes ?? [], 'Pass node IDs from the cluster file to --nodes.');
-        // A shell completes a directory with a slash.
-        const to = { directory: options.directory?.replace(/(?<=.)\/$/, ''), checksums, engine };
-        const fields = { name: 'change-storage', to, nodes, feedFor };
-        const storageChange = documentOf(StorageChangeSpec, storageMistakes, cluster, fields, options);
-        return runAsked(run, cluster, {
-          question: 'Start this storage change?',
-          options,
-          plan: () => run.client.planStorageChange({ cluster, storageChange }),
-          start: (expectPlan) => run.client.startStorageChange({ cluster, storageChange, expectPlan }),
-        });
-      },
-      { ownsInterrupt: true },
-    ),
+    cli.gracefulAction(async (run, file: string, options: StorageOptions) => {
+      const cluster = await clusterIn(run, file, 'StorageChange');
+      const { checksums, engine, nodes, feedFor } = options;
+      requireNodes(cluster, nodes ?? [], 'Pass node IDs from the cluster file to --nodes.');
+      // A shell completes a directory with a slash.
+      const to = { directory: options.directory?.replace(/(?<=.)\/$/, ''), checksums, engine };
+      const fields = { name: 'change-storage', to, nodes, feedFor };
+      const storageChange = documentOf(StorageChangeSpec, storageMistakes, cluster, fields, options);
+      return confirmAndLaunch(run, { cluster, storageChange }, 'Start this storage change?', options);
+    }),
   );
 }
 

@@ -6,8 +6,8 @@ import {
   selectedMajorUpgrade,
 } from '../../spec/former-spellings.js';
 import { checkMigration, loadSpecs } from '../../spec/index.js';
-import { addAskedOptions, type AskedOptions, runAsked } from '../asked-run.js';
 import type { Cli } from '../cli.js';
+import { addAskedOptions, type AskedOptions, confirmAndLaunch } from '../launch.js';
 import { addMajorUpgradeOption, fileOption } from '../options.js';
 import { exitCodes } from '../print-error.js';
 
@@ -36,28 +36,17 @@ function upgradeCommand(cli: Cli): Command {
     )
     .argument('<file...>', `Files or directories containing ${documents}`);
   return addAskedOptions(addMajorUpgradeOption(command)).action(
-    cli.action(
+    cli.gracefulAction(
       async (run, files: readonly string[], options: AskedOptions & MajorUpgradeSelection) => {
-        const specs = await loadSpecs(files, run.plugins);
-        const {
-          cluster,
-          destination,
-          migration: configured,
-        } = checkMigration(specs, selectedMajorUpgrade(options));
-        const { accept, approvals } = configured;
+        const input = checkMigration(await loadSpecs(files, run.plugins), selectedMajorUpgrade(options));
+        const { accept, approvals } = input.migration;
         const migration = {
-          ...configured,
+          ...input.migration,
           accept: extended(accept, options.accept),
           approvals: { ...approvals, before: extended(approvals.before, options.approveBefore) },
         };
-        return runAsked(run, cluster, {
-          question: 'Start this major upgrade?',
-          options,
-          plan: () => run.client.planMigration({ cluster, destination, migration }),
-          start: (expectPlan) => run.client.startMigration({ cluster, destination, migration, expectPlan }),
-        });
+        return confirmAndLaunch(run, { ...input, migration }, 'Start this major upgrade?', options);
       },
-      { ownsInterrupt: true },
     ),
   );
 }

@@ -1,13 +1,14 @@
 import { Command } from 'commander';
 import { clusterOfRun, documentOf, RollgateError } from '../../../core/index.js';
 import { ownCalendars } from '../../../core/run/calendars.js';
-import { calendarOf } from '../../../core/schedule/calendar.js';
+import { type Calendar, calendarOf } from '../../../core/schedule/calendar.js';
+import { documentKinds } from '../../spec/document-kinds.js';
+import { kindName } from '../../spec/former-spellings.js';
 import { loadSpecs } from '../../spec/index.js';
 import type { Cli } from '../cli.js';
 import { byOption, fileOption } from '../options.js';
 import { exitCodes } from '../print-error.js';
 import { acceptedText } from '../run-lines.js';
-import { kindName } from '../../spec/former-spellings.js';
 
 interface RescheduleOptions {
   readonly file: readonly string[];
@@ -34,17 +35,9 @@ export function rescheduleCommand(cli: Cli): Command {
           const seen = `the input files do not define Cluster "${clusterOfRun(state)}"`;
           throw new RollgateError('USAGE', seen, 'Pass the cluster file with -f.');
         }
-        const documents = {
-          RollingUpgrade: specs.upgrades,
-          VersionSwitch: specs.switches,
-          NodeDrain: undefined,
-          StorageMigration: specs.migrations,
-          StorageChange: specs.storageChanges,
-          ClusterFormation: specs.formations,
-          ClusterGrowth: specs.growths,
-        }[state.kind];
+        const documents = state.kind === 'NodeDrain' ? undefined : specs[documentKinds[state.kind].kept];
         const own = documentOf(state.spec).name;
-        const document = documents?.get(own);
+        const document = documents?.get(own) as Calendar | undefined;
         if (!document)
           run.log(
             handle.train === undefined

@@ -1,11 +1,10 @@
 import { Command, Option } from 'commander';
 import type { Phase } from '../../../core/index.js';
-import { aligned } from '../../../core/format.js';
 import { writeArtifacts } from '../../../report/write-artifacts.js';
 import { endings, finished, type FormerPhase } from '../../former-names.js';
-import type { RunListing } from '../../run-list.js';
+import type { RunFilter, RunListing } from '../../run-list.js';
 import type { Cli, Invocation } from '../cli.js';
-import { parseCount, timeoutOption } from '../options.js';
+import { type FollowOptions, parseCount, timeoutOption } from '../options.js';
 import { exitCodeOf, exitCodes } from '../print-error.js';
 import { runFrame } from '../run-frame.js';
 import { watchRun } from '../watch-run.js';
@@ -27,18 +26,9 @@ const phases = [
   'blocked',
   'rolling-back',
   'finishing',
-  'completed',
-  'rolled-back',
-  'aborted',
-  'failed',
+  ...endings,
   finished,
 ] as const satisfies readonly (Phase | FormerPhase)[];
-
-interface ListOptions {
-  readonly cluster?: string;
-  readonly phase?: Phase | FormerPhase;
-  readonly limit: number;
-}
 
 /** Of a pipeline the whole way, not its last stage alone. */
 const targetOf = ({ target, pipeline }: RunListing): string =>
@@ -60,22 +50,12 @@ export function listCommand(cli: Cli): Command {
       new Option('--limit <count>', 'Maximum number of runs to list').argParser(parseCount).default(50),
     )
     .action(
-      cli.action(async (run, options: ListOptions) => {
-        const runs = await run.client.list(options);
-        if (run.output === 'ndjson') for (const listed of runs) run.jsonLine(listed);
-        else {
-          const rows = runs.map((r) => [
-            r.cluster,
-            r.system,
-            targetOf(r),
-            statusOf(r),
-            r.startedAt,
-            r.endedAt ?? '',
-            r.runId,
-          ]);
-          const head = ['CLUSTER', 'SYSTEM', 'TARGET', 'STATUS', 'STARTED', 'FINISHED', 'RUN ID'];
-          run.data(runs, aligned([head, ...rows]).join('\n'));
-        }
+      cli.action(async (run, options: RunFilter) => {
+        run.table(
+          await run.client.list(options),
+          ['CLUSTER', 'SYSTEM', 'TARGET', 'STATUS', 'STARTED', 'FINISHED', 'RUN ID'],
+          (r) => [r.cluster, r.system, targetOf(r), statusOf(r), r.startedAt, r.endedAt ?? '', r.runId],
+        );
         return exitCodes.done;
       }),
     );
@@ -103,12 +83,6 @@ export function statusCommand(cli: Cli): Command {
     );
 }
 
-interface WatchOptions {
-  readonly runId?: string;
-  readonly timeout?: number;
-  readonly exitOnApproval?: boolean;
-}
-
 export function watchCommand(cli: Cli): Command {
   return new Command('watch')
     .description(
@@ -119,14 +93,8 @@ export function watchCommand(cli: Cli): Command {
     .addOption(timeoutOption())
     .option('--exit-on-approval', 'Exit with code 5 when a step is waiting for approval')
     .action(
-      cli.action(
-        async (run, cluster: string, options: WatchOptions) =>
-          watchRun(run, await run.client.get(cluster, options.runId), {
-            events: 'stdout',
-            timeoutMs: options.timeout,
-            exitOnApproval: options.exitOnApproval,
-          }),
-        { ownsInterrupt: true },
+      cli.gracefulAction(async (run, cluster: string, options: FollowOptions & { readonly runId?: string }) =>
+        watchRun(run, await run.client.get(cluster, options.runId), options, 'data'),
       ),
     );
 }

@@ -1,8 +1,7 @@
 import { Command } from 'commander';
-import { type Plan, RollgateError } from '../../../core/index.js';
-import { describePipelinePlan, describePlan } from '../../../core/plan/describe.js';
-import type { RunHandle } from '../../run-handle.js';
+import { RollgateError } from '../../../core/index.js';
 import { documentKinds } from '../../spec/document-kinds.js';
+import { kindName, type MajorUpgradeSelection, selectedMajorUpgrade } from '../../spec/former-spellings.js';
 import type { Specs } from '../../spec/index.js';
 import {
   checkGrowth,
@@ -14,73 +13,41 @@ import {
   checkTrain,
   loadSpecs,
 } from '../../spec/index.js';
+import type { TrainSpecs } from '../../spec/train-problems.js';
 import type { Cli, Invocation } from '../cli.js';
-import { addMajorUpgradeOption, fileOption, verboseOption } from '../options.js';
+import { launch, type Launchable, type LaunchOptions, printPlan } from '../launch.js';
+import {
+  addFollowOptions,
+  addMajorUpgradeOption,
+  fileOption,
+  planHashOption,
+  verboseOption,
+} from '../options.js';
 import { exitCodeOfPlan } from '../print-error.js';
 import { frameOf } from '../run-frame.js';
 import { viewOfTrainPlan } from '../train/plan-view.js';
 import { tellTrainStarted } from '../train/watch.js';
-import { addFollowOptions, type FollowOptions, planHashOption, tellStarted } from '../watch-run.js';
-import { kindName, type MajorUpgradeSelection, selectedMajorUpgrade } from '../../spec/former-spellings.js';
-
-interface StartOptions extends FollowOptions, NamedRun {
-  readonly file: readonly string[];
-  readonly planHash?: string;
-}
 
 export function startCommand(cli: Cli): Command {
   const command = new Command('start').description(
     'Start a run or release train without prompting.\n\nThe command returns as soon as the run has started. With --wait, it displays progress until the run finishes, and the exit code reflects the outcome.',
   );
   return addFollowOptions(addDocumentOptions(command).addOption(planHashOption())).action(
-    cli.action(
-      async (run, options: StartOptions) => {
-        const specs = await loadSpecs(options.file, run.plugins);
-        const expectPlan = options.planHash;
-        const kind = kindOfRun(specs, options);
-        if (kind !== 'train') return tellStarted(run, await begin(kind), options);
-        if (expectPlan !== undefined) {
-          const remedy =
-            'Omit --plan-hash. To review the plans for a wave before it starts, set "approval: true" on the wave.';
-          throw new RollgateError(
-            'USAGE',
-            '--plan-hash cannot be used to start a release train, because its clusters are planned as the train progresses',
-            remedy,
-          );
-        }
-        return tellTrainStarted(run, await run.client.startTrain(checkTrain(specs, options.train)), options);
-
-        function begin(of: Exclude<typeof kind, 'train'>): Promise<RunHandle> {
-          switch (of) {
-            case 'pipeline':
-              return run.client.startPipeline({ ...checkPipeline(specs, options.pipeline), expectPlan });
-            case 'migration':
-              return run.client.startMigration({
-                ...checkMigration(specs, selectedMajorUpgrade(options)),
-                expectPlan,
-              });
-            case 'growth':
-              return run.client.startGrowth({ ...checkGrowth(specs, options.growth), expectPlan });
-            case 'storageChange':
-              return run.client.startStorageChange({
-                ...checkStorageChange(specs, options.storageChange),
-                expectPlan,
-              });
-            case 'switch':
-              return run.client.startSwitch({ ...checkSwitch(specs, options.switch), expectPlan });
-            case 'upgrade':
-              return run.client.start({ ...checkTarget(specs, options.upgrade), expectPlan });
-          }
-        }
-      },
-      { ownsInterrupt: true },
-    ),
+    cli.gracefulAction(async (run, options: NamedRun & LaunchOptions) => {
+      const input = await selectInput(run, options);
+      if (!('train' in input)) return launch(run, input, options);
+      if (options.planHash !== undefined) {
+        const remedy =
+          'Omit --plan-hash. To review the plans for a wave before it starts, set "approval: true" on the wave.';
+        throw new RollgateError(
+          'USAGE',
+          '--plan-hash cannot be used to start a release train, because its clusters are planned as the train progresses',
+          remedy,
+        );
+      }
+      return tellTrainStarted(run, await run.client.startTrain(input), options);
+    }),
   );
-}
-
-interface PlanOptions extends NamedRun {
-  readonly verbose?: boolean;
-  readonly file: readonly string[];
 }
 
 export function planCommand(cli: Cli): Command {
@@ -90,49 +57,19 @@ export function planCommand(cli: Cli): Command {
   return addDocumentOptions(command)
     .addOption(verboseOption())
     .action(
-      cli.action(async (run, options: PlanOptions) => {
-        const { verbose } = options;
-        const specs = await loadSpecs(options.file, run.plugins);
-        const kind = kindOfRun(specs, options);
-        if (kind === 'train') {
-          const plan = await run.client.planTrain(checkTrain(specs, options.train));
-          run.data(plan, frameOf(viewOfTrainPlan(plan, { verbose }), run.paint));
-          return exitCodeOfPlan(plan);
-        }
-        if (kind === 'pipeline') {
-          const plan = await run.client.planPipeline(checkPipeline(specs, options.pipeline));
-          run.data(plan, describePipelinePlan(plan, { verbose }));
-          return exitCodeOfPlan(plan);
-        }
-        const plan = await planOf(kind);
-        run.data(plan, describePlan(plan, undefined, { verbose }));
+      cli.action(async (run, { verbose, ...named }: NamedRun & { readonly verbose?: boolean }) => {
+        const input = await selectInput(run, named);
+        if (!('train' in input)) return printPlan(run, input, verbose);
+        const plan = await run.client.planTrain(input);
+        run.data(plan, frameOf(viewOfTrainPlan(plan, { verbose }), run.paint));
         return exitCodeOfPlan(plan);
-
-        function planOf(of: Exclude<typeof kind, 'pipeline' | 'train'>): Promise<Plan> {
-          switch (of) {
-            case 'migration':
-              return run.client.planMigration(checkMigration(specs, selectedMajorUpgrade(options)));
-            case 'growth':
-              return run.client.planGrowth(checkGrowth(specs, options.growth));
-            case 'storageChange':
-              return run.client.planStorageChange(checkStorageChange(specs, options.storageChange));
-            case 'switch':
-              return run.client.planSwitch(checkSwitch(specs, options.switch));
-            case 'upgrade':
-              return planUpgrade(run, specs, options.upgrade);
-          }
-        }
       }),
     );
 }
 
-async function planUpgrade(run: Invocation, specs: Specs, name: string | undefined): Promise<Plan> {
-  const { cluster, upgrade } = checkTarget(specs, name);
-  return run.client.plan(cluster, upgrade);
-}
-
 /** What a user may name where the files hold several documents that can be run. */
 interface NamedRun extends MajorUpgradeSelection {
+  readonly file: readonly string[];
   readonly upgrade?: string;
   readonly pipeline?: string;
   readonly switch?: string;
@@ -158,23 +95,30 @@ const addDocumentOptions = (command: Command): Command =>
     .option('--train <name>', 'Select a ReleaseTrain document by name');
 
 /**
- * What the files are about: what is named; otherwise a pipeline, whose stages the others are; otherwise a migration, a
- * version switch or an upgrade.
- * @throws USAGE where an upgrade and a version switch are in the files, and none is named
+ * Selects the document that a flag names. Without a flag, a Pipeline takes precedence, because the other documents can be
+ * its stages.
+ *
+ * @throws `USAGE` if the selection is ambiguous.
  */
-function kindOfRun(specs: Specs, named: NamedRun): Exclude<keyof NamedRun, 'majorUpgrade'> {
-  if (named.pipeline !== undefined) return 'pipeline';
-  if (selectedMajorUpgrade(named) !== undefined) return 'migration';
-  if (named.switch !== undefined) return 'switch';
-  if (named.upgrade !== undefined) return 'upgrade';
-  if (named.growth !== undefined) return 'growth';
-  if (named.storageChange !== undefined) return 'storageChange';
-  if (named.train !== undefined) return 'train';
-  if (specs.growths.size + specs.storageChanges.size + specs.trains.size > 0) return onlyKind(specs);
-  if (specs.pipelines.size > 0) return 'pipeline';
-  if (specs.migrations.size > 0) return 'migration';
-  if (specs.switches.size === 0) return 'upgrade';
-  if (specs.upgrades.size === 0) return 'switch';
+async function selectInput(run: Invocation, named: NamedRun): Promise<Launchable | TrainSpecs> {
+  const specs = await loadSpecs(named.file, run.plugins);
+  const majorUpgrade = selectedMajorUpgrade(named);
+  if (named.pipeline !== undefined) return checkPipeline(specs, named.pipeline);
+  if (majorUpgrade !== undefined) return checkMigration(specs, majorUpgrade);
+  if (named.switch !== undefined) return checkSwitch(specs, named.switch);
+  if (named.upgrade !== undefined) return checkTarget(specs, named.upgrade);
+  if (named.growth !== undefined) return checkGrowth(specs, named.growth);
+  if (named.storageChange !== undefined) return checkStorageChange(specs, named.storageChange);
+  if (named.train !== undefined) return checkTrain(specs, named.train);
+  // These kinds cannot be pipeline stages, so no other document takes precedence over them.
+  if (specs.growths.size + specs.storageChanges.size + specs.trains.size > 0) requireSingleKind(specs);
+  if (specs.trains.size > 0) return checkTrain(specs);
+  if (specs.growths.size > 0) return checkGrowth(specs);
+  if (specs.storageChanges.size > 0) return checkStorageChange(specs);
+  if (specs.pipelines.size > 0) return checkPipeline(specs);
+  if (specs.migrations.size > 0) return checkMigration(specs);
+  if (specs.switches.size === 0) return checkTarget(specs);
+  if (specs.upgrades.size === 0) return checkSwitch(specs);
   throw new RollgateError(
     'USAGE',
     'the input files contain more than one operation: a RollingUpgrade and a VersionSwitch',
@@ -182,13 +126,11 @@ function kindOfRun(specs: Specs, named: NamedRun): Exclude<keyof NamedRun, 'majo
   );
 }
 
-/** A growth, a change of storage and a train are no stages of anything, so no other document can be meant to hold them. @throws USAGE */
-function onlyKind(specs: Specs): 'growth' | 'storageChange' | 'train' {
+function requireSingleKind(specs: Specs): void {
   const held = Object.entries(documentKinds).filter(
     ([, { kept }]) => kept !== 'clusters' && kept !== 'formations' && specs[kept].size > 0,
   );
-  if (held.length === 1)
-    return specs.trains.size > 0 ? 'train' : specs.growths.size > 0 ? 'growth' : 'storageChange';
+  if (held.length === 1) return;
   throw new RollgateError(
     'USAGE',
     `the input files contain more than one operation: ${held.map(([kind]) => `a ${kindName(kind)}`).join(' and ')}`,

@@ -1,60 +1,45 @@
 import { Command, Option } from 'commander';
 import { type ControlReply, RollgateError } from '../../../core/index.js';
-import { aligned } from '../../../core/format.js';
 import { objectionToTrain } from '../../../core/train/controls.js';
 import { viewOfApproval, viewOfTrain } from '../../../core/train/view.js';
 import { writeTrainReport } from '../../../report/write-artifacts.js';
 import { checkTrain, loadSpecs } from '../../spec/index.js';
 import type { TrainAsker, TrainHandle } from '../../train/handle.js';
 import type { TrainListing } from '../../train/list.js';
-import { isYes } from '../asked-run.js';
 import { type Cli, type Invocation, plain } from '../cli.js';
-import { fileOption, parseCount, timeoutOption, byOption } from '../options.js';
+import { confirm } from '../launch.js';
+import { byOption, fileOption, type FollowOptions, parseCount, timeoutOption } from '../options.js';
 import { exitCodes } from '../print-error.js';
 import { frameOf } from '../run-frame.js';
 import { exitCodeOfTrain, watchTrain } from '../train/watch.js';
-import type { FollowOptions } from '../watch-run.js';
 
 export function trainCommand(cli: Cli): Command {
   const train = new Command('train').description(
     'Monitor and control a release train (fleet upgrade).\n\nA release train upgrades many clusters in waves. To plan or start a train, pass its files to "rollgate plan" or "rollgate start".',
   );
-  const commands = [
-    status(cli),
-    watch(cli),
-    list(cli),
-    report(cli),
-    ofTrain(
-      cli,
-      'pause',
-      'Pause a release train.\n\nNo new runs start, and runs in progress pause before their next step.',
-    ),
-    ofTrain(
-      cli,
-      'resume',
-      'Resume a paused or halted release train.\n\nRuns that an operator paused with "rollgate pause" remain paused.',
-    ),
+  const queries = [status(cli), watch(cli), list(cli), report(cli)];
+  const controls = [
+    ofTrain(cli, 'pause'),
+    ofTrain(cli, 'resume'),
     approve(cli),
-    ofCluster(
-      cli,
-      'retry',
-      'Retry the upgrade of one cluster.\n\nThe release train starts a new run for a cluster that failed, was skipped, or did not pass its preflight checks.',
-    ),
-    ofCluster(
-      cli,
-      'skip',
-      'Skip a cluster.\n\nThe release train continues with the other clusters and finishes with the status "incomplete".',
-    ),
+    ofCluster(cli, 'retry'),
+    ofCluster(cli, 'skip'),
     update(cli),
-    ofTrain(
-      cli,
-      'abort',
-      'Stop a release train.\n\nNo new runs start. The train stops after the runs in progress finish.',
-    ),
+    ofTrain(cli, 'abort'),
   ];
-  for (const command of commands) train.addCommand(command);
+  for (const command of [...queries, ...controls]) train.addCommand(command);
   return train;
 }
+
+const descriptions = {
+  pause: 'Pause a release train.\n\nNo new runs start, and runs in progress pause before their next step.',
+  resume:
+    'Resume a paused or halted release train.\n\nRuns that an operator paused with "rollgate pause" remain paused.',
+  retry:
+    'Retry the upgrade of one cluster.\n\nThe release train starts a new run for a cluster that failed, was skipped, or did not pass its preflight checks.',
+  skip: 'Skip a cluster.\n\nThe release train continues with the other clusters and finishes with the status "incomplete".',
+  abort: 'Stop a release train.\n\nNo new runs start. The train stops after the runs in progress finish.',
+};
 
 interface Which {
   readonly runId?: string;
@@ -95,10 +80,8 @@ const watch = (cli: Cli): Command =>
     .addOption(timeoutOption())
     .option('--exit-on-approval', 'Exit with code 5 when a wave is waiting for approval')
     .action(
-      cli.action(
-        async (run, name: string, options: Which & FollowOptions) =>
-          watchTrain(run, await run.client.getTrain(name, options.runId), options, 'data'),
-        { ownsInterrupt: true },
+      cli.gracefulAction(async (run, name: string, options: Which & FollowOptions) =>
+        watchTrain(run, await run.client.getTrain(name, options.runId), options, 'data'),
       ),
     );
 
@@ -116,20 +99,20 @@ const list = (cli: Cli): Command =>
     )
     .action(
       cli.action(async (run, options: { readonly limit: number }) => {
-        const trains = await run.client.listTrains(options);
-        const head = ['TRAIN', 'SYSTEM', 'TARGET', 'CLUSTERS', 'STATUS', 'STARTED', 'FINISHED', 'ID'];
-        const rows = trains.map((t) => [
-          t.name,
-          t.system,
-          t.to,
-          String(t.clusters),
-          statusOf(t),
-          t.startedAt,
-          t.endedAt ?? '',
-          t.runId,
-        ]);
-        if (run.output === 'ndjson') for (const listed of trains) run.jsonLine(listed);
-        else run.data(trains, aligned([head, ...rows]).join('\n'));
+        run.table(
+          await run.client.listTrains(options),
+          ['TRAIN', 'SYSTEM', 'TARGET', 'CLUSTERS', 'STATUS', 'STARTED', 'FINISHED', 'ID'],
+          (t) => [
+            t.name,
+            t.system,
+            t.to,
+            `${t.clusters}`,
+            statusOf(t),
+            t.startedAt,
+            t.endedAt ?? '',
+            t.runId,
+          ],
+        );
         return exitCodes.done;
       }),
     );
@@ -153,17 +136,17 @@ function accepted(run: Invocation, action: string, { name }: TrainHandle, reply:
   return exitCodes.done;
 }
 
-const ofTrain = (cli: Cli, action: 'pause' | 'resume' | 'abort', description: string): Command =>
-  asked(named(action, description)).action(
+const ofTrain = (cli: Cli, action: 'pause' | 'resume' | 'abort'): Command =>
+  asked(named(action, descriptions[action])).action(
     cli.action(async (run, name: string, { by, reason }: TrainAsker) => {
       const handle = await run.client.getTrain(name);
       return accepted(run, action, handle, await handle[action]({ by, reason }));
     }),
   );
 
-const ofCluster = (cli: Cli, action: 'skip' | 'retry', description: string): Command =>
+const ofCluster = (cli: Cli, action: 'skip' | 'retry'): Command =>
   asked(
-    named(action, description).argument(
+    named(action, descriptions[action]).argument(
       '<cluster>',
       'Cluster name; the cluster must not have a run in progress',
     ),
@@ -240,7 +223,7 @@ async function agreedHash(
   }
   run.log(frameOf(viewOfApproval(train, approval), plain));
   if (run.context.ask)
-    return isYes(await run.context.ask(`Approve wave ${approval.wave}? [y/N] `)) ? approval.hash : undefined;
+    return (await confirm(run, `Approve wave ${approval.wave}?`)) ? approval.hash : undefined;
   throw new RollgateError(
     'USAGE',
     '"train approve" requires --plan-hash when standard input is not a terminal',

@@ -1,11 +1,10 @@
 import { Command } from 'commander';
-import type { Plan } from '../../../core/plan/plan.js';
 import { type ClusterSpec, RollgateError } from '../../../core/index.js';
 import { RollingUpgradeSpec, VersionText } from '../../../core/spec.js';
 import { hostSettings } from '../../../registry/settings.js';
-import { addAskedOptions, type AskedOptions, clusterIn, runAsked } from '../asked-run.js';
+import type { StartInput } from '../../run-start.js';
 import type { Cli, Invocation } from '../cli.js';
-import { exitCodes } from '../print-error.js';
+import { addAskedOptions, type AskedOptions, clusterIn, confirmAndLaunch } from '../launch.js';
 
 interface UpgradeOptions extends AskedOptions {
   readonly to: string;
@@ -29,56 +28,43 @@ export function upgradeCommand(cli: Cli): Command {
       'Restart every node again at the end, to verify that it starts from its on-disk state',
     );
   return addAskedOptions(command).action(
-    cli.action(
-      async (run, file: string, options: UpgradeOptions) => {
-        const cluster = await clusterIn(run, file, 'RollingUpgrade');
-        if (!VersionText.safeParse(options.to).success) {
-          throw new RollgateError(
-            'USAGE',
-            `invalid version "${options.to}"`,
-            'Specify a version number, such as --to 17.10.',
-          );
-        }
-        const { to, accept = [], approveBefore: before = [], downgrade, restart } = options;
-        const about = {
-          name: `to-${to}`,
-          cluster: cluster.name,
-          to,
-          accept,
-          approvals: { before },
-          downgrade,
-          restart,
-        };
-        return upgradeAsked(run, cluster, RollingUpgradeSpec.parse(about), options);
-      },
-      { ownsInterrupt: true },
-    ),
+    cli.gracefulAction(async (run, file: string, options: UpgradeOptions) => {
+      const cluster = await clusterIn(run, file, 'RollingUpgrade');
+      if (!VersionText.safeParse(options.to).success) {
+        throw new RollgateError(
+          'USAGE',
+          `invalid version "${options.to}"`,
+          'Specify a version number, such as --to 17.10.',
+        );
+      }
+      const { to, accept = [], approveBefore: before = [], downgrade, restart } = options;
+      const about = {
+        name: `to-${to}`,
+        cluster: cluster.name,
+        to,
+        accept,
+        approvals: { before },
+        downgrade,
+        restart,
+      };
+      return upgradeAsked(run, { cluster, upgrade: RollingUpgradeSpec.parse(about) }, options);
+    }),
   );
 }
 
-/** Run an upgrade that was read and agreed to, and say how to go on. @returns the exit code */
-export async function upgradeAsked(
-  run: Invocation,
-  cluster: ClusterSpec,
-  upgrade: RollingUpgradeSpec,
-  options: Pick<AskedOptions, 'yes' | 'verbose'>,
-): Promise<number> {
-  let plan: Plan | undefined;
-  const ended = await runAsked(run, cluster, {
-    question: upgrade.downgrade ? `Downgrade ${cluster.name} to ${upgrade.to}?` : 'Start this upgrade?',
-    options,
-    plan: async () => (plan = await run.client.plan(cluster, upgrade)),
-    start: (expectPlan) => run.client.start({ cluster, upgrade, expectPlan }),
-  });
-  if (ended !== exitCodes.done) return ended;
-  if (!upgrade.downgrade && plan?.rollback === undefined && plan?.pointOfNoReturn === undefined)
-    run.log(`To roll back this upgrade later, run: rollgate rollback ${cluster.name}`);
-  const holds = upgrade.downgrade ? holdsOf(cluster) : [];
-  if (holds.length > 0)
-    run.log(
+/** Confirms and runs an upgrade or a downgrade. Returns the exit code. */
+export function upgradeAsked(run: Invocation, input: StartInput, options: AskedOptions): Promise<number> {
+  const { cluster, upgrade } = input;
+  const question = upgrade.downgrade ? `Downgrade ${cluster.name} to ${upgrade.to}?` : 'Start this upgrade?';
+  return confirmAndLaunch(run, input, question, options, (plan) => {
+    if (!upgrade.downgrade && plan.rollback === undefined && plan.pointOfNoReturn === undefined)
+      return [`To roll back this upgrade later, run: rollgate rollback ${cluster.name}`];
+    const holds = upgrade.downgrade ? holdsOf(cluster) : [];
+    if (holds.length === 0) return [];
+    return [
       `A routine package update would reinstall the newer version. To pin the current version, run on each host: ${holds.join('; ')}`,
-    );
-  return ended;
+    ];
+  });
 }
 
 /** What keeps packages as they are. */

@@ -18,22 +18,19 @@ export function workerCommand(cli: Cli): Command {
       'Serve Prometheus metrics at /metrics on this address, including metrics for waiting runs and release trains',
     )
     .action(
-      cli.action(
-        async (run, options: { readonly artifacts: string; readonly metrics?: string }) => {
-          // Loaded here alone: the other commands need neither the SDK's native part nor the adapters.
-          const { runWorker } = await import('../../../worker/index.js');
-          await runWorker({
-            taskQueue: run.taskQueue,
-            artifacts: options.artifacts,
-            metrics: options.metrics,
-            plugins: run.plugins,
-            codec: run.codec,
-            signal: run.context.signal,
-          });
-          return exitCodes.done;
-        },
-        { ownsInterrupt: true },
-      ),
+      cli.gracefulAction(async (run, options: { readonly artifacts: string; readonly metrics?: string }) => {
+        // Loaded here alone: the other commands need neither the SDK's native part nor the adapters.
+        const { runWorker } = await import('../../../worker/index.js');
+        await runWorker({
+          taskQueue: run.taskQueue,
+          artifacts: options.artifacts,
+          metrics: options.metrics,
+          plugins: run.plugins,
+          codec: run.codec,
+          signal: run.context.signal,
+        });
+        return exitCodes.done;
+      }),
     );
 }
 

@@ -37,6 +37,11 @@ export function viewOfTrainPlan(
           'bad',
         )
       : line(`Estimated completion: ${minute(plan.endsAt)}, assuming no failures and immediate approvals`);
+  const footer = [`Times are in ${timezone}.`];
+  if (clusters.length > limit)
+    footer.push(
+      `Showing the first ${limit} of ${clusters.length} clusters. Use --verbose to list all of them.`,
+    );
   const blocks: ViewBlock[] = [
     {
       kind: 'lines',
@@ -73,20 +78,7 @@ export function viewOfTrainPlan(
         return { cells: [c.name, c.wave, versions, day(c, c.earliest), day(c, c.likely), verdict], tone };
       }),
     },
-    {
-      kind: 'lines',
-      lines: [
-        line(`Times are in ${timezone}.`, 'quiet'),
-        ...(clusters.length > limit
-          ? [
-              line(
-                `Showing the first ${limit} of ${clusters.length} clusters. Use --verbose to list all of them.`,
-                'quiet',
-              ),
-            ]
-          : []),
-      ],
-    },
+    { kind: 'lines', lines: footer.map((text) => line(text, 'quiet')) },
   ];
   return blocks.filter((block) => (block.kind === 'table' ? block.rows : block.lines).length > 0);
 }

@@ -2,11 +2,12 @@ import type { Train } from '../../../core/train/state.js';
 import { eventsOf, type TrainEvent, viewOfTrain, waitLines, waitsOf } from '../../../core/train/view.js';
 import type { TrainHandle } from '../../train/handle.js';
 import type { Invocation } from '../cli.js';
-import { follow } from '../follow.js';
+import { type EventRole, follow, printEvent, printsJsonEvents } from '../follow.js';
+import { warnOfWorkers } from '../launch.js';
+import type { FollowOptions } from '../options.js';
 import { exitCodes } from '../print-error.js';
 import { frameOf } from '../run-frame.js';
 import { createEventTeller } from '../run-lines.js';
-import { type FollowOptions, warnOfWorkers } from '../watch-run.js';
 
 /** As that of a run: one that is halted, like one that is blocked, is still in progress. */
 export function exitCodeOfTrain({ progress }: Train): number {
@@ -20,17 +21,14 @@ const pollMs = 1000;
 
 /**
  * Tell what happens, and what answers a wait, until the train has ended.
- * @param events whether they are what was asked for (`watch`), or only tell what is going on (`start --wait`)
  * @returns the exit code
  */
 export async function watchTrain(
   run: Invocation,
   handle: TrainHandle,
   options: FollowOptions,
-  events: 'data' | 'log',
+  role: EventRole,
 ): Promise<number> {
-  const asJson = run.output === 'ndjson' || (run.output === 'json' && events === 'data');
-  const print = events === 'data' ? (text: string) => void run.context.stdout.write(`${text}\n`) : run.log;
   const news = createEventTeller<TrainEvent>();
   let said: readonly string[] = [];
   const last = await follow({
@@ -38,15 +36,12 @@ export async function watchTrain(
     signal: run.context.signal,
     timeoutMs: options.timeout,
     pollMs,
-    goesOn: `The release train continues in the background. To watch it, use: rollgate train watch ${handle.name}`,
+    remedy: `The release train continues in the background. To watch it, use: rollgate train watch ${handle.name}`,
     isEnd: ({ progress }) =>
       progress.endedAt !== undefined || (options.exitOnApproval === true && progress.approval !== undefined),
-    onSilence: (error) => run.log(`Could not read the train status, retrying: ${error.message}`),
+    onOutage: (error) => run.log(`Could not read the train status, retrying: ${error.message}`),
     onState: (train) => {
-      for (const event of news(eventsOf(train))) {
-        if (asJson) run.jsonLine({ type: 'event', ...event });
-        else print(`${event.at}  ${event.text}`);
-      }
+      for (const event of news(eventsOf(train))) printEvent(run, role, event, `${event.at}  ${event.text}`);
       const waits = waitsOf(train).map((wait) =>
         waitLines(wait)
           .map((l) => l.text)
@@ -58,7 +53,7 @@ export async function watchTrain(
   });
   const exitCode = exitCodeOfTrain(last);
   const { status, endedAt, approval } = last.progress;
-  if (asJson)
+  if (printsJsonEvents(run, role))
     run.jsonLine({ type: 'end', train: handle.name, id: last.id, status, endedAt, approval, exitCode });
   else run.data(last, `\n${frameOf(viewOfTrain(last), run.paint)}`);
   return exitCode;

@@ -1,0 +1,185 @@
+import type { Command } from 'commander';
+import {
+  type ClusterSpec,
+  type Kind,
+  type Plan,
+  RollgateError,
+  type RunSpec,
+  type RunState,
+} from '../../core/index.js';
+import { clusterFormation } from '../../core/kinds/cluster-formation/kind.js';
+import { clusterOfRun } from '../../core/pipeline/chapter.js';
+import { describePipelinePlan, describePlan } from '../../core/plan/describe.js';
+import { approveCommand, decisionText } from '../../core/run/view.js';
+import { otherRelease } from '../../temporal/worker-identity.js';
+import { activeRun } from '../follow-run.js';
+import type { RollgateClient } from '../rollgate-client.js';
+import type { RunHandle } from '../run-handle.js';
+import type { StartFormationInput, StartPipelineInput } from '../run-start.js';
+import { storedStep } from '../spec/former-spellings.js';
+import { checkCluster, loadSpecs } from '../spec/index.js';
+import type { Invocation } from './cli.js';
+import { fileArguments, type FollowOptions, type NamedFiles, verboseOption } from './options.js';
+import { exitCodeOfPlan, exitCodes } from './print-error.js';
+import { outcomeLine } from './run-lines.js';
+import { watchRun } from './watch-run.js';
+
+// Every command that plans or starts a run uses this module: plan, confirm, start and watch.
+
+export interface AskedOptions {
+  readonly accept?: readonly string[];
+  readonly approveBefore?: readonly string[];
+  readonly verbose?: boolean;
+  readonly yes?: boolean;
+}
+
+export const addAskedOptions = (command: Command): Command =>
+  command
+    .option('--accept <name...>', 'Acknowledge risks, using the names shown in the plan')
+    .option(
+      '--approve-before <step...>',
+      'Require approval before these steps; use step IDs from the plan, or "start" for the start of the run',
+      (step: string, earlier: readonly string[] | undefined) => [...(earlier ?? []), storedStep(step)],
+    )
+    .addOption(verboseOption())
+    .option('-y, --yes', 'Start without a confirmation prompt');
+
+/** The only cluster of a file. @param kind the document that the command stands for */
+export const clusterIn = async (run: Invocation, file: string, kind: Kind): Promise<ClusterSpec> =>
+  checkCluster(
+    await loadSpecs([file], run.plugins),
+    `Pass a file with exactly one Cluster, or write a ${kind} document that specifies the cluster and run it with "rollgate start".`,
+  );
+
+/** The documents of a run that has a single plan. */
+type Operation = Exclude<RunSpec, { drain: unknown }> & Pick<StartFormationInput, 'expectPlan' | 'rollback'>;
+export type Launchable = Operation | StartPipelineInput;
+
+function planOf(client: RollgateClient, input: Operation): Promise<Plan> {
+  if ('upgrade' in input) return client.plan(input.cluster, input.upgrade);
+  if ('formation' in input) return client.planFormation(input.cluster, input.formation, input.stages);
+  if ('migration' in input) return client.planMigration(input);
+  if ('growth' in input) return client.planGrowth(input);
+  if ('storageChange' in input) return client.planStorageChange(input);
+  return client.planSwitch(input);
+}
+
+function start(client: RollgateClient, input: Launchable): Promise<RunHandle> {
+  if ('pipeline' in input) return client.startPipeline(input);
+  if ('upgrade' in input) return client.start(input);
+  if ('formation' in input) return client.startFormation(input);
+  if ('migration' in input) return client.startMigration(input);
+  if ('growth' in input) return client.startGrowth(input);
+  if ('storageChange' in input) return client.startStorageChange(input);
+  return client.startSwitch(input);
+}
+
+/** Prints the plan of a run and returns the exit code. */
+export async function printPlan(run: Invocation, input: Launchable, verbose?: boolean): Promise<number> {
+  if ('pipeline' in input) {
+    const plan = await run.client.planPipeline(input);
+    run.data(plan, describePipelinePlan(plan, { verbose }));
+    return exitCodeOfPlan(plan);
+  }
+  const plan = await planOf(run.client, input);
+  run.data(plan, describePlan(plan, 'formation' in input ? clusterFormation.plan : undefined, { verbose }));
+  return exitCodeOfPlan(plan);
+}
+
+/**
+ * Shows the plan, prompts for confirmation, starts a run that is bound to that plan, and watches it.
+ *
+ * @param nextSteps - Returns the advice to print after the run completes.
+ * @returns The exit code.
+ */
+export async function confirmAndLaunch(
+  run: Invocation,
+  input: Operation,
+  question: string,
+  { yes, verbose }: AskedOptions,
+  nextSteps: (plan: Plan) => readonly string[] = () => [],
+): Promise<number> {
+  const active = await activeRun(run.client.get, input.cluster.name);
+  if (active) throw inProgress(active.state);
+  run.log(`Inspecting cluster ${input.cluster.name} and its hosts`);
+  const plan = await planOf(run.client, input);
+  run.log(describePlan(plan, undefined, { verbose }));
+  if (plan.kind !== 'possible') return exitCodeOfPlan(plan);
+  if (yes !== true && !(await confirm(run, question))) {
+    run.log('Canceled. No run was started.');
+    return exitCodes.failed;
+  }
+  const exitCode = await launch(run, input, { planHash: plan.hash, wait: true });
+  if (exitCode === exitCodes.done) for (const line of nextSteps(plan)) run.log(line);
+  return exitCode;
+}
+
+export interface LaunchOptions extends FollowOptions {
+  readonly planHash?: string;
+}
+
+/** Starts a run, then watches it (`--wait`) or prints the commands that monitor it. Returns the exit code. */
+export async function launch(
+  run: Invocation,
+  input: Launchable,
+  options: LaunchOptions,
+  files?: NamedFiles,
+): Promise<number> {
+  const handle = await start(run.client, { ...input, expectPlan: options.planHash });
+  const { cluster, workflowId, runId } = handle;
+  const lines = [
+    `Started      ${workflowId}`,
+    `Run ID       ${runId}`,
+    `Watch        rollgate watch ${cluster}`,
+    `Status       rollgate status ${cluster}`,
+    ...(files ? [`Members      rollgate form status ${fileArguments(files)}`] : []),
+    `Control      rollgate pause|resume|approve|reject|retry|skip|rollback|abort ${cluster}`,
+    `Temporal UI  Search for workflow ID ${workflowId}`,
+  ];
+
+  if (options.wait === true) run.log(`Started ${workflowId} (run ID ${runId})`);
+  else run.data({ cluster, workflowId, runId, taskQueue: run.taskQueue }, lines.join('\n'));
+  await warnOfWorkers(run);
+  return options.wait === true ? watchRun(run, handle, options, 'log', files) : exitCodes.done;
+}
+
+/** The run is durable and may wait for its worker, but hardly anybody means it to; nor one of another release. */
+export async function warnOfWorkers(run: Invocation, what = 'run'): Promise<void> {
+  const workers = await run.client.workers();
+  for (const { identity } of workers) {
+    const other = otherRelease(identity);
+    if (other !== undefined)
+      run.log(
+        `Warning: ${other}. The worker may reject or ignore settings that its version does not support.`,
+      );
+  }
+  if (workers.length > 0) return;
+  run.log(
+    `Warning: no worker is polling task queue ${run.taskQueue}, so the ${what} cannot make progress. Start a worker with: rollgate worker --task-queue ${run.taskQueue}`,
+  );
+}
+
+/** A plan of a cluster that a run has changed half would name what that run has stopped, and not the run. */
+function inProgress(state: RunState): RollgateError {
+  const cluster = clusterOfRun(state);
+  const approve = approveCommand(state);
+  return new RollgateError(
+    'RUN_ALREADY_RUNNING',
+    `another run is in progress (${outcomeLine(state)})`,
+    approve === undefined
+      ? [decisionText(state), `To watch the run in progress, use: rollgate watch ${cluster}`]
+          .filter((text) => text !== undefined)
+          .join('\n  ')
+      : `The run in progress is waiting for approval. To approve it, use: ${approve}`,
+  );
+}
+
+/** Prompts for a yes or no answer. @throws `USAGE` if standard input is not a terminal. */
+export async function confirm({ context }: Invocation, question: string): Promise<boolean> {
+  if (context.ask) return /^y(es)?$/i.test((await context.ask(`${question} [y/N] `)).trim());
+  throw new RollgateError(
+    'USAGE',
+    'cannot prompt for confirmation because standard input is not a terminal',
+    'Pass --yes to start without a confirmation prompt.',
+  );
+}
