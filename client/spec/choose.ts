@@ -12,9 +12,9 @@ import type {
 } from '../../core/index.js';
 import type { StageSpec } from '../../core/run/state.js';
 import { documentKinds, type Specs } from './document-kinds.js';
-import { nearestWord } from './problems.js';
-import type { TrainSpecs } from './train-problems.js';
 import { kindName } from './former-spellings.js';
+import { didYouMean } from './problems.js';
+import type { TrainSpecs } from './train-problems.js';
 
 /**
  * One document of a kind: the one of this name, or the only one there is.
@@ -40,11 +40,10 @@ function named<D>(kind: Kind, documents: ReadonlyMap<string, D>, name: string | 
   }
   const document = documents.get(wanted);
   if (!document) {
-    const near = nearestWord(wanted, names);
     throw new RollgateError(
       'USAGE',
       `the input files do not define ${kindName(kind)} "${wanted}" (available: ${names.join(', ') || 'none'})`,
-      near === undefined ? 'Specify the name of a document in the input files.' : `Did you mean "${near}"?`,
+      didYouMean(wanted, names) ?? 'Specify the name of a document in the input files.',
     );
   }
   return document;

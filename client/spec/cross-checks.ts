@@ -2,236 +2,185 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import type {
   ClusterFormationSpec,
+  ClusterGrowthSpec,
   ClusterSpec,
   PipelineSpec,
   RollingUpgradeSpec,
+  StorageChangeSpec,
   StorageMigrationSpec,
   VersionSwitchSpec,
 } from '../../core/spec.js';
 import { hostSettings } from '../../registry/settings.js';
-import { type Path, problemAt, type SourceDocument } from './document-schemas.js';
-import { nearestWord } from './problems.js';
-import type { SpecProblem } from './spec-error.js';
+import type { Path } from './document-schemas.js';
+import { didYouMean } from './problems.js';
 
-/** What no single value shows: ids, addresses and directories that two nodes of a cluster would share. */
-export function clashesIn(document: SourceDocument, cluster: ClusterSpec): SpecProblem[] {
-  const peers = peersOf(cluster);
-  const places = cluster.nodes.flatMap(
-    (node, i): { what: string; on?: string; text: string; path: Path; of: string }[] => {
-      const at = ['spec', 'nodes', i];
-      const host = hostSettings.local.safeParse(node.host);
-      const installed = hostSettings.installed.safeParse(node.host).data;
-      const peer = peers?.[node.id];
-      return [
-        { what: 'id', text: node.id, path: [...at, 'id'], of: node.id },
-        { what: 'address', text: node.address.toLowerCase(), path: [...at, 'address'], of: node.id },
-        ...(peer === undefined
-          ? []
-          : [
-              {
-                what: 'address',
-                text: peer.toLowerCase(),
-                path: ['spec', 'settings', 'peers', node.id],
-                of: node.id,
-              },
-            ]),
-        ...(host.success
-          ? [
-              {
-                what: 'directory',
-                text: host.data.directory,
-                path: [...at, 'host', 'directory'],
-                of: node.id,
-              },
-              {
-                what: 'data directory',
-                text: host.data.dataDir ?? join(host.data.directory, 'data'),
-                path: [...at, 'host', host.data.dataDir === undefined ? 'directory' : 'dataDir'],
-                of: node.id,
-              },
-            ]
-          : []),
-        ...(installed === undefined
-          ? []
-          : [
-              {
-                what: 'data directory',
-                on: JSON.stringify(installed.machine),
-                text: installed.dataDir,
-                path: [...at, 'host', 'dataDir'],
-                of: node.id,
-              },
-            ]),
-      ];
-    },
-  );
-  const seen = new Map<string, string>();
-  const told = new Set<string>();
-  return places.flatMap(({ what, on = '', text, path, of }) => {
-    const key = `${what}${on} ${what === 'id' ? inSlots(text) : what.endsWith('directory') ? join(text, '.') : text}`;
-    const first = seen.get(key);
-    if (first === undefined) {
-      seen.set(key, of);
-      return [];
-    }
-    // A shared directory is a shared data directory as well: one problem a place is enough.
-    const place = path.join('/');
-    if (told.has(place)) return [];
-    told.add(place);
-    const whose = first === text ? 'by another node' : `by node ${first}`;
-    return [
-      problemAt(document, path, {
-        message: `${what} "${text}" is already used ${whose}`,
-        remedy: `Use a unique ${what} for each node.`,
-      }),
-    ];
-  });
+// These checks compare several values or documents, which a schema cannot do.
+
+/** A problem in a parsed document. The path is relative to `spec`. */
+export interface Mistake {
+  readonly path: Path;
+  /** Points to the last key of the path instead of its value. */
+  readonly onKey?: boolean;
+  readonly message: string;
+  readonly remedy: string;
 }
 
-/** PostgreSQL's names have no case, and its slots no "-". */
-const inSlots = (id: string): string => id.toLowerCase().replaceAll('_', '-');
-
-/** A new member is started on an empty directory, which no updater does. */
-export const installProblemsIn = (
-  document: SourceDocument,
-  { strategy, install }: RollingUpgradeSpec,
-): SpecProblem[] =>
-  strategy === 'by-membership' && install === 'by-caller'
-    ? [
-        problemAt(document, ['spec', 'install'], {
-          message: '"install: by-caller" cannot be combined with "strategy: by-membership"',
-          remedy: 'Remove spec.install, or use "strategy: in-place".',
-        }),
-      ]
-    : [];
-
-/** What a ClusterFormation says against itself, whatever its cluster is. */
-export function contradictionsIn(document: SourceDocument, formation: ClusterFormationSpec): SpecProblem[] {
-  const { seed, leader, expand, remove } = formation;
-  const problem = (path: Path, message: string, remedy: string): SpecProblem =>
-    problemAt(document, ['spec', ...path], { message, remedy });
-  return [
-    ...expand.flatMap((id, i) =>
-      id === seed
-        ? [
-            problem(
-              ['expand', i],
-              `cannot add "${id}" because it is the seed node (spec.seed), which is already a member`,
-              'Remove the node named in spec.seed from spec.expand.',
-            ),
-          ]
-        : [],
-    ),
-    ...(['expand', 'remove'] as const).flatMap((key) =>
-      formation[key].flatMap((id, i, all) =>
-        all.indexOf(id) < i
-          ? [
-              problem(
-                [key, i],
-                `node "${id}" is already listed at spec.${key}[${all.indexOf(id)}]`,
-                'Remove the duplicate entry.',
-              ),
-            ]
-          : [],
-      ),
-    ),
-    ...(leader !== undefined && remove.includes(leader)
-      ? [
-          problem(
-            ['leader'],
-            `node "${leader}" cannot be the leader because it is listed in spec.remove`,
-            `Choose a different leader, or delete "${leader}" from spec.remove.`,
-          ),
-        ]
-      : []),
-  ];
-}
-
-/** Where a ClusterFormation does not fit the Cluster that is in the files. */
-export function misfitsOf(
-  document: SourceDocument,
-  formation: ClusterFormationSpec,
-  cluster: ClusterSpec,
-): SpecProblem[] {
-  const { seed, leader, expand, remove, version } = formation;
-  const named = [
-    { path: ['spec', 'seed'], id: seed },
-    ...expand.map((id, i) => ({ path: ['spec', 'expand', i], id })),
-    ...(leader === undefined ? [] : [{ path: ['spec', 'leader'], id: leader }]),
-    ...remove.map((id, i) => ({ path: ['spec', 'remove', i], id })),
-  ];
-  const versions = Object.keys(cluster.artifacts);
-  return [
-    ...strangersIn(document, named, cluster),
-    ...(versions.includes(version)
-      ? []
-      : [
-          problemAt(document, ['spec', 'version'], {
-            message: `version ${version} is not listed in spec.artifacts of Cluster "${cluster.name}" (available: ${versions.join(', ') || 'none'})`,
-            remedy: `Add "${version}" to spec.artifacts in the cluster file, with its path and sha256.`,
-          }),
-        ]),
-  ];
-}
+type NodeReference = Pick<Mistake, 'path' | 'onKey'> & { readonly id: string };
 
 const Peers = z.looseObject({ peers: z.record(z.string(), z.string()) });
 
-/** Node → the address for its peers, of systems whose settings have it. */
-const peersOf = (cluster: ClusterSpec): Readonly<Record<string, string>> | undefined =>
-  Peers.safeParse(cluster.settings).data?.peers;
+/** Finds IDs, addresses and directories that two nodes share, and mismatches in `settings.peers`. */
+export function clusterMistakes(cluster: ClusterSpec): Mistake[] {
+  const peers = Peers.safeParse(cluster.settings).data?.peers;
+  const owners = new Map<string, string>();
+  const mistakes: Mistake[] = [];
+  for (const [i, { id, address, host }] of cluster.nodes.entries()) {
+    const claim = (what: string, text: string, path: Path, normalized = text): void => {
+      const owner = owners.get(`${what} ${normalized}`);
+      if (owner === undefined) owners.set(`${what} ${normalized}`, id);
+      // A shared directory implies a shared default data directory, so report each path once.
+      else if (!mistakes.some((mistake) => mistake.path.join('/') === path.join('/'))) {
+        const message = `${what} "${text}" is already used by ${owner === text ? 'another node' : `node ${owner}`}`;
+        mistakes.push({ path, message, remedy: `Use a unique ${what} for each node.` });
+      }
+    };
+    const claimDirectory = (what: string, directory: string, key: string, machine = ''): void =>
+      claim(what, directory, ['nodes', i, 'host', key], `${machine} ${join(directory, '.')}`);
 
-/** Every node has a peer address, and nothing else has one. */
-export function peerProblemsIn(document: SourceDocument, cluster: ClusterSpec): SpecProblem[] {
-  const peers = peersOf(cluster);
-  if (!peers) return [];
-  const at = ['spec', 'settings', 'peers'];
-  const nodes = [...new Set(cluster.nodes.map((n) => n.id))];
-  const named = Object.keys(peers);
-  return [
-    ...nodes
-      .filter((id) => !named.includes(id))
-      .map((id) =>
-        problemAt(document, at, {
-          message: `the peer address of node "${id}" is missing`,
-          remedy: `Add "${id}: host:port", using the peer address from the cluster's member list.`,
-        }),
-      ),
-    ...named
-      .filter((id) => !nodes.includes(id))
-      .map((id) => {
-        const near = nearestWord(id, nodes);
-        return problemAt(document, [...at, id], {
-          onKey: true,
-          message: `this cluster has no node named "${id}" (nodes: ${nodes.join(', ')})`,
-          remedy:
-            near === undefined
-              ? 'Remove the peer entry, or add the node to spec.nodes.'
-              : `Did you mean "${near}"?`,
-        });
-      }),
-  ];
+    // Replication slot names are derived from node IDs. They ignore case, and "-" becomes "_".
+    claim('id', id, ['nodes', i, 'id'], id.toLowerCase().replaceAll('_', '-'));
+    claim('address', address.toLowerCase(), ['nodes', i, 'address']);
+    if (peers?.[id] !== undefined) claim('address', peers[id].toLowerCase(), ['settings', 'peers', id]);
+    const local = hostSettings.local.safeParse(host).data;
+    if (local) {
+      claimDirectory('directory', local.directory, 'directory');
+      const key = local.dataDir === undefined ? 'directory' : 'dataDir';
+      claimDirectory('data directory', local.dataDir ?? join(local.directory, 'data'), key);
+    }
+    const installed = hostSettings.installed.safeParse(host).data;
+    if (installed)
+      claimDirectory('data directory', installed.dataDir, 'dataDir', JSON.stringify(installed.machine));
+  }
+  return peers ? [...mistakes, ...peerMistakes(cluster, Object.keys(peers))] : mistakes;
 }
 
-/** The names, of those that another document gives, that are no nodes of the cluster. */
-export function strangersIn(
-  document: SourceDocument,
-  named: readonly { readonly path: Path; readonly id: string; readonly onKey?: boolean }[],
+function* peerMistakes(cluster: ClusterSpec, peers: readonly string[]): Iterable<Mistake> {
+  const nodes = [...new Set(cluster.nodes.map((n) => n.id))];
+  for (const id of nodes.filter((node) => !peers.includes(node)))
+    yield {
+      path: ['settings', 'peers'],
+      message: `the peer address of node "${id}" is missing`,
+      remedy: `Add "${id}: host:port", using the peer address from the cluster's member list.`,
+    };
+  for (const id of peers.filter((peer) => !nodes.includes(peer)))
+    yield {
+      path: ['settings', 'peers', id],
+      onKey: true,
+      message: `this cluster has no node named "${id}" (nodes: ${nodes.join(', ')})`,
+      remedy: didYouMean(id, nodes) ?? 'Remove the peer entry, or add the node to spec.nodes.',
+    };
+}
+
+/** A new member starts from an empty directory, which an external updater cannot arrange. */
+export function* upgradeMistakes({ strategy, install }: RollingUpgradeSpec): Iterable<Mistake> {
+  if (strategy === 'by-membership' && install === 'by-caller')
+    yield {
+      path: ['install'],
+      message: '"install: by-caller" cannot be combined with "strategy: by-membership"',
+      remedy: 'Remove spec.install, or use "strategy: in-place".',
+    };
+}
+
+export function* growthMistakes({ add, rebuild }: ClusterGrowthSpec): Iterable<Mistake> {
+  const named = listedIn({ add, rebuild });
+  if (named.length === 0)
+    yield {
+      path: [],
+      message: 'no nodes to add or rebuild were specified',
+      remedy: 'Specify new nodes with "add", or existing replicas with "rebuild".',
+    };
+  for (const [i, { path, id }] of named.entries())
+    if (named.findIndex((other) => other.id === id) < i)
+      yield { path, message: `node "${id}" is listed more than once`, remedy: 'Remove the duplicate entry.' };
+}
+
+export function* storageMistakes({ to }: StorageChangeSpec): Iterable<Mistake> {
+  if ((to.directory ?? to.checksums ?? to.engine) === undefined)
+    yield {
+      path: ['to'],
+      message: 'no storage change was specified',
+      remedy: 'Specify at least one of "directory", "checksums" and "engine".',
+    };
+}
+
+export function* formationMistakes({
+  seed,
+  leader,
+  expand,
+  remove,
+}: ClusterFormationSpec): Iterable<Mistake> {
+  for (const { path } of listedIn({ expand }).filter(({ id }) => id === seed))
+    yield {
+      path,
+      message: `cannot add "${seed}" because it is the seed node (spec.seed), which is already a member`,
+      remedy: 'Remove the node named in spec.seed from spec.expand.',
+    };
+  for (const [key, ids] of Object.entries({ expand, remove }))
+    for (const [i, id] of ids.entries())
+      if (ids.indexOf(id) < i)
+        yield {
+          path: [key, i],
+          message: `node "${id}" is already listed at spec.${key}[${ids.indexOf(id)}]`,
+          remedy: 'Remove the duplicate entry.',
+        };
+  if (leader !== undefined && remove.includes(leader))
+    yield {
+      path: ['leader'],
+      message: `node "${leader}" cannot be the leader because it is listed in spec.remove`,
+      remedy: `Choose a different leader, or delete "${leader}" from spec.remove.`,
+    };
+}
+
+/** Finds the nodes and the version that a formation refers to but its cluster does not define. */
+export function* formationMismatches(
+  formation: ClusterFormationSpec,
   cluster: ClusterSpec,
-): SpecProblem[] {
+): Iterable<Mistake> {
+  const { seed, leader = [], expand, remove, version } = formation;
+  yield* unknownNodes(listedIn({ seed, expand, leader, remove }), cluster);
+  const versions = Object.keys(cluster.artifacts);
+  if (!versions.includes(version))
+    yield {
+      path: ['version'],
+      message: `version ${version} is not listed in spec.artifacts of Cluster "${cluster.name}" (available: ${versions.join(', ') || 'none'})`,
+      remedy: `Add "${version}" to spec.artifacts in the cluster file, with its path and sha256.`,
+    };
+}
+
+/** Returns the node IDs in the given keys of `spec`, with the path of each. */
+export const listedIn = (keys: Readonly<Record<string, string | readonly string[]>>): NodeReference[] =>
+  Object.entries(keys).flatMap(([key, ids]): NodeReference[] =>
+    typeof ids === 'string' ? [{ path: [key], id: ids }] : ids.map((id, i) => ({ path: [key, i], id })),
+  );
+
+/** Returns the old and new nodes in `spec.replacements`, with the path of each. */
+export const replacedIn = ({ replacements }: RollingUpgradeSpec): NodeReference[] =>
+  Object.entries(replacements).flatMap(([old, fresh]) => [
+    { path: ['replacements', old], id: old, onKey: true },
+    { path: ['replacements', old], id: fresh },
+  ]);
+
+export function unknownNodes(references: readonly NodeReference[], cluster: ClusterSpec): Mistake[] {
   const nodes = cluster.nodes.map((n) => n.id);
-  return named
+  return references
     .filter(({ id }) => !nodes.includes(id))
-    .map(({ path, id, onKey }) => {
-      const near = nearestWord(id, nodes);
-      return problemAt(document, path, {
-        onKey,
-        message: `cluster "${cluster.name}" has no node named "${id}" (nodes: ${nodes.join(', ')})`,
-        remedy:
-          near === undefined
-            ? `Specify an existing node, or add "${id}" to spec.nodes in the cluster file.`
-            : `Did you mean "${near}"?`,
-      });
-    });
+    .map(({ id, ...location }) => ({
+      ...location,
+      message: `cluster "${cluster.name}" has no node named "${id}" (nodes: ${nodes.join(', ')})`,
+      remedy:
+        didYouMean(id, nodes) ??
+        `Specify an existing node, or add "${id}" to spec.nodes in the cluster file.`,
+    }));
 }
 
 /** The documents that stages may name. */
@@ -241,76 +190,58 @@ interface StageDocuments {
   readonly migrations: ReadonlyMap<string, StorageMigrationSpec>;
 }
 
-/** Stages of a pipeline that do not follow on each other: after a migration, the writes are on its destination. */
-export function strayStages(
-  document: SourceDocument,
+/** Checks that each stage names one document for the current cluster. A major upgrade makes its target current. */
+export function stageMistakes(
   { cluster: start, stages }: PipelineSpec,
   { upgrades, switches, migrations }: StageDocuments,
-): SpecProblem[] {
+): Mistake[] {
+  const byKind = Object.entries({
+    RollingUpgrade: upgrades,
+    VersionSwitch: switches,
+    MajorUpgrade: migrations,
+  });
+  const mistakes: Mistake[] = [];
   let cluster = start;
-  return stages.flatMap((name, i) => {
-    const problem = (message: string, remedy: string): SpecProblem =>
-      problemAt(document, ['spec', 'stages', i], { message, remedy });
-    const [upgrade, migration, versionSwitch] = [
-      upgrades.get(name),
-      migrations.get(name),
-      switches.get(name),
-    ];
-    const named = [
-      ...(upgrade ? ['a RollingUpgrade'] : []),
-      ...(versionSwitch ? ['a VersionSwitch'] : []),
-      ...(migration ? ['a MajorUpgrade'] : []),
-    ];
-    if (named.length > 1) {
-      return [
-        problem(
-          `stage name "${name}" is ambiguous: it matches ${named.join(' and ')}`,
-          'Give each document a unique name.',
-        ),
-      ];
-    }
-    if (migration) {
-      const { source, destination } = migration;
-      const expected = cluster;
-      cluster = destination;
-      if (source === expected) return [];
-      return [
-        problem(
-          `MajorUpgrade "${name}" has source cluster ${source}, but ${placeOf(expected, start)}`,
-          `Specify a MajorUpgrade whose source is ${expected}.`,
-        ),
-      ];
-    }
-    const changed = upgrade ?? versionSwitch;
-    if (!changed) {
-      const names = [...upgrades.keys(), ...switches.keys(), ...migrations.keys()];
-      const near = nearestWord(name, names);
-      return [
-        problem(
-          `the input files do not define a RollingUpgrade, VersionSwitch or MajorUpgrade named "${name}" (available: ${names.join(', ') || 'none'})`,
-          near === undefined ? 'Also pass the file that defines the stage.' : `Did you mean "${near}"?`,
-        ),
-      ];
-    }
-    const problems: SpecProblem[] = [];
-    if (changed.cluster !== cluster) {
-      problems.push(
-        problem(
-          `${upgrade ? 'RollingUpgrade' : 'VersionSwitch'} "${name}" applies to cluster ${changed.cluster}, but ${placeOf(cluster, start)}`,
-          `Specify a ${upgrade ? 'RollingUpgrade' : 'VersionSwitch'} for cluster ${cluster}.`,
-        ),
+  for (const [i, name] of stages.entries()) {
+    const report = (message: string, remedy: string): void =>
+      void mistakes.push({ path: ['stages', i], message, remedy });
+    const matches = byKind.filter(([, documents]) => documents.has(name)).map(([kind]) => `a ${kind}`);
+    const migration = migrations.get(name);
+    const upgrade = upgrades.get(name);
+    const inPlace = upgrade ?? switches.get(name);
+    if (matches.length > 1) {
+      report(
+        `stage name "${name}" is ambiguous: it matches ${matches.join(' and ')}`,
+        'Give each document a unique name.',
       );
-    }
-    if (upgrade && upgrade.strategy !== 'in-place') {
-      problems.push(
-        problem(
+    } else if (migration) {
+      if (migration.source !== cluster)
+        report(
+          `MajorUpgrade "${name}" has source cluster ${migration.source}, but ${placeOf(cluster, start)}`,
+          `Specify a MajorUpgrade whose source is ${cluster}.`,
+        );
+      cluster = migration.destination;
+    } else if (inPlace) {
+      const kind = upgrade ? 'RollingUpgrade' : 'VersionSwitch';
+      if (inPlace.cluster !== cluster)
+        report(
+          `${kind} "${name}" applies to cluster ${inPlace.cluster}, but ${placeOf(cluster, start)}`,
+          `Specify a ${kind} for cluster ${cluster}.`,
+        );
+      if (upgrade && upgrade.strategy !== 'in-place')
+        report(
           `RollingUpgrade "${name}" uses strategy ${upgrade.strategy}, but pipelines support only in-place upgrades`,
           'Run the upgrade outside the pipeline, or use "strategy: in-place".',
-        ),
+        );
+    } else {
+      const names = byKind.flatMap(([, documents]) => [...documents.keys()]);
+      report(
+        `the input files do not define a RollingUpgrade, VersionSwitch or MajorUpgrade named "${name}" (available: ${names.join(', ') || 'none'})`,
+        didYouMean(name, names) ?? 'Also pass the file that defines the stage.',
       );
     }
-    return problems;
-  });
+  }
+  return mistakes;
 }
 
 const placeOf = (cluster: string, start: string): string =>

@@ -17,10 +17,10 @@ import {
   StorageMigrationSpec,
   VersionSwitchSpec,
 } from '../../core/index.js';
-import { hostSettings, routingSettings, systemSettings } from '../../registry/settings.js';
 import type { Plugins } from '../../registry/plugins.js';
+import { hostSettings, routingSettings, systemSettings } from '../../registry/settings.js';
 import { kindName, spellingsOf } from './former-spellings.js';
-import type { SpecProblem, SpecProblemCode } from './spec-error.js';
+import type { SpecProblem } from './spec-error.js';
 
 /**
  * The documents as users write them: the shapes of the contracts joined with the settings of every system,
@@ -205,19 +205,20 @@ export function sourceTextAt(document: SourceDocument, path: Path): string | und
 export function problemAt(
   document: SourceDocument,
   path: Path,
-  what: { code?: SpecProblemCode; message: string; remedy: string; onKey?: boolean; shownPath?: string },
+  what: { message: string; remedy: string; onKey?: boolean; shownPath?: string },
 ): SpecProblem {
   const { offset, seen } = placeOf(document, path, what.onKey === true);
-  const { line, col } = document.lines.linePos(offset);
-  return {
-    file: document.file,
-    line,
-    column: col,
-    path: what.shownPath ?? writePath(seen),
-    code: what.code ?? 'SPEC_INVALID',
-    message: what.message,
-    remedy: what.remedy,
-  };
+  return { ...problemAtOffset(document, offset, what), path: what.shownPath ?? writePath(seen) };
+}
+
+/** Creates a problem at a character offset in a file, without a key path. */
+export function problemAtOffset(
+  { file, lines }: Pick<SourceDocument, 'file' | 'lines'>,
+  offset: number,
+  { message, remedy }: Pick<SpecProblem, 'message' | 'remedy'>,
+): SpecProblem {
+  const { line, col } = lines.linePos(offset);
+  return { file, line, column: col, path: '', code: 'SPEC_INVALID', message, remedy };
 }
 
 /** @returns also the path with its keys as the file has them */
@@ -256,23 +257,16 @@ const keyText = (key: unknown): string => (isScalar(key) ? String(key.value) : '
 export function keysThatAreNoText(document: SourceDocument): SpecProblem[] {
   const problems: SpecProblem[] = [];
   visit(document.yaml, {
-    Pair: (_, pair) => {
-      if (!isNode(pair.key) || (isScalar(pair.key) && typeof pair.key.value === 'string')) return undefined;
-      const { line, col } = document.lines.linePos(pair.key.range?.[0] ?? 0);
-      const read = isScalar(pair.key) && typeof pair.key.value === 'number';
-      const text = isScalar(pair.key) ? (pair.key.source ?? '') : '';
-      problems.push({
-        file: document.file,
-        line,
-        column: col,
-        path: '',
-        code: 'SPEC_INVALID',
-        message: read
-          ? `key ${text} must be a string, but YAML parses it as the number ${String(isScalar(pair.key) ? pair.key.value : '')}`
-          : 'the key is not a string',
-        remedy: read ? `Put the key in quotes: "${text}".` : 'Use a plain or quoted string as the key.',
-      });
-      return undefined;
+    Pair: (_, { key }) => {
+      if (!isNode(key) || (isScalar(key) && typeof key.value === 'string')) return;
+      const text =
+        isScalar(key) && typeof key.value === 'number'
+          ? {
+              message: `key ${key.source ?? ''} must be a string, but YAML parses it as the number ${key.value}`,
+              remedy: `Put the key in quotes: "${key.source ?? ''}".`,
+            }
+          : { message: 'the key is not a string', remedy: 'Use a plain or quoted string as the key.' };
+      problems.push(problemAtOffset(document, key.range?.[0] ?? 0, text));
     },
   });
   return problems;

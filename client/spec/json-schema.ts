@@ -21,20 +21,9 @@ export type JsonSchema = z.core.JSONSchema.BaseSchema;
  */
 export function jsonSchema(kind?: Kind, plugins: Plugins = noPlugins): JsonSchema {
   const schemas = documentSchemas(plugins);
+  const { Cluster, ...runs } = schemas;
   const schema =
-    kind === undefined
-      ? z.discriminatedUnion('kind', [
-          schemas.Cluster,
-          schemas.RollingUpgrade,
-          schemas.VersionSwitch,
-          schemas.ClusterFormation,
-          schemas.ClusterGrowth,
-          schemas.StorageChange,
-          schemas.StorageMigration,
-          schemas.Pipeline,
-          schemas.ReleaseTrain,
-        ])
-      : schemas[kind];
+    kind === undefined ? z.discriminatedUnion('kind', [Cluster, ...Object.values(runs)]) : schemas[kind];
   const { $schema, ...rest } = z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' });
   for (const document of rest.oneOf ?? [rest]) addSpellings(document);
   return { $schema, title: kind === undefined ? 'rollgate' : `rollgate ${kindName(kind)}`, ...rest };

@@ -1,14 +1,15 @@
 import type { ZodType } from 'zod';
 import { apiVersion, type ClusterSpec, type Kind, kinds, RollgateError } from '../../core/index.js';
 import { loadPlugins, noPlugins, type Plugins } from '../../registry/plugins.js';
-import { documentKinds, type Specs } from './document-kinds.js';
+import type { Mistake } from './cross-checks.js';
+import { type AnyDocument, documentKinds, type Specs } from './document-kinds.js';
 import type { SourceDocument } from './document-schemas.js';
 import { documentSchemas, keysThatAreNoText, problemAt, valueAt } from './document-schemas.js';
+import { kindName } from './former-spellings.js';
 import { nearestWord, problemsOfIssue, showValue } from './problems.js';
 import { readDocuments, type Source } from './read-documents.js';
 import { readFiles } from './read-files.js';
 import { SpecError, type SpecProblem } from './spec-error.js';
-import { kindName } from './former-spellings.js';
 
 /**
  * Parses and validates YAML or JSON documents from strings.
@@ -78,14 +79,16 @@ function collectSpecs(
       ];
       if (wrong.length === 0) {
         const value = { ...partOf(document, 'metadata'), ...partOf(document, 'spec') };
-        const { schema, kept, clusters, check: more, fit, fitAll } = documentKinds[kind];
-        const parsed = schema.parse(value);
-        wrong.push(...(more?.(document, parsed) ?? []));
+        const { kept, clusters, check: more, fit, fitAll } = documentKinds[kind];
+        const parsed = kinds[kind].parse(value) as AnyDocument;
+        const locate = (mistakes: Iterable<Mistake> = []): SpecProblem[] =>
+          [...mistakes].map((mistake) => problemAt(document, ['spec', ...mistake.path], mistake));
+        wrong.push(...locate(more?.(parsed)));
         for (const key of clusters) {
-          const fits = (cluster: ClusterSpec) => fit?.(document, parsed, cluster, specs) ?? [];
+          const fits = (cluster: ClusterSpec) => locate(fit?.(parsed, cluster, specs));
           runs.push({ document, cluster: parsed[key], key, fit: fits });
         }
-        if (fitAll) fleets.push(() => fitAll(document, parsed, [...specs.clusters.values()]));
+        if (fitAll) fleets.push(() => locate(fitAll(parsed, [...specs.clusters.values()])));
         (specs[kept] as Map<string, unknown>).set(parsed.name, parsed);
       }
       problems.push(...wrong);

@@ -1,8 +1,9 @@
 import { z, type ZodType } from 'zod';
+import { counted } from '../../core/format.js';
 import type { Path, SourceDocument } from './document-schemas.js';
 import { problemAt, sourceTextAt, valueAt, writePath } from './document-schemas.js';
-import type { SpecProblem } from './spec-error.js';
 import { addSpellings, spellingsOf } from './former-spellings.js';
+import type { SpecProblem } from './spec-error.js';
 
 type Issue = z.core.$ZodIssue;
 
@@ -96,13 +97,12 @@ function badValue(
   if (typeof value === 'string' && need.includes(secretSyntax)) return plainSecret(document, path);
   const asText = needsText(need) && (typeof value === 'number' || typeof value === 'boolean');
   if (asText) return unquoted(document, path, value, need);
-  const near = typeof value === 'string' ? nearestWord(value, options) : undefined;
+  const suggestion = typeof value === 'string' ? didYouMean(value, options) : undefined;
   return problemAt(document, path, {
     message: `found ${showValue(value, path)}, but expected ${need}`,
     remedy:
-      near === undefined
-        ? `Specify ${need}${takesPlugins(path) ? ', or use --plugin <file> to load the plugin that defines this value' : ''}.`
-        : `Did you mean "${near}"?`,
+      suggestion ??
+      `Specify ${need}${takesPlugins(path) ? ', or use --plugin <file> to load the plugin that defines this value' : ''}.`,
   });
 }
 
@@ -180,8 +180,8 @@ const typeWords: Readonly<Record<string, string>> = {
 };
 
 function countOf(limit: number | bigint, origin: string): string {
-  if (origin === 'array' || origin === 'set') return `${limit} ${limit === 1 ? 'entry' : 'entries'}`;
-  return origin === 'string' ? `${limit} ${limit === 1 ? 'character' : 'characters'}` : String(limit);
+  if (origin === 'array' || origin === 'set') return counted(Number(limit), 'entry', 'entries');
+  return origin === 'string' ? counted(Number(limit), 'character') : String(limit);
 }
 
 type Schema = z.core.JSONSchema.BaseSchema;
@@ -256,6 +256,12 @@ function placesOf(schema: Schema, key: string, path: Path): Path[] {
     typeof option === 'object' ? placesOf(option, key, path) : [],
   );
   return [...here, ...below, ...options];
+}
+
+/** Suggests the closest known word, if the given word looks like a misspelling of it. */
+export function didYouMean(word: string, known: readonly string[]): string | undefined {
+  const near = nearestWord(word, known);
+  return near === undefined ? undefined : `Did you mean "${near}"?`;
 }
 
 /** The word among `known` that was probably meant, or `undefined` when none is near. */

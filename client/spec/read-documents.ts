@@ -1,5 +1,5 @@
 import { type ErrorCode, isScalar, LineCounter, parseAllDocuments } from 'yaml';
-import { problemAt, type SourceDocument } from './document-schemas.js';
+import { problemAt, problemAtOffset, type SourceDocument } from './document-schemas.js';
 import { withStoredSpellings } from './former-spellings.js';
 import type { SpecProblem } from './spec-error.js';
 
@@ -19,10 +19,7 @@ export function readDocuments({ file, text }: Source): {
   const found = 'empty' in parsed ? [] : parsed.filter((d) => !isNothing(d.contents) || d.errors.length > 0);
   // Messages of the parser may quote what stands there, which may be a secret: ours say what is wrong only.
   const problems = found.flatMap((d) =>
-    [...d.errors, ...d.warnings].map((e): SpecProblem => {
-      const { line, col } = lines.linePos(e.pos[0]);
-      return { file, line, column: col, path: '', code: 'SPEC_INVALID', ...syntax[e.code] };
-    }),
+    [...d.errors, ...d.warnings].map((e) => problemAtOffset({ file, lines }, e.pos[0], syntax[e.code])),
   );
   if (found.length === 0) {
     problems.push({
@@ -48,8 +45,7 @@ export function readDocuments({ file, text }: Source): {
     } catch (error) {
       // An alias without its anchor, or aliases that multiply without end; the reason names the alias.
       if (!(error instanceof ReferenceError)) throw error;
-      const { line, col } = lines.linePos(yaml.range[0]);
-      problems.push({ file, line, column: col, path: '', code: 'SPEC_INVALID', ...syntax.BAD_ALIAS });
+      problems.push(problemAtOffset({ file, lines }, yaml.range[0], syntax.BAD_ALIAS));
       return [];
     }
   });

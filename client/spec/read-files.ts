@@ -1,5 +1,7 @@
 import { readdir, readFile, realpath, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { formatBytes } from '../../core/format.js';
+import { errorCode } from '../../util/errors.js';
 import type { Source } from './read-documents.js';
 import type { SpecProblem } from './spec-error.js';
 
@@ -32,7 +34,7 @@ export async function readFiles(
       else sources.push({ file, text: await readFile(file, 'utf8') });
     } catch (error) {
       // A link to nothing, under a name that no document has. A folder that cannot be read may hold a cluster.
-      if (!isMeant && codeOf(error) === 'ENOENT') return 0;
+      if (!isMeant && errorCode(error) === 'ENOENT') return 0;
       unreadable.push({ ...whole(file), ...reasonOf(error) });
     }
     return 1;
@@ -69,21 +71,18 @@ export async function readFiles(
   return { sources, unreadable };
 }
 
-const codeOf = (error: unknown): string =>
-  error instanceof Error && 'code' in error ? String(error.code) : 'unknown error';
-
 const whole = (file: string) => ({ file, line: 0, column: 0, path: '', code: 'SPEC_UNREADABLE' }) as const;
 
 /** Far above what a cluster needs; a parser would take minutes for a dump that was named by mistake. */
 const mostBytes = 1024 ** 2;
 
 const tooLarge = (size: number): { message: string; remedy: string } => ({
-  message: `the file size is ${(size / 1024 ** 2).toFixed(1)} MiB, which exceeds the limit of 1 MiB`,
+  message: `the file size is ${formatBytes(size)}, which exceeds the limit of 1 MiB`,
   remedy: 'Check that the path refers to a rollgate configuration file.',
 });
 
 function reasonOf(error: unknown): { message: string; remedy: string } {
-  const code = codeOf(error);
+  const code = errorCode(error) ?? 'unknown error';
   switch (code) {
     case 'ENOENT':
       return {

@@ -1,6 +1,6 @@
 import { RollgateError } from '../../core/index.js';
 
-export type SpecProblemCode = 'SPEC_INVALID' | 'SPEC_UNREADABLE';
+type SpecProblemCode = 'SPEC_INVALID' | 'SPEC_UNREADABLE';
 
 /** One problem in a configuration file, with its location. Values that could be secrets are omitted. */
 export interface SpecProblem {

@@ -2,7 +2,7 @@ import { Command } from 'commander';
 import type { ZodType } from 'zod';
 import { RollgateError } from '../../../core/errors.js';
 import { ClusterGrowthSpec, type ClusterSpec, StorageChangeSpec } from '../../../core/spec.js';
-import { growthMistakes, type Mistake, storageMistakes } from '../../spec/node-lists.js';
+import { growthMistakes, type Mistake, storageMistakes } from '../../spec/cross-checks.js';
 import type { Cli } from '../cli.js';
 import { addAskedOptions, type AskedOptions, clusterIn, confirmAndLaunch } from '../launch.js';
 
@@ -94,7 +94,7 @@ function requireNodes({ name, nodes }: ClusterSpec, named: readonly string[], re
 /** The document that a command line stands for: each key has a flag of its name. @throws USAGE */
 function documentOf<D>(
   schema: ZodType<D>,
-  mistakesOf: (document: D) => readonly Mistake[],
+  mistakesOf: (document: D) => Iterable<Mistake>,
   cluster: ClusterSpec,
   fields: { readonly name: string },
   { accept, approveBefore: before }: AskedOptions,
