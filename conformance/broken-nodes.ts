@@ -1,8 +1,8 @@
-import { whyUnhealthy, whyNotReplica, whyLagExceeds } from '../core/gates/facts.js';
+import { whyLagExceeds, whyNotReplica, whyUnhealthy } from '../core/gates/facts.js';
 import type { ClusterView, NodeId } from '../core/index.js';
 import { findNode, nodesOf, RollgateError, valueOf } from '../core/index.js';
 import { comparesCopies } from '../core/plan/capabilities.js';
-import { type Check, fails, type Finding, holds, Unfit } from './check.js';
+import { type Check, CheckFailure, fails, type Finding, holds } from './check.js';
 import type { Trial } from './trial.js';
 
 /** How often a node that has just gone on is asked whether it has what it says it has. */
@@ -91,13 +91,13 @@ export const frozenNode: Check = {
       await shows(token(compared), [], patience.look);
       const node = findNode((await look()).view, id);
       if (!node || whyLagExceeds(node, 0, '')) return false;
-      if (!(await shows(token(compared), [id], 0)).includes(id)) throw new Untrue(id);
+      if (!(await shows(token(compared), [id], 0)).includes(id))
+        throw new CheckFailure(
+          `${id} reported no lag, but an earlier write could not be read on that node`,
+          'Set "applied" to the last log entry that the node applied, not the last entry that it received.',
+        );
       return ++compared === comparisons;
-    }).catch((error: unknown) => {
-      if (error instanceof Untrue) return error;
-      throw error;
     });
-    if (isBack instanceof Untrue) return fails(isBack.message, isBack.remedy);
     if (isBack) return holds(`${found.seen}; after resuming, ${id} caught up and had every test write`);
     const node = findNode((await look()).view, id);
     return fails(
@@ -120,15 +120,6 @@ async function isCompared({ system, cluster, ctx, offers }: Trial): Promise<bool
     // Nobody waits for a frozen node any longer: it was not compared.
     if (signal.aborted) return false;
     throw error;
-  }
-}
-
-class Untrue extends Unfit {
-  constructor(node: NodeId) {
-    super(
-      `${node} reported no lag, but an earlier write could not be read on that node`,
-      'Set "applied" to the last log entry that the node applied, not the last entry that it received.',
-    );
   }
 }
 

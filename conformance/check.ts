@@ -21,9 +21,8 @@ export const fails = (seen: string, remedy: string): Finding => ({ kind: 'fails'
 export const notOffered = (seen: string): Finding => ({ kind: 'not-offered', seen });
 export const notTried = (seen: string): Finding => ({ kind: 'not-tried', seen });
 
-/** The cluster is not as a check needs it, which says nothing about the adapter. */
-export class Unfit extends Error {
-  override readonly name = 'Unfit';
+/** Fails the current check from inside a helper function. */
+export class CheckFailure extends Error {
   constructor(
     message: string,
     readonly remedy: string,

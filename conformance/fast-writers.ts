@@ -1,7 +1,7 @@
-import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate } from 'node:timers/promises';
 import type { GroupId, ProbeClient } from '../core/index.js';
-import { Unfit } from './check.js';
-import type { Trial } from './trial.js';
+import { sleep, waitUntil } from '../util/poll.js';
+import { type Trial, Unfit, writesUnacknowledged } from './trial.js';
 
 const writers = 4;
 /** After a write that was not acknowledged, ms. */
@@ -51,15 +51,9 @@ export async function whileWriting<T>(
   const ids = Array.from({ length: writers }, () => ++lastWriter);
   const untilEachHasWritten = async (): Promise<void> => {
     const before = new Map(counts);
-    const end = performance.now() + patience.recovery;
-    while (ids.some((id) => counts.get(id) === before.get(id))) {
-      if (performance.now() >= end)
-        throw new Unfit(
-          `writes are not being acknowledged: ${reason}`,
-          'Check that the cluster accepts writes, then run the test again.',
-        );
-      await sleep(againMs, undefined, { signal: ctx.signal });
-    }
+    const haveAllWritten = (): boolean => ids.every((id) => counts.get(id) !== before.get(id));
+    if (!(await waitUntil(haveAllWritten, { timeoutMs: patience.recovery, pollMs: againMs }, ctx)))
+      throw writesUnacknowledged(reason);
   };
   const began = performance.now();
   const writing = Promise.all(

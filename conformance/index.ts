@@ -1,3 +1,4 @@
+import { counted } from '../core/format.js';
 import type { ClusterSpec } from '../core/index.js';
 import { createAdapters } from '../registry/adapters.js';
 import { loadPlugins } from '../registry/plugins.js';
@@ -49,7 +50,7 @@ export async function testAdapter({
       const others =
         more.length === 0
           ? ''
-          : `; ${more.length} other ${more.length === 1 ? 'call' : 'calls'} also took more than half of the timeout`;
+          : `; ${counted(more.length, 'other call')} also took more than half of the timeout`;
       // The last words of a program may hold what it was given.
       const one = {
         ...found,

@@ -1,3 +1,4 @@
+import { counted } from '../core/format.js';
 import { whyNotReplicatingFrom, whyUnhealthy } from '../core/gates/facts.js';
 import type { NodeView, Observed } from '../core/index.js';
 import { findNode, nodesOf, nodeSpec, otherServer, valueOf, wrongGroup } from '../core/index.js';
@@ -26,7 +27,7 @@ export const answersFit: Check = {
       const more =
         missing.length === 1
           ? ''
-          : ` (${missing.length - 1} more ${missing.length === 2 ? 'value is' : 'values are'} unknown)`;
+          : ` (${counted(missing.length - 1, 'more value is', 'more values are')} unknown)`;
       return fails(
         `${first}${more}`,
         `Check that the node is running, that the adapter's settings and secrets are correct, and that "observe" returns all required fields.`,

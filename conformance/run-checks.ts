@@ -1,10 +1,11 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { type ClusterView, type EffectContext, messageOf, RollgateError } from '../core/index.js';
+import { type ClusterView, type EffectContext, RollgateError } from '../core/index.js';
+import { errorCode } from '../util/errors.js';
+import { poll } from '../util/poll.js';
 import { asBefore, notPutBack } from './as-before.js';
 import { deadNode, deadPrimary, frozenNode } from './broken-nodes.js';
-import { type Check, fails, type Finding, notTried, Unfit } from './check.js';
+import { type Check, CheckFailure, fails, type Finding, notTried } from './check.js';
 import { backup, copies } from './copies.js';
 import { drain } from './drain.js';
 import { level } from './level.js';
@@ -12,7 +13,7 @@ import { answersFit, oneCluster, sameProcess, steady } from './looks.js';
 import { members } from './members.js';
 import { storage } from './storage.js';
 import { switchover } from './switchover.js';
-import { createTrial, type Tested, type Trial } from './trial.js';
+import { createTrial, type Tested, type Trial, Unfit } from './trial.js';
 import { ledger, writes } from './writes.js';
 
 /** Those that break nothing come first: a node is broken only where all of them hold. */
@@ -82,7 +83,7 @@ export async function runChecks(options: RunChecks): Promise<readonly Tried[]> {
       );
   };
   let before: ClusterView | undefined;
-  const isBroken = await leftBroken(options, breakNodes, ctx);
+  const isBroken = await leftBroken(options, ctx);
   try {
     const holder = { cluster: cluster.name, temporal: holderOf(), runId, since: new Date().toISOString() };
     for (const node of cluster.nodes) await host(node).lock.acquire(holder, ctx);
@@ -133,12 +134,11 @@ async function leftBehind(
   ctx: EffectContext,
 ): Promise<Finding | undefined> {
   const kept = await system.scratch.kept?.(cluster, ctx);
-  const end = performance.now() + patience.look;
-  for (;;) {
-    const found = notPutBack(before, await system.observe(cluster, ctx), kept);
-    if (found?.kind !== 'fails' || performance.now() >= end) return found;
-    await sleep(patience.poll);
-  }
+  const compare = async () => notPutBack(before, await system.observe(cluster, ctx), kept);
+  return poll(compare, (found) => found?.kind !== 'fails', {
+    timeoutMs: patience.look,
+    pollMs: patience.poll,
+  });
 }
 
 const blocked = (seen: string, remedy: string): Finding => ({ kind: 'blocked', seen, remedy });
@@ -151,7 +151,8 @@ async function findingOf(check: Check, trial: Trial): Promise<Finding> {
   } catch (error) {
     trial.ctx.signal.throwIfAborted();
     if (error instanceof Unfit) return blocked(error.message, error.remedy);
-    if (error instanceof RollgateError) return fails(messageOf(error), error.remedy);
+    if (error instanceof CheckFailure || error instanceof RollgateError)
+      return fails(error.message, error.remedy);
     throw error;
   }
 }
@@ -161,8 +162,7 @@ async function findingOf(check: Check, trial: Trial): Promise<Finding> {
  * @returns whether there was one. @throws DATA_HELD when a run or a living test works on the cluster, or when nodes may not be touched
  */
 async function leftBroken(
-  { cluster, host, announce }: RunChecks,
-  breakNodes: boolean,
+  { cluster, host, announce, breakNodes }: RunChecks,
   ctx: EffectContext,
 ): Promise<boolean> {
   const found = await Promise.all(
@@ -201,6 +201,6 @@ function isDead(holder: string): boolean {
     process.kill(Number(pid), 0);
     return false;
   } catch (error) {
-    return error instanceof Error && 'code' in error && error.code === 'ESRCH';
+    return errorCode(error) === 'ESRCH';
   }
 }

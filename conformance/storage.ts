@@ -1,8 +1,8 @@
 import { type EffectContext, findNode, nodeSpec, type Position, valueOf } from '../core/index.js';
-import { waitUntil } from '../util/poll.js';
 import type { ChangingNode, StorageComparison, StorageFacet, WhichStorage } from '../core/ports/storage.js';
-import { type Check, fails, type Finding, holds, notOffered, Unfit } from './check.js';
-import type { Trial } from './trial.js';
+import { waitUntil } from '../util/poll.js';
+import { type Check, fails, type Finding, holds, notOffered } from './check.js';
+import { type Trial, Unfit } from './trial.js';
 
 export const storage: Check = {
   name: 'storage',

@@ -2,7 +2,7 @@ import { settlePrimary } from '../activities/settle-primary.js';
 import { checkReplicasFollow } from '../core/gates/primary.js';
 import { type EffectContext, type GroupId, groupsIn, type NodeId, valueOf } from '../core/index.js';
 import { createNoRouter } from '../routers/none.js';
-import { type Check, fails, type Finding, holds, notOffered } from './check.js';
+import { type Check, CheckFailure, type Finding, holds, notOffered } from './check.js';
 import { whileWriting } from './fast-writers.js';
 import type { Trial, Whole } from './trial.js';
 
@@ -14,16 +14,6 @@ const asynchronousMoves = 6;
 const holdWrites =
   'Make "transfer" pause writes on the old primary, wait for the replica to receive the last write, and only then promote the replica. See docs/shards.md.';
 
-/** The check has failed. */
-class Failed extends Error {
-  constructor(
-    message: string,
-    readonly remedy: string,
-  ) {
-    super(message);
-  }
-}
-
 export const switchover: Check = {
   name: 'switchover',
   claim: 'switching over and back under write load loses no acknowledged writes',
@@ -33,12 +23,7 @@ export const switchover: Check = {
       return notOffered('the adapter does not support switchover');
     const groups = groupsIn(trial.cluster);
     const seen: string[] = [];
-    try {
-      for (const group of groups) seen.push(await thereAndBack(trial, group, groups.length));
-    } catch (error) {
-      if (error instanceof Failed) return fails(error.message, error.remedy);
-      throw error;
-    }
+    for (const group of groups) seen.push(await thereAndBack(trial, group, groups.length));
     return holds(seen.join('; '));
   },
 };
@@ -72,7 +57,7 @@ async function thereAndBack(trial: Trial, group: GroupId, groups: number): Promi
       tookMs,
     } = await whileWriting(trial, group, () => move(trial, from, to));
     if (lost > 0) {
-      throw new Failed(
+      throw new CheckFailure(
         `the switchover from ${from.primary} to ${to} lost ${lost} of ${acknowledged} acknowledged writes`,
         isAsynchronous
           ? holdWrites
@@ -127,9 +112,9 @@ async function move(
     epoch: after,
     refused,
   } = await settle(trial, { group: group.id, move: { from, to, epoch } }, trial.ctx);
-  if (refused) throw new Failed(`${when}${refused.message}`, refused.remedy);
+  if (refused) throw new CheckFailure(`${when}${refused.message}`, refused.remedy);
   if (primary === to && after !== undefined && after > epoch) return after;
-  throw new Failed(
+  throw new CheckFailure(
     `${when}expected primary ${to} in an epoch (leadership term) after ${epoch}, but the primary is ${primary ?? 'unknown'} and the epoch is ${after ?? 'unknown'}`,
     'Make the "epoch" value in the "observe" response increase whenever the primary changes.',
   );
@@ -139,7 +124,7 @@ async function move(
 async function moveAgain(trial: Trial, from: Whole, to: NodeId, epoch: number): Promise<void> {
   const again = await move(trial, from, to, 'repeating the switchover request failed: ');
   if (again === epoch) return;
-  throw new Failed(
+  throw new CheckFailure(
     `repeating the switchover request changed the epoch from ${epoch} to ${again}`,
     'Make "transfer" do nothing if the target node is already the primary.',
   );
@@ -157,7 +142,7 @@ async function requireFollowers(trial: Trial, { group }: Whole, primary: NodeId)
     return astray.length === 0;
   });
   if (isFollowed) return;
-  throw new Failed(
+  throw new CheckFailure(
     `${astray.map((n) => n.id).join(', ')} did not start replicating from the new primary ${primary}: ${[...new Set(astray.map((n) => n.why))].join('; ')}`,
     (await trial.offers()).attaches
       ? 'Make "attach" configure the node to replicate from the primary given in "to".'

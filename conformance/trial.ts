@@ -1,18 +1,17 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { offersOf } from '../activities/plan-facts.js';
-import { whyUnhealthy, whyNotInSync, whyNotReplica } from '../core/gates/facts.js';
+import { whyNotInSync, whyNotReplica, whyUnhealthy } from '../core/gates/facts.js';
 import {
   type ClusterSpec,
   type ClusterView,
   type DataSystem,
   type EffectContext,
+  findNode,
   type GroupId,
   groupsIn,
   type GroupView,
   type HostLookup,
   type HostStatus,
   messageOf,
-  findNode,
   type NodeId,
   nodesOf,
   nodeSpec,
@@ -20,7 +19,7 @@ import {
   type ProbeKey,
   valueOf,
 } from '../core/index.js';
-import { Unfit } from './check.js';
+import { poll, waitUntil } from '../util/poll.js';
 import { signalNode } from './signal-node.js';
 
 /** ms */
@@ -79,6 +78,23 @@ export interface Whole {
   spare(): NodeId;
 }
 
+/** The cluster is not as a check needs it, which says nothing about the adapter. */
+export class Unfit extends Error {
+  override readonly name = 'Unfit';
+  constructor(
+    message: string,
+    readonly remedy = 'Make sure that all nodes are running and healthy, then run the test again.',
+  ) {
+    super(message);
+  }
+}
+
+export const writesUnacknowledged = (reason: string): Unfit =>
+  new Unfit(
+    `writes are not being acknowledged: ${reason}`,
+    'Check that the cluster accepts writes, then run the test again.',
+  );
+
 interface Undo {
   readonly what: string;
   readonly run: (ctx: EffectContext) => Promise<void>;
@@ -87,6 +103,7 @@ interface Undo {
 export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoAll(): Promise<string[]> } {
   const { cluster, system, host, patience } = tested;
   const undos: Undo[] = [];
+  const recovery = { timeoutMs: patience.recovery, pollMs: patience.poll };
   let written = 0;
 
   const look: Trial['look'] = async () => {
@@ -94,14 +111,7 @@ export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoA
     const view = await system.observe(cluster, ctx);
     return { view, ms: Math.round(performance.now() - began) };
   };
-  const until: Trial['until'] = async (isSo) => {
-    const end = performance.now() + patience.recovery;
-    while (!(await isSo((await look()).view))) {
-      if (performance.now() >= end) return false;
-      await sleep(patience.poll, undefined, { signal: ctx.signal });
-    }
-    return true;
-  };
+  const until: Trial['until'] = (isMet) => waitUntil(async () => isMet((await look()).view), recovery, ctx);
   const at = (node: NodeId) => {
     const spec = nodeSpec(cluster, node);
     return { spec, on: host(spec), launch: system.launch(cluster, node) };
@@ -112,11 +122,7 @@ export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoA
   };
   const signal = async (node: NodeId, name: 'KILL' | 'STOP'): Promise<void> => {
     const found = await status(node, ctx);
-    if (found.kind !== 'running')
-      throw new Unfit(
-        `could not find the process of ${node} on its host`,
-        'Make sure that all nodes are running and healthy, then run the test again.',
-      );
+    if (found.kind !== 'running') throw new Unfit(`could not find the process of ${node} on its host`);
     undoLater(`resume or restart ${node}`, async (by) => {
       await bringBack(node, by);
     });
@@ -128,12 +134,8 @@ export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoA
     if (found.kind === 'running') await signalNode(on, found.pid, 'CONT', by);
     else await on.lifecycle.start(launch, by);
     if (!system.attach || (await offersOf(system, cluster, by)).attaches !== true) return false;
-    const end = performance.now() + patience.recovery;
-    let seen = findNode(await system.observe(cluster, by), node);
-    while (seen?.reachable.kind !== 'known' && performance.now() < end) {
-      await sleep(patience.poll, undefined, { signal: by.signal });
-      seen = findNode(await system.observe(cluster, by), node);
-    }
+    const observe = async () => findNode(await system.observe(cluster, by), node);
+    const seen = await poll(observe, (view) => view?.reachable.kind === 'known', recovery, by);
     const told = await system.attach(cluster, spec.group, [node], by);
     return (
       told.some((t) => t.node === node) &&
@@ -177,15 +179,14 @@ export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoA
         return found !== undefined;
       });
       if (found) return found;
-      throw new Unfit(seen, 'Make sure that all nodes are running and healthy, then run the test again.');
+      throw new Unfit(seen);
     },
 
     freeze: (node) => signal(node, 'STOP'),
     async kill(node) {
       await signal(node, 'KILL');
-      const end = performance.now() + patience.recovery;
-      while ((await status(node, ctx)).kind !== 'stopped' && performance.now() < end)
-        await sleep(20, undefined, { signal: ctx.signal });
+      const isStopped = async (): Promise<boolean> => (await status(node, ctx)).kind === 'stopped';
+      await waitUntil(isStopped, { ...recovery, pollMs: 20 }, ctx);
       await requireDown(node);
     },
     bringBack,
@@ -195,19 +196,13 @@ export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoA
       const client = system.probe?.connect(cluster, { name: 'adapter-test', group });
       if (!client) throw new Unfit(`${system.name} does not support the write probe`, '');
       try {
-        const end = performance.now() + patience.recovery;
-        for (;;) {
+        const attempt = async () => {
           const key = { runId: ctx.runId, writer: 0, seq: ++written };
-          const outcome = await client.write(key, patience.look);
-          if (outcome.kind === 'acknowledged') return key;
-          if (performance.now() >= end) {
-            throw new Unfit(
-              `writes are not being acknowledged: ${outcome.reason}`,
-              'Check that the cluster accepts writes, then run the test again.',
-            );
-          }
-          await sleep(patience.poll, undefined, { signal: ctx.signal });
-        }
+          return { key, ...(await client.write(key, patience.look)) };
+        };
+        const outcome = await poll(attempt, ({ kind }) => kind === 'acknowledged', recovery, ctx);
+        if (outcome.kind !== 'acknowledged') throw writesUnacknowledged(outcome.reason);
+        return outcome.key;
       } finally {
         await client.close();
       }

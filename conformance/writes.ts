@@ -1,6 +1,7 @@
+import { counted, plural } from '../core/format.js';
 import { groupsIn, type GroupView, messageOf, RollgateError, type WriteOutcome } from '../core/index.js';
-import { type Check, fails, type Finding, holds, Unfit } from './check.js';
-import type { Trial } from './trial.js';
+import { type Check, fails, type Finding, holds } from './check.js';
+import { type Trial, Unfit } from './trial.js';
 
 const doneMeansDone =
   'Acknowledge a write only after it is committed, and return "refused" only if the write can never take effect.';
@@ -25,11 +26,7 @@ export const writes: Check = {
 
 async function writesIn({ cluster, system, patience, ctx }: Trial, group: GroupView): Promise<Finding> {
   const [primary] = group.primaries;
-  if (primary === undefined)
-    throw new Unfit(
-      'the group has no primary',
-      'Make sure that all nodes are running and healthy, then run the test again.',
-    );
+  if (primary === undefined) throw new Unfit('the group has no primary');
   const on = group.nodes.map((n) => n.id);
   const through: string[] = [];
   for (const from of [primary, ...on.filter((id) => id !== primary)]) {
@@ -89,12 +86,12 @@ export const ledger: Check = {
     const risen = outcomes.filter((o, i) => o === 'refused' && there.has(i)).length;
     if (lost > 0)
       return fails(
-        `${lost} of ${count('acknowledged')} acknowledged writes ${lost === 1 ? 'is' : 'are'} missing`,
+        `${lost} of ${count('acknowledged')} acknowledged writes ${plural(lost, 'is', 'are')} missing`,
         doneMeansDone,
       );
     if (risen > 0)
       return fails(
-        `${risen} refused ${risen === 1 ? 'write was' : 'writes were'} stored anyway`,
+        `${risen} refused ${plural(risen, 'write was', 'writes were')} stored anyway`,
         doneMeansDone,
       );
     if (count('acknowledged') === 0)
@@ -102,8 +99,6 @@ export const ledger: Check = {
         `no write was acknowledged: ${reason}`,
         'Check that the cluster accepts writes. In session mode, the adapter must print exactly one line per request and send all other output to standard error.',
       );
-    return holds(
-      `${count('acknowledged')} ${count('acknowledged') === 1 ? 'write' : 'writes'} acknowledged, none lost`,
-    );
+    return holds(`${counted(count('acknowledged'), 'write')} acknowledged, none lost`);
   },
 };
