@@ -93,7 +93,7 @@ describe('R-SAGA-6: the display of a storage migration', () => {
   it('each cut and each move of the writes in a line; nothing is in progress when it is over', () => {
     const lines = runFrame(migratedRun(), plain).split('\n');
     expect(lines).toContain(
-      'Validation before-cutover-1@0/3000012: 1451200 rows in 3 tables, no mismatches (writes paused for 3 ms)',
+      'Validation before-cutover-1@0/3000012: 1,451,200 rows in 3 tables, no mismatches (writes paused for 3 ms)',
     );
     expect(lines).toContain(
       `Cutover orders → orders-18: completed at ${secondsIn(28.61)}, writes paused for 46 ms`,
@@ -108,7 +108,7 @@ describe('R-SAGA-6: the display of a storage migration', () => {
   it('R-MIG-3: rows that differ, with their values, and how many more there are', () => {
     const run = differingRun();
     const frame = runFrame(run, plain);
-    expect(frame).toMatch(/1450000 rows.* 3 tables, 3 MISMATCHED/);
+    expect(frame).toMatch(/1,450,000 rows.* 3 tables, 3 MISMATCHED/);
     expect(frame).toContain('  "public"."orders" id=4711 differs: price 1.10 / 1.100, note NULL / (empty)\n');
     expect(frame).toContain('  "public"."orders" id=4712 exists only on the source\n');
     expect(frame).not.toMatch(/more.*rollgate report/);
