@@ -20,45 +20,58 @@ import type { GrowthFacet, GrowthProspect, WantedGrowth } from '../core/ports/gr
 
 interface Dependencies extends Pick<DataSystem, 'observe' | 'launch'> {
   readonly host: HostLookup;
-  /** What a system does besides in an effect, it does in these calls. */
+  /** The system's membership operations, including any system-specific work that a growth step requires. */
   readonly membership: MembershipFacet;
-  /** What the system tries besides; asked when the list is known. `view` is of the members and of those that are made anew. */
+  /** Runs system-specific preflight checks. It is called only if the member list could be read. */
   readonly inspect?: (
     cluster: ClusterSpec,
     wanted: WantedGrowth,
-    seen: Seen,
+    state: ClusterState,
     ctx: EffectContext,
   ) => Promise<Partial<Pick<GrowthProspect, 'obstacles' | 'notes' | 'cures' | 'effects'>>>;
-  /** A file that keeps the node's service from starting. It stays when the data goes, unless the node leaves for good. */
-  readonly bar?: string;
+  /**
+   * The name of a file in the data directory that prevents the node's service from starting. The file stays
+   * in place when the data is moved aside, unless the node is removed permanently (`forGood`).
+   */
+  readonly startBlocker?: string;
 }
 
-interface Seen {
+/**
+ * The member list, and an observation of the nodes. During planning, the observation omits new nodes that
+ * have not started to join.
+ */
+interface ClusterState {
   readonly listed: readonly Member[];
   readonly view: ClusterView;
 }
 
-/** With fewer, each is needed for a write, and none could be restarted. */
-const fewestVoters = 3;
+/**
+ * With fewer voters, every member is needed for a quorum, so none can be restarted without blocking writes.
+ */
+const minVoters = 3;
 const pollMs = 100;
 
 /**
- * Growth of a system that has a list of members and sends its data to a new one by itself. A node joins as a learner. One that is made
- * anew leaves the list first: a member that came back without its data would have forgotten what it has confirmed.
+ * Implements `rollgate grow` for systems that have a member list and send their data to new members
+ * themselves, such as etcd. A node is added as a learner (`fill`), started (`start`) and promoted to a voter
+ * (`admit`).
+ *
+ * A node that is rebuilt is first removed from the member list (`retire`). If it kept its identity without
+ * its data, the cluster would rely on it for acknowledged writes that it no longer has.
  */
 export function growthByMembership(deps: Dependencies): GrowthFacet {
-  const { membership, host, launch, bar } = deps;
+  const { membership, host, launch, startBlocker } = deps;
   return {
     inspect: (cluster, wanted, ctx) => inspect(deps, cluster, wanted, ctx),
     async retire(cluster, { node }, { suffix, forGood, stopMs }, ctx) {
-      requireSpare(await look(deps, cluster, ctx), node);
+      requireRemovable(await readState(deps, cluster, ctx), node);
       const spec = nodeSpec(cluster, node);
       const limits = { timeoutMs: stopMs, pollMs };
       await membership.removeMember(cluster, node, limits, ctx);
       await host(spec).lifecycle.stop(launch(cluster, node), limits, ctx);
-      const kept = await setAside(deps, cluster, spec, suffix, ctx);
-      if (forGood && bar !== undefined && (await host(spec).data.inspect(ctx)))
-        await host(spec).files.remove(bar, ctx);
+      const kept = await moveDataAside(deps, cluster, spec, suffix, ctx);
+      if (forGood && startBlocker !== undefined && (await host(spec).data.inspect(ctx)))
+        await host(spec).files.remove(startBlocker, ctx);
       return kept === undefined ? {} : { kept };
     },
     async fill(cluster, { node }, ctx) {
@@ -71,47 +84,54 @@ export function growthByMembership(deps: Dependencies): GrowthFacet {
   };
 }
 
-const look = async (deps: Dependencies, cluster: ClusterSpec, ctx: EffectContext): Promise<Seen> => ({
+const readState = async (
+  deps: Dependencies,
+  cluster: ClusterSpec,
+  ctx: EffectContext,
+): Promise<ClusterState> => ({
   listed: await deps.membership.members(cluster, ctx),
   view: await deps.observe(cluster, ctx),
 });
 
-function serves({ view }: Seen, node: NodeId | undefined): boolean {
-  const found = node === undefined ? undefined : findNode(view, node);
-  return found !== undefined && valueOf(found.serving) === true;
+function isServing({ view }: ClusterState, node: NodeId | undefined): boolean {
+  const nodeView = node === undefined ? undefined : findNode(view, node);
+  return nodeView !== undefined && valueOf(nodeView.serving) === true;
 }
 
-/** Why the voters that are left could not write; `undefined`: they could. */
-function whyNeeded(seen: Seen, node: NodeId): string | undefined {
-  const voters = seen.listed.filter((m) => m.role === 'voter');
+/**
+ * Returns why the other voters would have no quorum after removing `node`, or undefined if they would have
+ * one.
+ */
+function whyNoQuorumWithout(state: ClusterState, node: NodeId): string | undefined {
+  const voters = state.listed.filter((m) => m.role === 'voter');
   const others = voters.filter((m) => m.node !== node);
   if (others.length === voters.length) return undefined;
   const needed = Math.floor(others.length / 2) + 1;
-  const serving = others.filter((m) => serves(seen, m.node)).length;
+  const serving = others.filter((m) => isServing(state, m.node)).length;
   if (serving >= needed) return undefined;
   return `without ${node}, quorum would require ${needed} of ${others.length} voting members, but ${serving} ${plural(serving, 'is', 'are')} serving requests`;
 }
 
-const bringBack = 'First restart or rebuild the other voting members that are down.';
+const restoreVotersRemedy = 'First restart or rebuild the other voting members that are down.';
 
-/** @throws PRIMARY_MOVED, GATE_HELD */
-function requireSpare(seen: Seen, node: NodeId): void {
-  if (seen.view.groups.some((g) => g.primaries.includes(node))) {
+/** @throws PRIMARY_MOVED if `node` is the primary, or GATE_HELD if the cluster has no quorum without it. */
+function requireRemovable(state: ClusterState, node: NodeId): void {
+  if (state.view.groups.some((g) => g.primaries.includes(node))) {
     throw new RollgateError(
       'PRIMARY_MOVED',
       `cannot remove ${node} from the cluster because it is the primary`,
       'Switch over to another node, then retry.',
     );
   }
-  const why = whyNeeded(seen, node);
-  if (why === undefined) return;
-  const voters = seen.listed.filter((m) => m.role === 'voter');
+  const reason = whyNoQuorumWithout(state, node);
+  if (reason === undefined) return;
+  const voters = state.listed.filter((m) => m.role === 'voter');
   const others = voters.filter((m) => m.node !== node);
   const isUp = (member: Member): boolean =>
-    nodesOf(seen.view).some(({ id, reachable }) => id === member.node && valueOf(reachable) === true);
+    nodesOf(state.view).some(({ id, reachable }) => id === member.node && valueOf(reachable) === true);
   const quorum = Math.floor(voters.length / 2) + 1;
-  if (others.length >= quorum || !others.every(isUp) || serves(seen, node))
-    throw new RollgateError('GATE_HELD', why, bringBack);
+  if (others.length >= quorum || !others.every(isUp) || isServing(state, node))
+    throw new RollgateError('GATE_HELD', reason, restoreVotersRemedy);
   throw new RollgateError(
     'GATE_HELD',
     `voting member ${node} is not serving requests, so the cluster has no quorum (${quorum} of ${voters.length} voting members required) and can neither accept writes nor remove ${node}`,
@@ -119,42 +139,48 @@ function requireSpare(seen: Seen, node: NodeId): void {
   );
 }
 
-/** How often one run may set the data of a node aside, as it begins with it anew. */
-const mostKept = 20;
+/** The maximum number of previous data directories that one run keeps for a node whose join is restarted. */
+const maxKeptDirectories = 20;
 
-/** @returns where the data is, also when an earlier attempt has moved it; `undefined`: there was none */
-async function setAside(
-  { host, launch, bar }: Dependencies,
+/**
+ * Moves a node's data aside under an unused name. Returns the new path, even if an earlier attempt moved the
+ * data, or undefined if there was no data.
+ */
+async function moveDataAside(
+  { host, launch, startBlocker }: Dependencies,
   cluster: ClusterSpec,
   spec: NodeSpec,
   suffix: string,
   ctx: EffectContext,
 ): Promise<string | undefined> {
-  const at = host(spec);
-  // Where contents are moved, an empty directory may be the last but one step of that.
-  if (!at.lifecycle.usesServiceConfig && (await at.data.inspect(ctx))?.empty === true) return undefined;
+  const nodeHost = host(spec);
+  // Hosts with a service manager move the directory's contents, so there an empty directory may indicate an
+  // interrupted move that must be finished.
+  if (!nodeHost.lifecycle.usesServiceConfig && (await nodeHost.data.inspect(ctx))?.empty === true)
+    return undefined;
   for (let n = 1; ; n++) {
     try {
-      const to = await at.data.moveAside(
+      const keptPath = await nodeHost.data.moveAside(
         n === 1 ? suffix : `${n}.${suffix}`,
         launch(cluster, spec.id),
         ctx,
-        bar,
+        startBlocker,
       );
       const exists = {
         artifact: '/bin',
         executable: 'sh',
-        args: ['-c', '[ -e "$0" ]', to],
+        args: ['-c', '[ -e "$0" ]', keptPath],
         timeoutMs: 10_000,
       };
-      return (await at.exec.run(exists, ctx)).code === 0 ? to : undefined;
+      return (await nodeHost.exec.run(exists, ctx)).code === 0 ? keptPath : undefined;
     } catch (error) {
       const isTaken = error instanceof RollgateError && error.code === 'HOST_PATH_REFUSED';
-      if (!isTaken || n === mostKept) throw error;
+      if (!isTaken || n === maxKeptDirectories) throw error;
     }
   }
 }
 
+/** Runs the preflight checks for a growth plan and describes the effects of its steps. */
 async function inspect(
   deps: Dependencies,
   cluster: ClusterSpec,
@@ -165,50 +191,50 @@ async function inspect(
     joinsAs: 'learner',
     before: {},
     cures: [],
-    obstacles: tooFew(cluster),
-    notes: notesOf(cluster, wanted),
+    obstacles: clusterSizeObstacles(cluster),
+    notes: planNotes(cluster, wanted),
     effects: {
       fill: ['adds the node to the cluster as a learner (non-voting member)'],
       admit: ['promotes the learner to a voting member'],
     },
   };
-  let seen: Seen;
+  let state: ClusterState;
   try {
     const nodes = cluster.nodes.filter(({ id }) => !wanted.add.includes(id) || wanted.begun.includes(id));
-    seen = await look(deps, { ...cluster, nodes }, ctx);
+    state = await readState(deps, { ...cluster, nodes }, ctx);
   } catch (error) {
     ctx.signal.throwIfAborted();
     if (!(error instanceof RollgateError)) throw error;
     const { message, remedy } = error;
     return { ...prospect, obstacles: [...prospect.obstacles, { code: 'MEMBERS_UNKNOWN', message, remedy }] };
   }
-  const own = await deps.inspect?.(cluster, wanted, seen, ctx);
+  const specific = await deps.inspect?.(cluster, wanted, state, ctx);
   return {
     ...prospect,
-    ...own,
-    obstacles: [...prospect.obstacles, ...listObstacles(wanted, seen), ...(own?.obstacles ?? [])],
-    notes: [...prospect.notes, ...(own?.notes ?? [])],
+    ...specific,
+    obstacles: [...prospect.obstacles, ...memberListObstacles(wanted, state), ...(specific?.obstacles ?? [])],
+    notes: [...prospect.notes, ...(specific?.notes ?? [])],
   };
 }
 
-function tooFew({ nodes }: ClusterSpec): Obstacle[] {
-  if (nodes.length >= fewestVoters) return [];
+function clusterSizeObstacles({ nodes }: ClusterSpec): Obstacle[] {
+  if (nodes.length >= minVoters) return [];
   return [
     {
       code: 'TOO_FEW_MEMBERS',
       message: `the cluster would have only ${nodes.length} voting ${plural(nodes.length, 'member')}, so restarting any member would block writes`,
-      remedy: `Declare at least ${fewestVoters} nodes in the cluster file, and add the new nodes in a single run.`,
+      remedy: `Declare at least ${minVoters} nodes in the cluster file, and add the new nodes in a single run.`,
     },
   ];
 }
 
-function notesOf({ nodes }: ClusterSpec, { members, maxRate, synchronous }: WantedGrowth): string[] {
+function planNotes({ nodes }: ClusterSpec, { members, maxRate, synchronous }: WantedGrowth): string[] {
   const notes: string[] = [];
-  if (members.length < fewestVoters)
+  if (members.length < minVoters)
     notes.push(
       'the cluster temporarily has two voting members during this run. If either fails during that time, writes are blocked until it recovers',
     );
-  if (nodes.length > fewestVoters && nodes.length % 2 === 0)
+  if (nodes.length > minVoters && nodes.length % 2 === 0)
     notes.push(
       `a cluster with ${nodes.length} voting members tolerates no more failures than one with ${nodes.length - 1}`,
     );
@@ -221,19 +247,20 @@ function notesOf({ nodes }: ClusterSpec, { members, maxRate, synchronous }: Want
   return notes;
 }
 
-function listObstacles({ members, rebuild }: WantedGrowth, seen: Seen): Obstacle[] {
-  const found: Obstacle[] = [];
-  for (const { id, node, role } of seen.listed) {
+function memberListObstacles({ members, rebuild }: WantedGrowth, state: ClusterState): Obstacle[] {
+  const obstacles: Obstacle[] = [];
+  for (const { id, node, role } of state.listed) {
     if (node === undefined) {
-      found.push({
+      obstacles.push({
         code: 'FOREIGN_MEMBER',
         message: `the member list contains a ${role} (${id}) that is neither an existing node in the cluster file nor a node to be rebuilt`,
         remedy:
           'Declare the member in the cluster file, or remove it from the cluster. If the member is a node that you are trying to add, rebuild it instead with rollgate grow FILE --rebuild NODE.',
       });
     } else if (rebuild.indexOf(node) > 0) {
-      // Gates and effects would not see it, and it counts for the quorum.
-      found.push({
+      // Gates and activities ignore a node that awaits its rebuild, although it still counts toward the
+      // quorum size.
+      obstacles.push({
         code: 'SECOND_REBUILD',
         node,
         message: `cannot rebuild ${rebuild[0] ?? ''} and ${node} in the same run while ${node} is still in the member list`,
@@ -241,7 +268,7 @@ function listObstacles({ members, rebuild }: WantedGrowth, seen: Seen): Obstacle
           'Rebuild one member per run. If several members have failed, choose one to rebuild first. Stop the other failed members and remove them from the member list.',
       });
     } else if (role === 'learner' && members.includes(node)) {
-      found.push({
+      obstacles.push({
         code: 'LEARNER_LEFT_OVER',
         node,
         message: `${node} is still a learner, and only one node can join at a time`,
@@ -250,6 +277,8 @@ function listObstacles({ members, rebuild }: WantedGrowth, seen: Seen): Obstacle
     }
   }
   const [first] = rebuild;
-  const message = first === undefined ? undefined : whyNeeded(seen, first);
-  return message === undefined ? found : [...found, { code: 'NO_QUORUM', message, remedy: bringBack }];
+  const message = first === undefined ? undefined : whyNoQuorumWithout(state, first);
+  return message === undefined
+    ? obstacles
+    : [...obstacles, { code: 'NO_QUORUM', message, remedy: restoreVotersRemedy }];
 }

@@ -10,72 +10,86 @@ import { ownerKey, range } from './keys.js';
 import { type ListedMember, readMembers } from './member-list.js';
 import { type MemberStatus, readClusterLevel, readStatus } from './status.js';
 
-/** What one node said in an observation, or why it said nothing. */
+/*
+ * Queries every etcd member for the raw data from which observe.ts builds the cluster view. None of the
+ * queries is written to the Raft log, so observing does not change the indexes that it measures.
+ */
+
+/** One node's responses during an observation, or the reasons why it gave none. */
 export interface Answer {
   readonly spec: NodeSpec;
-  /** Read first on every node, so that the leader's committed index is older than each node's `status`. */
-  readonly first?: MemberStatus;
+  /**
+   * The status from the first round of queries. The leader's commit index in this round predates every node's
+   * `status`.
+   */
+  readonly initialStatus?: MemberStatus;
   readonly status?: MemberStatus;
-  /** Why there is no status. */
+  /** The reason why `status` is missing. */
   readonly failure?: string;
-  /** What it answered where this user may not ask. */
+  /** etcd's error message if authentication failed or permission was denied. */
   readonly forbidden?: string;
-  /** Why it answers nothing until it is started otherwise. */
+  /** A TLS or gateway misconfiguration that makes every request fail until it is corrected. */
   readonly fault?: RollgateError;
+  /** The cluster version as a release series, such as `3.6`. */
   readonly clusterLevel: Observed<string>;
-  /** A linearizable read through this member succeeded: it reaches a leader that a quorum follows. */
+  /** Whether a linearizable read succeeded, which proves that the member reaches a leader with a quorum. */
   readonly quorumRead: Observed<boolean>;
   readonly members: Observed<readonly ListedMember[]>;
 }
 
-/** Ask every node at once. Nothing asked here enters the raft log: an observation does not move what it observes. */
+/**
+ * Queries all nodes concurrently, then reads their status a second time. Replication lag compares the
+ * leader's first status with a follower's second, so that concurrent writes do not appear as lag.
+ */
 export async function ask(etcd: EtcdContext): Promise<readonly Answer[]> {
   const firstRound: Promise<unknown>[] = [];
   return Promise.all(
     etcd.cluster.nodes.map(async (spec): Promise<Answer> => {
-      const about = inquire(etcd, spec);
-      firstRound.push(about);
-      const { failure, ...found } = await about;
-      if (!found.first) return { ...found, failure: failure ?? 'no response' };
+      const query = queryMember(etcd, spec);
+      firstRound.push(query);
+      const { failure, ...report } = await query;
+      if (!report.initialStatus) return { ...report, failure: failure ?? 'no response' };
       await Promise.all(firstRound);
       const status = await orUnknown(readStatus(etcd, spec.id), etcd.ctx);
       return status.kind === 'known'
-        ? { ...found, status: status.value }
-        : { ...found, failure: status.reason };
+        ? { ...report, status: status.value }
+        : { ...report, failure: status.reason };
     }),
   );
 }
 
-async function inquire(etcd: EtcdContext, spec: NodeSpec): Promise<Answer> {
-  const [first, clusterLevel, quorumRead, members] = await Promise.allSettled([
+async function queryMember(etcd: EtcdContext, spec: NodeSpec): Promise<Answer> {
+  const [initial, clusterLevel, quorumRead, members] = await Promise.allSettled([
     readStatus(etcd, spec.id),
     readClusterLevel(etcd, spec.id),
     readByQuorum(etcd, spec.id),
     readMembers(etcd, spec.id),
   ]);
   etcd.ctx.signal.throwIfAborted();
-  const failures = [first, quorumRead, members].flatMap((a) =>
-    a.status === 'rejected' ? [a.reason as unknown] : [],
+  const failures = [initial, quorumRead, members].flatMap((r) =>
+    r.status === 'rejected' ? [r.reason as unknown] : [],
   );
   const forbidden = failures.find(isAuthRefusal);
-  const faultOf = (error: unknown): RollgateError | undefined =>
+  const diagnose = (error: unknown): RollgateError | undefined =>
     certificateFault(spec.id, error, settingsOf(etcd.cluster).tls) ?? gatewayFault(spec.id, error);
-  const fault = first.status === 'rejected' ? faultOf(first.reason) : undefined;
+  const fault = initial.status === 'rejected' ? diagnose(initial.reason) : undefined;
   return {
     spec,
-    ...(first.status === 'fulfilled' ? { first: first.value } : { failure: messageOf(first.reason) }),
+    ...(initial.status === 'fulfilled'
+      ? { initialStatus: initial.value }
+      : { failure: messageOf(initial.reason) }),
     ...(forbidden !== undefined && { forbidden: messageOf(forbidden) }),
     ...(fault && { fault }),
     clusterLevel:
       clusterLevel.status === 'fulfilled' ? clusterLevel.value : unknown(messageOf(clusterLevel.reason)),
-    quorumRead: quorumOf(quorumRead),
+    quorumRead: interpretQuorumRead(quorumRead),
     members: members.status === 'fulfilled' ? known(members.value) : unknown(messageOf(members.reason)),
   };
 }
 
 /**
- * A range is linearizable unless asked otherwise: the member confirms with the leader, and the leader with a quorum,
- * https://etcd.io/docs/v3.6/learning/api_guarantees/.
+ * Performs a linearizable read, which succeeds only if the member reaches the leader and the leader confirms
+ * a quorum. See https://etcd.io/docs/v3.6/learning/api_guarantees/.
  */
 export async function readByQuorum(
   etcd: EtcdConnection,
@@ -85,37 +99,43 @@ export async function readByQuorum(
   await range(etcd, node, { key: ownerKey(etcd.cluster), keysOnly: true }, options);
 }
 
-/** A member that says it cannot read does not serve; one that says nothing, or that refuses this user, is not known. */
-function quorumOf(result: PromiseSettledResult<void>): Observed<boolean> {
+/**
+ * Returns false if the member reported that it cannot serve the read. No response or denied access is
+ * unknown.
+ */
+function interpretQuorumRead(result: PromiseSettledResult<void>): Observed<boolean> {
   if (result.status === 'fulfilled') return known(true);
   return isTransient(result.reason) ? known(false) : unknown(messageOf(result.reason));
 }
 
-/** The leader of the latest term among those that say they lead; an older one can commit nothing any more. */
-export function leaderOf(answers: readonly Answer[]): Answer | undefined {
-  const latest = Math.max(...answers.map((a) => a.status?.term ?? 0));
-  const leaders = answers.filter((a) => a.status?.leads === true && a.status.term === latest);
+/**
+ * Returns the only leader of the latest term, if there is one. A leader of an earlier term can no longer
+ * commit.
+ */
+export function leaderOf(reports: readonly Answer[]): Answer | undefined {
+  const latest = Math.max(...reports.map((r) => r.status?.term ?? 0));
+  const leaders = reports.filter((r) => r.status?.leads === true && r.status.term === latest);
   return leaders.length === 1 ? leaders[0] : undefined;
 }
 
-/** As the leader has it, else as any voter has it: each was confirmed by a quorum. */
-export function membersOf(answers: readonly Answer[]): Observed<readonly ListedMember[]> {
-  const listed = [leaderOf(answers), ...answers].find((a) => a?.members.kind === 'known');
+/** Returns the leader's member list, or else any other member's. Every list was confirmed by a quorum. */
+export function membersOf(reports: readonly Answer[]): Observed<readonly ListedMember[]> {
+  const listed = [leaderOf(reports), ...reports].find((r) => r?.members.kind === 'known');
   return listed?.members ?? unknown('no member returned a member list confirmed by a quorum');
 }
 
 /**
- * How many entries the member has yet to apply of those that the leader had committed when the observation began.
- * Only members of one cluster have comparable indexes.
+ * Returns how many of the entries that were committed at the start of the observation the member has yet to
+ * apply. Indexes are comparable only within one cluster.
  */
-export function lagOf(answer: Answer, leader: Answer | undefined): Observed<number> {
-  if (!answer.status) return unknown(answer.failure ?? 'no response');
-  if (!leader?.first) return unknown('could not identify a single reachable leader');
-  if (leader.first.clusterId !== answer.status.clusterId)
+export function lagOf(report: Answer, leader: Answer | undefined): Observed<number> {
+  if (!report.status) return unknown(report.failure ?? 'no response');
+  if (!leader?.initialStatus) return unknown('could not identify a single reachable leader');
+  if (leader.initialStatus.clusterId !== report.status.clusterId)
     return unknown('the member belongs to a different cluster than the leader');
-  return known(Math.max(0, leader.first.committed - answer.status.applied));
+  return known(Math.max(0, leader.initialStatus.committed - report.status.applied));
 }
 
 /** Whether any voting member completed a linearizable read. */
-export const hasQuorum = (answers: readonly Answer[]): boolean =>
-  answers.some((a) => a.status?.learner === false && valueOf(a.quorumRead) === true);
+export const hasQuorum = (reports: readonly Answer[]): boolean =>
+  reports.some((r) => r.status?.learner === false && valueOf(r.quorumRead) === true);

@@ -10,15 +10,19 @@ import { isAuthRefusal, EtcdError, isStaleLogin, refusal } from './refusal.js';
 import { EtcdSettings } from './settings.js';
 
 /**
- * etcd's documented gRPC gateway: JSON over HTTP on the client URL, https://etcd.io/docs/v3.6/dev-guide/api_grpc_gateway/.
- * The gateway rather than a gRPC client, because no client for Node follows etcd's releases, and the calls of
- * maintenance and membership (transfer of leadership, downgrade, promotion of learners) are missing in those there are.
+ * A client for etcd's gRPC gateway, which serves JSON over HTTP on the client URL. See
+ * https://etcd.io/docs/v3.6/dev-guide/api_grpc_gateway/. rollgate uses the gateway because the gRPC clients
+ * for Node.js do not track etcd's releases and lack calls such as leadership transfer, downgrade and learner
+ * promotion.
  */
 export interface EtcdClient {
   /**
-   * @param path e.g. `/v3/kv/range`; keys and values of `body` are base64, see {@link encode}
-   * @throws EtcdError what the member answered; RollgateError SYSTEM_UNREACHABLE when no answer came: a request
-   *   that changes something may have been carried out then; RollgateError FORMAT_UNKNOWN
+   * Sends an authenticated request and validates the response. Keys and values in `body` must be
+   * base64-encoded.
+   * @param path The gateway endpoint, such as `/v3/kv/range`.
+   * @throws EtcdError if the member returns an error.
+   * @throws SYSTEM_UNREACHABLE if there is no response. The request may still have been executed.
+   * @throws FORMAT_UNKNOWN if the response does not match `schema`.
    */
   post<T>(
     cluster: ClusterSpec,
@@ -28,9 +32,12 @@ export interface EtcdClient {
     schema: ZodType<T>,
     options?: RequestOptions,
   ): Promise<T>;
-  /** A document that is served beside the gateway, such as `/version`, `/health` and `/metrics`. */
+  /** Fetches a plain HTTP endpoint, such as `/version`, `/health` or `/metrics`. */
   get(cluster: ClusterSpec, node: NodeId, path: string, options?: RequestOptions): Promise<string>;
-  /** A call whose answer is a stream of JSON documents, one a line; each is `{ result }`. */
+  /**
+   * Calls a streaming endpoint, which returns one JSON document `{ result }` per line, and yields the
+   * results.
+   */
   stream<T>(
     cluster: ClusterSpec,
     node: NodeId,
@@ -39,7 +46,10 @@ export interface EtcdClient {
     schema: ZodType<T>,
     options?: RequestOptions,
   ): AsyncIterable<T>;
-  /** By gRPC itself, for what the gateway of some releases lacks; messages as protobuf has them. @throws as `post` */
+  /**
+   * Calls a gRPC method that the gateway of some releases lacks. Both messages are protobuf-encoded.
+   * @throws EtcdError or SYSTEM_UNREACHABLE, like `post`.
+   */
   grpc(
     cluster: ClusterSpec,
     node: NodeId,
@@ -51,10 +61,13 @@ export interface EtcdClient {
 }
 
 export interface RequestOptions {
-  /** Default: `requestTimeout` of the settings. For a stream: between two documents. */
+  /**
+   * Defaults to `settings.requestTimeout`. For a snapshot stream, it limits the wait between chunks, and the
+   * entire transfer may take an hour.
+   */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
-  /** Ask here instead of at the node's own address, `host:port`. */
+  /** A `host:port` that overrides the node's address. */
   readonly address?: string;
 }
 
@@ -66,13 +79,13 @@ export const settingsOf = (cluster: ClusterSpec): EtcdSettings => EtcdSettings.p
 export function createEtcdClient(secrets: SecretResolver): EtcdClient {
   const agents = new Map<string, Agent>();
 
-  const agentOf = ({ tls }: EtcdSettings): Agent => {
+  const getAgent = ({ tls }: EtcdSettings): Agent => {
     const name = JSON.stringify(tls ?? null);
     const agent =
       agents.get(name) ??
       new Agent({
         keepAliveTimeout: 5000,
-        connect: { ...filesOf({ tls }), timeout: 2000 },
+        connect: { ...readTlsFiles({ tls }), timeout: 2000 },
       });
     agents.set(name, agent);
     return agent;
@@ -91,7 +104,7 @@ export function createEtcdClient(secrets: SecretResolver): EtcdClient {
     const timeout = options.timeoutMs ?? settings.requestTimeout;
     try {
       return await request(`${settings.tls ? 'https' : 'http'}://${address}${path}`, {
-        dispatcher: agentOf(settings),
+        dispatcher: getAgent(settings),
         method: body === undefined ? 'GET' : 'POST',
         body: body === undefined ? null : JSON.stringify(body),
         headers: {
@@ -112,12 +125,15 @@ export function createEtcdClient(secrets: SecretResolver): EtcdClient {
   };
 
   const logins = createLogins(secrets, async (cluster, node, body) => {
-    const answer = await send(cluster, node, '/v3/auth/authenticate', body, {}, undefined);
-    return JSON.parse(await read(answer, node)) as unknown;
+    const response = await send(cluster, node, '/v3/auth/authenticate', body, {}, undefined);
+    return JSON.parse(await readBody(response, node)) as unknown;
   });
 
-  /** Once more with a new login where the member does not know ours any more. */
-  const asUser = async <T>(
+  /**
+   * Runs `call` with an authentication token. If the member rejects the token as stale, logs in again and
+   * retries once.
+   */
+  const withToken = async <T>(
     cluster: ClusterSpec,
     node: NodeId,
     call: (token: string | undefined) => Promise<T>,
@@ -125,7 +141,7 @@ export function createEtcdClient(secrets: SecretResolver): EtcdClient {
     for (let attempt = 0; ; attempt++) {
       const login = logins.token(cluster, node);
       try {
-        return await call(await unlessNobodyGivesOne(login));
+        return await call(await tokenIfAvailable(login));
       } catch (error) {
         if (attempt > 0 || !isStaleLogin(error)) throw error;
         logins.forget(cluster, login);
@@ -135,39 +151,39 @@ export function createEtcdClient(secrets: SecretResolver): EtcdClient {
 
   return {
     post: (cluster, node, path, body, schema, options = {}) =>
-      asUser(cluster, node, async (token) => {
-        const answer = await send(cluster, node, path, body, options, token);
-        return parseAnswer(await read(answer, node), schema, node, path);
+      withToken(cluster, node, async (token) => {
+        const response = await send(cluster, node, path, body, options, token);
+        return parseResponse(await readBody(response, node), schema, node, path);
       }),
 
     async get(cluster, node, path, options = {}) {
-      return read(await send(cluster, node, path, undefined, options), node);
+      return readBody(await send(cluster, node, path, undefined, options), node);
     },
 
     async *stream(cluster, node, path, body, schema, options = {}) {
-      const answer = await asUser(cluster, node, async (token) => {
-        const said = await send(cluster, node, path, body, options, token);
-        if (said.statusCode !== 200) throw refusal(await said.body.text(), said.statusCode);
-        return said;
+      const response = await withToken(cluster, node, async (token) => {
+        const opened = await send(cluster, node, path, body, options, token);
+        if (opened.statusCode !== 200) throw refusal(await opened.body.text(), opened.statusCode);
+        return opened;
       });
       let rest = '';
-      for await (const chunk of answer.body) {
+      for await (const chunk of response.body) {
         const lines = (rest + String(chunk)).split('\n');
         rest = lines.pop() ?? '';
-        for (const line of lines) if (line !== '') yield documentOf(line, schema);
+        for (const line of lines) if (line !== '') yield parseStreamLine(line, schema);
       }
-      if (rest.trim() !== '') yield documentOf(rest, schema);
+      if (rest.trim() !== '') yield parseStreamLine(rest, schema);
     },
 
     grpc: (cluster, node, method, message, options = {}) =>
-      asUser(cluster, node, async (token) => {
+      withToken(cluster, node, async (token) => {
         const settings = settingsOf(cluster);
         const { address } = nodeSpec(cluster, node);
         const timeout = AbortSignal.timeout(options.timeoutMs ?? settings.requestTimeout);
         const signal = AbortSignal.any([timeout, ...(options.signal ? [options.signal] : [])]);
         const origin = `${settings.tls ? 'https' : 'http'}://${address}`;
         try {
-          return await callGrpc({ origin, tls: filesOf(settings), method, message, token, signal });
+          return await callGrpc({ origin, tls: readTlsFiles(settings), method, message, token, signal });
         } catch (error) {
           options.signal?.throwIfAborted();
           throw error instanceof EtcdError ? error : unreachable(node, address, error);
@@ -180,16 +196,19 @@ export function createEtcdClient(secrets: SecretResolver): EtcdClient {
   };
 }
 
-/** Where nobody could be asked for a token, the request itself says best what is wrong. */
-const unlessNobodyGivesOne = (token: Token): Token =>
+/**
+ * Continues without a token if no member was available to issue one, because the request itself then fails
+ * with a more useful error.
+ */
+const tokenIfAvailable = (token: Token): Token =>
   token.catch((error: unknown) => {
-    const couldNot = error instanceof EtcdError ? !isAuthRefusal(error) : isUnreachable(error);
-    if (couldNot) return undefined;
+    const isUnavailable = error instanceof EtcdError ? !isAuthRefusal(error) : isUnreachable(error);
+    if (isUnavailable) return undefined;
     throw error;
   });
 
-/** @throws RollgateError FORMAT_UNKNOWN */
-function parseAnswer<T>(text: string, schema: ZodType<T>, node: NodeId, path: string): T {
+/** @throws FORMAT_UNKNOWN if the response is not JSON or does not match the schema. */
+function parseResponse<T>(text: string, schema: ZodType<T>, node: NodeId, path: string): T {
   try {
     return schema.parse(JSON.parse(text));
   } catch (error) {
@@ -202,27 +221,27 @@ function parseAnswer<T>(text: string, schema: ZodType<T>, node: NodeId, path: st
   }
 }
 
-const filesOf = ({ tls }: Pick<EtcdSettings, 'tls'>) =>
-  tls ? { ca: pem(tls.ca), cert: pem(tls.cert), key: pem(tls.key) } : {};
+const readTlsFiles = ({ tls }: Pick<EtcdSettings, 'tls'>) =>
+  tls ? { ca: readPem(tls.ca), cert: readPem(tls.cert), key: readPem(tls.key) } : {};
 
-const pem = (path: string | undefined): Buffer | undefined =>
+const readPem = (path: string | undefined): Buffer | undefined =>
   path === undefined ? undefined : readFileSync(path);
 
-async function read(
-  answer: { statusCode: number; body: { text(): Promise<string> } },
+async function readBody(
+  response: { statusCode: number; body: { text(): Promise<string> } },
   node: NodeId,
 ): Promise<string> {
   let text: string;
   try {
-    text = await answer.body.text();
+    text = await response.body.text();
   } catch (error) {
     throw unreachable(node, 'while reading the response', error);
   }
-  if (answer.statusCode !== 200) throw refusal(text, answer.statusCode);
+  if (response.statusCode !== 200) throw refusal(text, response.statusCode);
   return text;
 }
 
-function documentOf<T>(line: string, schema: ZodType<T>): T {
+function parseStreamLine<T>(line: string, schema: ZodType<T>): T {
   const parsed = z
     .looseObject({ result: z.unknown(), error: z.unknown().optional() })
     .parse(JSON.parse(line));
@@ -230,10 +249,10 @@ function documentOf<T>(line: string, schema: ZodType<T>): T {
   return schema.parse(parsed.result);
 }
 
-const unreachable = (node: NodeId, where: string, error: unknown): RollgateError =>
+const unreachable = (node: NodeId, detail: string, error: unknown): RollgateError =>
   new RollgateError(
     'SYSTEM_UNREACHABLE',
-    `request to ${node} (${where}) failed: ${messageOf(error)}`,
+    `request to ${node} (${detail}) failed: ${messageOf(error)}`,
     `Make sure that ${node} is running and reachable from the worker, then retry.`,
     { cause: error },
   );

@@ -2,6 +2,11 @@ import type { ZodType } from 'zod';
 import type { ClusterSpec, EffectContext, NodeId, SystemDependencies } from '../../core/index.js';
 import type { EtcdClient, RequestOptions } from './client.js';
 
+/*
+ * The context objects that functions in systems/etcd take as their first argument, by convention named
+ * `etcd`.
+ */
+
 export interface EtcdDeps extends Pick<SystemDependencies, 'host'> {
   readonly client: EtcdClient;
 }

@@ -16,9 +16,10 @@ import { asRollgateError, isAuthRefusal } from './refusal.js';
 import { readStatus } from './status.js';
 
 /**
- * The cluster that a member belongs to.
- * @param url its client URL, `https://db-1:2379`
- * @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED
+ * Implements `rollgate discover` for etcd. Reads the member list from one member and returns the nodes and
+ * settings for a cluster file.
+ * @param url The client URL of any member, such as `https://db-1:2379`.
+ * @throws SYSTEM_UNREACHABLE or SYSTEM_REFUSED.
  */
 export async function discoverEtcd(
   url: URL,
@@ -26,7 +27,7 @@ export async function discoverEtcd(
   secrets: SecretResolver,
 ): Promise<FoundCluster> {
   const client = createEtcdClient(secrets);
-  const own = {
+  const connection = {
     ...(url.protocol === 'https:' && { tls }),
     ...(url.username !== '' && { user: decodeURIComponent(url.username), password: 'env:ETCD_PASSWORD' }),
   };
@@ -35,24 +36,24 @@ export async function discoverEtcd(
     address: `${url.hostname}:${url.port || '2379'}`,
     host: { kind: 'unknown' },
   });
-  const asked: ClusterSpec = {
+  const provisional: ClusterSpec = {
     name: 'discovered',
     system: 'etcd',
     nodes: [first],
     artifacts: {},
     routing: { kind: 'none' },
-    settings: { ...own, peers: {} },
+    settings: { ...connection, peers: {} },
   };
-  const etcd = { client, cluster: asked };
+  const etcd = { client, cluster: provisional };
   try {
-    const members = await membersAt(etcd, first.id);
-    const nodes = await Promise.all(members.map((member, i) => nodeOf(etcd, member, i)));
+    const members = await listMembers(etcd, first.id);
+    const nodes = await Promise.all(members.map((member, i) => describeMember(etcd, member, i)));
     const peers = nodes.map(({ id }, i) => [id, withoutScheme(members[i]?.peerUrls[0] ?? '')] as const);
     const peerTls = members.some((m) => m.peerUrls.some((u) => u.startsWith('https:')));
     return {
       name: 'etcd',
       system: 'etcd',
-      settings: { ...own, peers: Object.fromEntries(peers), ...(peerTls && { peerTls }) },
+      settings: { ...connection, peers: Object.fromEntries(peers), ...(peerTls && { peerTls }) },
       nodes,
     };
   } finally {
@@ -60,19 +61,22 @@ export async function discoverEtcd(
   }
 }
 
-/** @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED naming the cause where it is known */
-async function membersAt(etcd: EtcdConnection, node: string): Promise<readonly ListedMember[]> {
+/**
+ * @throws SYSTEM_UNREACHABLE or SYSTEM_REFUSED, with a specific remedy for authentication, TLS and gateway
+ * problems.
+ */
+async function listMembers(etcd: EtcdConnection, node: string): Promise<readonly ListedMember[]> {
   const { address } = nodeSpec(etcd.cluster, node);
   try {
     return await readMembers(etcd, node);
   } catch (error) {
-    const login =
+    const remedy =
       'Include the user name in the URL, as in http://root@host:2379, and set the password in ETCD_PASSWORD.';
     if (isAuthRefusal(error)) {
       throw new RollgateError(
         'SYSTEM_REFUSED',
         `could not authenticate to ${address}: ${messageOf(error)}`,
-        login,
+        remedy,
       );
     }
     throw (
@@ -88,16 +92,21 @@ async function membersAt(etcd: EtcdConnection, node: string): Promise<readonly L
   }
 }
 
+/** Describes how discovery recognizes an etcd process and its data directory on a host. */
 const etcdProcess: FoundProcess = {
   program: 'etcd',
   file: 'member/snap/db',
   dataDirBy: ['data-dir', 'ETCD_DATA_DIR'],
-  // https://etcd.io/docs/v3.6/install/
+  // See https://etcd.io/docs/v3.6/install/.
   releases:
     'https://github.com/etcd-io/etcd/releases/download/v{version}/etcd-v{version}-linux-{arch}.tar.gz',
 };
 
-async function nodeOf(etcd: EtcdConnection, member: ListedMember, index: number): Promise<FoundNode> {
+/**
+ * Converts a member to a node of the cluster file. `decide` lists the problems that the operator must
+ * resolve.
+ */
+async function describeMember(etcd: EtcdConnection, member: ListedMember, index: number): Promise<FoundNode> {
   const decide: string[] = [];
   if (member.role === 'learner') decide.push('this member is a learner: promote or remove it');
   const id = NodeName.safeParse(member.name).success ? member.name : `etcd-${index + 1}`;
@@ -105,24 +114,27 @@ async function nodeOf(etcd: EtcdConnection, member: ListedMember, index: number)
     decide.push(`the member name "${member.name}" is not a valid node ID, so an ID was generated`);
   const { address, version, failure } = await findAddress(etcd, member);
   if (failure !== undefined) decide.push(`could not reach this member at its client address: ${failure}`);
-  const elsewhere = member.peerUrls.map(withoutScheme).find((peer) => !isLoopback(peer));
-  if (version !== undefined && isLoopback(address) && elsewhere !== undefined) {
+  const remotePeer = member.peerUrls.map(withoutScheme).find((peer) => !isLoopback(peer));
+  if (version !== undefined && isLoopback(address) && remotePeer !== undefined) {
     decide.push(
-      `this loopback address is reachable only from the local host (the member's peer address is ${elsewhere})`,
+      `this loopback address is reachable only from the local host (the member's peer address is ${remotePeer})`,
     );
   }
   const node = { id, address, decide, process: etcdProcess };
   return version === undefined ? node : { ...node, version };
 }
 
-/** Where this very member answers: who is asked at a loopback address depends on who asks. */
+/**
+ * Finds an address at which the member responds with its own ID. The ID must be checked, because an
+ * advertised loopback address may reach a different member from this host.
+ */
 async function findAddress(
   etcd: EtcdConnection,
   member: ListedMember,
 ): Promise<{ readonly address: string; readonly version?: string; readonly failure?: string }> {
-  const places = addressesOf(member, nodeSpec(etcd.cluster, 'first').address);
+  const candidates = candidateAddresses(member, nodeSpec(etcd.cluster, 'first').address);
   const failures: string[] = [];
-  for (const address of places) {
+  for (const address of candidates) {
     try {
       const { memberId, version } = await readStatus(etcd, 'first', { address });
       if (memberId === member.id) return { address, version };
@@ -132,19 +144,22 @@ async function findAddress(
     }
   }
   return {
-    address: places[0] ?? 'unknown:2379',
+    address: candidates[0] ?? 'unknown:2379',
     failure: failures.join('; ') || 'the member advertises no client URL',
   };
 }
 
-/** What it tells its clients, then its machine at the port that was asked; loopback addresses last. */
-function addressesOf({ clientUrls, peerUrls }: ListedMember, asked: string): readonly string[] {
-  const told = clientUrls.map(withoutScheme);
-  const port = asked.slice(asked.lastIndexOf(':'));
-  const machines = [...told, ...peerUrls.map(withoutScheme)].map((a) => a.slice(0, a.lastIndexOf(':')));
-  // A single member may tell nothing but localhost, and listen elsewhere as well.
-  const last = told.length > 0 && machines.every(isLoopback) ? [asked] : [];
-  const all = [...new Set([...told, ...machines.map((machine) => `${machine}${port}`), ...last])];
+/**
+ * Returns the addresses to try: the advertised client addresses, then the member's hosts with the port of
+ * `entryAddress`. Loopback addresses come last.
+ */
+function candidateAddresses({ clientUrls, peerUrls }: ListedMember, entryAddress: string): readonly string[] {
+  const advertised = clientUrls.map(withoutScheme);
+  const port = entryAddress.slice(entryAddress.lastIndexOf(':'));
+  const hosts = [...advertised, ...peerUrls.map(withoutScheme)].map((a) => a.slice(0, a.lastIndexOf(':')));
+  // A standalone member may advertise only localhost although it also listens on other interfaces.
+  const fallback = advertised.length > 0 && hosts.every(isLoopback) ? [entryAddress] : [];
+  const all = [...new Set([...advertised, ...hosts.map((host) => `${host}${port}`), ...fallback])];
   return [...all.filter((a) => !isLoopback(a)), ...all.filter(isLoopback)];
 }
 

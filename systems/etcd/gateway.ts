@@ -3,32 +3,32 @@ import { errorCode } from '../../util/errors.js';
 import { EtcdError } from './refusal.js';
 
 /**
- * Why a member that runs does not answer by its gateway, where what it says tells that: it stays so until it is started
- * otherwise. `undefined`: nothing of that kind.
+ * Translates a failed request into an error that explains why the member's gRPC gateway (etcd's JSON API) is
+ * unusable. These problems persist until the configuration changes. Returns undefined for any other failure.
  */
 export function gatewayFault(node: NodeId, error: unknown): RollgateError | undefined {
-  const fault = (seen: string, remedy: string): RollgateError =>
-    new RollgateError('SYSTEM_REFUSED', `${node} ${seen}`, remedy, { cause: error });
+  const fault = (problem: string, remedy: string): RollgateError =>
+    new RollgateError('SYSTEM_REFUSED', `${node} ${problem}`, remedy, { cause: error });
   if (error instanceof EtcdError && /^HTTP 404: 404 page not found/.test(error.message)) {
     return fault(
       'does not serve the gRPC gateway, which rollgate uses to communicate with etcd',
       'Enable the gRPC gateway and restart etcd. Check the --enable-grpc-gateway flag, the ETCD_ENABLE_GRPC_GATEWAY variable and the enable-grpc-gateway key in the configuration file.',
     );
   }
-  // https://github.com/etcd-io/etcd/blob/main/server/embed/serve.go (accessController)
+  // See `accessController` in https://github.com/etcd-io/etcd/blob/main/server/embed/serve.go.
   if (error instanceof EtcdError && error.message.includes('CommonName of client')) {
     return fault(
       'rejected the client certificate: with authentication enabled, the gRPC gateway does not accept certificates that have a Common Name',
       'Use a client certificate without a Common Name in settings.tls, and specify the etcd user in settings.user.',
     );
   }
-  if (error instanceof EtcdError && ownLink.test(error.message)) {
+  if (error instanceof EtcdError && internalConnectionError.test(error.message)) {
     return fault(
       `reported that its gRPC gateway cannot connect to its own gRPC endpoint: ${error.message}`,
       'With --client-cert-auth, the gateway authenticates with the certificate in --cert-file. Reissue that certificate with the clientAuth extended key usage, or provide a separate one with --client-cert-file and --client-key-file.',
     );
   }
-  if (chain(error).some((e) => noHttp.test(`${errorCode(e) ?? ''} ${e.message}`))) {
+  if (chain(error).some((e) => http2Only.test(`${errorCode(e) ?? ''} ${e.message}`))) {
     return fault(
       'serves only gRPC, not HTTP, at the configured address',
       'If etcd runs with --listen-client-http-urls, use that address in the cluster file and with rollgate discover.',
@@ -37,11 +37,12 @@ export function gatewayFault(node: NodeId, error: unknown): RollgateError | unde
   return undefined;
 }
 
-/** Of the connection that the gateway has to the same process. */
-const ownLink = /^(connection error: |(write|read) tcp |error reading server preface|transport: )/;
-/** What undici and OpenSSL make of an answer in HTTP/2, and of a server that offers nothing else. */
-const noHttp = /^HPE_|^ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL|no application protocol/;
+/** Matches errors on the gateway's internal connection to the gRPC endpoint of the same process. */
+const internalConnectionError =
+  /^(connection error: |(write|read) tcp |error reading server preface|transport: )/;
+/** Matches the errors that undici and OpenSSL raise when a server speaks only HTTP/2. */
+const http2Only = /^HPE_|^ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL|no application protocol/;
 
-/** With all its causes. */
+/** Returns an error followed by all of its nested causes. */
 export const chain = (error: unknown): readonly Error[] =>
   error instanceof Error ? [error, ...chain(error.cause)] : [];

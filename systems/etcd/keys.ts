@@ -3,6 +3,8 @@ import type { ClusterSpec, NodeId } from '../../core/index.js';
 import { decode, encode, type RequestOptions, settingsOf } from './client.js';
 import { type EtcdConnection, post } from './context.js';
 
+/* Reads keys and key ranges from etcd, and builds range boundaries. */
+
 const Range = z.looseObject({
   kvs: z.array(z.looseObject({ key: z.string(), value: z.string().default('') })).default([]),
   more: z.boolean().default(false),
@@ -10,11 +12,14 @@ const Range = z.looseObject({
 
 export interface KeyPage {
   readonly kvs: readonly { readonly key: string; readonly value: string }[];
-  /** There is more of it after the last key. */
+  /** Whether the range contains more keys after this page. */
   readonly more: boolean;
 }
 
-/** https://etcd.io/docs/v3.6/dev-guide/api_reference_v3/#message-rangerequest-apietcdserverpbrpcproto */
+/**
+ * Reads one page of keys. See
+ * https://etcd.io/docs/v3.6/dev-guide/api_reference_v3/#message-rangerequest-apietcdserverpbrpcproto.
+ */
 export async function range(
   etcd: EtcdConnection,
   node: NodeId,
@@ -22,26 +27,32 @@ export async function range(
   options?: RequestOptions,
 ): Promise<KeyPage> {
   const body = { key: encode(key), range_end: end && encode(end), limit, keys_only: keysOnly, serializable };
-  const said = await post(etcd, node, '/v3/kv/range', body, Range, options);
-  return { kvs: said.kvs.map((kv) => ({ key: decode(kv.key), value: decode(kv.value) })), more: said.more };
+  const page = await post(etcd, node, '/v3/kv/range', body, Range, options);
+  return { kvs: page.kvs.map((kv) => ({ key: decode(kv.key), value: decode(kv.value) })), more: page.more };
 }
 
-/** The key by which we know that those below the prefix are ours; the last of them, so that it goes last. */
+/**
+ * Returns the key that marks `settings.scratchPrefix` as owned by rollgate. The `~` sorts it after rollgate's
+ * other keys, so that it is deleted last.
+ */
 export const ownerKey = (cluster: ClusterSpec): string => `${settingsOf(cluster).scratchPrefix}~owner`;
 
-/** The first key after all that begin with the prefix, which ends with a plain character. */
+/**
+ * Returns the exclusive end of the range of keys that start with `prefix`, whose last character must be
+ * ASCII.
+ */
 export const endOf = (prefix: string): string =>
   prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
 
-/** The first key after this one. */
+/** Returns the smallest key that sorts after `key`. */
 export const after = (key: string): string => `${key}\0`;
 
 interface KeyRange {
   readonly key: string;
-  /** Exclusive; absent: this key alone. */
+  /** The exclusive end of the range. If omitted, only `key` is read. */
   readonly end?: string;
   readonly limit?: number;
   readonly keysOnly?: boolean;
-  /** The member's own copy, which may be behind; else what a quorum confirms. */
+  /** Reads the member's local data, which may be stale. By default, the read is linearizable. */
   readonly serializable?: boolean;
 }

@@ -5,13 +5,13 @@ import { settingsOf } from './client.js';
 import type { EtcdSettings } from './settings.js';
 
 /**
- * How an existing member runs, https://etcd.io/docs/v3.6/op-guide/configuration/. The cluster state is always
- * `existing`: a member whose directory is empty by accident must not found a cluster of its own.
+ * Returns the command line and stop signal for an existing member. See
+ * https://etcd.io/docs/v3.6/op-guide/configuration/. The cluster state is always `existing`, so that a member
+ * whose directory is accidentally empty cannot bootstrap a separate cluster.
  *
- * etcd ends by SIGTERM: it takes no new requests and gives those under way time to finish (`Close` and
- * `stopServers` in https://github.com/etcd-io/etcd/blob/main/server/embed/etcd.go).
- *
- * @throws SPEC_INVALID when the peer address or the data directory of the node is not in the cluster file
+ * On SIGTERM, etcd stops accepting requests and lets in-flight requests finish (`Close` and `stopServers` in
+ * https://github.com/etcd-io/etcd/blob/main/server/embed/etcd.go).
+ * @throws SPEC_INVALID if the cluster file lacks a peer address or the node's data directory.
  */
 export function launch(cluster: ClusterSpec, node: NodeId): LaunchSpec {
   return launchAmong(
@@ -22,8 +22,9 @@ export function launch(cluster: ClusterSpec, node: NodeId): LaunchSpec {
 }
 
 /**
- * As {@link launch}, with `members` alone as the initial cluster: a member that joins on an empty directory must
- * name exactly those that are in the list, https://etcd.io/docs/v3.6/op-guide/runtime-configuration/.
+ * Like {@link launch}, but lists only `members` in `--initial-cluster`. A member that joins with an empty
+ * directory must list exactly the current members. See
+ * https://etcd.io/docs/v3.6/op-guide/runtime-configuration/.
  */
 export function launchAmong(cluster: ClusterSpec, node: NodeId, members: readonly NodeId[]): LaunchSpec {
   const settings = settingsOf(cluster);
@@ -41,9 +42,10 @@ export function launchAmong(cluster: ClusterSpec, node: NodeId, members: readonl
   return {
     executable: 'etcd',
     args: [
-      // What etcd binds to may be set otherwise by `args`; who the member is may not: the last one counts.
-      `--listen-client-urls=${clientScheme}://${bindable(address)}`,
-      `--listen-peer-urls=${settings.peerTls ? 'https' : 'http'}://${bindable(peerAddress(settings, node))}`,
+      // The last occurrence of a flag wins, so `settings.args` can override the listen URLs but not the
+      // member's identity.
+      `--listen-client-urls=${clientScheme}://${bindAddress(address)}`,
+      `--listen-peer-urls=${settings.peerTls ? 'https' : 'http'}://${bindAddress(peerAddress(settings, node))}`,
       ...settings.args,
       `--name=${node}`,
       `--data-dir=${directory}`,
@@ -58,7 +60,7 @@ export function launchAmong(cluster: ClusterSpec, node: NodeId, members: readonl
   };
 }
 
-/** @throws SPEC_INVALID */
+/** @throws SPEC_INVALID if `settings.peers` has no address for the node. */
 export const peerUrl = (settings: EtcdSettings, node: NodeId): string =>
   `${settings.peerTls ? 'https' : 'http'}://${peerAddress(settings, node)}`;
 
@@ -72,16 +74,17 @@ function peerAddress(settings: EtcdSettings, node: NodeId): string {
   );
 }
 
-/** etcd binds to IP addresses and localhost only, so a name means every interface. */
-function bindable(address: string): string {
+/** Replaces a host name with 0.0.0.0, because etcd binds only to IP addresses and localhost. */
+function bindAddress(address: string): string {
   const host = address.slice(0, address.lastIndexOf(':'));
   const isAddress = host === 'localhost' || host.startsWith('[') || /^[\d.]+$/.test(host);
   return isAddress ? address : `0.0.0.0${address.slice(address.lastIndexOf(':'))}`;
 }
 
 /**
- * A member with its data follows whoever leads, by itself. Without it, it would have to be removed and added again:
- * to start it would only make it fail, or ask the others to accept a member that has forgotten its votes.
+ * Checks that a member still has its data before it is restarted. No configuration is needed, because a
+ * member finds the leader automatically. A member without data must be removed and added again: it would
+ * either fail to start or rejoin without its record of past votes.
  */
 export async function startAsReplica(
   host: HostLookup,

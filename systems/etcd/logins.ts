@@ -6,30 +6,36 @@ import { EtcdSettings } from './settings.js';
 const Authenticated = z.looseObject({ token: z.string() });
 const notEnabled = 'etcdserver: authentication is not enabled';
 
-/** `undefined` where etcd asks for no login. */
+/**
+ * A pending authentication token. It resolves to undefined if no credentials are configured or authentication
+ * is disabled.
+ */
 export type Token = Promise<string | undefined>;
 
 export interface Logins {
-  /** A token of etcd's authentication, which every member knows: one login for all who wait for it. */
+  /** Returns the cluster's token, which is valid on every member. Concurrent callers share one login. */
   token(cluster: ClusterSpec, node: NodeId): Token;
-  /** A member knows it no more. */
+  /** Evicts a token that a member has rejected, unless it was already replaced. */
   forget(cluster: ClusterSpec, token: Token): void;
 }
 
-/** Another user, or another cluster, has another token. */
-const nameOf = (cluster: ClusterSpec): string => {
+/** Tokens are cached per cluster and credentials. `password` is a secret reference, not the secret. */
+const cacheKey = (cluster: ClusterSpec): string => {
   const { user, password } = EtcdSettings.parse(cluster.settings);
   return JSON.stringify([cluster.name, user, password]);
 };
 
-/** @param ask one member for a token */
+/**
+ * Creates the etcd client's cache of authentication tokens.
+ * @param authenticate Sends a login request to one member.
+ */
 export function createLogins(
   secrets: SecretResolver,
-  ask: (cluster: ClusterSpec, node: NodeId, body: object) => Promise<unknown>,
+  authenticate: (cluster: ClusterSpec, node: NodeId, body: object) => Promise<unknown>,
 ): Logins {
-  const held = new Map<string, Token>();
+  const tokens = new Map<string, Token>();
   const forget = (cluster: ClusterSpec, token: Token): void => {
-    if (held.get(nameOf(cluster)) === token) held.delete(nameOf(cluster));
+    if (tokens.get(cacheKey(cluster)) === token) tokens.delete(cacheKey(cluster));
   };
 
   const logIn = async (cluster: ClusterSpec, node: NodeId): Token => {
@@ -38,10 +44,10 @@ export function createLogins(
     const body = { name: user, password: await secrets.resolve(password) };
     const others = cluster.nodes.map((n) => n.id).filter((id) => id !== node);
     let failure: unknown;
-    // A learner gives none, and a member may hang: another one is asked then.
+    // Try each member in turn, because learners issue no tokens and a member may be unresponsive.
     for (const id of [node, ...others]) {
       try {
-        return Authenticated.parse(await ask(cluster, id, body)).token;
+        return Authenticated.parse(await authenticate(cluster, id, body)).token;
       } catch (error) {
         if (error instanceof EtcdError && error.message === notEnabled) return undefined;
         if (isAuthRefusal(error)) throw error;
@@ -53,10 +59,10 @@ export function createLogins(
 
   return {
     token(cluster, node) {
-      const known = held.get(nameOf(cluster));
-      if (known) return known;
+      const cached = tokens.get(cacheKey(cluster));
+      if (cached) return cached;
       const token = logIn(cluster, node);
-      held.set(nameOf(cluster), token);
+      tokens.set(cacheKey(cluster), token);
       token.catch(() => forget(cluster, token));
       return token;
     },

@@ -15,21 +15,22 @@ const Members = z.looseObject({
   ),
 });
 
+/** An entry of etcd's member list. `node` is the matching node of the cluster file, if there is one. */
 export interface ListedMember extends Member {
-  /** Empty until its process has joined. */
+  /** The name is empty until the member's process has joined the cluster. */
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
 }
 
 /**
- * The member list, asked of one voter and confirmed by a quorum (`linearizable`), so that it is never an old one:
- * https://etcd.io/docs/v3.6/dev-guide/api_reference_v3/#message-memberlistrequest-apietcdserverpbrpcproto
+ * Reads the member list through one voter. The read is linearizable, so the list is never stale. See
+ * https://etcd.io/docs/v3.6/dev-guide/api_reference_v3/#message-memberlistrequest-apietcdserverpbrpcproto.
  */
 export async function readMembers(etcd: EtcdConnection, node: NodeId): Promise<readonly ListedMember[]> {
-  const said = await post(etcd, node, '/v3/cluster/member/list', { linearizable: true }, Members);
+  const response = await post(etcd, node, '/v3/cluster/member/list', { linearizable: true }, Members);
   const { peers } = settingsOf(etcd.cluster);
-  return said.members.map((m) => ({
+  return response.members.map((m) => ({
     id: m.ID,
     node: nodeByPeer(etcd.cluster, peers, m.peerURLs),
     role: m.isLearner ? 'learner' : 'voter',
@@ -40,7 +41,7 @@ export async function readMembers(etcd: EtcdConnection, node: NodeId): Promise<r
   }));
 }
 
-/** A name can be given twice, a peer address cannot. */
+/** Matches a member to a node by peer address, which unlike the member name is unique. */
 function nodeByPeer(
   cluster: ClusterSpec,
   peers: Readonly<Record<NodeId, string>>,

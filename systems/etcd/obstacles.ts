@@ -4,22 +4,25 @@ import { authRemedy } from './refusal.js';
 import { hex, type ListedMember } from './member-list.js';
 import { compareSeries } from './status.js';
 
-/** What of an etcd cluster forbids a run, by name; each is explained in client/codes. */
+/**
+ * Returns the conditions in an observation of an etcd cluster that block a run. client/codes explains each
+ * code.
+ */
 export function obstaclesOf(
-  answers: readonly Answer[],
+  reports: readonly Answer[],
   members: Observed<readonly ListedMember[]>,
 ): readonly Obstacle[] {
-  const faults = gatewayFaults(answers);
-  // Nothing else can be asked then.
-  if (faults.length === answers.length) return [...severalGroups(answers), ...faults];
+  const faults = gatewayFaults(reports);
+  // If no member can be queried, the remaining checks would only report consequences of that.
+  if (faults.length === reports.length) return [...severalGroups(reports), ...faults];
   return [
-    ...severalGroups(answers),
+    ...severalGroups(reports),
     ...faults,
-    ...tooOld(answers),
-    ...answers.flatMap(authRefused),
-    ...quorum(answers, faults.length > 0),
+    ...tooOld(reports),
+    ...reports.flatMap(authRefused),
+    ...quorumObstacles(reports, faults.length > 0),
     ...(members.kind === 'known'
-      ? [...memberObstacles(members.value), ...wrongAddresses(answers, members.value)]
+      ? [...memberObstacles(members.value), ...wrongAddresses(reports, members.value)]
       : [
           {
             code: 'MEMBERS_UNKNOWN',
@@ -27,12 +30,12 @@ export function obstaclesOf(
             remedy: 'Restore quorum, and make sure that the etcd user has permission to list members.',
           },
         ]),
-    ...alarms(answers),
+    ...alarmObstacles(reports),
   ];
 }
 
-function severalGroups(answers: readonly Answer[]): Obstacle[] {
-  const groups = new Set(answers.map((a) => a.spec.group));
+function severalGroups(reports: readonly Answer[]): Obstacle[] {
+  const groups = new Set(reports.map((r) => r.spec.group));
   if (groups.size < 2) return [];
   return [
     {
@@ -43,26 +46,26 @@ function severalGroups(answers: readonly Answer[]): Obstacle[] {
   ];
 }
 
-const gatewayFaults = (answers: readonly Answer[]): Obstacle[] =>
-  answers.flatMap(({ spec, fault }) => {
+const gatewayFaults = (reports: readonly Answer[]): Obstacle[] =>
+  reports.flatMap(({ spec, fault }) => {
     const code = fault?.code === 'SYSTEM_REFUSED' ? 'NO_GATEWAY' : 'AUTH_REFUSED';
-    // One that is being stopped ends connections too: where others answer us, our certificates are right.
-    if (!fault || (code === 'AUTH_REFUSED' && answers.some((a) => a.first))) return [];
+    // A stopping member also closes connections. If any member responds, the worker's certificates are valid.
+    if (!fault || (code === 'AUTH_REFUSED' && reports.some((r) => r.initialStatus))) return [];
     const { message, remedy } = fault;
     return [{ code, node: spec.id, message, remedy }];
   });
 
-const oldest = '3.5';
+const minSeries = '3.5';
 
-const tooOld = (answers: readonly Answer[]): Obstacle[] =>
-  answers.flatMap(({ spec, first }) =>
-    first && compareSeries(first.version, oldest) < 0
+const tooOld = (reports: readonly Answer[]): Obstacle[] =>
+  reports.flatMap(({ spec, initialStatus }) =>
+    initialStatus && compareSeries(initialStatus.version, minSeries) < 0
       ? [
           {
             code: 'VERSION_TOO_OLD',
             node: spec.id,
-            message: `${spec.id} runs etcd ${first.version}, but rollgate requires ${oldest} or later`,
-            remedy: `Upgrade to the latest ${oldest} release manually. See https://etcd.io/docs/v3.5/upgrades/upgrade_3_5/.`,
+            message: `${spec.id} runs etcd ${initialStatus.version}, but rollgate requires ${minSeries} or later`,
+            remedy: `Upgrade to the latest ${minSeries} release manually. See https://etcd.io/docs/v3.5/upgrades/upgrade_3_5/.`,
           },
         ]
       : [],
@@ -74,10 +77,10 @@ function authRefused({ spec, forbidden }: Answer): Obstacle[] {
   return [{ code: 'AUTH_REFUSED', node: spec.id, message, remedy: authRemedy }];
 }
 
-function quorum(answers: readonly Answer[], isFaulty: boolean): Obstacle[] {
-  if (hasQuorum(answers)) return [];
-  // Then it is not known, and refused for that.
-  if (isFaulty || answers.some((a) => a.forbidden !== undefined)) return [];
+function quorumObstacles(reports: readonly Answer[], isFaulty: boolean): Obstacle[] {
+  if (hasQuorum(reports)) return [];
+  // The quorum cannot be checked without access, and the access problem is already reported.
+  if (isFaulty || reports.some((r) => r.forbidden !== undefined)) return [];
   return [
     {
       code: 'NO_QUORUM',
@@ -89,51 +92,58 @@ function quorum(answers: readonly Answer[], isFaulty: boolean): Obstacle[] {
 
 function memberObstacles(members: readonly ListedMember[]): Obstacle[] {
   return members.flatMap((m): Obstacle[] => {
-    const who = m.node ?? (m.name || m.id);
-    const at = `${who} (${m.peerUrls.join(', ')})`;
+    const name = m.node ?? (m.name || m.id);
+    const label = `${name} (${m.peerUrls.join(', ')})`;
     const node = m.node === undefined ? {} : { node: m.node };
-    const found: Obstacle[] = [];
+    const obstacles: Obstacle[] = [];
     if (m.node === undefined) {
-      found.push({
+      obstacles.push({
         code: 'FOREIGN_MEMBER',
-        message: `member ${at} is not declared in the cluster file`,
+        message: `member ${label} is not declared in the cluster file`,
         remedy: `Add the member to the cluster file, including its peer address in spec.settings.peers, or remove it with "etcdctl member remove ${hex(m.id)}".`,
       });
     }
     if (!m.started) {
-      found.push({
+      obstacles.push({
         code: 'UNSTARTED_MEMBER',
         ...node,
-        message: `member ${at} was added but has never started${m.role === 'voter' ? ', and it still counts toward the quorum size' : ''}`,
+        message: `member ${label} was added but has never started${m.role === 'voter' ? ', and it still counts toward the quorum size' : ''}`,
         remedy: `Start the member, or remove it with "etcdctl member remove ${hex(m.id)}".`,
       });
     } else if (m.role === 'learner') {
-      found.push({
+      obstacles.push({
         code: 'LEARNER_LEFT_OVER',
         ...node,
-        message: `member ${at} is a learner (non-voting member)`,
+        message: `member ${label} is a learner (non-voting member)`,
         remedy: `Promote the learner with "etcdctl member promote ${hex(m.id)}", or remove it with "etcdctl member remove ${hex(m.id)}".`,
       });
     }
-    return found;
+    return obstacles;
   });
 }
 
-/** An address that answers as another member would have the wrong node judged, and then stopped. */
-const wrongAddresses = (answers: readonly Answer[], members: readonly ListedMember[]): Obstacle[] =>
-  answers.flatMap((a) => {
-    const message = wrongAddress(a, members);
-    const remedy = `Correct the address of ${a.spec.id} or its entry in spec.settings.peers.`;
-    return message === undefined ? [] : [{ code: 'WRONG_ADDRESS', node: a.spec.id, message, remedy }];
+/**
+ * Reports addresses that reach a different member. rollgate would otherwise check one member and stop
+ * another.
+ */
+const wrongAddresses = (reports: readonly Answer[], members: readonly ListedMember[]): Obstacle[] =>
+  reports.flatMap((r) => {
+    const message = wrongAddress(r, members);
+    const remedy = `Correct the address of ${r.spec.id} or its entry in spec.settings.peers.`;
+    return message === undefined ? [] : [{ code: 'WRONG_ADDRESS', node: r.spec.id, message, remedy }];
   });
 
-export function wrongAddress(answer: Answer, members: readonly ListedMember[]): string | undefined {
-  const { spec, status } = answer;
+/**
+ * Describes the mismatch if a node's client and peer addresses belong to different members. Otherwise,
+ * returns undefined.
+ */
+export function wrongAddress(report: Answer, members: readonly ListedMember[]): string | undefined {
+  const { spec, status } = report;
   const listed = members.find((m) => m.node === spec.id);
   if (!status || !listed || listed.id === status.memberId) return undefined;
   const other = members.find((m) => m.id === status.memberId);
-  const who = other ? `member ${other.node ?? other.name}` : 'a server that is not in the member list';
-  return `the client address of ${spec.id} (${spec.address}) reaches ${who}, but the peer address configured for ${spec.id} belongs to a different member`;
+  const name = other ? `member ${other.node ?? other.name}` : 'a server that is not in the member list';
+  return `the client address of ${spec.id} (${spec.address}) reaches ${name}, but the peer address configured for ${spec.id} belongs to a different member`;
 }
 
 const alarmText = /^memberID:\s*(\d+)\s+alarm:\s*([A-Z]+)\s*$/;
@@ -147,15 +157,15 @@ const alarmRemedies: Readonly<Record<string, string>> = {
 };
 
 /**
- * Alarms as the members' status reports them: to list them by the alarm call would be an entry in the raft log at every
- * look. An alarm is applied by every member, so that one which is up to date is enough; what has another form than
- * an alarm is reported as it is.
+ * Reports the alarms and other errors in the members' status. etcd's alarm API is avoided, because each call
+ * adds an entry to the Raft log. Every member applies every alarm, so one up-to-date member, such as the
+ * leader, is sufficient.
  */
-function alarms(answers: readonly Answer[]): Obstacle[] {
+function alarmObstacles(reports: readonly Answer[]): Obstacle[] {
   const nodeOf = (memberId: string): string | undefined =>
-    answers.find((a) => a.status?.memberId === memberId)?.spec.id;
-  const said = new Set(answers.flatMap((a) => a.status?.errors ?? []));
-  const found = [...said]
+    reports.find((r) => r.status?.memberId === memberId)?.spec.id;
+  const errors = new Set(reports.flatMap((r) => r.status?.errors ?? []));
+  const obstacles = [...errors]
     .filter((text) => text !== noLeader)
     .map((text): Obstacle => {
       const [, memberId, kind] = alarmText.exec(text) ?? [];
@@ -174,9 +184,9 @@ function alarms(answers: readonly Answer[]): Obstacle[] {
         remedy: alarmRemedies[kind] ?? 'See https://etcd.io/docs/v3.6/op-guide/maintenance/.',
       };
     });
-  if (leaderOf(answers)) return found;
+  if (leaderOf(reports)) return obstacles;
   return [
-    ...found,
+    ...obstacles,
     {
       code: 'ALARMS_UNKNOWN',
       message: 'could not check for active alarms because no single reachable leader was found',

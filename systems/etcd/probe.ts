@@ -15,16 +15,22 @@ import { createEtcdClient, encode, type EtcdClient, settingsOf } from './client.
 import { EtcdError } from './refusal.js';
 import { after, endOf, type KeyPage, range } from './keys.js';
 
+/*
+ * The etcd client of the write probe, a process that writes throughout a run to measure downtime and detect
+ * lost writes. Each write adds a unique ledger key, which is read back at the end of the run. It also
+ * overwrites one of a few register keys, which readers poll to detect stale reads.
+ */
+
 const registers = 3;
-const page = 1000;
+const pageSize = 1000;
 
 const ledgerPrefix = (cluster: ClusterSpec, runId: string): string =>
   `${settingsOf(cluster).scratchPrefix}ledger/${runId}/`;
-/** Not by run, because a client that only reads knows of none: the value says which run has written it. */
+/** Register keys omit the run ID, because readers do not know it. The value identifies the run instead. */
 const registerKey = (cluster: ClusterSpec, register: number): string =>
   `${settingsOf(cluster).scratchPrefix}register/${register}`;
 
-/** Each client has a connection of its own, and begins with another node than the one before. */
+/** Gives each probe client its own connection, and distributes the clients across the nodes in turn. */
 export function createProbe(secrets: SecretResolver): ProbeFacet {
   let connected = 0;
   return {
@@ -39,13 +45,13 @@ export function createProbe(secrets: SecretResolver): ProbeFacet {
       const prefix = ledgerPrefix(cluster, runId);
       try {
         for (let from: string | undefined = prefix; from !== undefined;) {
-          const { kvs, more }: KeyPage = await firstAnswer(
+          const { kvs, more }: KeyPage = await readFromAny(
             cluster,
-            pageFrom(client, cluster, from, endOf(prefix)),
+            pageReader(client, cluster, from, endOf(prefix)),
           );
           for (const { key } of kvs) {
-            const found = ledgerKey(runId, key.slice(prefix.length));
-            if (found) yield found;
+            const probeKey = parseLedgerKey(runId, key.slice(prefix.length));
+            if (probeKey) yield probeKey;
           }
           const last: string | undefined = kvs.at(-1)?.key;
           from = more && last !== undefined ? after(last) : undefined;
@@ -57,13 +63,13 @@ export function createProbe(secrets: SecretResolver): ProbeFacet {
   };
 }
 
-const pageFrom =
+const pageReader =
   (client: EtcdClient, cluster: ClusterSpec, key: string, end: string) =>
   (node: NodeId): Promise<KeyPage> =>
-    range({ client, cluster }, node, { key, end, limit: page, keysOnly: true }, { timeoutMs: 10_000 });
+    range({ client, cluster }, node, { key, end, limit: pageSize, keysOnly: true }, { timeoutMs: 10_000 });
 
-/** A linearizable read is the same from every member: the first that answers will do. */
-async function firstAnswer<T>(cluster: ClusterSpec, read: (node: NodeId) => Promise<T>): Promise<T> {
+/** Returns the first successful result. Any member will do, because the read is linearizable. */
+async function readFromAny<T>(cluster: ClusterSpec, read: (node: NodeId) => Promise<T>): Promise<T> {
   const reasons: string[] = [];
   for (const { id } of cluster.nodes) {
     try {
@@ -79,18 +85,18 @@ async function firstAnswer<T>(cluster: ClusterSpec, read: (node: NodeId) => Prom
   );
 }
 
-function ledgerKey(runId: string, name: string): ProbeKey | undefined {
+function parseLedgerKey(runId: string, name: string): ProbeKey | undefined {
   const [, writer, seq] = /^(\d+)\/(\d+)$/.exec(name) ?? [];
   return writer === undefined ? undefined : { runId, writer: Number(writer), seq: Number(seq) };
 }
 
-/** What a register holds. */
+/** The value of a register, which identifies the last write to it. */
 const Register = z.object({ runId: z.string(), writer: z.number(), seq: z.number() });
 const Written = z.looseObject({ succeeded: z.literal(true) });
 
 /**
- * Stays with a member as long as it answers and goes on to the next one when it does not, as an application with a
- * list of endpoints does. Any member takes writes, so that it is not tied to the leader.
+ * Creates a client that uses one member until a request fails and then moves to the next, like an application
+ * with a list of endpoints. Followers forward writes, so the client need not find the leader.
  */
 function createProbeClient(
   client: EtcdClient,
@@ -107,15 +113,15 @@ function createProbeClient(
   };
   return {
     async write(key, timeoutMs): Promise<WriteOutcome> {
-      const end = Date.now() + timeoutMs;
+      const deadline = Date.now() + timeoutMs;
       const reasons: string[] = [];
-      const body = writeOf(cluster, key);
-      // What was never sent may go to the next member; what was sent may not, whatever came of it.
+      const body = buildTransaction(cluster, key);
+      // Retry on the next member only if the request was never sent. Otherwise, it could be applied twice.
       for (let attempt = 0; attempt < nodes.length; attempt++) {
         const node = nodeAt(cursor.writing);
         try {
-          const left = Math.max(1, end - Date.now());
-          await client.post(cluster, node, '/v3/kv/txn', body, Written, { timeoutMs: left });
+          const remainingMs = Math.max(1, deadline - Date.now());
+          await client.post(cluster, node, '/v3/kv/txn', body, Written, { timeoutMs: remainingMs });
           return { kind: 'acknowledged' };
         } catch (error) {
           cursor.writing++;
@@ -145,8 +151,8 @@ function createProbeClient(
   };
 }
 
-/** One transaction, so that ledger and register are there both or not at all. */
-function writeOf(cluster: ClusterSpec, key: ProbeKey): object {
+/** Builds one transaction that writes the ledger key and the register atomically. */
+function buildTransaction(cluster: ClusterSpec, key: ProbeKey): object {
   const put = (name: string, value: string): object => ({
     request_put: { key: encode(name), value: encode(value) },
   });
@@ -159,14 +165,15 @@ function writeOf(cluster: ClusterSpec, key: ProbeKey): object {
 }
 
 /**
- * Answers by which a member says that a write was not and will not be applied: made before the proposal, or by every
- * member alike when the entry is applied. All others, "request timed out", "leader changed" and "server stopped"
- * among them, may come after the write has been committed; "database space exceeded" also after it was applied
- * (`quotaApplierV3` in https://github.com/etcd-io/etcd/blob/main/server/etcdserver/apply/apply.go). In the words of
- * https://github.com/etcd-io/etcd/blob/main/api/v3rpc/rpctypes/error.go, and of raft for a proposal that the leader
- * drops while it switches over.
+ * The errors that guarantee that a write was not and will not be applied. They occur either before the
+ * proposal, or identically on every member when the entry is applied. Other errors, including "request timed
+ * out", "leader changed" and "server stopped", can follow a commit. "database space exceeded" can even follow
+ * the apply (`quotaApplierV3` in https://github.com/etcd-io/etcd/blob/main/server/etcdserver/apply/apply.go).
+ *
+ * The messages come from https://github.com/etcd-io/etcd/blob/main/api/v3rpc/rpctypes/error.go, except the
+ * last, which Raft returns during a leadership transfer.
  */
-const refusals: ReadonlySet<string> = new Set([
+const definiteRejections: ReadonlySet<string> = new Set([
   'etcdserver: too many requests',
   'etcdserver: request is too large',
   'etcdserver: rpc not supported for learner',
@@ -177,9 +184,10 @@ const refusals: ReadonlySet<string> = new Set([
   'raft proposal dropped',
 ]);
 
-const wasRefused = (error: unknown): boolean => error instanceof EtcdError && refusals.has(error.message);
+const wasRefused = (error: unknown): boolean =>
+  error instanceof EtcdError && definiteRejections.has(error.message);
 
-const connecting = new Set(['connect', 'getaddrinfo']);
+const connectSyscalls = new Set(['connect', 'getaddrinfo']);
 const connectCodes = new Set([
   'ECONNREFUSED',
   'ENOTFOUND',
@@ -189,12 +197,12 @@ const connectCodes = new Set([
   'ETIMEDOUT',
 ]);
 
-/** Whether the connection itself failed, so that nothing of the request has left us. */
+/** Returns whether connecting failed, in which case no part of the request was sent. */
 function wasNeverSent(error: unknown): boolean {
   if (error instanceof RollgateError) return error.code === 'SYSTEM_UNREACHABLE' && wasNeverSent(error.cause);
-  // One error for each address of the host.
+  // Node.js reports one error for each IP address of the host.
   if (error instanceof AggregateError) return error.errors.length > 0 && error.errors.every(wasNeverSent);
   const code = errorCode(error) ?? '';
   if (code === 'UND_ERR_CONNECT_TIMEOUT') return true;
-  return connectCodes.has(code) && connecting.has((error as NodeJS.ErrnoException).syscall ?? '');
+  return connectCodes.has(code) && connectSyscalls.has((error as NodeJS.ErrnoException).syscall ?? '');
 }

@@ -8,7 +8,12 @@ import {
 } from '../../core/index.js';
 import { launch } from './launch.js';
 
-/** @throws Error where the machine shows none */
+/* Inspects a member's etcd process on its host, for preflight checks and observations. */
+
+/**
+ * Returns the status of the member's running process.
+ * @throws Error if the process is stopped or its state is unknown.
+ */
 export async function processOf(
   host: NodeHost,
   cluster: ClusterSpec,
@@ -21,18 +26,23 @@ export async function processOf(
   );
 }
 
-/** The directory of the log that the process of a member has open; `undefined`: none is seen. */
+/**
+ * Finds the WAL directory from the files that the process has open. Returns undefined if no WAL file is open.
+ */
 export async function logOf(
   host: NodeHost,
   cluster: ClusterSpec,
   ctx: EffectContext,
 ): Promise<string | undefined> {
   const { pid } = await processOf(host, cluster, ctx);
-  const open = await textOf(host, ['ls', '-l', `/proc/${pid}/fd`], ctx);
-  return /-> (\/.*)\/[0-9a-f]+-[0-9a-f]+\.wal$/m.exec(open)?.[1];
+  const openFiles = await textOf(host, ['ls', '-l', `/proc/${pid}/fd`], ctx);
+  return /-> (\/.*)\/[0-9a-f]+-[0-9a-f]+\.wal$/m.exec(openFiles)?.[1];
 }
 
-/** What a program of the machine says. @throws HOST_UNKNOWN, Error */
+/**
+ * Runs a command from /bin on the host and returns its standard output.
+ * @throws HOST_UNKNOWN, or Error if the command fails.
+ */
 export async function textOf(
   host: NodeHost,
   [executable, ...args]: readonly [string, ...string[]],

@@ -1,6 +1,11 @@
 import { createRequire } from 'node:module';
 import type * as Protobuf from 'protobufjs';
 
+/*
+ * Encodes and decodes the few etcd messages that are not available as JSON: the HashKV call of releases
+ * before 3.5.10, and the WAL header that contains the member ID.
+ */
+
 /** The fields that rollgate uses from etcd's `rpc.proto`, `etcdserver.proto` and `walpb/record.proto`. */
 const definitions = `
   syntax = "proto3";

@@ -1,7 +1,9 @@
 import { z } from 'zod';
 import { type NodeId, RollgateError } from '../../core/index.js';
 
-/** https://grpc.io/docs/guides/status-codes/ */
+/* Parses and classifies etcd's error responses, and converts them to rollgate's error codes. */
+
+/** See https://grpc.io/docs/guides/status-codes/. */
 export const grpcCode = {
   unknown: 2,
   invalidArgument: 3,
@@ -14,7 +16,7 @@ export const grpcCode = {
   unauthenticated: 16,
 } as const;
 
-/** A member answered, and said no. */
+/** An error response from a member. `code` is the gRPC status code. */
 export class EtcdError extends Error {
   override readonly name = 'EtcdError';
   constructor(
@@ -25,18 +27,21 @@ export class EtcdError extends Error {
   }
 }
 
-const Refusal = z.looseObject({
+const ErrorBody = z.looseObject({
   code: z.number().optional(),
   message: z.string().optional(),
   error: z.union([z.string(), z.looseObject({ message: z.string() })]).optional(),
 });
 
-/** What the gateway says no with. */
+/**
+ * Parses an error response from etcd's JSON gateway. A body in any other format is reported with its HTTP
+ * status.
+ */
 export function refusal(text: string, status: number): EtcdError {
   try {
-    const { code, message, error } = Refusal.parse(JSON.parse(text));
-    const said = message ?? (typeof error === 'string' ? error : error?.message);
-    return new EtcdError(code ?? grpcCode.unknown, said ?? `HTTP ${status}`);
+    const { code, message, error } = ErrorBody.parse(JSON.parse(text));
+    const reason = message ?? (typeof error === 'string' ? error : error?.message);
+    return new EtcdError(code ?? grpcCode.unknown, reason ?? `HTTP ${status}`);
   } catch {
     const code = status === 404 ? grpcCode.notFound : grpcCode.unknown;
     return new EtcdError(code, `HTTP ${status}: ${text.slice(0, 200).trim()}`);
@@ -48,59 +53,66 @@ export const isTransient = (error: unknown): boolean =>
   error instanceof EtcdError &&
   (error.code === grpcCode.deadlineExceeded || error.code === grpcCode.unavailable);
 
-/** Codes by which a member says that this user may not. */
-const forbidden: readonly number[] = [grpcCode.permissionDenied, grpcCode.unauthenticated];
+const authCodes: readonly number[] = [grpcCode.permissionDenied, grpcCode.unauthenticated];
 
-/** etcd's answers as errors of the catalogue, in etcd's own words; anything else stays what it is. */
-export function asRollgateError(error: unknown, node: NodeId, doing: string, remedy: string): unknown {
+/**
+ * Converts an `EtcdError` to a `RollgateError` that quotes etcd's message. Other errors are returned
+ * unchanged.
+ */
+export function asRollgateError(error: unknown, node: NodeId, action: string, remedy: string): unknown {
   if (!(error instanceof EtcdError)) return error;
   if (isTransient(error)) {
     return new RollgateError(
       'SYSTEM_UNREACHABLE',
-      `${node} could not ${doing}: ${error.message}`,
+      `${node} could not ${action}: ${error.message}`,
       'Make sure that the cluster has a leader and a quorum, then retry.',
       { cause: error },
     );
   }
   return new RollgateError(
     'SYSTEM_REFUSED',
-    `${node} rejected the request to ${doing}: ${error.message}`,
+    `${node} rejected the request to ${action}: ${error.message}`,
     isAuthRefusal(error) ? authRemedy : remedy,
     { cause: error },
   );
 }
 
 /**
- * For what goes on when a node is silent or cannot now, and only then.
- * @returns the error as SYSTEM_UNREACHABLE
- * @throws when the node said anything else, or the caller has been cancelled
+ * Lets a caller tolerate only an unreachable or temporarily unavailable member. Returns such an error as
+ * SYSTEM_UNREACHABLE.
+ * @throws Any other error, or the abort reason if the caller was canceled.
  */
 export function requireNoAnswer(
   error: unknown,
   node: NodeId,
-  doing: string,
+  action: string,
   signal: AbortSignal,
 ): RollgateError {
   signal.throwIfAborted();
-  const known = asRollgateError(error, node, doing, `Check the server log of ${node}, then retry.`);
-  if (!(known instanceof RollgateError) || known.code !== 'SYSTEM_UNREACHABLE') throw known;
-  return known;
+  const converted = asRollgateError(error, node, action, `Check the server log of ${node}, then retry.`);
+  if (!(converted instanceof RollgateError) || converted.code !== 'SYSTEM_UNREACHABLE') throw converted;
+  return converted;
 }
 
 export const authRemedy =
   'Set spec.settings.user and spec.settings.password to the credentials of an etcd user with the root role, which maintenance and membership requests require.';
 
 /**
- * In the words of https://github.com/etcd-io/etcd/blob/main/api/v3rpc/rpctypes/error.go. Maintenance calls of 3.5 answer with
- * those of https://github.com/etcd-io/etcd/blob/release-3.5/server/auth/store.go, and the code for "unknown".
+ * Returns whether authentication failed or permission was denied. The `etcdserver:` messages come from
+ * https://github.com/etcd-io/etcd/blob/main/api/v3rpc/rpctypes/error.go. Maintenance calls in 3.5 instead
+ * return the code `unknown` with the `auth:` messages from
+ * https://github.com/etcd-io/etcd/blob/release-3.5/server/auth/store.go.
  */
 export const isAuthRefusal = (error: unknown): boolean =>
   error instanceof EtcdError &&
-  (forbidden.includes(error.code) ||
+  (authCodes.includes(error.code) ||
     isStaleLogin(error) ||
     /^(etcdserver|auth): (authentication failed|permission denied)/.test(error.message));
 
-/** A token ends with time, with the member that gave it, and when users or roles are changed; and logins may just have begun. */
+/**
+ * Returns whether logging in again may fix the error. A token becomes invalid when it expires, its issuer
+ * restarts, or users or roles change. Authentication may also have just been enabled.
+ */
 export const isStaleLogin = (error: unknown): boolean =>
   error instanceof EtcdError &&
   /^(etcdserver|auth): (invalid auth token|revision of auth store is old|revision in header is old|user name is empty)$/.test(

@@ -6,39 +6,43 @@ import { type EtcdContext, post } from './context.js';
 import { authRemedy, isAuthRefusal } from './refusal.js';
 import { askStatuses, byUsefulness } from './status.js';
 
-/** There is none: who may ask is told so, and nothing is computed. */
-const laterThanAll = Number.MAX_SAFE_INTEGER;
+/** etcd checks privileges first and then rejects this revision, so no hash is computed. */
+const futureRevision = Number.MAX_SAFE_INTEGER;
 const User = z.looseObject({ roles: z.array(z.string()).default([]) });
 
 /**
- * Whether this user may do what a run does: move the leader, change the cluster version and the member list, save a backup,
- * and write its keys. All but the last need the role root, which may do everything:
- * https://etcd.io/docs/v3.6/op-guide/authentication/rbac/. So a call is tried that needs it as well, and changes nothing.
+ * Checks before a run that the etcd user has the root role, which leadership transfers, cluster version
+ * changes, membership changes and snapshots require. The role also covers rollgate's test writes. The check
+ * requests a hash, because that call needs the same role but changes nothing. See
+ * https://etcd.io/docs/v3.6/op-guide/authentication/rbac/.
  */
 export async function missingRights(etcd: EtcdContext): Promise<Obstacle[]> {
   const [node] = byUsefulness(await askStatuses(etcd));
   if (node === undefined) return [];
   try {
-    await readHash(etcd, node, laterThanAll);
+    await readHash(etcd, node, futureRevision);
     return [];
   } catch (error) {
     etcd.ctx.signal.throwIfAborted();
-    // A member that is silent is refused for that.
+    // An authorized user gets a revision error, and another check reports unreachable members.
     if (!isAuthRefusal(error)) return [];
-    const who = await whoAsks(etcd, node);
-    if (who === undefined) return [];
+    const user = await describeUser(etcd, node);
+    if (user === undefined) return [];
     return [
       {
         code: 'RIGHTS_MISSING',
-        message: `${who} lacks the root role, which etcd requires to transfer leadership, change membership and save snapshots`,
+        message: `${user} lacks the root role, which etcd requires to transfer leadership, change membership and save snapshots`,
         remedy: authRemedy,
       },
     ];
   }
 }
 
-/** `undefined`: nobody could log in there, and that is refused by its own name. */
-async function whoAsks(etcd: EtcdContext, node: string): Promise<string | undefined> {
+/**
+ * Describes the user and its roles. Returns undefined if the member is unavailable, which another check
+ * reports.
+ */
+async function describeUser(etcd: EtcdContext, node: string): Promise<string | undefined> {
   const { user } = settingsOf(etcd.cluster);
   if (user === undefined) return 'an unauthenticated client';
   try {

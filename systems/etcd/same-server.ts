@@ -17,9 +17,10 @@ import { logOf } from './process.js';
 import { decodeMessage } from './protobuf.js';
 
 /**
- * Whether the member that answers is the one whose data the host has; a copy of its data directory is not told from it.
- *
- * @returns why the host would not stop the member that answers, or write its data; `undefined`: it would
+ * Verifies that the member at a node's address owns the data directory on the node's host, by comparing its
+ * ID with the WAL header. Otherwise, rollgate would observe one server and stop or modify another. The check
+ * cannot distinguish a data directory from a copy of it.
+ * @returns A blocker, or undefined if the IDs match or the member is not responding.
  */
 export async function whyNotOnHost(
   host: NodeHost,
@@ -28,34 +29,35 @@ export async function whyNotOnHost(
   ctx: EffectContext,
 ): Promise<Obstacle | undefined> {
   if (!status) return undefined;
-  const answering = hex(status.memberId);
-  const answers = `member ${answering} responds at ${spec.address}`;
+  const respondingId = hex(status.memberId);
+  const finding = `member ${respondingId} responds at ${spec.address}`;
   try {
-    const headIn = (directory: string) =>
+    const readWalHead = (directory: string) =>
       host.files.readHead({ directory, suffix: walSuffix, bytes: headBytes }, ctx);
     const declared = settingsOf(cluster).args.findLast((a) => a.startsWith(walFlag));
     let directory = declared?.slice(walFlag.length) ?? join('member', 'wal');
-    let why = `${directory} contains no WAL files`;
-    let head = await headIn(directory).catch((error: unknown) => {
-      why = messageOf(error);
+    let reason = `${directory} contains no WAL files`;
+    let head = await readWalHead(directory).catch((error: unknown) => {
+      reason = messageOf(error);
       return undefined;
     });
     if (!head) {
-      // It may be set by a variable or in a file.
+      // The WAL directory may be set in the environment or a configuration file, so check which files the
+      // process has open.
       directory = (await logOf(host, cluster, ctx)) ?? directory;
-      head = await headIn(directory);
+      head = await readWalHead(directory);
     }
-    if (!head) throw new Error(why);
-    const found = ownId(head);
-    if (found === undefined) throw new Error('the WAL header contains no member ID');
-    return found === answering
+    if (!head) throw new Error(reason);
+    const storedId = parseMemberId(head);
+    if (storedId === undefined) throw new Error('the WAL header contains no member ID');
+    return storedId === respondingId
       ? undefined
       : otherServerAt(
           spec.id,
-          `${answers}, but the data of ${spec.id} in ${directory.startsWith('/') ? directory : (DataDirectory.parse(spec.host) ?? 'its data directory')} belongs to member ${found}`,
+          `${finding}, but the data of ${spec.id} in ${directory.startsWith('/') ? directory : (DataDirectory.parse(spec.host) ?? 'its data directory')} belongs to member ${storedId}`,
         );
   } catch (error) {
-    const message = `${answers}, but rollgate could not verify that this member uses the data directory of ${spec.id}: ${messageOf(error)}`;
+    const message = `${finding}, but rollgate could not verify that this member uses the data directory of ${spec.id}: ${messageOf(error)}`;
     return { ...otherServerAt(spec.id, message), cause: hostUnreadable };
   }
 }
@@ -63,26 +65,25 @@ export async function whyNotOnHost(
 const walFlag = '--wal-dir=';
 const walSuffix = '.wal';
 
-/** A record and its length: more than two small records take. */
+/** This many bytes are enough for the first two WAL records and their length prefixes. */
 const headBytes = 4096;
 const lengthBytes = 8;
 const metadataRecord = '1';
 
 /**
- * Which member the data directory is, as etcd writes ids in its log: from the record at the head of each file of the
- * write-ahead log. The list of members alone does not say it, and a member that was removed is not in it.
- * https://etcd.io/docs/v3.6/learning/persistent-storage-files/, layout in
- * https://github.com/etcd-io/etcd/blob/main/server/storage/wal/encoder.go.
- * @throws Error when there is no log, or none that can be read
+ * Returns the hexadecimal ID of the member that owns a local WAL directory. The stored member list does not
+ * identify its owner, and omits a removed member. See
+ * https://etcd.io/docs/v3.6/learning/persistent-storage-files/.
+ * @throws Error if there is no readable WAL file.
  */
 export async function memberIn(directory: string): Promise<string> {
-  const logs = (await readdir(directory)).filter((name) => name.endsWith(walSuffix)).sort();
-  const last = logs.at(-1);
+  const walFiles = (await readdir(directory)).filter((name) => name.endsWith(walSuffix)).sort();
+  const last = walFiles.at(-1);
   if (last === undefined) throw new Error(`${directory} contains no WAL files`);
   const file = await open(join(directory, last), 'r');
   try {
     const { buffer, bytesRead } = await file.read(Buffer.alloc(headBytes), 0, headBytes, 0);
-    const id = ownId(buffer.subarray(0, bytesRead));
+    const id = parseMemberId(buffer.subarray(0, bytesRead));
     if (id !== undefined) return id;
     throw new Error(`the header of WAL file ${last} contains no member ID`);
   } finally {
@@ -90,19 +91,27 @@ export async function memberIn(directory: string): Promise<string> {
   }
 }
 
-function ownId(head: Buffer): string | undefined {
-  let at = 0;
+/**
+ * Extracts the member ID from the start of a WAL file. Each record has a 64-bit prefix whose low 56 bits are
+ * its length. If the top bit is set, bits 56 to 58 give the padding. See
+ * https://github.com/etcd-io/etcd/blob/main/server/storage/wal/encoder.go.
+ */
+function parseMemberId(head: Buffer): string | undefined {
+  let offset = 0;
   // The first record is a checksum, the second the metadata.
-  for (let i = 0; i < 2 && at + lengthBytes <= head.length; i++) {
-    const length = head.readBigInt64LE(at);
+  for (let i = 0; i < 2 && offset + lengthBytes <= head.length; i++) {
+    const length = head.readBigInt64LE(offset);
     const bytes = Number(BigInt.asUintN(56, length));
     const padding = length < 0n ? Number((BigInt.asUintN(64, length) >> 56n) & 7n) : 0;
-    const { type, data } = decodeMessage('Record', head.subarray(at + lengthBytes, at + lengthBytes + bytes));
+    const { type, data } = decodeMessage(
+      'Record',
+      head.subarray(offset + lengthBytes, offset + lengthBytes + bytes),
+    );
     if (type === metadataRecord && Buffer.isBuffer(data)) {
       const { NodeID } = decodeMessage('Metadata', data);
       return typeof NodeID === 'string' ? hex(NodeID) : undefined;
     }
-    at += lengthBytes + bytes + padding;
+    offset += lengthBytes + bytes + padding;
   }
   return undefined;
 }

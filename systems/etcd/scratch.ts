@@ -8,19 +8,31 @@ import { requireNoAnswer } from './refusal.js';
 import { after, endOf, ownerKey, range } from './keys.js';
 import { askStatuses, byUsefulness } from './status.js';
 
-/** By this value we know that the keys below the prefix are ours to use and to remove. */
-const mark = 'rollgate scratch';
-const page = 1000;
+/**
+ * The value of the owner key. It marks the keys under the prefix as safe for rollgate to write and delete.
+ */
+const marker = 'rollgate scratch';
+const pageSize = 1000;
 
+/**
+ * Manages the temporary keys that a run writes under `settings.scratchPrefix`. `create` claims the prefix
+ * with a marker key, and `drop` deletes all keys under it. `prove` tests replication by writing a canary key
+ * through one node and waiting for it on the nodes in `on`.
+ */
 export function createScratch(client: EtcdClient): ScratchFacet {
   return {
     async create(cluster, ctx) {
       const etcd = { client, cluster, ctx };
-      await onAny(etcd, "create rollgate's temporary keys", async (node) => {
-        if (!(await isOurs(etcd, node))) await put(etcd, node, ownerKey(cluster), mark);
+      await onAnyNode(etcd, "create rollgate's temporary keys", async (node) => {
+        if (!(await ownsPrefix(etcd, node))) await put(etcd, node, ownerKey(cluster), marker);
       });
       const isEmpty = (nodes: readonly NodeId[]): boolean => nodes.length === 0;
-      const missing = await poll(() => without(etcd), isEmpty, { timeoutMs: 30_000, pollMs: 50 }, ctx);
+      const missing = await poll(
+        () => votersWithoutMarker(etcd),
+        isEmpty,
+        { timeoutMs: 30_000, pollMs: 50 },
+        ctx,
+      );
       if (isEmpty(missing)) return;
       throw new RollgateError(
         'CANARY_MISSING',
@@ -31,75 +43,86 @@ export function createScratch(client: EtcdClient): ScratchFacet {
 
     async drop(cluster, ctx) {
       const etcd = { client, cluster, ctx };
-      await onAny(etcd, "delete rollgate's temporary keys", async (node) => {
-        if (await isOurs(etcd, node)) await removeAll(etcd, node);
+      await onAnyNode(etcd, "delete rollgate's temporary keys", async (node) => {
+        if (await ownsPrefix(etcd, node)) await removeAll(etcd, node);
       });
     },
 
     async prove(cluster, { token, from, on, timeoutMs, pollMs }, ctx) {
       const etcd = { client, cluster, ctx };
       const key = `${settingsOf(cluster).scratchPrefix}canary/${token}`;
-      const began = Date.now();
+      const startedAt = Date.now();
       const seenOn = new Set<NodeId>();
       let written = false;
-      const look = async (node: NodeId): Promise<void> => {
-        if (!seenOn.has(node) && (await shows(etcd, node, key, token))) seenOn.add(node);
+      const checkNode = async (node: NodeId): Promise<void> => {
+        if (!seenOn.has(node) && (await hasLocalValue(etcd, node, key, token))) seenOn.add(node);
       };
       await waitUntil(
         async () => {
-          // A write without an answer may never have arrived, so it is repeated.
-          written ||= await answered(etcd, from, 'write a canary key', async () => {
+          // A write without a response may not have arrived, so repeat it until it is acknowledged.
+          written ||= await falseIfUnreachable(etcd, from, 'write a canary key', async () => {
             await put(etcd, from, key, token);
             return true;
           });
-          await Promise.all(on.map(look));
+          await Promise.all(on.map(checkNode));
           return seenOn.size === on.length;
         },
         { timeoutMs, pollMs },
         ctx,
       );
-      return { seenOn: on.filter((node) => seenOn.has(node)), ms: Date.now() - began };
+      return { seenOn: on.filter((node) => seenOn.has(node)), ms: Date.now() - startedAt };
     },
   };
 }
 
-/** What `ask` finds; false also when the node does not answer. @throws SYSTEM_REFUSED when it refuses */
-async function answered(
+/**
+ * Returns the result of `request`, or false if the node is unreachable.
+ * @throws SYSTEM_REFUSED if the node rejects the request.
+ */
+async function falseIfUnreachable(
   { ctx }: EtcdContext,
   node: NodeId,
-  doing: string,
-  ask: () => Promise<boolean>,
+  action: string,
+  request: () => Promise<boolean>,
 ): Promise<boolean> {
   try {
-    return await ask();
+    return await request();
   } catch (error) {
-    requireNoAnswer(error, node, doing, ctx.signal);
+    requireNoAnswer(error, node, action, ctx.signal);
     return false;
   }
 }
 
-/** Whether the node's own copy has the value, not whether a quorum knows it: `serializable`. */
-const shows = (etcd: EtcdContext, node: NodeId, key: string, value: string): Promise<boolean> =>
-  answered(etcd, node, 'read a canary key', async () => {
+/** Returns whether the node's local data has the value. A serializable read does not consult the quorum. */
+const hasLocalValue = (etcd: EtcdContext, node: NodeId, key: string, value: string): Promise<boolean> =>
+  falseIfUnreachable(etcd, node, 'read a canary key', async () => {
     const { kvs } = await range(etcd, node, { key, serializable: true });
     return kvs[0]?.value === value;
   });
 
-/** Nodes that answer and do not show the mark; a node that is silent is not in sync anyway. */
-async function without(etcd: EtcdContext): Promise<readonly NodeId[]> {
+/**
+ * Returns the responding voters that lack the marker. Unresponsive nodes are skipped, because they do not
+ * count as in sync anyway.
+ */
+async function votersWithoutMarker(etcd: EtcdContext): Promise<readonly NodeId[]> {
   const statuses = await askStatuses(etcd);
   const voters = statuses.filter((s) => s.status?.learner === false).map((s) => s.node);
-  const shown = await Promise.all(voters.map((node) => shows(etcd, node, ownerKey(etcd.cluster), mark)));
-  return voters.filter((_, i) => shown[i] !== true);
+  const hasMarker = await Promise.all(
+    voters.map((node) => hasLocalValue(etcd, node, ownerKey(etcd.cluster), marker)),
+  );
+  return voters.filter((_, i) => hasMarker[i] !== true);
 }
 
-/** Whether our mark is there. @throws SYSTEM_REFUSED when there are keys below the prefix that are not ours */
-async function isOurs(etcd: EtcdContext, node: NodeId): Promise<boolean> {
+/**
+ * Returns whether the marker exists.
+ * @throws SYSTEM_REFUSED if the prefix contains keys but no marker.
+ */
+async function ownsPrefix(etcd: EtcdContext, node: NodeId): Promise<boolean> {
   const { scratchPrefix } = settingsOf(etcd.cluster);
   const { kvs } = await range(etcd, node, { key: ownerKey(etcd.cluster) });
-  if (kvs[0]?.value === mark) return true;
-  const within = { key: scratchPrefix, end: endOf(scratchPrefix), limit: 1, keysOnly: true };
-  const [other] = (await range(etcd, node, within)).kvs;
+  if (kvs[0]?.value === marker) return true;
+  const prefixRange = { key: scratchPrefix, end: endOf(scratchPrefix), limit: 1, keysOnly: true };
+  const [other] = (await range(etcd, node, prefixRange)).kvs;
   if (!other) return false;
   throw new RollgateError(
     'SYSTEM_REFUSED',
@@ -108,7 +131,10 @@ async function isOurs(etcd: EtcdContext, node: NodeId): Promise<boolean> {
   );
 }
 
-/** In pages, so that no request is large; the mark goes last, so that a removal that is cut off goes on. */
+/**
+ * Deletes the keys in pages to keep requests small. The marker is deleted last, so that an interrupted
+ * cleanup can resume.
+ */
 async function removeAll(etcd: EtcdContext, node: NodeId): Promise<void> {
   const { scratchPrefix: key } = settingsOf(etcd.cluster);
   const owner = ownerKey(etcd.cluster);
@@ -117,8 +143,8 @@ async function removeAll(etcd: EtcdContext, node: NodeId): Promise<void> {
     return post(etcd, node, '/v3/kv/deleterange', body, z.looseObject({}), { timeoutMs: 10_000 });
   };
   for (;;) {
-    const first = { key, end: owner, limit: page, keysOnly: true };
-    const { kvs } = await range(etcd, node, first);
+    const firstPage = { key, end: owner, limit: pageSize, keysOnly: true };
+    const { kvs } = await range(etcd, node, firstPage);
     const last = kvs.at(-1)?.key;
     if (last === undefined) break;
     await remove(key, after(last));
@@ -132,15 +158,19 @@ const put = (etcd: EtcdContext, node: NodeId, key: string, value: string): Promi
   return post(etcd, node, '/v3/kv/put', body, z.looseObject({}));
 };
 
-/** Everything done here may be done twice, so that a node that gives no answer is followed by the next one. */
-async function onAny(etcd: EtcdContext, doing: string, work: (node: NodeId) => Promise<void>): Promise<void> {
+/** Runs `work`, which must be idempotent, against one node after another until a node responds. */
+async function onAnyNode(
+  etcd: EtcdContext,
+  action: string,
+  work: (node: NodeId) => Promise<void>,
+): Promise<void> {
   let failure: RollgateError | undefined;
   for (const node of byUsefulness(await askStatuses(etcd))) {
     try {
       await work(node);
       return;
     } catch (error) {
-      failure = requireNoAnswer(error, node, doing, etcd.ctx.signal);
+      failure = requireNoAnswer(error, node, action, etcd.ctx.signal);
     }
   }
   throw failure ?? new RangeError('a cluster must have at least one node');

@@ -5,7 +5,12 @@ import type { RequestOptions } from './client.js';
 import { type EtcdConnection, type EtcdContext, post } from './context.js';
 import { requireNoAnswer } from './refusal.js';
 
-/** Ids have more digits than a number holds. */
+/*
+ * Reads the status and cluster version of etcd members, and identifies the leader. A release series is a
+ * minor version such as `3.6`.
+ */
+
+/** IDs stay strings, because 64-bit integers lose precision as numbers. */
 const Id = z.string().regex(/^\d+$/);
 const Index = z.coerce.number().int().default(0);
 
@@ -25,26 +30,26 @@ const Status = z.looseObject({
 });
 
 /**
- * What one member says of itself, from its own memory and without a quorum:
- * https://etcd.io/docs/v3.6/dev-guide/api_reference_v3/#message-statusresponse-apietcdserverpbrpcproto
+ * A member's local view of its state, which no quorum has confirmed. See
+ * https://etcd.io/docs/v3.6/dev-guide/api_reference_v3/#message-statusresponse-apietcdserverpbrpcproto.
  */
 export interface MemberStatus {
   readonly memberId: string;
   readonly clusterId: string;
   readonly version: string;
-  /** The member that it sees as the leader. */
+  /** The ID of the leader that this member recognizes, if any. */
   readonly leaderId: string | undefined;
   readonly leads: boolean;
   readonly learner: boolean;
   readonly term: number;
-  /** Index of the last entry that it knows to be committed. */
+  /** The index of the last Raft entry that the member knows to be committed. */
   readonly committed: number;
   readonly applied: number;
-  /** Alarms, and that it sees no leader, in etcd's words. */
+  /** etcd's messages for active alarms and for a missing leader. */
   readonly errors: readonly string[];
-  /** Series of its data; reported by 3.6 and later. */
+  /** The storage version as a release series. Only 3.6 and later report it. */
   readonly storageLevel: string | undefined;
-  /** Whether a downgrade is enabled, and to which series; `undefined`: a server before 3.6 does not report it. */
+  /** The downgrade status, or undefined before 3.6. `target` is set only while a downgrade is enabled. */
   readonly downgrade: { readonly target: string | undefined } | undefined;
 }
 
@@ -53,30 +58,30 @@ export async function readStatus(
   node: NodeId,
   options?: RequestOptions,
 ): Promise<MemberStatus> {
-  const said = await post(etcd, node, '/v3/maintenance/status', {}, Status, options);
-  const { member_id: memberId, cluster_id: clusterId } = said.header;
-  const leaderId = said.leader === '0' ? undefined : said.leader;
-  const { downgradeInfo } = said;
+  const response = await post(etcd, node, '/v3/maintenance/status', {}, Status, options);
+  const { member_id: memberId, cluster_id: clusterId } = response.header;
+  const leaderId = response.leader === '0' ? undefined : response.leader;
+  const { downgradeInfo } = response;
   return {
     memberId,
     clusterId,
-    version: said.version,
+    version: response.version,
     leaderId,
     leads: leaderId === memberId,
-    learner: said.isLearner,
-    term: said.raftTerm,
-    committed: said.raftIndex,
-    applied: said.raftAppliedIndex,
-    errors: said.errors,
-    storageLevel: said.storageVersion === undefined ? undefined : seriesOf(said.storageVersion),
+    learner: response.isLearner,
+    term: response.raftTerm,
+    committed: response.raftIndex,
+    applied: response.raftAppliedIndex,
+    errors: response.errors,
+    storageLevel: response.storageVersion === undefined ? undefined : seriesOf(response.storageVersion),
     downgrade: downgradeInfo && {
-      target: downgradeInfo.enabled ? targetOf(downgradeInfo.targetVersion ?? '') : undefined,
+      target: downgradeInfo.enabled ? downgradeTarget(downgradeInfo.targetVersion ?? '') : undefined,
     },
   };
 }
 
-/** A target that cannot be read is a target all the same. */
-const targetOf = (version: string): string => seriesOf(version) ?? `"${version}"`;
+/** Keeps an unparsable version, so that the downgrade still counts as enabled. */
+const downgradeTarget = (version: string): string => seriesOf(version) ?? `"${version}"`;
 
 const Version = z.looseObject({ etcdcluster: z.string() });
 
@@ -93,16 +98,19 @@ export async function readClusterLevel(
   return series === undefined ? unknown('etcd has not determined the cluster version yet') : known(series);
 }
 
-/** `3.6.0` → `3.6`; `undefined` for what is no version, such as `not_decided`. */
+/**
+ * Returns the series of a version, such as `3.6` for `3.6.0`, or undefined for other text such as
+ * `not_decided`.
+ */
 export const seriesOf = (version: string): string | undefined => /^(\d+\.\d+)(\.|$)/.exec(version)?.[1];
 
-/** The series before, e.g. `3.5` of `3.6`. */
+/** Returns the previous series of the same major version, such as `3.5` for `3.6`. */
 export function seriesBefore(series: string): string | undefined {
   const [major, minor] = series.split('.').map(Number);
   return major === undefined || minor === undefined || minor === 0 ? undefined : `${major}.${minor - 1}`;
 }
 
-/** Negative when `a` is the earlier series. */
+/** Returns a negative number if `a` belongs to an earlier series than `b`, and zero for the same series. */
 export function compareSeries(a: string, b: string): number {
   const [left, right] = [a, b].map((s) => s.split('.').map(Number));
   return (left?.[0] ?? 0) - (right?.[0] ?? 0) || (left?.[1] ?? 0) - (right?.[1] ?? 0);
@@ -111,11 +119,14 @@ export function compareSeries(a: string, b: string): number {
 export type Statuses = readonly {
   readonly node: NodeId;
   readonly status?: MemberStatus;
-  /** Why there is none. */
+  /** The reason why `status` is missing. */
   readonly failure?: string;
 }[];
 
-/** The status of every node at once, and no more: for effects that look often. */
+/**
+ * Reads the status of all nodes concurrently. This is cheaper than a full observation and suits frequent
+ * polling.
+ */
 export async function askStatuses(etcd: EtcdContext): Promise<Statuses> {
   return Promise.all(
     etcd.cluster.nodes.map(async ({ id: node }) => {
@@ -125,7 +136,10 @@ export async function askStatuses(etcd: EtcdContext): Promise<Statuses> {
   );
 }
 
-/** The node that says it leads in the latest term that any node knows; an older leader can commit nothing. */
+/**
+ * Returns the leader of the latest term that any node reports. A leader of an earlier term can no longer
+ * commit.
+ */
 export function latestLeader(
   statuses: Statuses,
 ): { readonly node: NodeId; readonly status: MemberStatus } | undefined {
@@ -136,7 +150,10 @@ export function latestLeader(
   return undefined;
 }
 
-/** The leader, if one is seen, else the nodes that answer, else all: in the order in which a request is best sent. */
+/**
+ * Returns the nodes in the order in which to try a request: the leader, other voters, learners, and
+ * unresponsive nodes.
+ */
 export function byUsefulness(statuses: Statuses): readonly NodeId[] {
   const leader = latestLeader(statuses)?.node;
   const rank = (s: Statuses[number]): number =>

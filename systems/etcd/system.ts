@@ -17,7 +17,10 @@ import { createScratch } from './scratch.js';
 import { createTransfer } from './transfer.js';
 import { createVersionSwitch } from './version-switch.js';
 
-/** etcd 3.5 to 3.7, over the gRPC gateway that its documentation names. */
+/**
+ * Creates the `DataSystem` for etcd 3.5 to 3.7, through which activities observe and change a cluster.
+ * `rehearse` runs the preflight checks, and `dependents` reports Patroni clusters that rely on this etcd.
+ */
 export function createEtcdSystem(deps: SystemDependencies): DataSystem {
   const client = createEtcdClient(deps.secrets);
   const etcdDeps: EtcdDeps = { client, host: deps.host };
@@ -29,23 +32,22 @@ export function createEtcdSystem(deps: SystemDependencies): DataSystem {
     observe: (cluster, ctx) => observe({ ...etcdDeps, cluster, ctx }),
     launch,
     async dependents(cluster, targets, ctx) {
-      const [needy, { notes }] = await Promise.all([
+      const [patroni, { notes }] = await Promise.all([
         dependentsOn({ client, cluster, ctx }, targets),
         settingsOfNext({ ...etcdDeps, cluster, ctx }, targets),
       ]);
-      return { ...needy, notes: [...needy.notes, ...notes] };
+      return { ...patroni, notes: [...patroni.notes, ...notes] };
     },
     async rehearse(cluster, { nodes, versions }, ctx) {
-      const touched = { ...cluster, nodes: cluster.nodes.filter((n) => nodes.includes(n.id)) };
-      const [next, left, rights] = await Promise.all([
-        settingsOfNext({ ...etcdDeps, cluster: touched, ctx }, versions),
-        logsOfNext({ ...etcdDeps, cluster: touched, ctx }, versions),
+      const affected = { ...cluster, nodes: cluster.nodes.filter((n) => nodes.includes(n.id)) };
+      const [config, v2Data, privileges] = await Promise.all([
+        settingsOfNext({ ...etcdDeps, cluster: affected, ctx }, versions),
+        logsOfNext({ ...etcdDeps, cluster: affected, ctx }, versions),
         missingRights({ client, cluster, ctx }),
       ]);
-      return [...next.obstacles, ...left, ...rights];
+      return [...config.obstacles, ...v2Data, ...privileges];
     },
     startAsReplica: (cluster, node, _upstream, ctx) => startAsReplica(deps.host, cluster, node, ctx),
-    // A leader that has become a follower leaves nothing behind.
     scratch: createScratch(client),
     settings: {
       read: (_cluster, node, setting) => Promise.reject(noSettings(node, setting)),
@@ -61,7 +63,9 @@ export function createEtcdSystem(deps: SystemDependencies): DataSystem {
   };
 }
 
-/** https://etcd.io/docs/v3.6/op-guide/configuration/: flags, read at the start. */
+/**
+ * etcd has no settings that can be changed at runtime. See https://etcd.io/docs/v3.6/op-guide/configuration/.
+ */
 const noSettings = (node: string, setting: string): RollgateError =>
   new RollgateError(
     'SYSTEM_REFUSED',
@@ -69,18 +73,20 @@ const noSettings = (node: string, setting: string): RollgateError =>
     'Add the setting to spec.settings.args, and restart the members one at a time.',
   );
 
-const guide = (series: string): string =>
+const upgradeGuide = (series: string): string =>
   `https://etcd.io/docs/v${series}/upgrades/upgrade_${series.replace('.', '_')}/`;
 const oneAtATime = 'etcd can be upgraded only one minor version at a time';
 const policy = 'https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/';
 
 /**
- * One minor version at a time, down as well as up; the nodes agree on the cluster version.
- * Source: https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/ and https://etcd.io/docs/v3.6/downgrades/downgrade_3_6/
+ * The rules by which a plan validates a version change. etcd upgrades and downgrades one minor version at a
+ * time. A `known-bad` row lists releases with a serious defect, and a `waypoint` row requires an intermediate
+ * upgrade to `via`. See https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/ and
+ * https://etcd.io/docs/v3.6/downgrades/downgrade_3_6/.
  */
 export const versionRules: VersionRules = {
   seriesDepth: 2,
-  // Across series, `levels` says how.
+  // A downgrade to the previous series must lower the cluster version first, as `levels` specifies.
   reversible: 'always',
   step: 'adjacent-series',
   beyond: {
@@ -137,7 +143,7 @@ export const versionRules: VersionRules = {
       series: '3.6',
       via: '3.5.35',
       reason: 'before 3.5.32, etcdutl can miss v2 API data in the WAL that prevents 3.6 from starting',
-      source: guide('3.6'),
+      source: upgradeGuide('3.6'),
     },
     {
       kind: 'waypoint',
@@ -155,7 +161,7 @@ export const versionRules: VersionRules = {
       series: '3.7',
       via: '3.6.16',
       reason: '3.6 releases before 3.6.11 may not support a rolling upgrade to 3.7',
-      source: guide('3.7'),
+      source: upgradeGuide('3.7'),
     },
   ],
   levels: {

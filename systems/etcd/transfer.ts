@@ -15,7 +15,7 @@ interface Transfer extends TransferOptions {
   readonly deadline: number;
 }
 
-/** Why the transfer is not confirmed yet. */
+/** The reason why the transfer is not confirmed yet. */
 interface Pending {
   readonly reason: string;
   /** No candidate has applied every committed entry, so no transfer was requested. */
@@ -23,9 +23,13 @@ interface Pending {
 }
 
 /**
- * Leadership is moved by raft's own transfer: the leader takes no new proposals, brings the candidate up to its last
- * entry and makes it stand for election in a new term, in which the old leader can commit nothing.
- * https://etcd.io/docs/v3.6/dev-guide/api_reference_v3/ (MoveLeader), to the leader only.
+ * Implements the switchover with Raft's leadership transfer (MoveLeader in
+ * https://etcd.io/docs/v3.6/dev-guide/api_reference_v3/), which must be sent to the leader. The leader stops
+ * accepting proposals, brings the candidate up to date and has it start an election. No fence is needed,
+ * because the previous leader cannot commit in the new term.
+ *
+ * The transfer is confirmed when all responding members recognize the new leader and it completes a
+ * linearizable read. `epoch` is the Raft term.
  */
 export function createTransfer(client: EtcdClient): TransferSwitchover {
   return {
@@ -35,7 +39,7 @@ export function createTransfer(client: EtcdClient): TransferSwitchover {
       const transfer: Transfer = { ...options, from, deadline: Date.now() + options.timeoutMs };
       const result = await poll(() => advance(etcd, transfer), isConfirmed, options, ctx);
       if (isConfirmed(result)) return result;
-      throw await failure(etcd, transfer, result);
+      throw await timeoutError(etcd, transfer, result);
     },
   };
 }
@@ -46,18 +50,19 @@ const isConfirmed = (result: Promotion | Pending): result is Promotion => !('rea
 async function advance(etcd: EtcdContext, transfer: Transfer): Promise<Promotion | Pending> {
   const statuses = await askStatuses(etcd);
   const leader = latestLeader(statuses);
-  if (!leader) return { reason: `no leader was found (responding nodes: ${answering(statuses) || 'none'})` };
+  if (!leader)
+    return { reason: `no leader was found (responding nodes: ${respondingNodes(statuses) || 'none'})` };
   const { node, status } = leader;
   const remainingMs = transfer.deadline - Date.now();
   const timeoutMs = Math.max(100, Math.min(remainingMs, settingsOf(etcd.cluster).requestTimeout));
   if (node === transfer.from) return requestTransfer(etcd, transfer, status, timeoutMs);
-  refuseOther(node, status.term, transfer.from, transfer);
+  rejectUnexpectedLeader(node, status.term, transfer.from, transfer);
   const dissenters = statuses.filter(
     (s) => s.status && (s.status.leaderId !== status.memberId || s.status.term !== status.term),
   );
   if (dissenters.length > 0) {
     return {
-      reason: `${node} is not recognized as the leader for term ${status.term} by ${answering(dissenters)}`,
+      reason: `${node} is not recognized as the leader for term ${status.term} by ${respondingNodes(dissenters)}`,
     };
   }
   const read = await orUnknown(readByQuorum(etcd, node, { timeoutMs }), etcd.ctx);
@@ -80,18 +85,18 @@ async function requestTransfer(
     return {
       reason: `${from} reports that it is the leader, but in outdated term ${term} (expected ${epoch} or later)`,
     };
-  // The leader's index was read first: a candidate that has applied it now had every entry committed then. What
-  // comes in meanwhile raft itself waits for.
-  const now = await askStatuses(etcd);
-  const leader = latestLeader(now);
+  // Read the candidates after the leader's commit index, so that concurrent writes do not make them appear
+  // behind. Raft itself waits for any later entries.
+  const statuses = await askStatuses(etcd);
+  const leader = latestLeader(statuses);
   if (leader?.node !== from || leader.status.term !== term) {
     return { reason: `the leadership status of ${from} changed during the check` };
   }
   const candidate = candidates
-    .map((id) => now.find((s) => s.node === id))
+    .map((id) => statuses.find((s) => s.node === id))
     .find((s) => s?.status?.learner === false && s.status.applied >= committed);
   if (candidate?.status === undefined)
-    return { reason: behind(candidates, now, committed), candidatesBehind: true };
+    return { reason: describeLag(candidates, statuses, committed), candidatesBehind: true };
   const body = { targetID: candidate.status.memberId };
   try {
     await post(etcd, from, '/v3/maintenance/transfer-leadership', body, z.looseObject({}), { timeoutMs });
@@ -104,17 +109,20 @@ async function requestTransfer(
   }
 }
 
-const behind = (candidates: readonly NodeId[], statuses: Statuses, committed: number): string => {
-  const seen = candidates.map((id) => {
+const describeLag = (candidates: readonly NodeId[], statuses: Statuses, committed: number): string => {
+  const details = candidates.map((id) => {
     const status = statuses.find((s) => s.node === id)?.status;
     if (!status) return `${id} is not responding`;
     return status.learner ? `${id} is a learner` : `${id} is at index ${status.applied}`;
   });
-  return `no candidate reached Raft index ${committed} (${seen.join(', ')})`;
+  return `no candidate reached Raft index ${committed} (${details.join(', ')})`;
 };
 
-/** Leadership that went elsewhere by itself is not moved again. */
-function refuseOther(leader: NodeId, term: number, from: NodeId, options: TransferOptions): void {
+/**
+ * Throws PRIMARY_MOVED if a node other than a candidate won a later term. Leadership is not transferred again
+ * in that case.
+ */
+function rejectUnexpectedLeader(leader: NodeId, term: number, from: NodeId, options: TransferOptions): void {
   if (term > options.epoch && options.candidates.includes(leader)) return;
   if (term <= options.epoch) return;
   throw new RollgateError(
@@ -124,7 +132,7 @@ function refuseOther(leader: NodeId, term: number, from: NodeId, options: Transf
   );
 }
 
-async function failure(
+async function timeoutError(
   etcd: EtcdContext,
   { from, candidates, timeoutMs }: Transfer,
   { reason, candidatesBehind }: Pending,
@@ -152,7 +160,7 @@ async function failure(
   );
 }
 
-const answering = (statuses: Statuses): string =>
+const respondingNodes = (statuses: Statuses): string =>
   statuses
     .filter((s) => s.status)
     .map((s) => s.node)

@@ -6,14 +6,19 @@ import { decodeMessage, encodeMessage } from '../protobuf.js';
 import { EtcdError, grpcCode } from '../refusal.js';
 import type { PrivateMember } from './private-member.js';
 
+/*
+ * Reads hashes, revisions and key counts of etcd's keyspace. Backups and cluster formation use them to prove
+ * that two members, or a member and a restored snapshot, contain the same data.
+ */
+
 /**
- * A hash over all revisions of all keys up to `revision` that a compaction at `compactRevision` leaves. It can be
- * compared with another of the same two revisions, and with no other.
+ * A hash of the key history up to `revision` that remains after compaction at `compactRevision`. Two hashes
+ * are comparable only if both revisions match.
  */
 export interface KvHash {
   readonly hash: number;
   readonly revision: number;
-  /** -1: never compacted. */
+  /** The value is -1 if the keyspace has never been compacted. */
   readonly compactRevision: number;
 }
 
@@ -22,49 +27,50 @@ const HashKv = z.looseObject({
   header: z.looseObject({ revision: Revision }),
   hash: z.number().default(0),
   compact_revision: Revision.default(0),
-  /** From 3.6 on. */
+  /** Only etcd 3.6 and later report this field. */
   hash_revision: Revision.optional(),
 });
 
-/** The whole data is read for it. */
-const hashMs = 60_000;
+/** Hashing reads the entire keyspace. */
+const hashTimeoutMs = 60_000;
 
 /**
- * https://etcd.io/docs/v3.6/dev-guide/api_reference_v3/#message-hashkvrequest-apietcdserverpbrpcproto
+ * Returns a member's keyspace hash. See
+ * https://etcd.io/docs/v3.6/dev-guide/api_reference_v3/#message-hashkvrequest-apietcdserverpbrpcproto.
  *
- * With a revision, a member answers from what it noted at its last compactions when one of them was at that revision,
- * with the compaction before it (`HashByRev` in https://github.com/etcd-io/etcd/blob/main/server/storage/mvcc/hash.go).
- * What it noted is gone when it restarts, so in a cluster that is compacted at its last revision and idle, a
- * restarted member never agrees with the others on the compact revision. Without one, all compute.
- * @param revision 0: the current one
- * @throws EtcdError also when the revision is compacted, or later than what the member has
+ * If a recent compaction happened at exactly `revision`, the member returns a cached hash with the previous
+ * compaction revision (`HashByRev` in https://github.com/etcd-io/etcd/blob/main/server/storage/mvcc/hash.go).
+ * A restart clears that cache. In an idle cluster that is compacted at its last revision, a restarted member
+ * therefore never reports the same compaction revision as the others.
+ * @param revision The revision to hash at. 0 selects the current revision and bypasses the cache.
+ * @throws EtcdError if, for example, the revision is compacted or the member has not reached it.
  */
 export async function readHash(etcd: EtcdContext, node: NodeId, revision: number): Promise<KvHash> {
   const { client, cluster, ctx } = etcd;
   const body = revision === 0 ? {} : { revision: String(revision) };
-  const limits = { timeoutMs: hashMs, signal: ctx.signal };
-  let said: z.infer<typeof HashKv>;
+  const limits = { timeoutMs: hashTimeoutMs, signal: ctx.signal };
+  let result: z.infer<typeof HashKv>;
   try {
-    said = await post(etcd, node, '/v3/maintenance/hashkv', body, HashKv, limits);
+    result = await post(etcd, node, '/v3/maintenance/hashkv', body, HashKv, limits);
   } catch (error) {
     if (!(error instanceof EtcdError) || error.code !== grpcCode.notFound) throw error;
     // The gateway serves HashKV only since 3.5.10: https://github.com/etcd-io/etcd/pull/16490
     const request = encodeMessage('HashKVRequest', { revision });
     const response = await client.grpc(cluster, node, '/etcdserverpb.Maintenance/HashKV', request, limits);
-    said = HashKv.parse(decodeMessage('HashKVResponse', response));
+    result = HashKv.parse(decodeMessage('HashKVResponse', response));
   }
-  const asked = revision === 0 ? said.header.revision : revision;
+  const requested = revision === 0 ? result.header.revision : revision;
   return {
-    hash: said.hash,
-    revision: said.hash_revision ?? asked,
-    compactRevision: said.compact_revision,
+    hash: result.hash,
+    revision: result.hash_revision ?? requested,
+    compactRevision: result.compact_revision,
   };
 }
 
 export const hashText = ({ hash, revision, compactRevision }: KvHash): string =>
   `hash ${hash} at revision ${revision}, ${compactRevision < 0 ? 'never compacted' : `compacted at ${compactRevision}`}`;
 
-/** The inverse of {@link hashText}; `undefined`: it is no such text. */
+/** Parses the output of {@link formatHash}. Returns undefined for any other text. */
 export function parseHash(text: string): KvHash | undefined {
   const match = /^hash (\d+) at revision (\d+), (?:never compacted|compacted at (\d+))$/.exec(text);
   if (!match) return undefined;
@@ -75,7 +81,7 @@ export function parseHash(text: string): KvHash | undefined {
   };
 }
 
-/** `undefined`: of different revisions, so that nothing can be said. */
+/** Returns whether two hashes are equal, or undefined if their revisions make them incomparable. */
 export function sameHash(a: KvHash, b: KvHash): boolean | undefined {
   if (a.revision !== b.revision || a.compactRevision !== b.compactRevision) return undefined;
   return a.hash === b.hash;
@@ -83,48 +89,57 @@ export function sameHash(a: KvHash, b: KvHash): boolean | undefined {
 
 const Header = z.looseObject({ header: z.looseObject({ revision: Revision }) });
 
-/** The revision that this member has applied. */
+/** Returns the latest revision that the member has applied. */
 export async function readRevision(etcd: EtcdContext, node: NodeId): Promise<number> {
-  const said = await post(etcd, node, '/v3/maintenance/status', {}, Header);
-  return said.header.revision;
+  const result = await post(etcd, node, '/v3/maintenance/status', {}, Header);
+  return result.header.revision;
 }
 
 const Range = z.looseObject({ count: z.coerce.number().int().default(0) });
 
-/** From the first key to the last, https://etcd.io/docs/v3.6/learning/api/#range */
+/** The range that covers all keys. See https://etcd.io/docs/v3.6/learning/api/#range. */
 const everyKey = { key: encode('\0'), range_end: encode('\0') };
-/** All keys may have to be counted. */
+/** Counting may scan every key. */
 const readMs = 60_000;
 
-/** How many keys there are at a revision; 0: now. A linearizable read, so it needs a quorum. */
+/**
+ * Counts the keys at `revision`, where 0 means the current one. The read is linearizable and requires a
+ * quorum.
+ */
 export async function countKeys(etcd: EtcdContext, node: NodeId, revision: number): Promise<number> {
   const body = { ...everyKey, count_only: true, revision: String(revision) };
   return (await post(etcd, node, '/v3/kv/range', body, Range, { timeoutMs: readMs })).count;
 }
 
-/** Returns when this member has applied every write that was acknowledged before the call. */
+/**
+ * Waits, by means of a linearizable read, until the member has applied every write acknowledged before the
+ * call.
+ */
 export async function catchUp(etcd: EtcdContext, node: NodeId): Promise<void> {
   const body = { key: encode('\0'), count_only: true };
   await post(etcd, node, '/v3/kv/range', body, Range, { timeoutMs: readMs });
 }
 
-/** Compact a copy of ours as far as the original is, so that the two can be compared. */
+/**
+ * Compacts a temporary copy to the live member's compaction revision, so that their hashes are comparable.
+ */
 export async function compactCopy(copy: PrivateMember, revision: number): Promise<void> {
   const body = { revision: String(revision), physical: true };
   await post(copy, copy.node, '/v3/kv/compaction', body, z.unknown(), { timeoutMs: readMs });
 }
 
 /**
- * The hash of a member at a revision, after a compaction at `compactRevision` or a later one. A member that gives an
- * older hash, which it noted when it was compacted, see {@link readHash}, is asked for its current one instead.
+ * Reads the hash at `target.revision`. If the member returns a cached hash from before
+ * `target.compactRevision` (see {@link readHash}), its current hash is used instead, provided that the
+ * revision matches.
  */
 export async function hashAt(
   etcd: EtcdContext,
   node: NodeId,
-  at: { revision: number; compactRevision: number },
+  target: { revision: number; compactRevision: number },
 ): Promise<KvHash> {
-  const said = await readHash(etcd, node, at.revision);
-  if (said.compactRevision >= at.compactRevision) return said;
-  const now = await readHash(etcd, node, 0);
-  return now.revision === at.revision ? now : said;
+  const result = await readHash(etcd, node, target.revision);
+  if (result.compactRevision >= target.compactRevision) return result;
+  const current = await readHash(etcd, node, 0);
+  return current.revision === target.revision ? current : result;
 }

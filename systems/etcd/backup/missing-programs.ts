@@ -8,8 +8,10 @@ import { askStatuses, seriesOf } from '../status.js';
 import { programNames } from './verify-restore.js';
 
 /**
- * A backup is restored by the programs of the version that its member runs: before the start, and again before the cluster version
- * changes. Those in a declared directory are looked at with it; others must be on the worker.
+ * Checks during planning that the worker can obtain the binaries for the test restore of a backup. The
+ * restore uses the version that the member runs. Backups are taken at the start of a run and before the
+ * cluster version changes, so targets in another release series are needed too. Versions with a declared
+ * directory are skipped, because the artifact check covers them.
  */
 export async function missingPrograms(
   etcd: EtcdOperation,
@@ -19,9 +21,11 @@ export async function missingPrograms(
   const node = cluster.nodes.find((n) => host(n).lifecycle.usesServiceConfig);
   if (!node) return [];
   const running = (await askStatuses(etcd)).flatMap((s) => s.status?.version ?? []);
-  const later = targets.filter((target) => running.some((version) => seriesOf(version) !== seriesOf(target)));
-  const found: Obstacle[] = [];
-  for (const version of new Set([...running, ...later])) {
+  const otherSeries = targets.filter((target) =>
+    running.some((version) => seriesOf(version) !== seriesOf(target)),
+  );
+  const obstacles: Obstacle[] = [];
+  for (const version of new Set([...running, ...otherSeries])) {
     const artifact = cluster.artifacts[version];
     if (artifact?.path !== undefined) continue;
     const directory = await mkdtemp(join(tmpdir(), 'rollgate-programs-'));
@@ -29,10 +33,10 @@ export async function missingPrograms(
       await host(node).scratch.fetchBinaries(version, artifact, { names: programNames, directory }, ctx);
     } catch (error) {
       ctx.signal.throwIfAborted();
-      found.push(asObstacle(error));
+      obstacles.push(asObstacle(error));
     } finally {
       await rm(directory, { recursive: true });
     }
   }
-  return found;
+  return obstacles;
 }

@@ -22,34 +22,44 @@ import { orUnknown } from '../../failures.js';
 import { settingsOf } from '../client.js';
 import type { EtcdContext } from '../context.js';
 
-/** A member that runs on a copy of ours for a moment; the client of {@link EtcdClient} reaches it as any other. */
+/*
+ * Runs a "private member": a temporary, isolated etcd process on a copy of some data, with which backups and
+ * cluster formation verify that data. The process runs on a scratch node, which is a disposable node with its
+ * own data directory on the worker host.
+ */
+
+/** A connection to a running private member, which can be queried like any other member. */
 export interface PrivateMember extends EtcdContext {
   readonly node: string;
 }
 
-/** Much data takes long to be read; a small copy is healthy after half a second to two seconds. */
-const healthyMs = 300_000;
+/** A small copy becomes healthy within two seconds, but a large one takes much longer to load. */
+const startTimeoutMs = 300_000;
 const pollMs = 100;
-const stop = { timeoutMs: 60_000, pollMs: 20 };
-/** Somebody may take a free port before etcd does. */
+const stopLimits = { timeoutMs: 60_000, pollMs: 20 };
+/** Another process may bind a free port before etcd does. */
 const startAttempts = 3;
 
-/** What of the arguments in the settings matters for reading a copy. Others listen, purge, compact or name files. */
+/**
+ * The flags in `settings.args` that a copy needs. Other flags could open listeners, purge or compact data, or
+ * refer to the original's files.
+ */
 const keptArguments = /^--(quota-backend-bytes|max-request-bytes|max-txn-ops)=/;
 
 /**
- * No peer is reached through a proxy that refuses every connection: should the copy know of other members after all,
- * it must not talk to them, because it would confirm entries in the name of the original. Go passes over proxies for
- * the loopback interface (`ProxyFromEnvironment` of net/http), so the callers see to it that there are none.
+ * A proxy address that refuses all connections. If the copy unexpectedly lists other members, it must not
+ * reach them, because it would acknowledge entries under the original's identity. Go bypasses proxies for
+ * loopback addresses (`ProxyFromEnvironment` in net/http), so callers must still ensure that the data lists
+ * no other member.
  */
-const nowhere = 'http://127.0.0.1:9';
-const isolated = { HTTP_PROXY: nowhere, HTTPS_PROXY: nowhere, NO_PROXY: '' };
+const deadProxy = 'http://127.0.0.1:9';
+const isolationEnv = { HTTP_PROXY: deadProxy, HTTPS_PROXY: deadProxy, NO_PROXY: '' };
 
 /**
- * Start the data of a scratch node as a one-member cluster that listens on free ports of the loopback interface
- * alone, without TLS, use it, and stop it. A process that an earlier call has left there is stopped first.
- * @param name as it publishes itself
- * @throws HOST_START_FAILED, HOST_UNKNOWN, ARTIFACT_ABSENT, ARTIFACT_MISMATCH and what `use` throws
+ * Starts a single-member cluster on the data of `scratch`, calls `use`, and stops the member. The member
+ * listens on free loopback ports without TLS. A process left by an earlier attempt is stopped first.
+ * @param options The etcd version to run and the member name to publish.
+ * @throws HOST_START_FAILED, HOST_UNKNOWN, ARTIFACT_ABSENT, ARTIFACT_MISMATCH, or any error from `use`.
  */
 export async function withPrivateMember<T>(
   deps: EtcdContext,
@@ -63,17 +73,21 @@ export async function withPrivateMember<T>(
   await stopPrivateMember(scratch, ctx);
   try {
     const member = { ...deps, node: scratch.node.id, cluster: await start(deps, scratch, options, artifact) };
-    await untilHealthy(member, scratch);
+    await waitUntilHealthy(member, scratch);
     return await use(member);
   } finally {
-    // Also when the effect is cancelled: nothing else would ever stop it.
-    await stopPrivateMember(scratch, { ...ctx, signal: AbortSignal.timeout(stop.timeoutMs * 2) });
+    // Use a new signal, because nothing else would stop the process after the activity is canceled.
+    await stopPrivateMember(scratch, { ...ctx, signal: AbortSignal.timeout(stopLimits.timeoutMs * 2) });
   }
 }
 
-/** Stop what an earlier call may have left running on a scratch node. */
+/** Stops the private member on a scratch node if one is running. */
 export const stopPrivateMember = (host: NodeHost, ctx: EffectContext): Promise<void> =>
-  host.lifecycle.stop(launchOf(host.node, { name: host.node.id, client: 0, peer: 0 }, []), stop, ctx);
+  host.lifecycle.stop(
+    privateLaunch(host.node, { name: host.node.id, client: 0, peer: 0 }, []),
+    stopLimits,
+    ctx,
+  );
 
 export const artifactAbsent = (cluster: ClusterSpec, version: string): RollgateError =>
   new RollgateError(
@@ -92,18 +106,19 @@ async function start(
   const { args } = settingsOf(cluster);
   for (let attempt = 1; ; attempt++) {
     const [client = 0, peer = 0] = await freePorts(2);
-    const launch = launchOf(scratch, { name, client, peer }, args);
+    const launch = privateLaunch(scratch, { name, client, peer }, args);
     await software.install(version, artifact, launch, ctx);
     try {
       await lifecycle.start(launch, ctx);
     } catch (error) {
-      const taken = error instanceof RollgateError && error.message.includes('address already in use');
-      if (!taken || attempt === startAttempts) throw error;
+      const portInUse = error instanceof RollgateError && error.message.includes('address already in use');
+      if (!portInUse || attempt === startAttempts) throw error;
       continue;
     }
     return {
       ...cluster,
-      // Tokens of etcd's authentication are kept by this name, and one of the original is none here.
+      // The client caches authentication tokens by cluster name, and the original's token is invalid on the
+      // copy.
       name: `${cluster.name}-private-${client}`,
       settings: { ...cluster.settings, tls: undefined },
       nodes: [{ ...scratch, address: `127.0.0.1:${client}` }],
@@ -111,13 +126,13 @@ async function start(
   }
 }
 
-function launchOf(
+function privateLaunch(
   scratch: NodeSpec,
   { name, client, peer }: { name: string; client: number; peer: number },
   args: readonly string[],
 ): LaunchSpec {
   const directory = DataDirectory.parse(scratch.host) ?? '';
-  const [clientUrl, ownPeer] = [`http://127.0.0.1:${client}`, `http://127.0.0.1:${peer}`];
+  const [clientUrl, peerUrl] = [`http://127.0.0.1:${client}`, `http://127.0.0.1:${peer}`];
   return {
     executable: 'etcd',
     args: [
@@ -126,46 +141,47 @@ function launchOf(
       `--data-dir=${directory}`,
       `--listen-client-urls=${clientUrl}`,
       `--advertise-client-urls=${clientUrl}`,
-      `--listen-peer-urls=${ownPeer}`,
-      // The data has its own; these count only for a directory without data, which must not become a cluster.
-      `--initial-advertise-peer-urls=${ownPeer}`,
-      `--initial-cluster=${name}=${ownPeer}`,
+      `--listen-peer-urls=${peerUrl}`,
+      // etcd uses these flags only if the directory is empty. They prevent it from bootstrapping a cluster in
+      // that case.
+      `--initial-advertise-peer-urls=${peerUrl}`,
+      `--initial-cluster=${name}=${peerUrl}`,
       '--initial-cluster-state=existing',
     ],
-    env: isolated,
+    env: isolationEnv,
     stopSignal: 'SIGTERM',
   };
 }
 
-async function untilHealthy(
+async function waitUntilHealthy(
   { client, cluster, ctx }: EtcdContext,
   { node: scratch, lifecycle }: NodeHost,
 ): Promise<void> {
   const readHealth = async (): Promise<Observed<string>> => {
-    const launch = launchOf(scratch, { name: scratch.id, client: 0, peer: 0 }, []);
+    const launch = privateLaunch(scratch, { name: scratch.id, client: 0, peer: 0 }, []);
     const status = await lifecycle.status(launch, ctx);
-    if (status.kind === 'stopped') throw ended(scratch);
+    if (status.kind === 'stopped') throw exitedEarly(scratch);
     // An exceeded quota blocks only writes.
     return orUnknown(client.get(cluster, scratch.id, '/health?exclude=NOSPACE', { signal: ctx.signal }), ctx);
   };
   const isHealthy = (health: Observed<string>): boolean => valueOf(health)?.includes('"true"') === true;
-  const health = await poll(readHealth, isHealthy, { timeoutMs: healthyMs, pollMs }, ctx);
+  const health = await poll(readHealth, isHealthy, { timeoutMs: startTimeoutMs, pollMs }, ctx);
   if (isHealthy(health)) return;
   throw new RollgateError(
     'HOST_START_FAILED',
-    `the temporary etcd instance that verifies the copied data in ${DataDirectory.parse(scratch.host) ?? scratch.id} did not become healthy within ${duration(healthyMs)}: ${health.kind === 'known' ? health.value : health.reason}`,
+    `the temporary etcd instance that verifies the copied data in ${DataDirectory.parse(scratch.host) ?? scratch.id} did not become healthy within ${duration(startTimeoutMs)}: ${health.kind === 'known' ? health.value : health.reason}`,
     'Check the temporary etcd log (../log/node.log, relative to the copied data directory).',
   );
 }
 
-const ended = (scratch: NodeSpec): RollgateError =>
+const exitedEarly = (scratch: NodeSpec): RollgateError =>
   new RollgateError(
     'HOST_START_FAILED',
     `the temporary etcd instance that verifies the copied data in ${DataDirectory.parse(scratch.host) ?? scratch.id} exited during startup`,
     'Check the temporary etcd log (../log/node.log, relative to the copied data directory). The data may be corrupt or may have been written by a newer etcd version.',
   );
 
-/** Ports of the loopback interface that are free now, all different. */
+/** Returns distinct loopback ports that are currently free. */
 async function freePorts(count: number): Promise<readonly number[]> {
   const servers = Array.from({ length: count }, () => createServer());
   try {
@@ -177,9 +193,9 @@ async function freePorts(count: number): Promise<readonly number[]> {
 }
 
 /**
- * The data directory of a scratch node, made when it is not there. Files of ours are put there directly, so the
- * worker must be on the node's host.
- * @throws HOST_UNKNOWN also when the worker does not see the directory
+ * Creates a scratch node's data directory if necessary and returns its path. The worker writes to the
+ * directory directly, so it must run on the same host.
+ * @throws HOST_UNKNOWN if the directory cannot be created or the worker cannot access it.
  */
 export async function scratchDirectory(host: NodeHost, ctx: EffectContext): Promise<string> {
   await host.data.create(ctx);
@@ -190,20 +206,23 @@ export async function scratchDirectory(host: NodeHost, ctx: EffectContext): Prom
       return path;
     }
   } catch (error) {
-    throw notHere(host.node, messageOf(error), error);
+    throw inaccessible(host.node, messageOf(error), error);
   }
-  throw notHere(host.node, 'the directory does not exist');
+  throw inaccessible(host.node, 'the directory does not exist');
 }
 
-const notHere = (scratch: NodeSpec, why: string, cause?: unknown): RollgateError =>
+const inaccessible = (scratch: NodeSpec, reason: string, cause?: unknown): RollgateError =>
   new RollgateError(
     'HOST_UNKNOWN',
-    `the temporary directory for ${scratch.id} was created, but this worker cannot access it: ${why}`,
+    `the temporary directory for ${scratch.id} was created, but this worker cannot access it: ${reason}`,
     "Run the worker on the node's host, because snapshots are restored from the worker's local disk.",
     { cause },
   );
 
-/** Copy a file there for the node's user to read; flushed. Nothing of that name may be there. @returns its path */
+/**
+ * Copies a file into `directory` for the directory's owner, flushes it and returns its path. The target must
+ * not exist.
+ */
 export async function placeFile(from: string, directory: string, name: string): Promise<string> {
   const to = join(directory, name);
   await copyFile(from, to, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
@@ -211,13 +230,14 @@ export async function placeFile(from: string, directory: string, name: string): 
   return to;
 }
 
-/** Give a file of ours to the owner of the directory that it is in, and flush it. */
+/** Changes the owner of a file to the owner of its directory, and flushes the file. */
 export async function giveAway(path: string, directory: string): Promise<void> {
-  // The directory is the node's user's: a link in place of the file must not make us give away another one.
+  // The node's user controls the directory and could replace the file with a symbolic link to gain another
+  // file.
   const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);
   try {
-    const [own, owner] = [await file.stat(), await stat(directory)];
-    if (own.uid !== owner.uid || own.gid !== owner.gid) await file.chown(owner.uid, owner.gid);
+    const [current, owner] = [await file.stat(), await stat(directory)];
+    if (current.uid !== owner.uid || current.gid !== owner.gid) await file.chown(owner.uid, owner.gid);
     await file.sync();
   } finally {
     await file.close();

@@ -7,25 +7,33 @@ import { RollgateError } from '../../../core/index.js';
 import type { EtcdContext } from '../context.js';
 import { artifactAbsent } from './private-member.js';
 
-/** Of the SHA-256 that follows the data. */
+/*
+ * Downloads etcd snapshots, and checks and restores them with `etcdutl`, etcd's offline utility. Backups and
+ * cluster formation use this module.
+ */
+
+/** The length of the SHA-256 checksum at the end of a snapshot. */
 const digestBytes = 32;
-/** The data are pages; etcdutl knows by this that a digest follows (`hasChecksum` in etcdutl/snapshot/v3_snapshot.go). */
+/**
+ * The database size is a multiple of this value, which is how etcdutl detects a trailing checksum
+ * (`hasChecksum` in etcdutl/snapshot/v3_snapshot.go).
+ */
 const sectorBytes = 512;
-/** Between two parts of the stream. */
-const silenceMs = 30_000;
+/** The maximum wait between two chunks of the stream. */
+const chunkTimeoutMs = 30_000;
 
 const Part = z.looseObject({ blob: z.base64().default(''), remaining_bytes: z.coerce.number().default(0) });
 
 export interface SnapshotFile {
   readonly bytes: number;
-  /** Of the whole file. */
+  /** The digest of the entire file, including the trailing checksum. */
   readonly sha256: string;
 }
 
 /**
- * Stream a snapshot from one member to `path`, flushed and complete:
+ * Streams a snapshot from a member to `path`, flushes it and verifies its checksum. See
  * https://etcd.io/docs/v3.6/op-guide/recovery/#snapshotting-the-keyspace.
- * @throws Error when what came is not a whole snapshot; nothing is left at `path` then
+ * @throws Error if the snapshot is incomplete or corrupt. The file is then deleted.
  */
 export async function fetchSnapshot(
   { client, cluster, ctx }: EtcdContext,
@@ -33,12 +41,12 @@ export async function fetchSnapshot(
   path: string,
 ): Promise<SnapshotFile> {
   await rm(path, { force: true });
-  // It holds everything that the cluster does.
+  // The snapshot contains all of the cluster's data, so only its owner may read it.
   const file = await open(path, 'wx', 0o600);
   try {
     try {
       let bytes = 0;
-      const options = { signal: ctx.signal, timeoutMs: silenceMs };
+      const options = { signal: ctx.signal, timeoutMs: chunkTimeoutMs };
       for await (const part of client.stream(cluster, node, '/v3/maintenance/snapshot', {}, Part, options)) {
         const blob = Buffer.from(part.blob, 'base64');
         await file.writeFile(blob);
@@ -49,15 +57,15 @@ export async function fetchSnapshot(
     } finally {
       await file.close();
     }
-    return await inspectSnapshot(path, ctx);
+    return await verifyChecksum(path, ctx);
   } catch (error) {
     await rm(path, { force: true });
     throw error;
   }
 }
 
-/** @throws Error when it is not a whole snapshot */
-async function inspectSnapshot(path: string, ctx: EffectContext): Promise<SnapshotFile> {
+/** @throws Error if the file is truncated or does not match its trailing checksum. */
+async function verifyChecksum(path: string, ctx: EffectContext): Promise<SnapshotFile> {
   const { size } = await stat(path);
   const dataBytes = size - digestBytes;
   if (dataBytes <= 0 || dataBytes % sectorBytes !== 0) {
@@ -65,30 +73,30 @@ async function inspectSnapshot(path: string, ctx: EffectContext): Promise<Snapsh
       `snapshot ${path} is incomplete: it has ${size} bytes (expected a multiple of ${sectorBytes} bytes, plus a ${digestBytes}-byte checksum)`,
     );
   }
-  const whole = createHash('sha256');
-  const data = createHash('sha256');
+  const fileHash = createHash('sha256');
+  const dataHash = createHash('sha256');
   let read = 0;
   let tail = Buffer.alloc(0);
   for await (const chunk of createReadStream(path, { highWaterMark: 1024 * 1024 })) {
     const part = chunk as Buffer;
-    whole.update(part);
-    const ofData = Math.max(0, Math.min(part.length, dataBytes - read));
-    data.update(part.subarray(0, ofData));
-    tail = Buffer.concat([tail, part.subarray(ofData)]);
+    fileHash.update(part);
+    const dataLength = Math.max(0, Math.min(part.length, dataBytes - read));
+    dataHash.update(part.subarray(0, dataLength));
+    tail = Buffer.concat([tail, part.subarray(dataLength)]);
     read += part.length;
     ctx.signal.throwIfAborted();
     ctx.heartbeat({ checking: path, bytes: read });
   }
-  const found = data.digest();
-  if (!found.equals(tail)) {
+  const computed = dataHash.digest();
+  if (!computed.equals(tail)) {
     throw new Error(
-      `checksum mismatch in snapshot ${path}: stored ${tail.toString('hex')}, computed ${found.toString('hex')}`,
+      `checksum mismatch in snapshot ${path}: stored ${tail.toString('hex')}, computed ${computed.toString('hex')}`,
     );
   }
-  return { bytes: size, sha256: whole.digest('hex') };
+  return { bytes: size, sha256: fileHash.digest('hex') };
 }
 
-/** Where etcdutl runs: as the user of `node`, on its host. */
+/** Selects the etcdutl version and the host on which it runs, as the node's user. */
 export interface Etcdutl {
   readonly host: NodeHost;
   readonly cluster: ClusterSpec;
@@ -96,24 +104,24 @@ export interface Etcdutl {
 }
 
 const baseMs = 60_000;
-/** It reads and hashes everything; slower than this per second is a disk in trouble. */
+/** etcdutl reads and hashes the entire database. Throughput below this rate indicates a disk problem. */
 const bytesPerSecond = 10 * 1024 * 1024;
 
 export const toolTimeoutMs = (bytes: number): number => baseMs + Math.ceil(bytes / bytesPerSecond) * 1000;
 
 const DbStatus = z.looseObject({
   revision: z.number(),
-  /** Of the data; empty before 3.6. */
+  /** The storage version, which is empty before etcd 3.6. */
   version: z.string().default(''),
 });
 type DbStatus = z.infer<typeof DbStatus>;
 
 /**
- * Check the b+tree of a snapshot or of a member's `snap/db` and read its last revision. It is opened for reading
- * only, and it waits as long as a running etcd has it open: then it is timed out, HOST_UNKNOWN.
- * Its count of keys is not used: before 3.6 it counts the entries of all buckets, members among them.
- * https://etcd.io/docs/v3.6/op-guide/recovery/#snapshotting-the-keyspace
- * @throws SYSTEM_REFUSED with its words when the file is damaged, HOST_UNKNOWN
+ * Checks the B+tree of a snapshot or of a member's `snap/db` and returns its last revision. etcdutl opens the
+ * file read-only and blocks while a running etcd has it open. The reported key count is ignored, because
+ * before 3.6 it includes internal buckets such as the member list. See
+ * https://etcd.io/docs/v3.6/op-guide/recovery/#snapshotting-the-keyspace.
+ * @throws SYSTEM_REFUSED if the file is corrupt, or HOST_UNKNOWN on a timeout or host failure.
  */
 export async function dbStatus(
   tool: Etcdutl,
@@ -121,14 +129,14 @@ export async function dbStatus(
   timeoutMs: number,
   ctx: EffectContext,
 ): Promise<DbStatus> {
-  const said = await run(tool, ['snapshot', 'status', path, '--write-out=json'], timeoutMs, ctx);
-  return DbStatus.parse(JSON.parse(said));
+  const output = await runEtcdutl(tool, ['snapshot', 'status', path, '--write-out=json'], timeoutMs, ctx);
+  return DbStatus.parse(JSON.parse(output));
 }
 
 /**
- * Make `dataDir`, which must be absent or empty, the data of a new one-member cluster:
+ * Restores a snapshot as a new single-member cluster in `dataDir`, which must be absent or empty. See
  * https://etcd.io/docs/v3.6/op-guide/recovery/#restoring-a-cluster.
- * @throws SYSTEM_REFUSED with its words, HOST_UNKNOWN
+ * @throws SYSTEM_REFUSED with etcdutl's output, or HOST_UNKNOWN.
  */
 export async function restoreSnapshot(
   tool: Etcdutl,
@@ -153,10 +161,10 @@ export async function restoreSnapshot(
     `--initial-cluster-token=${token}`,
     `--data-dir=${dataDir}`,
   ];
-  await run(tool, args, timeoutMs, ctx);
+  await runEtcdutl(tool, args, timeoutMs, ctx);
 }
 
-async function run(
+async function runEtcdutl(
   { host, cluster, version }: Etcdutl,
   args: readonly string[],
   timeoutMs: number,
@@ -169,9 +177,9 @@ async function run(
   if (code === 0) return stdout;
   throw new RollgateError(
     'SYSTEM_REFUSED',
-    `"etcdutl ${args.slice(0, 3).join(' ')}" (version ${version}) failed with exit code ${code}: ${lastWords(stderr || stdout)}`,
+    `"etcdutl ${args.slice(0, 3).join(' ')}" (version ${version}) failed with exit code ${code}: ${outputTail(stderr || stdout)}`,
     'Check that the file is an intact etcd database and that there is enough free disk space, then retry.',
   );
 }
 
-const lastWords = (text: string): string => text.trim().slice(-1000);
+const outputTail = (text: string): string => text.trim().slice(-1000);

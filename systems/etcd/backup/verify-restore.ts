@@ -9,78 +9,80 @@ import { placeFile, scratchDirectory, stopPrivateMember, withPrivateMember } fro
 import type { Etcdutl, SnapshotFile } from './snapshot-file.js';
 import { dbStatus, restoreSnapshot, toolTimeoutMs } from './snapshot-file.js';
 
-/** Where a snapshot was taken. */
+/** The live member from which a snapshot was taken. */
 export interface Source extends EtcdOperation {
   readonly node: NodeId;
   readonly version: string;
 }
 
-type Restore =
+type RestoreResult =
   | { readonly kind: 'same'; readonly content: string }
-  | { readonly kind: 'different'; readonly seen: string }
-  /** The original has been compacted since, so that nothing can be compared; a new snapshot can. */
-  | { readonly kind: 'inconclusive'; readonly seen: string };
+  | { readonly kind: 'different'; readonly reason: string }
+  /** The live member was compacted after the snapshot, so only a new snapshot can be compared. */
+  | { readonly kind: 'inconclusive'; readonly reason: string };
 
 export const programNames = ['etcd', 'etcdutl'] as const;
 
-/** The peer address in a restored copy that nobody else ever sees. */
-const nobody = { name: 'restored', peerUrl: 'http://127.0.0.1:2380', token: 'rollgate-restored' };
+/** A placeholder identity for the restored copy. No peer ever connects to this address. */
+const identity = { name: 'restored', peerUrl: 'http://127.0.0.1:2380', token: 'rollgate-restored' };
 
 /**
- * Restore a snapshot, start a member on it where nobody reaches it, and compare its data with what the original has at
- * the same revision. Nothing of it is left.
- * @throws SYSTEM_REFUSED with the words of etcdutl, HOST_START_FAILED, HOST_UNKNOWN
+ * Verifies a backup with a test restore. It restores the snapshot into a temporary directory (a scratch
+ * node), starts an isolated etcd on it, and compares its hash with the live member's at the same revision.
+ * The process and the temporary files are removed afterward.
+ * @throws SYSTEM_REFUSED with etcdutl's output, HOST_START_FAILED or HOST_UNKNOWN.
  */
 export async function verifyRestore(
   source: Source,
   snapshot: SnapshotFile & { readonly path: string },
-): Promise<Restore> {
+): Promise<RestoreResult> {
   const { client, host: hostOf, version, ctx } = source;
   const spec = nodeSpec(source.cluster, source.node);
   const origin = hostOf(spec);
   const scratch = hostOf(origin.scratch.node('restored'));
   const files = hostOf(origin.scratch.node('restored-from'));
-  const clear = async (context: EffectContext) => {
+  const cleanUp = async (context: EffectContext) => {
     await stopPrivateMember(scratch, context);
     await scratch.copies.removeScratch(context);
     await files.copies.removeScratch(context);
   };
-  await clear(ctx);
+  await cleanUp(ctx);
   try {
     const directory = await scratchDirectory(files, ctx);
     const copy = { names: programNames, directory: join(directory, 'programs') };
-    const programs = await origin.scratch.fetchBinaries(
+    const binaries = await origin.scratch.fetchBinaries(
       version,
       source.cluster.artifacts[version],
       copy,
       ctx,
     );
-    const cluster = { ...source.cluster, artifacts: { [version]: programs } };
+    const cluster = { ...source.cluster, artifacts: { [version]: binaries } };
     const tool: Etcdutl = { host: files, cluster, version };
     const path = await placeFile(snapshot.path, directory, 'snapshot.db');
     const dataDir = await scratchDirectory(scratch, ctx);
     const timeoutMs = toolTimeoutMs(snapshot.bytes);
-    await restoreSnapshot(tool, { path, dataDir, timeoutMs, ...nobody }, ctx);
+    await restoreSnapshot(tool, { path, dataDir, timeoutMs, ...identity }, ctx);
     const saved = await dbStatus(tool, path, timeoutMs, ctx);
     const restored = await dbStatus(tool, `${dataDir}/member/snap/db`, timeoutMs, ctx);
     if (saved.revision !== restored.revision) {
-      const seen = `the snapshot is at revision ${saved.revision}, but the restored copy is at revision ${restored.revision}`;
-      return { kind: 'different', seen };
+      const reason = `the snapshot is at revision ${saved.revision}, but the restored copy is at revision ${restored.revision}`;
+      return { kind: 'different', reason };
     }
-    const options = { version, name: nobody.name };
+    const options = { version, name: identity.name };
     return await withPrivateMember({ client, cluster, ctx }, scratch, options, (member) =>
       compare(source, member, saved.revision),
     );
   } finally {
-    await clear({ ...ctx, signal: AbortSignal.timeout(120_000) });
+    await cleanUp({ ...ctx, signal: AbortSignal.timeout(120_000) });
   }
 }
 
-async function compare(source: Source, copy: PrivateMember, lastRevision: number): Promise<Restore> {
+async function compare(source: Source, copy: PrivateMember, lastRevision: number): Promise<RestoreResult> {
   try {
     const first = await readHash(copy, copy.node, 0);
-    // The last key of the file gives the revision, and not the running copy, whose leases may end. Nothing was ever
-    // written at revision 1; a compaction may have removed the deletion that was last.
+    // Use the file's revision, because expiring leases can advance the running copy. The file reports the
+    // revision of its last key, which is too low for an empty keyspace (revision 1) or if compaction removed
+    // a final deletion.
     const revision = Math.max(1, lastRevision, first.compactRevision);
     const { compactRevision } = first;
     const live = await hashAt(source, source.node, { revision, compactRevision });
@@ -89,33 +91,33 @@ async function compare(source: Source, copy: PrivateMember, lastRevision: number
       await compactCopy(copy, live.compactRevision);
     }
     const at = { revision, compactRevision: live.compactRevision };
-    const own = await hashAt(copy, copy.node, at);
-    const seen = `${source.node} has ${hashText(live)}, but the restored snapshot has ${hashText(own)}`;
-    switch (sameHash(live, own)) {
+    const restored = await hashAt(copy, copy.node, at);
+    const reason = `${source.node} has ${hashText(live)}, but the restored snapshot has ${hashText(restored)}`;
+    switch (sameHash(live, restored)) {
       case true:
         return { kind: 'same', content: `revision ${revision}, ${keys} keys` };
       case false:
-        return { kind: 'different', seen };
+        return { kind: 'different', reason };
       case undefined:
-        return { kind: 'inconclusive', seen };
+        return { kind: 'inconclusive', reason };
     }
   } catch (error) {
-    // "required revision has been compacted", by the original: it goes on while we compare.
+    // The live member was compacted during the comparison ("required revision has been compacted").
     if (error instanceof EtcdError && error.code === grpcCode.outOfRange) {
       return {
         kind: 'inconclusive',
-        seen: `could not compare ${source.node} with the restored snapshot: ${error.message}`,
+        reason: `could not compare ${source.node} with the restored snapshot: ${error.message}`,
       };
     }
     throw error;
   }
 }
 
-/** For messages of the caller. */
-export const unverified = (path: string, seen: string, cause?: unknown): RollgateError =>
+/** Returns the error for a snapshot that could not be verified. */
+export const unverified = (path: string, reason: string, cause?: unknown): RollgateError =>
   new RollgateError(
     'BACKUP_UNVERIFIED',
-    `could not verify snapshot ${path}: ${seen}`,
+    `could not verify snapshot ${path}: ${reason}`,
     cause instanceof RollgateError
       ? cause.remedy
       : 'Check that the etcd members are healthy and that the worker and the members have enough free disk space, then retry.',

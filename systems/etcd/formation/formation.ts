@@ -24,8 +24,12 @@ import { fingerprint, requireStopped, takeSnapshot } from './snapshot.js';
 import { databaseOf, readStored } from './stored.js';
 
 /**
- * From a standalone etcd to the first member of a cluster, by snapshot and restore:
- * https://etcd.io/docs/v3.6/op-guide/recovery/. The worker must be on the host of the seed.
+ * Creates the operations of cluster formation, which turns a standalone etcd into the first member (the seed)
+ * of a new cluster. See https://etcd.io/docs/v3.6/op-guide/recovery/.
+ *
+ * The run snapshots the stopped standalone node, restores the snapshot into a temporary directory, and
+ * verifies it. `finalize` then swaps the restored data in and keeps the original, and `discard` abandons the
+ * attempt. The worker must run on the seed's host.
  */
 export function createFormation(deps: EtcdDeps): FormationFacet {
   return {
@@ -39,43 +43,46 @@ export function createFormation(deps: EtcdDeps): FormationFacet {
 }
 
 /**
- * Two renames, with a record before them: whoever comes after a crash, in whichever run, goes on with the same names.
- * While the seed is at its scratch place, the node's place holds the standalone or nothing.
+ * Moves the standalone data aside and the restored data into its place. A milestone file records the
+ * directory names first, so that any later run can finish after a crash. Until the second rename, the node's
+ * data directory contains either the standalone data or nothing.
  */
 const finalizeSeed =
   (deps: EtcdDeps): FormationFacet['finalize'] =>
   async (cluster, seed, version, ctx) => {
-    const places = placesOf({ ...deps, cluster, ctx }, seed);
-    const { host, node } = places;
-    const files = await filesDirectory(places);
-    if (files === undefined) throw missing(places, 'the snapshot');
+    const workspace = placesOf({ ...deps, cluster, ctx }, seed);
+    const { host, node } = workspace;
+    const files = await filesDirectory(workspace);
+    if (files === undefined) throw missing(workspace, 'the snapshot');
     const { suffix, kept } =
-      (await readMilestone(files, finalizing)) ?? (await begin(places, files, version));
+      (await readMilestone(files, finalizing)) ?? (await beginFinalize(workspace, files, version));
 
-    const isInScratch = await hasData(places.seed, ctx);
+    const isInScratch = await hasData(workspace.seed, ctx);
     const isInPlace = await hasData(host, ctx);
     if (isInScratch && isInPlace) await host.data.moveAside(suffix, launch(cluster, seed), ctx);
-    if (isInScratch || !isInPlace) await places.seed.copies.moveTo(node, ctx);
-    await requireSeed(places);
+    if (isInScratch || !isInPlace) await workspace.seed.copies.moveTo(node, ctx);
+    await requireSeed(workspace);
     return { kept };
   };
 
-/** Everything is looked at once more before anything of the standalone's is touched. */
-async function begin(
-  places: Places,
+/**
+ * Rechecks all preconditions before the standalone data is moved, then records where that data will be kept.
+ */
+async function beginFinalize(
+  workspace: Places,
   files: string,
   version: string,
 ): Promise<{ suffix: string; kept: string }> {
-  const { cluster, host, ctx } = places;
+  const { cluster, host, ctx } = workspace;
   const snapshot = await readMilestone(files, snapshotTaken);
   const restored = await readMilestone(files, seedRestored);
-  const seedFacts = await places.seed.data.inspect(ctx);
+  const seedFacts = await workspace.seed.data.inspect(ctx);
   if (snapshot === undefined || restored?.sha256 !== snapshot.sha256 || seedFacts === undefined) {
-    throw missing(places, 'the restored data for the first member');
+    throw missing(workspace, 'the restored data for the first member');
   }
-  await requireStopped(places);
+  await requireStopped(workspace);
   const standalone = await host.data.inspect(ctx);
-  if (standalone === undefined) throw missing(places, "the standalone node's data");
+  if (standalone === undefined) throw missing(workspace, "the standalone node's data");
   if ((await fingerprint(standalone.path)) !== snapshot.fingerprint) {
     throw new RollgateError(
       'SYSTEM_REFUSED',
@@ -83,7 +90,7 @@ async function begin(
       'Keep the standalone node stopped, and run the cluster formation again to take a new snapshot.',
     );
   }
-  const tool = { host: places.files, cluster, version };
+  const tool = { host: workspace.files, cluster, version };
   await dbStatus(tool, databaseOf(seedFacts.path), toolTimeoutMs(seedFacts.bytes), ctx);
   const suffix = `standalone-${ctx.runId}`;
   const record = { suffix, kept: `${standalone.path}.${suffix}` };
@@ -91,6 +98,7 @@ async function begin(
   return record;
 }
 
+/** Verifies that the node's data directory now lists the seed as its only member. */
 async function requireSeed({ cluster, host, node, ctx }: Places): Promise<void> {
   const path = (await host.data.inspect(ctx))?.path ?? '';
   const stored = await readStored(path);
@@ -104,25 +112,38 @@ async function requireSeed({ cluster, host, node, ctx }: Places): Promise<void> 
   );
 }
 
-/** A formation that was finalized is left as it is; one that was on its way to it is taken back. */
+/**
+ * Reverts an interrupted finalization and deletes the temporary data. Does nothing if finalization is
+ * complete.
+ */
 const discardSeed =
   (deps: EtcdDeps): FormationFacet['discard'] =>
   async (cluster, seed, ctx) => {
-    const places = placesOf({ ...deps, cluster, ctx }, seed);
-    const { host, node } = places;
-    const files = await filesDirectory(places);
+    const workspace = placesOf({ ...deps, cluster, ctx }, seed);
+    const { host, node } = workspace;
+    const files = await filesDirectory(workspace);
     const record = await readMilestone(files, finalizing);
     if (files !== undefined && record !== undefined) {
       const isInPlace = await hasData(host, ctx);
-      if (isInPlace && !(await hasData(places.seed, ctx))) return;
-      if (!isInPlace) await deps.host(at(node, record.kept)).copies.moveTo(node, ctx);
+      if (isInPlace && !(await hasData(workspace.seed, ctx))) return;
+      if (!isInPlace) await deps.host(withDataDir(node, record.kept)).copies.moveTo(node, ctx);
       await forgetMilestone(files, finalizing);
     }
-    for (const scratch of [places.copy, places.look, places.inspected]) await stopPrivateMember(scratch, ctx);
-    // Our records last, so that a call after a crash knows what this one knew.
-    for (const scratch of [places.copy, places.look, places.inspected, places.seed, places.files]) {
+    for (const scratch of [workspace.snapshotCopy, workspace.seedCopy, workspace.inspectionCopy])
+      await stopPrivateMember(scratch, ctx);
+    // Delete the milestones (`files`) last, so that a retry after a crash can still read them.
+    for (const scratch of [
+      workspace.snapshotCopy,
+      workspace.seedCopy,
+      workspace.inspectionCopy,
+      workspace.seed,
+      workspace.files,
+    ]) {
       await scratch.copies.removeScratch(ctx);
     }
   };
 
-const at = (node: NodeSpec, dataDir: string): NodeSpec => ({ ...node, host: { ...node.host, dataDir } });
+const withDataDir = (node: NodeSpec, dataDir: string): NodeSpec => ({
+  ...node,
+  host: { ...node.host, dataDir },
+});

@@ -11,22 +11,27 @@ import { type Places, placesOf } from './places.js';
 import { answers, bytesForCopy } from './snapshot.js';
 import { databaseOf, readStored, type Stored } from './stored.js';
 
+/**
+ * The findings about the data: its release series, its members, whether it is intact (`coherent`), and a
+ * summary.
+ */
 type Content = Pick<StandaloneView, 'series' | 'members' | 'coherent' | 'content'>;
 
 /**
- * A running standalone is asked; the files of a stopped one are read, and a copy of it is started to see that its
- * log can be read as well. The original is opened for reading only.
+ * Inspects a standalone etcd for the plan that turns it into a cluster. A running node is queried. For a
+ * stopped node, the files are read and a temporary copy is started to prove that the WAL is readable too. The
+ * original data is never modified.
  */
 export const inspectStandalone =
   (deps: EtcdDeps): FormationFacet['inspect'] =>
   async (cluster, seed, ctx) => {
-    const places = placesOf({ ...deps, cluster, ctx }, seed);
-    const { host } = places;
+    const workspace = placesOf({ ...deps, cluster, ctx }, seed);
+    const { host } = workspace;
     const record = await host.data.readMode(ctx);
     const facts = await host.data.inspect(ctx);
     const mode = record?.mode ?? 'standalone';
-    const running = await isRunning(places);
-    const content = await contentOf(places, running, facts);
+    const running = await isRunning(workspace);
+    const content = await inspectContent(workspace, running, facts);
     const absent = unknown('the data directory does not exist');
     return {
       mode,
@@ -37,46 +42,46 @@ export const inspectStandalone =
     };
   };
 
-async function isRunning(places: Places): Promise<Observed<boolean>> {
-  const { cluster, node, host, ctx } = places;
+async function isRunning(workspace: Places): Promise<Observed<boolean>> {
+  const { cluster, node, host, ctx } = workspace;
   const status = await host.lifecycle.status(launch(cluster, node.id), ctx);
-  if (status.kind === 'running' || (await answers(places, node.id))) return known(true);
+  if (status.kind === 'running' || (await answers(workspace, node.id))) return known(true);
   return status.kind === 'unknown' ? unknown(status.reason) : known(false);
 }
 
-async function contentOf(
-  places: Places,
+async function inspectContent(
+  workspace: Places,
   running: Observed<boolean>,
-  facts: Facts | undefined,
+  facts: DirectoryFacts | undefined,
 ): Promise<Content> {
   if (running.kind === 'unknown')
-    return nothing(`could not determine whether the node is running: ${running.reason}`);
+    return unknownContent(`could not determine whether the node is running: ${running.reason}`);
   try {
-    if (running.value) return await asked(places, places.node.id);
-    if (facts === undefined || facts.empty) return nothing('the data directory is missing or empty');
-    return await read(places, facts);
+    if (running.value) return await inspectRunning(workspace, workspace.node.id);
+    if (facts === undefined || facts.empty) return unknownContent('the data directory is missing or empty');
+    return await inspectStopped(workspace, facts);
   } catch (error) {
-    places.ctx.signal.throwIfAborted();
-    return nothing(messageOf(error));
+    workspace.ctx.signal.throwIfAborted();
+    return unknownContent(messageOf(error));
   }
 }
 
-interface Facts {
+interface DirectoryFacts {
   readonly path: string;
   readonly bytes: number;
   readonly freeBytes: number;
   readonly empty: boolean;
 }
 
-const nothing = (reason: string): Content => ({
+const unknownContent = (reason: string): Content => ({
   series: unknown(reason),
   members: unknown(reason),
   coherent: unknown(reason),
   content: unknown(reason),
 });
 
-/** What a running member says, which reads all its data for the hash. */
-async function asked(etcd: EtcdContext, node: NodeId): Promise<Content> {
+/** Queries a running member. The hash is requested only to make etcd read all of its data. */
+async function inspectRunning(etcd: EtcdContext, node: NodeId): Promise<Content> {
   const { errors } = await readStatus(etcd, node);
   const series = await readClusterLevel(etcd, node);
   const members = await readMembers(etcd, node);
@@ -91,10 +96,14 @@ async function asked(etcd: EtcdContext, node: NodeId): Promise<Content> {
   };
 }
 
-async function read(places: Places, facts: Facts): Promise<Content> {
-  const { cluster, host, node, ctx } = places;
+/**
+ * Inspects a stopped node. A copy is started only if the data lists no other member, which the copy could
+ * otherwise contact.
+ */
+async function inspectStopped(workspace: Places, facts: DirectoryFacts): Promise<Content> {
+  const { cluster, host, node, ctx } = workspace;
   const stored = await readStored(facts.path);
-  const version = readableBy(
+  const version = selectVersion(
     Object.keys(cluster.artifacts),
     stored.series,
     await host.software.installedVersion(ctx),
@@ -110,29 +119,32 @@ async function read(places: Places, facts: Facts): Promise<Content> {
   };
   if (!stored.alone) return files;
   if (version === undefined)
-    return blind(files, `no version listed in spec.artifacts can read data from etcd ${stored.series ?? ''}`);
-  const missing = bytesForCopy(facts.bytes) - facts.freeBytes;
-  if (missing > 0)
-    return blind(files, `copying the data requires another ${missing} bytes of free disk space`);
+    return unverified(
+      files,
+      `no version listed in spec.artifacts can read data from etcd ${stored.series ?? ''}`,
+    );
+  const missingBytes = bytesForCopy(facts.bytes) - facts.freeBytes;
+  if (missingBytes > 0)
+    return unverified(files, `copying the data requires another ${missingBytes} bytes of free disk space`);
   try {
     const tool = { host, cluster, version };
     await dbStatus(tool, databaseOf(facts.path), toolTimeoutMs(facts.bytes), ctx);
-    await stopPrivateMember(places.inspected, ctx);
-    await host.copies.copyTo(places.inspected.node, launch(cluster, node.id), ctx);
+    await stopPrivateMember(workspace.inspectionCopy, ctx);
+    await host.copies.copyTo(workspace.inspectionCopy.node, launch(cluster, node.id), ctx);
     const options = { version, name: node.id };
-    const found = await withPrivateMember(places, places.inspected, options, (member) =>
-      asked(member, member.node),
+    const checked = await withPrivateMember(workspace, workspace.inspectionCopy, options, (member) =>
+      inspectRunning(member, member.node),
     );
-    return { ...files, coherent: found.coherent, content: found.content };
+    return { ...files, coherent: checked.coherent, content: checked.content };
   } catch (error) {
     ctx.signal.throwIfAborted();
-    return blind(files, messageOf(error));
+    return unverified(files, messageOf(error));
   } finally {
-    await places.inspected.copies.removeScratch({ ...ctx, signal: AbortSignal.timeout(120_000) });
+    await workspace.inspectionCopy.copies.removeScratch({ ...ctx, signal: AbortSignal.timeout(120_000) });
   }
 }
 
-const blind = (files: Content, reason: string): Content => ({
+const unverified = (files: Content, reason: string): Content => ({
   ...files,
   coherent: unknown(reason),
   content: unknown(reason),
@@ -143,15 +155,18 @@ const whyNotStarted = ({ members }: Stored): string =>
     ? 'the node was removed from a cluster and is missing from its own member list'
     : `the data was not checked because it belongs to a cluster with ${members.length} members`;
 
-/** The version that reads the data without changing more than it must: as installed, or of the same series, or later. */
-function readableBy(
+/**
+ * Selects the etcd version that changes the data least: the installed version, else the latest of the data's
+ * series, else the earliest later one.
+ */
+function selectVersion(
   versions: readonly string[],
   series: string | undefined,
   installed: string | undefined,
 ): string | undefined {
   if (installed !== undefined && versions.includes(installed)) return installed;
-  const later = versions
+  const compatible = versions
     .filter((v) => series === undefined || compareSeries(seriesOf(v) ?? '', series) >= 0)
     .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
-  return later.findLast((v) => seriesOf(v) === series) ?? later[0];
+  return compatible.findLast((v) => seriesOf(v) === series) ?? compatible[0];
 }

@@ -8,23 +8,29 @@ import { settingsOf } from '../client.js';
 import type { EtcdContext, EtcdOperation } from '../context.js';
 import { requireLogInside } from '../membership/start-member.js';
 
-/** The node that becomes the seed, and the scratch nodes where it is made. */
+/*
+ * The temporary directories and progress records of cluster formation, which turns a standalone etcd into the
+ * first member (the seed) of a cluster. Each directory is a scratch node: a disposable node on the same host.
+ * formation.ts describes the sequence.
+ */
+
+/** The node that becomes the seed, and the scratch nodes used to build its data. */
 export interface Places extends EtcdContext {
   readonly node: NodeSpec;
   readonly host: NodeHost;
-  /** A copy of the standalone, to take the snapshot from. */
-  readonly copy: NodeHost;
-  /** The snapshot and our records. */
+  /** A copy of the standalone data, from which the snapshot is taken. */
+  readonly snapshotCopy: NodeHost;
+  /** The directory for the snapshot and the milestone files. */
   readonly files: NodeHost;
-  /** The seed until it is put in its place. */
+  /** The restored data, until finalization moves it to the node's data directory. */
   readonly seed: NodeHost;
-  /** A copy of the seed, to look at it. */
-  readonly look: NodeHost;
-  /** A copy of the standalone, to look at it; apart, because a plan may be made at any time. */
-  readonly inspected: NodeHost;
+  /** A copy of the restored data, which is started for verification. */
+  readonly seedCopy: NodeHost;
+  /** A copy of the standalone data for planning. It is separate because a plan can run at any time. */
+  readonly inspectionCopy: NodeHost;
 }
 
-/** @throws SYSTEM_REFUSED where the log is kept apart from the data */
+/** @throws SYSTEM_REFUSED if the WAL is stored outside the data directory. */
 export function placesOf(etcd: EtcdOperation, seed: NodeId): Places {
   requireLogInside(settingsOf(etcd.cluster));
   const node = nodeSpec(etcd.cluster, seed);
@@ -34,15 +40,18 @@ export function placesOf(etcd: EtcdOperation, seed: NodeId): Places {
     ...etcd,
     node,
     host,
-    copy: scratch('formation-copy'),
+    snapshotCopy: scratch('formation-copy'),
     files: scratch('formation'),
     seed: scratch('formation-seed'),
-    look: scratch('formation-look'),
-    inspected: scratch('formation-inspected'),
+    seedCopy: scratch('formation-look'),
+    inspectionCopy: scratch('formation-inspected'),
   };
 }
 
-/** A record of ours that something has been reached; they are made in the order in which they stand here. */
+/**
+ * A JSON file that records a completed step. The milestones below are declared in the order in which they are
+ * written.
+ */
 interface Milestone<T> {
   readonly name: string;
   readonly schema: z.ZodType<T>;
@@ -53,7 +62,7 @@ const milestone = <T>(name: string, schema: z.ZodType<T>): Milestone<T> => ({ na
 export const snapshotTaken = milestone(
   'snapshot',
   z.strictObject({
-    /** Of the standalone's data when it was taken. */
+    /** The fingerprint of the standalone data directory at the time of the snapshot. */
     fingerprint: z.string(),
     version: z.string(),
     path: z.string(),
@@ -69,37 +78,42 @@ export const seedRestored = milestone(
   z.strictObject({ sha256: z.string(), version: z.string(), token: z.string(), peerUrl: z.string() }),
 );
 
-/** Written before the standalone's data is moved: from then on it must end in one of two ways. */
+/**
+ * This milestone is written before the standalone data is moved to `kept`. The swap must then be either
+ * completed or reverted.
+ */
 export const finalizing = milestone('finalize', z.strictObject({ suffix: z.string(), kept: z.string() }));
 
 const recordPath = (directory: string, { name }: { name: string }): string => join(directory, `${name}.json`);
 
-/** @param directory of {@link Places.files}. @returns `undefined` when it was not reached */
+/**
+ * Reads a milestone from the directory of {@link Workspace.files}. Returns undefined if it has not been
+ * reached.
+ */
 export const readMilestone = async <T>(
   directory: string | undefined,
-  of: Milestone<T>,
+  step: Milestone<T>,
 ): Promise<T | undefined> =>
-  directory === undefined ? undefined : readJson(recordPath(directory, of), of.schema);
+  directory === undefined ? undefined : readJson(recordPath(directory, step), step.schema);
 
-export const writeMilestone = <T>(directory: string, of: Milestone<T>, record: T): Promise<void> =>
-  writeJson(recordPath(directory, of), record);
+export const writeMilestone = <T>(directory: string, step: Milestone<T>, record: T): Promise<void> =>
+  writeJson(recordPath(directory, step), record);
 
-export const forgetMilestone = (directory: string, of: { name: string }): Promise<void> =>
-  rm(recordPath(directory, of), { force: true });
+export const forgetMilestone = (directory: string, step: { name: string }): Promise<void> =>
+  rm(recordPath(directory, step), { force: true });
 
-/** The directory of our records, if there is one. */
-export const filesDirectory = async (places: Places): Promise<string | undefined> =>
-  (await places.files.data.inspect(places.ctx))?.path;
+/** Returns the directory of the snapshot and the milestones, or undefined if it does not exist. */
+export const filesDirectory = async (workspace: Places): Promise<string | undefined> =>
+  (await workspace.files.data.inspect(workspace.ctx))?.path;
 
-/** Whether a node has data. */
 export async function hasData(host: NodeHost, ctx: EffectContext): Promise<boolean> {
   const facts = await host.data.inspect(ctx);
   return facts !== undefined && !facts.empty;
 }
 
-export const missing = (places: Places, what: string): RollgateError =>
+export const missing = (workspace: Places, item: string): RollgateError =>
   new RollgateError(
     'SYSTEM_REFUSED',
-    `cannot continue forming cluster ${places.cluster.name} on ${places.node.id}: ${what} is missing`,
+    `cannot continue forming cluster ${workspace.cluster.name} on ${workspace.node.id}: ${item} is missing`,
     'Run the cluster formation again. Completed work is detected and reused.',
   );

@@ -21,29 +21,38 @@ import {
   writeMilestone,
 } from './places.js';
 
+/*
+ * Restores and verifies the data of the seed, which is the first member of a cluster formed from a standalone
+ * etcd. formation.ts describes the sequence.
+ */
+
+/**
+ * Restores the snapshot into a temporary directory, unless an earlier attempt did so with the same
+ * parameters.
+ */
 export const restoreSeed =
   (deps: EtcdDeps): FormationFacet['restore'] =>
   async (cluster, seed, { version, snapshot, token }, ctx) => {
-    const places = placesOf({ ...deps, cluster, ctx }, seed);
-    const files = await filesDirectory(places);
-    if (files === undefined) throw missing(places, 'the snapshot');
+    const workspace = placesOf({ ...deps, cluster, ctx }, seed);
+    const files = await filesDirectory(workspace);
+    if (files === undefined) throw missing(workspace, 'the snapshot');
     const url = peerUrl(settingsOf(cluster), seed);
     const wanted = { sha256: snapshot.sha256, version, token, peerUrl: url };
-    const made = await readMilestone(files, seedRestored);
-    if (made !== undefined && JSON.stringify(made) === JSON.stringify(wanted)) {
-      if (await hasData(places.seed, ctx)) return;
-      // It has been put in its place.
+    const restored = await readMilestone(files, seedRestored);
+    if (restored !== undefined && JSON.stringify(restored) === JSON.stringify(wanted)) {
+      if (await hasData(workspace.seed, ctx)) return;
+      // Finalization has already moved the restored data to the node's data directory.
       if ((await readMilestone(files, finalizing)) !== undefined) return;
     }
     if ((await digestFile(snapshot.path, ctx)) !== snapshot.sha256) {
-      throw missing(places, `snapshot ${snapshot.path} with digest ${snapshot.sha256}`);
+      throw missing(workspace, `snapshot ${snapshot.path} with digest ${snapshot.sha256}`);
     }
     await forgetMilestone(files, seedRestored);
-    await places.seed.copies.removeScratch(ctx);
-    const dataDir = await scratchDirectory(places.seed, ctx);
+    await workspace.seed.copies.removeScratch(ctx);
+    const dataDir = await scratchDirectory(workspace.seed, ctx);
     const timeoutMs = toolTimeoutMs(snapshot.bytes);
     await restoreSnapshot(
-      { host: places.files, cluster, version },
+      { host: workspace.files, cluster, version },
       { path: join(files, 'snapshot.db'), dataDir, name: seed, peerUrl: url, token, timeoutMs },
       ctx,
     );
@@ -51,17 +60,17 @@ export const restoreSeed =
   };
 
 /**
- * A copy of the seed is started, not the seed: what is put in place is what was restored, to the byte, and a look
- * that was cut off has changed nothing of it.
+ * Checks that the restored data matches the snapshot's hash and lists only the seed. etcd runs on a copy, so
+ * the restored data stays byte-identical even if verification is interrupted.
  */
 export const verifySeed =
   (deps: EtcdDeps): FormationFacet['verify'] =>
   async (cluster, seed, { version, snapshot }, ctx) => {
     const url = peerUrl(settingsOf(cluster), seed);
     const required = `${snapshot.hash}; ${seed} (${url}) as the only member; a successful linearizable read`;
-    const places = placesOf({ ...deps, cluster, ctx }, seed);
+    const workspace = placesOf({ ...deps, cluster, ctx }, seed);
     const expected = parseHash(snapshot.hash);
-    if (expected === undefined || !(await hasData(places.seed, ctx))) {
+    if (expected === undefined || !(await hasData(workspace.seed, ctx))) {
       const observed =
         expected === undefined
           ? `could not parse the snapshot hash "${snapshot.hash}"`
@@ -69,16 +78,19 @@ export const verifySeed =
       return { verdict: 'unknown', observed, required };
     }
     try {
-      await stopPrivateMember(places.look, ctx);
-      await places.seed.copies.copyTo(places.look.node, launch(cluster, seed), ctx);
-      const found = await withPrivateMember(places, places.look, { version, name: seed }, (member) =>
-        look(member, expected),
+      await stopPrivateMember(workspace.seedCopy, ctx);
+      await workspace.seed.copies.copyTo(workspace.seedCopy.node, launch(cluster, seed), ctx);
+      const actual = await withPrivateMember(
+        workspace,
+        workspace.seedCopy,
+        { version, name: seed },
+        (member) => readSeedState(member, expected),
       );
-      await places.look.copies.removeScratch(ctx);
-      const same = sameHash(found.hash, expected);
-      const alone = found.members === `${seed} (${url})`;
+      await workspace.seedCopy.copies.removeScratch(ctx);
+      const same = sameHash(actual.hash, expected);
+      const alone = actual.members === `${seed} (${url})`;
       const verdict = same === undefined ? 'unknown' : same && alone ? 'pass' : 'hold';
-      const observed = `${hashText(found.hash)}; members: ${found.members}; key count from a linearizable read: ${found.keys}`;
+      const observed = `${hashText(actual.hash)}; members: ${actual.members}; key count from a linearizable read: ${actual.keys}`;
       return { verdict, observed, required };
     } catch (error) {
       ctx.signal.throwIfAborted();
@@ -87,12 +99,12 @@ export const verifySeed =
     }
   };
 
-async function look(
+async function readSeedState(
   member: PrivateMember,
-  at: KvHash,
+  expected: KvHash,
 ): Promise<{ hash: KvHash; members: string; keys: number }> {
-  const hash = await hashAt(member, member.node, at);
-  const keys = await countKeys(member, member.node, at.revision);
+  const hash = await hashAt(member, member.node, expected);
+  const keys = await countKeys(member, member.node, expected.revision);
   const members = await readMembers(member, member.node);
   const text = members.map((m) => `${m.name} (${m.peerUrls.join(', ')})`).join('; ');
   return { hash, members: text, keys };

@@ -30,65 +30,73 @@ import {
 import { databaseOf, requireAlone } from './stored.js';
 
 /**
- * The database file of a stopped etcd may lack its last writes, which are in its log (100 ms of them after a kill).
- * So an etcd is started on a copy, reads the log, and is asked for the snapshot.
+ * Takes the snapshot of a stopped standalone etcd from which a new cluster is formed (see formation.ts). The
+ * database file alone is not enough, because after a kill the last 100 ms of writes may exist only in the
+ * WAL. A temporary etcd therefore replays the WAL on a copy of the data and serves the snapshot.
  */
 export const takeSnapshot =
   (deps: EtcdDeps): FormationFacet['snapshot'] =>
   async (cluster, seed, version, ctx) => {
-    const places = placesOf({ ...deps, cluster, ctx }, seed);
-    const kept = await keptSnapshot(places);
-    if (kept !== undefined) return kept;
+    const workspace = placesOf({ ...deps, cluster, ctx }, seed);
+    const existing = await findReusableSnapshot(workspace);
+    if (existing !== undefined) return existing;
 
-    await requireStopped(places);
-    const { host } = places;
-    const dataDir = await requireRoom(places);
+    await requireStopped(workspace);
+    const { host } = workspace;
+    const dataDir = await requireSpaceForCopy(workspace);
     await requireAlone(seed, dataDir);
-    // Waits for the lock of a running etcd, and fails on a damaged file before anything is copied.
+    // This check blocks if a running etcd has locked the file, and detects corruption before anything is
+    // copied.
     const bytes = (await host.data.inspect(ctx))?.bytes ?? 0;
     await dbStatus({ host, cluster, version }, databaseOf(dataDir), toolTimeoutMs(bytes), ctx);
 
-    const taken = await fingerprint(dataDir);
-    await stopPrivateMember(places.copy, ctx);
-    await host.copies.copyTo(places.copy.node, launch(cluster, seed), ctx);
-    const files = await scratchDirectory(places.files, ctx);
-    const snapshot = await withPrivateMember(places, places.copy, { version, name: seed }, (member) =>
-      fetch(member, member.node, files),
+    const dataFingerprint = await fingerprint(dataDir);
+    await stopPrivateMember(workspace.snapshotCopy, ctx);
+    await host.copies.copyTo(workspace.snapshotCopy.node, launch(cluster, seed), ctx);
+    const files = await scratchDirectory(workspace.files, ctx);
+    const snapshot = await withPrivateMember(
+      workspace,
+      workspace.snapshotCopy,
+      { version, name: seed },
+      (member) => saveSnapshot(member, member.node, files),
     );
-    await places.copy.copies.removeScratch(ctx);
+    await workspace.snapshotCopy.copies.removeScratch(ctx);
     await forgetMilestone(files, seedRestored);
-    await writeMilestone(files, snapshotTaken, { ...snapshot, fingerprint: taken, version });
+    await writeMilestone(files, snapshotTaken, { ...snapshot, fingerprint: dataFingerprint, version });
     return snapshot;
   };
 
-async function fetch(etcd: EtcdContext, node: NodeId, files: string): Promise<SeedSnapshot> {
+async function saveSnapshot(etcd: EtcdContext, node: NodeId, files: string): Promise<SeedSnapshot> {
   const path = join(files, 'snapshot.db');
   const partial = `${path}.partial`;
   const hash = await readHash(etcd, node, 0);
   const keys = await countKeys(etcd, node, hash.revision);
   const file = await fetchSnapshot(etcd, node, partial);
-  // etcdutl reads it as the node's user.
+  // etcdutl reads the snapshot as the node's user.
   await giveAway(partial, files);
   await publish(partial, path);
   return { path, ...file, content: `revision ${hash.revision}, ${keys} keys`, hash: hashText(hash) };
 }
 
-/** One that was taken of the data as they are now, or before they were moved aside. */
-async function keptSnapshot(places: Places): Promise<SeedSnapshot | undefined> {
-  const { ctx } = places;
-  const files = await filesDirectory(places);
+/**
+ * Returns an earlier attempt's snapshot if it is intact, and either the data is unchanged or finalization has
+ * started.
+ */
+async function findReusableSnapshot(workspace: Places): Promise<SeedSnapshot | undefined> {
+  const { ctx } = workspace;
+  const files = await filesDirectory(workspace);
   const record = await readMilestone(files, snapshotTaken);
   if (record === undefined || (await digestFile(record.path, ctx)) !== record.sha256) return undefined;
   const { path, sha256, bytes, content, hash } = record;
   const snapshot = { path, sha256, bytes, content, hash };
   if ((await readMilestone(files, finalizing)) !== undefined) return snapshot;
-  const facts = await places.host.data.inspect(ctx);
+  const facts = await workspace.host.data.inspect(ctx);
   return facts !== undefined && (await fingerprint(facts.path)) === record.fingerprint ? snapshot : undefined;
 }
 
 /**
- * By names, sizes and times of change of all files below a directory: enough to see that an etcd has run on it,
- * which writes to its log as soon as it starts.
+ * Hashes the names, sizes and modification times of all files under a directory. This detects whether etcd
+ * has run on it, because etcd writes to its WAL at startup.
  */
 export async function fingerprint(directory: string): Promise<string> {
   const hash = createHash('sha256');
@@ -101,15 +109,18 @@ export async function fingerprint(directory: string): Promise<string> {
   return hash.digest('hex');
 }
 
-/** etcd lays out two files of its log, of 64 MB each, when it starts on a copy. */
-const logBytes = 128 * 1024 * 1024;
+/** etcd preallocates two WAL files of 64 MB each when it starts on a copy. */
+const walBytes = 128 * 1024 * 1024;
 
-/** What is needed beside a copy of the standalone's data. */
-export const bytesForCopy = (dataBytes: number): number => dataBytes + logBytes;
+/** Returns the free disk space required to copy the standalone data and start etcd on the copy. */
+export const bytesForCopy = (dataBytes: number): number => dataBytes + walBytes;
 
-/** @returns where the standalone's data is. @throws SYSTEM_REFUSED when there is none, or no room for a copy */
-async function requireRoom(places: Places): Promise<string> {
-  const { host, node, ctx } = places;
+/**
+ * Returns the path of the standalone data.
+ * @throws SYSTEM_REFUSED if there is no data or not enough free disk space for a copy.
+ */
+async function requireSpaceForCopy(workspace: Places): Promise<string> {
+  const { host, node, ctx } = workspace;
   const facts = await host.data.inspect(ctx);
   if (facts === undefined || facts.empty) {
     throw new RollgateError(
@@ -126,37 +137,37 @@ async function requireRoom(places: Places): Promise<string> {
   );
 }
 
-/** Whether an etcd answers at the address of a node, whoever started it. */
+/** Returns whether any etcd responds at the node's address, even one that rollgate did not start. */
 export async function answers(etcd: EtcdContext, node: NodeId): Promise<boolean> {
   try {
     await readStatus(etcd, node);
     return true;
   } catch (error) {
     etcd.ctx.signal.throwIfAborted();
-    // A refusal is an answer as well.
+    // An error response also proves that etcd is running.
     return !isUnreachable(error);
   }
 }
 
 /**
- * The host knows the processes that it started; a standalone that somebody else has started is seen by its answer
- * here, and by the lock on its database when that is read.
- * @throws SYSTEM_REFUSED, HOST_UNKNOWN
+ * Verifies that the standalone node is stopped. The host tracks only processes that rollgate started, so the
+ * address is checked too. The database lock provides a further check when etcdutl reads the file.
+ * @throws SYSTEM_REFUSED or HOST_UNKNOWN.
  */
-export async function requireStopped(places: Places): Promise<void> {
-  const { cluster, node, host, ctx } = places;
+export async function requireStopped(workspace: Places): Promise<void> {
+  const { cluster, node, host, ctx } = workspace;
   const status = await host.lifecycle.status(launch(cluster, node.id), ctx);
   if (status.kind === 'unknown') throw processUnknown(node.id, status.reason);
-  const seen =
+  const evidence =
     status.kind === 'running'
       ? `${node.id} is still running as process ${status.pid}`
-      : (await answers(places, node.id))
+      : (await answers(workspace, node.id))
         ? `etcd is still responding at ${node.address}, the address of ${node.id}`
         : undefined;
-  if (seen === undefined) return;
+  if (evidence === undefined) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
-    `${seen}. The standalone node must be stopped so that the snapshot contains every acknowledged write`,
+    `${evidence}. The standalone node must be stopped so that the snapshot contains every acknowledged write`,
     `Stop etcd on ${node.id} and make sure that nothing restarts it, then retry.`,
   );
 }

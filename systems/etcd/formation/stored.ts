@@ -5,24 +5,36 @@ import { messageOf, type NodeId, RollgateError } from '../../../core/index.js';
 import { memberIn } from '../same-server.js';
 import { seriesOf } from '../status.js';
 
+/*
+ * Reads the member list from the files of a stopped etcd, so that cluster formation can check that the node
+ * is standalone. No etcd tool does this without starting a member, so this module includes a minimal reader
+ * for bbolt, etcd's database format.
+ */
+
 export interface Stored extends StoredMembership {
-  /** Whether it is the only member of its own list. */
+  /** Whether the member list contains only the member that owns this data. */
   readonly alone: boolean;
 }
 
-/** Of a data directory: https://etcd.io/docs/v3.6/learning/persistent-storage-files/ */
+/**
+ * Returns the path of the database file. See https://etcd.io/docs/v3.6/learning/persistent-storage-files/.
+ */
 export const databaseOf = (dataDir: string): string => join(dataDir, 'member', 'snap', 'db');
 
-/** What the data of a stopped etcd says of itself. @throws Error when it cannot be read */
+/**
+ * Reads the membership from a stopped member's database and WAL.
+ * @throws Error if either cannot be read.
+ */
 export async function readStored(dataDir: string): Promise<Stored> {
   const stored = await readStoredMembership(databaseOf(dataDir));
-  const own = await memberIn(join(dataDir, 'member', 'wal'));
+  const ownerId = await memberIn(join(dataDir, 'member', 'wal'));
   const [first, ...others] = stored.members;
-  return { ...stored, alone: others.length === 0 && first?.id === own };
+  return { ...stored, alone: others.length === 0 && first?.id === ownerId };
 }
 
 /**
- * A copy of a member of a cluster must not be started: it would answer the others in the name of the original.
+ * Verifies that the data belongs to a standalone node. A copy of a cluster member must never be started,
+ * because it would respond to its peers under the original's identity.
  * @throws SYSTEM_REFUSED
  */
 export async function requireAlone(seed: NodeId, dataDir: string): Promise<Stored> {
@@ -47,13 +59,13 @@ export async function requireAlone(seed: NodeId, dataDir: string): Promise<Store
 }
 
 interface StoredMembership {
-  /** Of every member that the data knows, itself included. */
+  /** All members recorded in the database, normally including its owner. */
   readonly members: readonly {
     readonly id: string;
     readonly name: string;
     readonly peerUrls: readonly string[];
   }[];
-  /** The cluster version, as a series; `undefined`: none was decided. */
+  /** The cluster version as a release series, or undefined if etcd had not determined it. */
   readonly series: string | undefined;
 }
 
@@ -63,11 +75,7 @@ const StoredMember = z.looseObject({
   peerURLs: z.array(z.string()).default([]),
 });
 
-/**
- * What a stopped member's `snap/db` says of its cluster, from the buckets `members` and `cluster`:
- * https://etcd.io/docs/v3.6/learning/persistent-storage-files/. None of etcd's programs reads it without starting a
- * member, and a copy of a member of a cluster must not be started: it would speak for the original.
- */
+/** Reads the `members` and `cluster` buckets of a database file. */
 async function readStoredMembership(path: string): Promise<StoredMembership> {
   const [stored, cluster] = await readBuckets(path, ['members', 'cluster']);
   if (stored === undefined)
@@ -75,26 +83,31 @@ async function readStoredMembership(path: string): Promise<StoredMembership> {
   return {
     members: [...stored].map(([id, value]) => {
       const member = StoredMember.parse(JSON.parse(value.toString('utf8')));
-      // The key, because the id in the value has more digits than a number holds.
+      // Take the ID from the key, because the 64-bit ID in the JSON value loses precision as a number.
       return { id, name: member.name, peerUrls: member.peerURLs };
     }),
     series: seriesOf(cluster?.get('clusterVersion')?.toString('utf8') ?? ''),
   };
 }
 
-// The bbolt file format is defined in https://github.com/etcd-io/bbolt/blob/main/internal/common/page.go.
+// The bbolt file format is defined in https://github.com/etcd-io/bbolt/blob/main/internal/common/page.go. The
+// fields used here are little-endian and have these byte offsets:
+// - Page header: page ID 0, flags 8, element count 10, overflow page count 12.
+// - Meta: magic 0, version 4, page size 8, root page 16, transaction ID 48, FNV-1a checksum 56.
+// - Branch element: child page 8.
+// - Leaf element: flags 0, relative key offset 4, key length 8, value length 12.
 const magic = 0xed0cdaed;
 const formatVersion = 2;
 const headerBytes = 16;
 const metaBytes = 64;
 const elementBytes = 16;
-const isBranch = 0x01;
-const isLeaf = 0x02;
-const isBucket = 0x01;
-/** A tree of etcd's sizes is far less deep. */
-const deepest = 32;
-/** Of one page with what overflows of it; a value is at most 1.5 MiB by default. */
-const largestPage = 1024 * 1024 * 1024;
+const branchFlag = 0x01;
+const leafFlag = 0x02;
+const bucketFlag = 0x01;
+/** A valid etcd database is far shallower, so a deeper tree indicates corruption. */
+const maxDepth = 32;
+/** A sanity limit for a page including its overflow pages. By default, etcd limits a value to 1.5 MiB. */
+const maxPageBytes = 1024 * 1024 * 1024;
 
 interface Meta {
   readonly pageSize: number;
@@ -108,7 +121,6 @@ interface Entry {
   readonly bucket: boolean;
 }
 
-/** Read a database file. @throws Error when it is none, or is damaged where it was looked at */
 type Bucket = ReadonlyMap<string, Buffer>;
 
 /**
@@ -120,9 +132,9 @@ async function readBuckets(path: string, names: readonly string[]): Promise<(Buc
   try {
     const meta = await readMeta(file);
     const buckets = new Map<string, Bucket>();
-    for await (const { bucket, key, value } of entries(file, meta, meta.root, 0)) {
+    for await (const { bucket, key, value } of walkTree(file, meta, meta.root, 0)) {
       if (bucket && names.includes(key.toString()))
-        buckets.set(key.toString(), await contents(file, meta, value));
+        buckets.set(key.toString(), await readBucket(file, meta, value));
       if (buckets.size === names.length) break;
     }
     return names.map((name) => buckets.get(name));
@@ -131,32 +143,36 @@ async function readBuckets(path: string, names: readonly string[]): Promise<(Buc
   }
 }
 
-async function contents(file: FileHandle, meta: Meta, value: Buffer): Promise<Bucket> {
-  const found = new Map<string, Buffer>();
+async function readBucket(file: FileHandle, meta: Meta, value: Buffer): Promise<Bucket> {
+  const bucket = new Map<string, Buffer>();
   const root = value.readBigUInt64LE(0);
-  // A small bucket has its only page in its own entry.
-  const inside = root === 0n ? inPage(value.subarray(headerBytes)) : entries(file, meta, root, 0);
-  for await (const { key, value: of } of inside) found.set(key.toString(), of);
-  return found;
+  // A root page of 0 marks a small bucket whose only page is stored inline.
+  const children = root === 0n ? leafEntries(value.subarray(headerBytes)) : walkTree(file, meta, root, 0);
+  for await (const { key, value: data } of children) bucket.set(key.toString(), data);
+  return bucket;
 }
 
-/** There are two, written in turn; the one of the later transaction counts, unless its write was cut off. */
+/**
+ * Returns the valid meta page with the latest transaction. bbolt writes two alternately, so one survives a
+ * torn write.
+ */
 async function readMeta(file: FileHandle): Promise<Meta> {
-  const found: Meta[] = [];
-  // The second is one page on, and the size of a page is that of the system it was made on.
-  for (const at of [0, 4096, 8192, 16384, 32768, 65536]) {
+  const metas: Meta[] = [];
+  // The second meta page starts after one page, and the page size depends on the system that created the
+  // file.
+  for (const offset of [0, 4096, 8192, 16384, 32768, 65536]) {
     const buffer = Buffer.alloc(headerBytes + metaBytes);
-    // A file may end before a place where the second could be.
-    const { bytesRead } = await file.read(buffer, 0, buffer.length, at);
-    const meta = bytesRead === buffer.length ? metaOf(buffer.subarray(headerBytes)) : undefined;
-    if (meta) found.push(meta);
+    // A small file ends before the larger offsets.
+    const { bytesRead } = await file.read(buffer, 0, buffer.length, offset);
+    const meta = bytesRead === buffer.length ? parseMeta(buffer.subarray(headerBytes)) : undefined;
+    if (meta) metas.push(meta);
   }
-  const [best] = found.sort((a, b) => (a.transaction < b.transaction ? 1 : -1));
-  if (best) return best;
+  const [latest] = metas.sort((a, b) => (a.transaction < b.transaction ? 1 : -1));
+  if (latest) return latest;
   throw new Error('the file is not a bbolt database, or both of its meta pages are corrupt');
 }
 
-function metaOf(page: Buffer): Meta | undefined {
+function parseMeta(page: Buffer): Meta | undefined {
   if (page.readUInt32LE(0) !== magic || page.readUInt32LE(4) !== formatVersion) return undefined;
   if (fnv1a(page.subarray(0, 56)) !== page.readBigUInt64LE(56)) return undefined;
   return {
@@ -166,52 +182,52 @@ function metaOf(page: Buffer): Meta | undefined {
   };
 }
 
-async function* entries(file: FileHandle, meta: Meta, id: bigint, depth: number): AsyncGenerator<Entry> {
-  if (depth > deepest)
-    throw new Error(`the database file is corrupt: its B+tree is more than ${deepest} levels deep`);
+async function* walkTree(file: FileHandle, meta: Meta, id: bigint, depth: number): AsyncGenerator<Entry> {
+  if (depth > maxDepth)
+    throw new Error(`the database file is corrupt: its B+tree is more than ${maxDepth} levels deep`);
   const page = await readPage(file, meta, id);
   const flags = page.readUInt16LE(8);
-  if ((flags & isLeaf) !== 0) {
-    yield* inPage(page);
+  if ((flags & leafFlag) !== 0) {
+    yield* leafEntries(page);
     return;
   }
-  if ((flags & isBranch) === 0)
+  if ((flags & branchFlag) === 0)
     throw new Error(`database page ${id} is neither a branch page nor a leaf page`);
   for (let i = 0; i < page.readUInt16LE(10); i++) {
-    yield* entries(file, meta, page.readBigUInt64LE(headerBytes + i * elementBytes + 8), depth + 1);
+    yield* walkTree(file, meta, page.readBigUInt64LE(headerBytes + i * elementBytes + 8), depth + 1);
   }
 }
 
-function* inPage(page: Buffer): Generator<Entry> {
+function* leafEntries(page: Buffer): Generator<Entry> {
   for (let i = 0; i < page.readUInt16LE(10); i++) {
-    const at = headerBytes + i * elementBytes;
-    const [flags, position] = [page.readUInt32LE(at), page.readUInt32LE(at + 4)];
-    const [keyBytes, valueBytes] = [page.readUInt32LE(at + 8), page.readUInt32LE(at + 12)];
-    const start = at + position;
+    const offset = headerBytes + i * elementBytes;
+    const [flags, position] = [page.readUInt32LE(offset), page.readUInt32LE(offset + 4)];
+    const [keyBytes, valueBytes] = [page.readUInt32LE(offset + 8), page.readUInt32LE(offset + 12)];
+    const start = offset + position;
     if (start + keyBytes + valueBytes > page.length)
       throw new Error('a database entry extends beyond the end of its page');
     yield {
       key: page.subarray(start, start + keyBytes),
       value: page.subarray(start + keyBytes, start + keyBytes + valueBytes),
-      bucket: (flags & isBucket) !== 0,
+      bucket: (flags & bucketFlag) !== 0,
     };
   }
 }
 
 async function readPage(file: FileHandle, { pageSize }: Meta, id: bigint): Promise<Buffer> {
-  const at = Number(id) * pageSize;
-  const header = await readAt(file, at, headerBytes);
+  const offset = Number(id) * pageSize;
+  const header = await readAt(file, offset, headerBytes);
   if (header.readBigUInt64LE(0) !== id)
     throw new Error(`database page ${id} was not found at its expected offset`);
   const bytes = (header.readUInt32LE(12) + 1) * pageSize;
-  if (bytes > largestPage) throw new Error(`database page ${id} is larger than ${largestPage} bytes`);
-  return readAt(file, at, bytes);
+  if (bytes > maxPageBytes) throw new Error(`database page ${id} is larger than ${maxPageBytes} bytes`);
+  return readAt(file, offset, bytes);
 }
 
-async function readAt(file: FileHandle, at: number, bytes: number): Promise<Buffer> {
+async function readAt(file: FileHandle, offset: number, bytes: number): Promise<Buffer> {
   const buffer = Buffer.alloc(bytes);
-  const { bytesRead } = await file.read(buffer, 0, bytes, at);
-  if (bytesRead < bytes) throw new Error(`unexpected end of the database file at byte ${at + bytesRead}`);
+  const { bytesRead } = await file.read(buffer, 0, bytes, offset);
+  if (bytesRead < bytes) throw new Error(`unexpected end of the database file at byte ${offset + bytesRead}`);
   return buffer;
 }
 

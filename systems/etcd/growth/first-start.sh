@@ -1,23 +1,35 @@
-# The first start of a member, by us and not by its unit. `$1` what is to be done, `$2` the data directory, `$3` the id of the member. It
-# has a directory of that id inside, so that a worker that comes late finds nothing of a later one. Its process holds the lock there.
+# Manages the initial sync of a joining etcd member: a first start outside its systemd unit, during which it
+# receives the cluster's data. first-start.ts runs this script on the member's host.
+#
+# Arguments: ACTION DATA_DIR MEMBER_ID [ARG...]. Each action is described below. A nonzero exit code means
+# that the action failed.
+#
+# Each sync uses a subdirectory named after the member ID, so that a delayed worker cannot affect a later
+# attempt. etcd inherits a lock on the file `lock` there, which shows whether it is still running. flush.sh
+# provides `flush`, which syncs a path to disk.
 . ../../../shell/flush.sh
-what=$1 data=$2 own=$2/rollgate-joining-$3; shift 3
-runs() { [ -e "$own/lock" ] && ! flock -s -n "$own/lock" true; }
-signal() { ! runs || { kill -s "$1" "$(cat "$own/pid")"; flock -s -w 20 "$own/lock" true; }; }
-# A learner has confirmed nothing.
-end() { signal TERM || signal KILL || { echo "could not stop the etcd process in $own" >&2; exit 1; }; }
-case $what in
+action=$1 data=$2 staging=$2/rollgate-joining-$3; shift 3
+is_running() { [ -e "$staging/lock" ] && ! flock -s -n "$staging/lock" true; }
+signal() { ! is_running || { kill -s "$1" "$(cat "$staging/pid")"; flock -s -w 20 "$staging/lock" true; }; }
+# SIGKILL is safe, because no acknowledged write depends on a learner.
+stop_etcd() { signal TERM || signal KILL || { echo "could not stop the etcd process in $staging" >&2; exit 1; }; }
+case $action in
+  # Prints the member ID of each incomplete sync, one per line.
   list) find "$data/" -mindepth 1 -maxdepth 1 -name 'rollgate-joining-*' | sed 's/.*-//' ;;
-  # The program and its arguments follow; its configuration file, if any, is our input.
+  # Starts the command in ARG... in the background. Standard input is the configuration file, if any. The
+  # file `proxy` must exist, because it keeps the unit from starting etcd.
   begin)
     [ -f "$data/proxy" ] && [ ! -e "$data/member" ] || { echo "$data is not prepared for the initial sync" >&2; exit 1; }
-    umask 077; mkdir "$own" && cat >"$own/config" && exec 4>"$own/lock" && flock 4 || exit 1
-    setsid "$@" </dev/null >"$own/log" 2>&1 &
-    echo $! >"$own/pid" ;;
-  # `$1` after how many seconds without a write it gets nothing.
-  look)
-    if ! runs; then echo ended; elif find "$own" -type f ! -name log -newermt "-$1 seconds" | grep -q .; then echo works; else echo idle; fi
-    [ ! -e "$own/log" ] || grep -v '"level":"info"' "$own/log" | tail -n 3 | cut -c 1-500 ;;
-  place) end; [ ! -e "$own/data/member" ] || mv -T "$own/data/member" "$data/member" && [ -d "$data/member" ] && flush "$data/" && rm -rf "$own" ;;
-  drop) end; rm -rf "$own" ;;
+    umask 077; mkdir "$staging" && cat >"$staging/config" && exec 4>"$staging/lock" && flock 4 || exit 1
+    setsid "$@" </dev/null >"$staging/log" 2>&1 &
+    echo $! >"$staging/pid" ;;
+  # Prints `ended` (not running), `works` (wrote data within the last ARG seconds) or `idle`, followed by the
+  # last three log lines that are not informational.
+  status)
+    if ! is_running; then echo ended; elif find "$staging" -type f ! -name log -newermt "-$1 seconds" | grep -q .; then echo works; else echo idle; fi
+    [ ! -e "$staging/log" ] || grep -v '"level":"info"' "$staging/log" | tail -n 3 | cut -c 1-500 ;;
+  # Stops etcd and moves the synced data into DATA_DIR. Repeating this action is safe.
+  commit) stop_etcd; [ ! -e "$staging/data/member" ] || mv -T "$staging/data/member" "$data/member" && [ -d "$data/member" ] && flush "$data/" && rm -rf "$staging" ;;
+  # Stops etcd and deletes the incomplete data.
+  drop) stop_etcd; rm -rf "$staging" ;;
 esac

@@ -8,66 +8,81 @@ const script = program(import.meta.url, './first-start.sh');
 /** Describes each subcommand of the script for error messages. */
 const scriptActions = {
   begin: 'start etcd for the initial sync',
-  look: 'check the progress of the initial sync',
-  place: 'move the synced data into the data directory',
+  status: 'check the progress of the initial sync',
+  commit: 'move the synced data into the data directory',
   list: 'list incomplete initial syncs',
   drop: 'clean up an incomplete initial sync',
 } as const;
 
-/** A member that gets its data writes all the time. */
+/** A syncing member writes continuously, so this long without a write means that the sync has stalled. */
 export const idleSeconds = 120;
 
 /**
- * A member that joins must name exactly the members of that moment, and the state `existing`; its unit has what its owners have
- * written. So its first start is ours, with everything else as the unit has it, in a directory where the unit does not look. With data
- * etcd passes over its `initial-` settings: https://etcd.io/docs/v3.6/op-guide/configuration/#clustering. Ids are those of members.
+ * Controls the initial sync of a member that a systemd unit normally starts. `id` is always the etcd member
+ * ID.
+ *
+ * A joining member must list exactly the current members and use the cluster state `existing`, which the
+ * operator's unit does not guarantee. rollgate therefore performs the first start itself, in a staging
+ * directory and with the unit's other settings. Once data exists, etcd ignores the unit's `initial-*`
+ * settings. See https://etcd.io/docs/v3.6/op-guide/configuration/#clustering.
  */
 export function firstStartOn(host: NodeHost, ctx: EffectContext) {
-  const data = DataDirectory.parse(host.node.host) ?? '';
-  type More = Partial<Pick<ToolRun, 'args' | 'env' | 'input'>>;
-  const run = async (what: keyof typeof scriptActions, id: string, more: More = {}): Promise<string[]> => {
-    const args = ['-c', script, 'sh', what, data, id, ...(more.args ?? [])];
-    const tool = { ...more, artifact: '/bin', executable: 'sh', args, timeoutMs: 120_000 };
+  const dataDir = DataDirectory.parse(host.node.host) ?? '';
+  type RunOptions = Partial<Pick<ToolRun, 'args' | 'env' | 'input'>>;
+  const run = async (
+    action: keyof typeof scriptActions,
+    id: string,
+    options: RunOptions = {},
+  ): Promise<string[]> => {
+    const args = ['-c', script, 'sh', action, dataDir, id, ...(options.args ?? [])];
+    const tool = { ...options, artifact: '/bin', executable: 'sh', args, timeoutMs: 120_000 };
     const { code, stdout, stderr } = await host.exec.run(tool, ctx);
     if (code === 0) return stdout.split('\n').filter((line) => line !== '');
     throw new RollgateError(
       'HOST_UNKNOWN',
-      `node ${host.node.id}: could not ${scriptActions[what]} (exit code ${code}): ${stderr.trim()}`,
-      `Check the contents and permissions of ${data} on the host, then retry.`,
+      `node ${host.node.id}: could not ${scriptActions[action]} (exit code ${code}): ${stderr.trim()}`,
+      `Check the contents and permissions of ${dataDir} on the host, then retry.`,
     );
   };
-  const change = async (what: keyof typeof scriptActions, id: string, more?: More): Promise<void> => {
+  const claimAndRun = async (
+    action: keyof typeof scriptActions,
+    id: string,
+    options?: RunOptions,
+  ): Promise<void> => {
     await host.lock.claim(ctx);
-    await run(what, id, more);
+    await run(action, id, options);
   };
   return {
-    /** It goes on without us. */
+    /** Starts etcd in the background, where it continues even if the worker exits. */
     begin(id: string, unit: UnitStart, initialCluster: string): Promise<void> {
-      const own = `${data}/rollgate-joining-${id}`;
+      const staging = `${dataDir}/rollgate-joining-${id}`;
       const { args, env, file } = withSettings(unit, {
-        'data-dir': `${own}/data`,
+        'data-dir': `${staging}/data`,
         'initial-cluster': initialCluster,
         'initial-cluster-state': 'existing',
         'log-outputs': ['stderr'],
         'enable-log-rotation': false,
       });
-      const flags = file ? [`--config-file=${own}/config`] : args;
-      return change('begin', id, {
+      const flags = file ? [`--config-file=${staging}/config`] : args;
+      return claimAndRun('begin', id, {
         args: [unit.program, ...flags],
         env,
         input: file ? JSON.stringify(file) : '',
       });
     },
-    /** `ended` is also one that was never begun. */
-    async look(id: string) {
-      const [state, ...said] = await run('look', id, { args: [String(idleSeconds)] });
-      return { state: state as 'works' | 'idle' | 'ended', said: said.join('\n') };
+    /**
+     * Reports whether the sync is progressing (`works`), stalled (`idle`), or exited or never started
+     * (`ended`).
+     */
+    async status(id: string) {
+      const [state, ...logLines] = await run('status', id, { args: [String(idleSeconds)] });
+      return { state: state as 'works' | 'idle' | 'ended', logTail: logLines.join('\n') };
     },
-    /** End it, and give its data to the unit by one rename. */
-    place: (id: string) => change('place', id),
-    /** End and remove what is not whole. */
+    /** Stops etcd and moves its data into the unit's data directory with one atomic rename. */
+    commit: (id: string) => claimAndRun('commit', id),
+    /** Stops and deletes all incomplete syncs. */
     async dropAll(): Promise<void> {
-      for (const id of await run('list', '')) await change('drop', id);
+      for (const id of await run('list', '')) await claimAndRun('drop', id);
     },
   };
 }

@@ -9,31 +9,35 @@ import { observe } from '../observe.js';
 import { inspectGrowth } from './inspect.js';
 import { bar, join, leave, liftBar } from './under-unit.js';
 
-/** A node that is started as we say joins by its first start. One that has a unit is made whole before the unit may start it. */
+/**
+ * Implements `rollgate grow` for etcd. If rollgate starts the node itself, the node joins the cluster on its
+ * first start. If a systemd unit starts it, rollgate first syncs the data outside the unit and blocks the
+ * unit until the data is complete (see unit-join.ts).
+ */
 export function createGrowth(deps: EtcdDeps): GrowthFacet {
-  const plain = createMembership(deps);
-  const unitOf = (cluster: ClusterSpec, node: NodeId, ctx: EffectContext) =>
+  const direct = createMembership(deps);
+  const asUnitNode = (cluster: ClusterSpec, node: NodeId, ctx: EffectContext) =>
     deps.host(nodeSpec(cluster, node)).lifecycle.usesServiceConfig && { ...deps, cluster, node, ctx };
   return growthByMembership({
     host: deps.host,
     launch,
-    bar,
+    startBlocker: bar,
     observe: (cluster, ctx) => observe({ ...deps, cluster, ctx }),
-    inspect: (cluster, wanted, _seen, ctx) => inspectGrowth({ ...deps, cluster, ctx }, wanted),
+    inspect: (cluster, wanted, _state, ctx) => inspectGrowth({ ...deps, cluster, ctx }, wanted),
     membership: {
-      ...plain,
+      ...direct,
       addLearner(cluster, node, ctx) {
-        const unit = unitOf(cluster, node, ctx);
-        return unit ? join(unit) : plain.addLearner(cluster, node, ctx);
+        const unit = asUnitNode(cluster, node, ctx);
+        return unit ? join(unit) : direct.addLearner(cluster, node, ctx);
       },
       async startMember(cluster, node, ctx) {
-        const unit = unitOf(cluster, node, ctx);
+        const unit = asUnitNode(cluster, node, ctx);
         if (unit) await liftBar(unit);
-        await plain.startMember(cluster, node, ctx);
+        await direct.startMember(cluster, node, ctx);
       },
-      // The growth itself stops it, and sets its data aside.
+      // `growthByMembership` stops the node and moves its data aside afterward.
       async removeMember(cluster, node, _limits, ctx) {
-        const unit = unitOf(cluster, node, ctx);
+        const unit = asUnitNode(cluster, node, ctx);
         await (unit ? leave(unit) : unlist({ ...deps, cluster, ctx }, node));
       },
     },

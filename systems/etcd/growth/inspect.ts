@@ -21,21 +21,24 @@ import { requireLogInside } from '../membership/start-member.js';
 import { textOf } from '../process.js';
 import { unitObstacles } from './unit-obstacles.js';
 
-interface Look extends EtcdOperation {
+interface Inspection extends EtcdOperation {
   readonly wanted: WantedGrowth;
   readonly list: PrimaryView;
 }
 
-/** What would keep a node from joining. Rights, and the restart of the members, are tried for every plan. */
+/**
+ * Runs the etcd preflight checks for `rollgate grow`: the configuration, connectivity and free disk space of
+ * each joining node. Privileges and member restarts are not checked here, because every plan checks them.
+ */
 export async function inspectGrowth(
   etcd: EtcdOperation,
   wanted: WantedGrowth,
 ): Promise<Pick<GrowthProspect, 'obstacles' | 'effects'>> {
-  const known = withOnly(etcd.cluster, [...wanted.members, ...wanted.rebuild, ...wanted.begun]);
-  const list = await readAsPrimary({ ...etcd, cluster: known });
-  const look = { ...etcd, wanted, list };
+  const existing = withOnly(etcd.cluster, [...wanted.members, ...wanted.rebuild, ...wanted.begun]);
+  const list = await readAsPrimary({ ...etcd, cluster: existing });
+  const check = { ...etcd, wanted, list };
   const joiners = [...wanted.rebuild, ...wanted.add];
-  const found = await Promise.all(joiners.map((node) => joinerObstacles(look, node)));
+  const obstacles = await Promise.all(joiners.map((node) => joinerObstacles(check, node)));
   const fill = ['adds the node to the cluster as a learner (non-voting member)'];
   if (etcd.cluster.nodes.some((node) => etcd.host(node).lifecycle.usesServiceConfig)) {
     fill.push(
@@ -43,15 +46,19 @@ export async function inspectGrowth(
     );
   }
   return {
-    obstacles: [...loopbackPeers(look), ...found.flat()],
+    obstacles: [...loopbackObstacles(check), ...obstacles.flat()],
     effects: { fill, admit: ['promotes the learner to a voting member'] },
   };
 }
 
-const peerOf = ({ cluster }: Look, node: NodeId): string => withoutScheme(peerUrl(settingsOf(cluster), node));
+const peerOf = ({ cluster }: Inspection, node: NodeId): string =>
+  withoutScheme(peerUrl(settingsOf(cluster), node));
 
-/** A single member has this by default, and nobody notices. */
-function loopbackPeers({ cluster, wanted, list }: Look): Obstacle[] {
+/**
+ * Reports members whose loopback peer URL other hosts cannot reach. This is etcd's default and goes unnoticed
+ * on a standalone node.
+ */
+function loopbackObstacles({ cluster, wanted, list }: Inspection): Obstacle[] {
   const { peers, peerTls } = settingsOf(cluster);
   if (Object.values(peers).every(isLoopback)) return [];
   return wanted.members.flatMap((node) => {
@@ -60,23 +67,23 @@ function loopbackPeers({ cluster, wanted, list }: Look): Obstacle[] {
     if (member === undefined || !isLoopback(peer)) return [];
     const { address } = nodeSpec(cluster, node);
     const port = peer.slice(peer.lastIndexOf(':'));
-    const better = `${isLoopback(address) ? 'HOST_ADDRESS' : address.slice(0, address.lastIndexOf(':'))}${port}`;
-    const url = `${peerTls ? 'https' : 'http'}://${better}`;
+    const suggested = `${isLoopback(address) ? 'HOST_ADDRESS' : address.slice(0, address.lastIndexOf(':'))}${port}`;
+    const url = `${peerTls ? 'https' : 'http'}://${suggested}`;
     return [
       {
         code: 'PEER_UNREACHABLE',
         node,
         message: `the peer URL of ${node} is ${member.peerUrls.join(', ')}, which other hosts cannot reach`,
-        remedy: `Configure ${node} to listen on ${url} (listen-peer-urls requires an IP address) and restart it. Then run "etcdctl member update ${hex(member.id)} --peer-urls=${url}", and set "${node}: ${better}" in spec.settings.peers.`,
+        remedy: `Configure ${node} to listen on ${url} (listen-peer-urls requires an IP address) and restart it. Then run "etcdctl member update ${hex(member.id)} --peer-urls=${url}", and set "${node}: ${suggested}" in spec.settings.peers.`,
       },
     ];
   });
 }
 
-async function joinerObstacles(look: Look, node: NodeId): Promise<Obstacle[]> {
-  const { cluster, list, ctx } = look;
+async function joinerObstacles(check: Inspection, node: NodeId): Promise<Obstacle[]> {
+  const { cluster, list, ctx } = check;
   const spec = nodeSpec(cluster, node);
-  const host = look.host(spec);
+  const host = check.host(spec);
   const names = [
     ...list.members.filter((m) => m.node !== node).map((m) => m.name),
     ...cluster.nodes.map((n) => n.id).filter((id) => id !== node),
@@ -85,8 +92,8 @@ async function joinerObstacles(look: Look, node: NodeId): Promise<Obstacle[]> {
     requireLogInside(settingsOf(cluster));
     return [
       ...(host.lifecycle.usesServiceConfig ? await unitObstacles(host, cluster, names, ctx) : []),
-      ...(await networkObstacles(look, node)),
-      ...(await diskObstacles(look, node)),
+      ...(await networkObstacles(check, node)),
+      ...(await diskObstacles(check, node)),
     ];
   } catch (error) {
     ctx.signal.throwIfAborted();
@@ -100,8 +107,15 @@ async function joinerObstacles(look: Look, node: NodeId): Promise<Obstacle[]> {
   }
 }
 
-/** What a connection from the machine of a node meets; empty: something listens there. */
-async function connect({ host, cluster, ctx }: Look, from: NodeId, address: string): Promise<string> {
+/**
+ * Opens a TCP connection from the host of `from` with bash's `/dev/tcp`. Returns the error text, or an empty
+ * string on success.
+ */
+async function connectError(
+  { host, cluster, ctx }: Inspection,
+  from: NodeId,
+  address: string,
+): Promise<string> {
   const spec = nodeSpec(cluster, from);
   const path = address.replace(/^\[?(.*?)\]?:(\d+)$/, '/dev/tcp/$1/$2');
   const args = ['-c', `LC_ALL=C timeout 5 bash -c ': <>"$0"' "$0"`, path];
@@ -114,23 +128,27 @@ async function connect({ host, cluster, ctx }: Look, from: NodeId, address: stri
     : stderr.replace(/\n.*/s, '').replace(/^\/dev\/tcp\S*: (line \d+: )?/, '') || 'timed out after 5 s';
 }
 
-/** In both directions. A port on which nothing listens yet refuses; a firewall mostly does otherwise. */
-async function networkObstacles(look: Look, node: NodeId): Promise<Obstacle[]> {
-  const { cluster, wanted, list, host } = look;
+/**
+ * Checks that a new node's addresses are unused and that peer traffic passes in both directions. The joining
+ * node is not listening yet, so "connection refused" counts as reachable. A firewall usually causes a
+ * different error.
+ */
+async function networkObstacles(check: Inspection, node: NodeId): Promise<Obstacle[]> {
+  const { cluster, wanted, list, host } = check;
   const spec = nodeSpec(cluster, node);
-  const own = peerOf(look, node);
-  const found: Obstacle[] = [];
-  const unreached = (from: NodeId, to: NodeId, why: string): Obstacle => ({
+  const joinerPeer = peerOf(check, node);
+  const obstacles: Obstacle[] = [];
+  const unreachable = (from: NodeId, to: NodeId, reason: string): Obstacle => ({
     code: 'PEER_UNREACHABLE',
     node: to,
-    message: `${from} cannot connect to ${to} at peer address ${peerOf(look, to)}: ${why}`,
+    message: `${from} cannot connect to ${to} at peer address ${peerOf(check, to)}: ${reason}`,
     remedy: `Allow traffic on the peer port between the two hosts, and check that listen-peer-urls on ${to} includes the peer address.`,
   });
   if (wanted.add.includes(node) && !wanted.begun.includes(node)) {
-    for (const address of [own, spec.address]) {
-      if ((await connect(look, list.leader, address)) !== '') continue;
+    for (const address of [joinerPeer, spec.address]) {
+      if ((await connectError(check, list.leader, address)) !== '') continue;
       const message = `address ${address} of new node ${node} is already in use`;
-      found.push({
+      obstacles.push({
         code: 'JOINER_SETTINGS',
         node,
         message,
@@ -138,35 +156,39 @@ async function networkObstacles(look: Look, node: NodeId): Promise<Obstacle[]> {
       });
     }
   }
-  // Local nodes have no network between them.
-  if (!host(spec).lifecycle.usesServiceConfig) return found;
-  for (const member of wanted.members.filter((id) => !isLoopback(peerOf(look, id)))) {
-    const there = await connect(look, node, peerOf(look, member));
-    if (there !== '') found.push(unreached(node, member, there));
-    const back = await connect(look, member, own);
-    if (back !== '' && !back.includes('refused')) found.push(unreached(member, node, back));
+  // Local nodes share one host, so there is no network to check.
+  if (!host(spec).lifecycle.usesServiceConfig) return obstacles;
+  for (const member of wanted.members.filter((id) => !isLoopback(peerOf(check, id)))) {
+    const outbound = await connectError(check, node, peerOf(check, member));
+    if (outbound !== '') obstacles.push(unreachable(node, member, outbound));
+    const inbound = await connectError(check, member, joinerPeer);
+    if (inbound !== '' && !inbound.includes('refused')) obstacles.push(unreachable(member, node, inbound));
   }
-  return found;
+  return obstacles;
 }
 
-const Sized = z.looseObject({ dbSize: z.coerce.number() });
-/** Two files of the log, which etcd makes at their full size. */
-const logBytes = 128_000_000;
+const DatabaseSize = z.looseObject({ dbSize: z.coerce.number() });
+/** etcd preallocates two WAL files of 64 MB each. */
+const walBytes = 128_000_000;
 
-/** What is set aside stays on the same disk. */
-async function diskObstacles(look: Look, node: NodeId): Promise<Obstacle[]> {
-  const { host, cluster, wanted, list, ctx } = look;
+/** Checks the free disk space. A rebuild frees none, because the previous data is kept on the same volume. */
+async function diskObstacles(check: Inspection, node: NodeId): Promise<Obstacle[]> {
+  const { host, cluster, wanted, list, ctx } = check;
   if (wanted.begun.includes(node)) return [];
   const spec = nodeSpec(cluster, node);
   const facts = await host(spec).data.inspect(ctx);
   const free =
-    facts?.freeBytes ?? (host(spec).lifecycle.usesServiceConfig && (await freeBeside(host(spec), ctx)));
-  const { dbSize } = await post(look, list.leader, '/v3/maintenance/status', {}, Sized);
-  if (free === undefined || free >= dbSize + logBytes) return [];
-  const message = `${node} has ${free} bytes of free disk space, but the database and WAL require ${dbSize + logBytes} bytes`;
+    facts?.freeBytes ??
+    (host(spec).lifecycle.usesServiceConfig && (await readParentFreeBytes(host(spec), ctx)));
+  const { dbSize } = await post(check, list.leader, '/v3/maintenance/status', {}, DatabaseSize);
+  if (free === undefined || free >= dbSize + walBytes) return [];
+  const message = `${node} has ${free} bytes of free disk space, but the database and WAL require ${dbSize + walBytes} bytes`;
   return [{ code: 'DISK_TOO_SMALL', node, message, remedy: `Free up disk space on the host of ${node}.` }];
 }
 
-/** Tools of a node without a data directory run where it will be made. */
-const freeBeside = async (host: NodeHost, ctx: EffectContext): Promise<number> =>
+/**
+ * Returns the free bytes for a node without a data directory. Commands for such a node run where the
+ * directory will be created.
+ */
+const readParentFreeBytes = async (host: NodeHost, ctx: EffectContext): Promise<number> =>
   Number((await textOf(host, ['df', '-B1', '--output=avail', '.'], ctx)).split('\n')[1]);

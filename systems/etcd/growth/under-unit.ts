@@ -12,126 +12,150 @@ import { readStatus } from '../status.js';
 import { firstStartOn, idleSeconds } from './first-start.js';
 import { memberNameOf, unitStartOf } from './unit-settings.js';
 
+/*
+ * Adds or removes an etcd member that a systemd unit starts, for `rollgate grow`. To join, rollgate blocks
+ * the unit with a file in the data directory, adds the node as a learner, and runs the initial sync outside
+ * the unit (see first-start.ts). It then records the member ID in a join record, moves the synced data into
+ * place and unblocks the unit. Each step can be retried.
+ */
+
 /**
- * On an empty directory a unit may found a cluster of its own, after a reboot for one. etcd starts on none that has a plain file of this
- * name, with data or without: `identifyDataDirOrDie` in https://github.com/etcd-io/etcd/blob/main/server/etcdmain/etcd.go.
+ * The name of the file that blocks the unit, which could otherwise bootstrap a separate cluster in an empty
+ * directory, for example after a reboot. etcd never starts if its data directory contains a regular file with
+ * this name (`identifyDataDirOrDie` in https://github.com/etcd-io/etcd/blob/main/server/etcdmain/etcd.go).
  */
 export const bar = 'proxy';
-const barText =
+const blockerText =
   'rollgate is adding or rebuilding this member. This file prevents etcd from starting until the initial sync is complete.\n';
 
 const stopLimits = { timeoutMs: 60_000, pollMs: 100 };
 
-/** A node that its own unit starts, with settings that are not ours to change. */
+/** An operation on a node that a systemd unit starts. rollgate does not change the unit's settings. */
 interface UnitNode extends EtcdOperation {
   readonly node: NodeId;
 }
 
-function placeOf({ host, cluster, node, ctx }: UnitNode) {
+function openNode({ host, cluster, node, ctx }: UnitNode) {
   const spec = nodeSpec(cluster, node);
-  return { spec, ctx, host: host(spec), first: firstStartOn(host(spec), ctx) };
+  return { spec, ctx, host: host(spec), sync: firstStartOn(host(spec), ctx) };
 }
 
-const listed = async (unit: UnitNode) => memberOf(await readAsPrimary(unit), unit.node);
+const readMember = async (unit: UnitNode) => memberOf(await readAsPrimary(unit), unit.node);
 
-async function putBar(unit: UnitNode): Promise<void> {
-  const { host, ctx } = placeOf(unit);
+async function blockUnit(unit: UnitNode): Promise<void> {
+  const { host, ctx } = openNode(unit);
   await host.data.create(ctx);
-  await host.files.write(bar, barText, ctx);
+  await host.files.write(bar, blockerText, ctx);
 }
 
-/** The bar comes first: of a member that has lost its data, only its entry in the list keeps the unit from founding a cluster. */
+/**
+ * Blocks the unit and removes the node from the member list. Blocking comes first, because if the member has
+ * lost its data, only its entry in the list keeps the unit from bootstrapping a cluster.
+ */
 export async function leave(unit: UnitNode): Promise<void> {
-  const { host, first, ctx } = placeOf(unit);
-  await putBar(unit);
+  const { host, sync, ctx } = openNode(unit);
+  await blockUnit(unit);
   try {
     await unlist(unit, unit.node);
   } catch (error) {
-    // A voter that stays has to be able to start again.
-    if ((await listed(unit))?.role === 'voter') await host.files.remove(bar, ctx);
+    // If the node remains a voter, it must be able to restart.
+    if ((await readMember(unit))?.role === 'voter') await host.files.remove(bar, ctx);
     throw error;
   }
-  await first.dropAll();
+  await sync.dropAll();
 }
 
-/** Make it a learner with whole data, stopped and barred. @throws HOST_START_FAILED */
+/**
+ * Makes the node a learner with a complete copy of the data, and leaves it stopped and blocked.
+ * @throws HOST_START_FAILED
+ */
 export async function join(unit: UnitNode): Promise<void> {
-  const { host, first, ctx } = placeOf(unit);
-  const member = await listed(unit);
+  const { host, sync, ctx } = openNode(unit);
+  const member = await readMember(unit);
   if (member?.role === 'voter') return;
-  if (member && (await joinOf(host, ctx)) === member.id) return first.place(member.id);
-  const goesOn = member !== undefined && (await first.look(member.id)).state === 'works';
-  const id = goesOn ? member.id : await beginAnew(unit);
+  if (member && (await joinOf(host, ctx)) === member.id) return sync.commit(member.id);
+  const isSyncing = member !== undefined && (await sync.status(member.id)).state === 'works';
+  const id = isSyncing ? member.id : await startSync(unit);
   try {
-    await untilWhole(unit, id);
+    await waitUntilSynced(unit, id);
   } catch (error) {
-    // The next attempt has to read the settings anew.
-    if (error instanceof RollgateError && error.code === 'HOST_START_FAILED') await first.dropAll();
+    // Discard the failed sync, so that the next attempt rereads the unit's settings.
+    if (error instanceof RollgateError && error.code === 'HOST_START_FAILED') await sync.dropAll();
     throw error;
   }
   await recordJoin(host, id, ctx);
-  await first.place(id);
+  await sync.commit(id);
 }
 
-/** As another member than before: the leader remembers how much of the log the former one had. @returns its id */
-async function beginAnew(unit: UnitNode): Promise<string> {
+/**
+ * Starts a sync from scratch and returns the new member ID. The ID must change, because the leader remembers
+ * how much of the Raft log the previous member had.
+ */
+async function startSync(unit: UnitNode): Promise<string> {
   const { cluster, node } = unit;
-  const { host, first, ctx } = placeOf(unit);
-  const start = await unitStartOf(host, ctx);
+  const { host, sync, ctx } = openNode(unit);
+  const config = await unitStartOf(host, ctx);
   await leave(unit);
   await host.lifecycle.stop(launch(cluster, node), stopLimits, ctx);
   await addLearner(unit, node);
   const view = await readAsPrimary(unit);
   const member = memberOf(view, node);
   if (member === undefined) throw notAMember(node);
-  // Its unit may have run before the bar was there.
+  // The unit may have run and created data before it was blocked.
   await host.data.moveAside(`replaced-${hex(member.id)}`, launch(cluster, node), ctx, bar);
-  const own = peerUrl(settingsOf(cluster), node);
-  await first.begin(member.id, start, initialCluster(view.members, member, memberNameOf(start), own));
+  const url = peerUrl(settingsOf(cluster), node);
+  await sync.begin(member.id, config, initialCluster(view.members, member, memberNameOf(config), url));
   return member.id;
 }
 
 /**
- * A member answers clients only when it has applied the entry by which it has told its name, and so all before that: `ReadyNotify` in
- * https://github.com/etcd-io/etcd/blob/main/server/embed/serve.go.
+ * Waits until the member responds to clients. It does so only after applying the entry that publishes its
+ * name, and therefore all earlier entries (`ReadyNotify` in
+ * https://github.com/etcd-io/etcd/blob/main/server/embed/serve.go).
  */
-async function untilWhole(unit: UnitNode, id: string): Promise<void> {
+async function waitUntilSynced(unit: UnitNode, id: string): Promise<void> {
   const { node } = unit;
-  const { first, ctx } = placeOf(unit);
-  let answer = 'a different member responds at its address';
-  let namedAt: number | undefined;
-  const isWhole = async (): Promise<boolean> => {
-    const { state, said } = await first.look(id);
-    const failed = (seen: string) =>
+  const { sync, ctx } = openNode(unit);
+  let lastError = 'a different member responds at its address';
+  let joinedAt: number | undefined;
+  const isSynced = async (): Promise<boolean> => {
+    const { state, logTail } = await sync.status(id);
+    const failed = (reason: string) =>
       new RollgateError(
         'HOST_START_FAILED',
-        `initial sync of ${node} failed: ${seen}. Last output:\n${said}`,
+        `initial sync of ${node} failed: ${reason}. Last output:\n${logTail}`,
         "Check the node's etcd configuration, its certificates and its connectivity to the other members, then retry.",
       );
     if (state === 'ended') throw failed('etcd exited');
     try {
       const { memberId, applied } = await readStatus(unit, node);
-      if (memberId === id && applied > 0 && (await listed(unit))?.started === true) return true;
+      if (memberId === id && applied > 0 && (await readMember(unit))?.started === true) return true;
     } catch (error) {
       ctx.signal.throwIfAborted();
-      answer = messageOf(error);
+      lastError = messageOf(error);
     }
-    if (state === 'idle') throw failed(`no data was received for ${idleSeconds} s (${answer})`);
-    if ((await listed(unit))?.started === true) namedAt ??= Date.now();
-    if (namedAt !== undefined && Date.now() - namedAt > answersWithinMs)
-      throw failed(`the member joined the cluster but is not responding (${answer})`);
+    if (state === 'idle') throw failed(`no data was received for ${idleSeconds} s (${lastError})`);
+    if ((await readMember(unit))?.started === true) joinedAt ??= Date.now();
+    if (joinedAt !== undefined && Date.now() - joinedAt > responseTimeoutMs)
+      throw failed(`the member joined the cluster but is not responding (${lastError})`);
     return false;
   };
-  await waitUntil(isWhole, { pollMs: 300 }, ctx);
+  await waitUntil(isSynced, { pollMs: 300 }, ctx);
 }
 
-/** One that follows a busy cluster is never idle, also where the worker does not reach it. */
-const answersWithinMs = 1_800_000;
+/**
+ * Limits the wait for a member that has joined but that the worker cannot reach. In a busy cluster, such a
+ * member never becomes idle.
+ */
+const responseTimeoutMs = 1_800_000;
 
-/** Let its unit start. @throws SYSTEM_REFUSED when its data is not whole */
+/**
+ * Allows the unit to start.
+ * @throws SYSTEM_REFUSED if the initial sync has not completed.
+ */
 export async function liftBar(unit: UnitNode): Promise<void> {
-  const { host, first, ctx } = placeOf(unit);
-  const member = await listed(unit);
+  const { host, sync, ctx } = openNode(unit);
+  const member = await readMember(unit);
   if (member === undefined) throw notAMember(unit.node);
   if (member.role === 'voter') return;
   if ((await joinOf(host, ctx)) !== member.id) {
@@ -141,6 +165,6 @@ export async function liftBar(unit: UnitNode): Promise<void> {
       `Rebuild the member: rollgate grow FILE --rebuild ${unit.node}`,
     );
   }
-  await first.place(member.id);
+  await sync.commit(member.id);
   await host.files.remove(bar, ctx);
 }

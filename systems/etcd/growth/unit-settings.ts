@@ -3,56 +3,72 @@ import { RollgateError } from '../../../core/index.js';
 import { type Given, isEtcd, settingsIn, variableOf, withFile } from '../next-version/given.js';
 import { textOf } from '../process.js';
 
-/** What the unit of a node that does not run would start. Each flag is one word: `--name` or `--name=value`. */
+/*
+ * Reads the configuration with which a systemd unit would start etcd. `rollgate grow` validates this
+ * configuration for a joining node and reuses it for the initial sync.
+ */
+
+/**
+ * The binary (`program`) and configuration of a unit. Each flag is normalized to `--name` or `--name=value`.
+ */
 export interface UnitStart extends Given {
   readonly program: string;
 }
 
-/** @throws SYSTEM_REFUSED when that cannot be learned, HOST_UNKNOWN, and an Error where its configuration file cannot be read */
+/**
+ * @throws SYSTEM_REFUSED if the configuration cannot be determined, HOST_UNKNOWN, or Error if the
+ * configuration file is unreadable.
+ */
 export async function unitStartOf(host: NodeHost, ctx: EffectContext): Promise<UnitStart> {
-  const notKnown = (why: string, remedy: string) =>
+  const undetermined = (reason: string, remedy: string) =>
     new RollgateError(
       'SYSTEM_REFUSED',
-      `could not determine the startup configuration of ${host.node.id}: ${why}`,
+      `could not determine the startup configuration of ${host.node.id}: ${reason}`,
       remedy,
     );
-  const byUnit = 'Use a systemd unit that starts the etcd binary directly, or add this member manually.';
+  const unitRemedy = 'Use a systemd unit that starts the etcd binary directly, or add this member manually.';
   const next = await host.lifecycle.nextStart?.(ctx);
-  if (next === undefined) throw notKnown('the service is not a systemd unit', byUnit);
+  if (next === undefined) throw undetermined('the service is not a systemd unit', unitRemedy);
   const unread = next.unread.map(({ path }) => path).join(' ');
   if (unread !== '') {
-    throw notKnown(
+    throw undetermined(
       `no permission to read ${unread}`,
       `Give the etcd user read access, for example: chgrp etcd ${unread}; chmod g+r ${unread}`,
     );
   }
-  const [program = '', ...words] = withoutShell(next.command);
+  const [program = '', ...args] = unwrapShell(next.command);
   if (!isEtcd(program))
-    throw notKnown(
+    throw undetermined(
       program
         ? `the systemd unit starts ${program} instead of etcd`
         : 'the systemd unit has no start command',
-      byUnit,
+      unitRemedy,
     );
-  // It may pass over what it is given, and start the member when it is only to be tried.
+  // A wrapper script might ignore its arguments and start the real member during the configuration check.
   const head = await textOf(host, ['sh', '-c', 'head -c 2 "$(command -v "$0")"', program], ctx);
-  if (head === '#!') throw notKnown(`${program} is a script, not the etcd binary`, byUnit);
-  const given = { args: asFlags(words), env: settingsIn(Object.entries(next.env)) };
-  return { program, ...(await withFile(host, given, ctx)) };
+  if (head === '#!') throw undetermined(`${program} is a script, not the etcd binary`, unitRemedy);
+  const config = { args: normalizeFlags(args), env: settingsIn(Object.entries(next.env)) };
+  return { program, ...(await withFile(host, config, ctx)) };
 }
 
-/** Some packages have `bash -c "GOMAXPROCS=$(nproc) /usr/bin/etcd"`. A shell that does more than that is left as it is. */
-function withoutShell(command: readonly string[]): readonly string[] {
+/**
+ * Unwraps commands such as `bash -c "GOMAXPROCS=$(nproc) /usr/bin/etcd"`, which some packages use. A command
+ * with any other shell syntax is returned unchanged.
+ */
+function unwrapShell(command: readonly string[]): readonly string[] {
   const inner = /^\S*\/(?:ba)?sh -c (?:GOMAXPROCS=\S+ )?(?:exec )?([^$`;&|<>\\]+)$/.exec(
     command.join(' '),
   )?.[1];
   return inner?.replace(/["']/g, '').split(' ') ?? command;
 }
 
-/** etcd takes nothing but flags, so a word without a dash is the value of the one before. */
-function asFlags(words: readonly string[]): string[] {
+/**
+ * Normalizes arguments to `--name=value`. etcd has no positional arguments, so a word without a dash belongs
+ * to the preceding flag.
+ */
+function normalizeFlags(args: readonly string[]): string[] {
   const flags: string[] = [];
-  for (const word of words) {
+  for (const word of args) {
     const last = word.startsWith('-') ? undefined : flags.pop();
     flags.push(
       last === undefined ? word.replace(/^--?/, '--') : `${last}${last.includes('=') ? ' ' : '='}${word}`,
@@ -61,12 +77,16 @@ function asFlags(words: readonly string[]): string[] {
   return flags;
 }
 
-const nameOf = (flag: string): string => flag.slice('--'.length).replace(/=.*/s, '');
+const flagName = (flag: string): string => flag.slice('--'.length).replace(/=.*/s, '');
 
-/** By the name of its flag; empty: it is not set. https://etcd.io/docs/v3.6/op-guide/configuration/ */
+/**
+ * Returns a setting by its flag name, or an empty string if it is not set. A configuration file nests the TLS
+ * settings in `peer-transport-security` and `client-transport-security`. See
+ * https://etcd.io/docs/v3.6/op-guide/configuration/.
+ */
 export function settingOf({ args, env, file }: Given, name: string): string {
   if (file === undefined) {
-    const flag = args.findLast((arg) => nameOf(arg) === name);
+    const flag = args.findLast((arg) => flagName(arg) === name);
     return flag === undefined ? (env[variableOf(name)] ?? '') : (/=(.*)/s.exec(flag)?.[1] ?? 'true');
   }
   const [, peer, key] = /^(peer-)?(.*-file|auto-tls)$/.exec(name) ?? [];
@@ -75,25 +95,28 @@ export function settingOf({ args, env, file }: Given, name: string): string {
   return typeof value === 'string' || typeof value === 'number' || value === true ? String(value) : '';
 }
 
-/** The same with other values. Ways to find the members are left out: etcd takes only one, and the list is given. */
+/**
+ * Returns a copy of the configuration with `values` overridden. Discovery settings are removed, because etcd
+ * rejects them in combination with the `initial-cluster` that the caller sets.
+ */
 export function withSettings(
   { args, env, file }: Given,
   values: Readonly<Record<string, string | boolean | readonly string[]>>,
 ): Given {
-  const stays = (name: string): boolean => !(name in values) && !name.startsWith('discovery');
+  const isKept = (name: string): boolean => !(name in values) && !name.startsWith('discovery');
   if (file) {
-    const kept = Object.entries(file).filter(([name]) => stays(name));
+    const kept = Object.entries(file).filter(([name]) => isKept(name));
     return { args: [], env: {}, file: { ...Object.fromEntries(kept), ...values } };
   }
   const flagOf = (variable: string): string =>
     variable.slice('ETCD_'.length).toLowerCase().replaceAll('_', '-');
   return {
     args: [
-      ...args.filter((arg) => stays(nameOf(arg))),
+      ...args.filter((arg) => isKept(flagName(arg))),
       ...Object.entries(values).map(([name, value]) => `--${name}=${String(value)}`),
     ],
-    env: Object.fromEntries(Object.entries(env).filter(([name]) => stays(flagOf(name)))),
+    env: Object.fromEntries(Object.entries(env).filter(([name]) => isKept(flagOf(name)))),
   };
 }
 
-export const memberNameOf = (given: Given): string => settingOf(given, 'name') || 'default';
+export const memberNameOf = (config: Given): string => settingOf(config, 'name') || 'default';

@@ -10,88 +10,94 @@ import { asRollgateError, authRemedy, EtcdError, isAuthRefusal, isTransient } fr
 import { askStatuses } from '../status.js';
 import { claimHosts } from '../../claim-hosts.js';
 
-/** How long refusals that pass by themselves are waited for: etcd wants 5 s of health before a change. */
-const patienceMs = 15_000;
+/*
+ * Reads etcd's member list from the leader, and provides the retry loop that adding, promoting and removing a
+ * member share.
+ */
+
+/** How long transient errors are retried. etcd requires 5 s of cluster health before a membership change. */
+const retryForMs = 15_000;
 const pauseMs = 500;
-/** A change is answered when it is committed; etcd itself gives it up after 5 s and two election timeouts. */
-const changeMs = 8000;
+/** etcd responds when the change is committed, and gives up after 5 s plus two election timeouts. */
+const changeTimeoutMs = 8000;
 
 interface Change {
-  /** For messages, e.g. `add etcd-4 as a learner`. */
-  readonly what: string;
+  /** Describes the change in messages, for example `add etcd-4 as a learner`. */
+  readonly action: string;
   readonly remedy: string;
-  /** Whether the list shows it. */
-  done(view: PrimaryView): boolean;
-  /** What to ask for, from what the list shows now. May throw what forbids it. */
+  /** Returns whether the member list already reflects the change. */
+  isApplied(view: PrimaryView): boolean;
+  /** Builds the request from the current member list. It may throw to reject the change. */
   request(view: PrimaryView): { readonly path: string; readonly body: unknown };
-  /** Further refusals, by their words, that will not pass. */
-  readonly final?: RegExp;
+  /** Matches additional etcd errors that must not be retried. */
+  readonly permanentErrors?: RegExp;
 }
 
 /**
- * Refusals that time heals, or that say that an earlier request of ours has been carried out: then the list shows it.
- * https://github.com/etcd-io/etcd/blob/main/api/v3rpc/rpctypes/error.go
+ * Matches errors that are temporary, or that mean that an earlier request succeeded, which the next read of
+ * the member list confirms. See https://github.com/etcd-io/etcd/blob/main/api/v3rpc/rpctypes/error.go.
  */
-const passing =
+const retryableErrors =
   /unhealthy cluster|not enough started members|too many learner|Peer URLs already exists|member ID already exist|member not found|can only promote a learner member$/;
 
 /**
- * Change the member list until it shows the change. The list is read before every request and after it, so a lost
- * answer is never taken for a failure; that a request is made twice does no harm, because etcd refuses the second
- * of the same peer address, the same removal and the same promotion when it applies them.
- * @throws SYSTEM_REFUSED with etcd's words, SYSTEM_UNREACHABLE, EFFECT_OVERTAKEN, and what `request` throws
+ * Requests a change until the member list reflects it. The list is read before and after every request, so a
+ * lost response is never mistaken for a failure. Repeating a request is safe, because etcd rejects a
+ * duplicate peer address, removal or promotion when it applies the entry.
+ * @throws SYSTEM_REFUSED with etcd's message, SYSTEM_UNREACHABLE, EFFECT_OVERTAKEN, or any error from
+ * `change`.
  */
 export async function changeMembers(etcd: EtcdOperation, change: Change): Promise<PrimaryView> {
   const { ctx } = etcd;
-  const end = Date.now() + patienceMs;
-  let last: unknown;
+  const deadline = Date.now() + retryForMs;
+  let lastError: unknown;
   for (;;) {
     try {
       const view = await readAsPrimary(etcd);
-      if (change.done(view)) return view;
-      if (last !== undefined && Date.now() >= end) throw refused(change, last);
-      await ask(etcd, view, change);
-      last = undefined;
+      if (change.isApplied(view)) return view;
+      if (lastError !== undefined && Date.now() >= deadline) throw changeFailed(change, lastError);
+      await sendChange(etcd, view, change);
+      lastError = undefined;
     } catch (error) {
       ctx.signal.throwIfAborted();
       if (!(error instanceof EtcdError) && !isUnreachable(error)) throw error;
-      if (Date.now() >= end || isFinal(change, error)) throw refused(change, error);
-      last = error;
+      if (Date.now() >= deadline || isPermanent(change, error)) throw changeFailed(change, error);
+      lastError = error;
     }
-    ctx.heartbeat({ doing: change.what, last: last instanceof Error ? last.message : undefined });
-    // A change that was acknowledged is looked for at once.
-    if (last !== undefined) await sleep(pauseMs, ctx.signal);
-    else if (Date.now() >= end)
-      last = new Error('etcd acknowledged the change, but the member list does not reflect it');
+    ctx.heartbeat({ doing: change.action, last: lastError instanceof Error ? lastError.message : undefined });
+    // Pause only after an error. An acknowledged change is verified immediately.
+    if (lastError !== undefined) await sleep(pauseMs, ctx.signal);
+    else if (Date.now() >= deadline)
+      lastError = new Error('etcd acknowledged the change, but the member list does not reflect it');
   }
 }
 
-async function ask(etcd: EtcdOperation, view: PrimaryView, change: Change): Promise<void> {
+async function sendChange(etcd: EtcdOperation, view: PrimaryView, change: Change): Promise<void> {
   const { cluster, ctx, host } = etcd;
   const { path, body } = change.request(view);
-  const timeoutMs = Math.max(changeMs, settingsOf(cluster).requestTimeout);
+  const timeoutMs = Math.max(changeTimeoutMs, settingsOf(cluster).requestTimeout);
   await claimHosts(host, cluster, ctx);
-  // Any member forwards it; the leader is asked because the others judge the health of the cluster by their own links.
+  // Any member would forward the request, but a follower would assess cluster health by its own connections.
   await post(etcd, view.leader, path, body, z.unknown(), { timeoutMs });
 }
 
-function isFinal(change: Change, error: unknown): boolean {
+function isPermanent(change: Change, error: unknown): boolean {
   if (!(error instanceof EtcdError)) return false;
-  if (change.final?.test(error.message) === true || isAuthRefusal(error)) return true;
-  return !isTransient(error) && !passing.test(error.message);
+  if (change.permanentErrors?.test(error.message) === true || isAuthRefusal(error)) return true;
+  return !isTransient(error) && !retryableErrors.test(error.message);
 }
 
-function refused(change: Change, error: unknown): unknown {
+function changeFailed(change: Change, error: unknown): unknown {
   if (isUnreachable(error)) return error;
   return new RollgateError(
     'SYSTEM_REFUSED',
-    `could not ${change.what}: ${messageOf(error)}`,
+    `could not ${change.action}: ${messageOf(error)}`,
     isAuthRefusal(error) ? authRemedy : change.remedy,
     { cause: error },
   );
 }
 
-/** The list as a quorum has it, and the node that leads. */
+/** The current leader and its member list, as confirmed by a quorum. */
 export interface PrimaryView {
   readonly leader: NodeId;
   readonly clusterId: string;
@@ -99,22 +105,22 @@ export interface PrimaryView {
 }
 
 /**
- * Ask every node who leads, and the leader for the list. Two clusters among the nodes are an error, never a choice:
- * a node that is to join may hold a cluster of its own.
- * @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED
+ * Finds the leader among all nodes and reads its member list. Leaders of two different clusters are an error,
+ * because a joining node may have bootstrapped a cluster of its own.
+ * @throws SYSTEM_UNREACHABLE or SYSTEM_REFUSED.
  */
 export async function readAsPrimary(etcd: EtcdContext): Promise<PrimaryView> {
   const { cluster, ctx } = etcd;
   const statuses = await askStatuses(etcd);
-  const answers = statuses.flatMap(({ node, status }) => (status ? [{ id: node, status }] : []));
+  const responses = statuses.flatMap(({ node, status }) => (status ? [{ id: node, status }] : []));
   ctx.signal.throwIfAborted();
-  const leaders = answers.filter((a) => a.status.leads).sort((a, b) => b.status.term - a.status.term);
+  const leaders = responses.filter((a) => a.status.leads).sort((a, b) => b.status.term - a.status.term);
   const leader = leaders[0];
   if (leader === undefined) {
     const errors = statuses.flatMap(({ failure }) => (failure === undefined ? [] : [`; ${failure}`]));
     throw new RollgateError(
       'SYSTEM_UNREACHABLE',
-      `no leader found in cluster ${cluster.name} (${answers.length} of ${cluster.nodes.length} nodes responded)${errors.join('')}`,
+      `no leader found in cluster ${cluster.name} (${responses.length} of ${cluster.nodes.length} nodes responded)${errors.join('')}`,
       'Make sure that a majority of the members are running and reachable from the worker, then retry. If the members respond slowly, increase settings.requestTimeout.',
     );
   }

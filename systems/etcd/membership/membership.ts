@@ -7,8 +7,10 @@ import { removeMember } from './remove-member.js';
 import { hasOwnUnit, promoteLearner, startMember } from './start-member.js';
 
 /**
- * etcd's own membership calls, https://etcd.io/docs/v3.6/op-guide/runtime-configuration/: one change at a time, a new
- * member as a learner first (https://etcd.io/docs/v3.6/learning/design-learner/).
+ * Creates the operations that add, start, promote and remove etcd members, for cluster growth and for
+ * upgrades that replace members. Changes are made one at a time, and a new member joins as a learner. See
+ * https://etcd.io/docs/v3.6/op-guide/runtime-configuration/ and
+ * https://etcd.io/docs/v3.6/learning/design-learner/.
  */
 export function createMembership(deps: EtcdDeps): MembershipFacet {
   return {
@@ -29,20 +31,21 @@ export function createMembership(deps: EtcdDeps): MembershipFacet {
   };
 }
 
+/** Adds the node to the member list as a learner, unless it is already listed. The node is not started. */
 export async function addLearner(etcd: EtcdOperation, node: NodeId): Promise<void> {
   const url = peerUrl(settingsOf(etcd.cluster), node);
   const view = await changeMembers(etcd, {
-    what: `add ${node} (${url}) as a learner`,
+    action: `add ${node} (${url}) as a learner`,
     remedy:
       'Make sure that every member has been running for at least 5 seconds and that the cluster has no other learner, then retry.',
-    done: (now) => memberOf(now, node) !== undefined,
+    isApplied: (current) => memberOf(current, node) !== undefined,
     request: () => ({ path: '/v3/cluster/member/add', body: { peerURLs: [url], isLearner: true } }),
   });
-  const same = view.members.filter((m) => m.node === node);
-  if (same.length === 1) return;
+  const matches = view.members.filter((m) => m.node === node);
+  if (matches.length === 1) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
-    `${same.length} entries in the member list have the peer address of ${node}`,
+    `${matches.length} entries in the member list have the peer address of ${node}`,
     'Remove the unstarted member with etcdctl member remove, then retry.',
   );
 }

@@ -9,8 +9,9 @@ import { changeMembers, memberOf, type PrimaryView } from './change.js';
 import { joinOf } from './start-member.js';
 
 /**
- * A removed member ends its process by itself once it hears of its removal, and refuses to start on its data from
- * then on; its data stays where it is. One that does not hear of it is stopped.
+ * Removes a member from the cluster and ensures that its process has stopped. etcd exits when it learns of
+ * its removal and never starts on that data again. A process that does not exit in time is stopped. The data
+ * of a voter stays in place.
  */
 export async function removeMember(
   etcd: EtcdOperation,
@@ -20,30 +21,35 @@ export async function removeMember(
   const { cluster, ctx, host } = etcd;
   const view = await unlist(etcd, node);
   const spec = nodeSpec(cluster, node);
-  const at = host(spec);
-  const how = launch(cluster, node);
-  const ended = async () => (await at.lifecycle.status(how, ctx)).kind === 'stopped';
-  if (!(await waitUntil(ended, options, ctx))) await at.lifecycle.stop(how, options, ctx);
+  const nodeHost = host(spec);
+  const launchSpec = launch(cluster, node);
+  const isStopped = async () => (await nodeHost.lifecycle.status(launchSpec, ctx)).kind === 'stopped';
+  if (!(await waitUntil(isStopped, options, ctx))) await nodeHost.lifecycle.stop(launchSpec, options, ctx);
   await requireNotListed(etcd, node, view);
-  // One that never had a vote has confirmed nothing: what it received is in nobody's way when it is added again.
-  const madeFor = await joinOf(at, ctx);
-  if (madeFor !== undefined) await at.data.moveAside(`left-${ctx.runId}-${hex(madeFor)}`, how, ctx);
+  // Only a learner still has a join record. No write depends on its data, so move the data aside to let the
+  // node join again.
+  const learnerId = await joinOf(nodeHost, ctx);
+  if (learnerId !== undefined)
+    await nodeHost.data.moveAside(`left-${ctx.runId}-${hex(learnerId)}`, launchSpec, ctx);
 }
 
-/** Take it out of the list, and leave its process and data alone. @throws NOT_PRIMARY, SYSTEM_REFUSED */
+/**
+ * Removes the node from the member list without touching its process or data.
+ * @throws NOT_PRIMARY if the node is the leader, or SYSTEM_REFUSED.
+ */
 export async function unlist(etcd: EtcdOperation, node: NodeId): Promise<PrimaryView> {
   const view = await changeMembers(etcd, {
-    what: `remove ${node} from the member list`,
+    action: `remove ${node} from the member list`,
     remedy:
       'Make sure that the other members have been running for at least 5 seconds. etcd rejects a removal that could cause a loss of quorum.',
-    done(now) {
-      if (memberOf(now, node) === undefined) return true;
-      if (now.leader === node) throw itLeads(node);
+    isApplied(current) {
+      if (memberOf(current, node) === undefined) return true;
+      if (current.leader === node) throw cannotRemoveLeader(node);
       return false;
     },
-    request: (now) => ({
+    request: (current) => ({
       path: '/v3/cluster/member/remove',
-      body: { ID: memberOf(now, node)?.id ?? '' },
+      body: { ID: memberOf(current, node)?.id ?? '' },
     }),
   });
 
@@ -52,12 +58,12 @@ export async function unlist(etcd: EtcdOperation, node: NodeId): Promise<Primary
 }
 
 /**
- * What answers at the address of a removed member, whoever started it, must not be in the list: a wrong peer address
- * in the settings must not make us stop a member that is.
+ * Verifies that no listed member has the node's name or responds at its address. Otherwise, a wrong peer
+ * address in the cluster file would look like a completed removal, and an active member would be stopped.
  */
 async function requireNotListed(etcd: EtcdContext, node: NodeId, view: PrimaryView): Promise<void> {
-  const answer = await statusIfReachable(etcd, node);
-  const listed = view.members.find((m) => m.id === answer?.memberId || m.name === node);
+  const status = await statusIfReachable(etcd, node);
+  const listed = view.members.find((m) => m.id === status?.memberId || m.name === node);
   if (listed === undefined) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
@@ -66,7 +72,7 @@ async function requireNotListed(etcd: EtcdContext, node: NodeId, view: PrimaryVi
   );
 }
 
-const itLeads = (node: NodeId): RollgateError =>
+const cannotRemoveLeader = (node: NodeId): RollgateError =>
   new RollgateError(
     'NOT_PRIMARY',
     `cannot remove ${node} because it is the leader`,

@@ -19,6 +19,15 @@ import type { EtcdSettings } from '../settings.js';
 import { type MemberStatus, readStatus, statusIfReachable } from '../status.js';
 import { changeMembers, memberOf, readAsPrimary } from './change.js';
 
+/*
+ * Starts and promotes an etcd member that has been added as a learner. Until its promotion, a join record in
+ * the data directory identifies the member ID that the data belongs to, which makes retries safe.
+ */
+
+/**
+ * Starts a listed member if it is not running. A member that has already joined restarts on its data, and a
+ * new member starts with an empty directory.
+ */
 export async function startMember(etcd: EtcdOperation, node: NodeId): Promise<void> {
   const { cluster, ctx } = etcd;
   const settings = settingsOf(cluster);
@@ -29,22 +38,25 @@ export async function startMember(etcd: EtcdOperation, node: NodeId): Promise<vo
 
   const spec = nodeSpec(cluster, node);
   const host = etcd.host(spec);
-  const ordinary = launch(cluster, node);
-  const status = await host.lifecycle.status(ordinary, ctx);
+  const launchSpec = launch(cluster, node);
+  const status = await host.lifecycle.status(launchSpec, ctx);
   if (status.kind === 'unknown') throw processUnknown(node, status.reason);
-  if (status.kind === 'running') return requireSame(etcd, node, member);
+  if (status.kind === 'running') return requireSameMember(etcd, node, member);
 
   if (member.started) {
-    await requireItsData(host, member, ctx);
-    return host.lifecycle.start(ordinary, ctx);
+    await requireMemberData(host, member, ctx);
+    return host.lifecycle.start(launchSpec, ctx);
   }
   if (host.lifecycle.usesServiceConfig) throw hasOwnUnit([node]);
-  await makeRoom(host, member, ordinary, ctx);
+  await prepareDataDirectory(host, member, launchSpec, ctx);
   const peers = initialCluster(view.members, member, node, peerUrl(settings, node));
-  await host.lifecycle.start(joining(ordinary, peers), ctx);
+  await host.lifecycle.start(joinLaunch(launchSpec, peers), ctx);
 }
 
-/** On an empty directory it would do what its own settings say, such as found a cluster. */
+/**
+ * Returns the error for nodes that a service manager starts. With an empty directory, such a node follows its
+ * own configuration and might bootstrap a separate cluster.
+ */
 export const hasOwnUnit = (nodes: readonly NodeId[]): RollgateError =>
   new RollgateError(
     'SPEC_INVALID',
@@ -52,8 +64,8 @@ export const hasOwnUnit = (nodes: readonly NodeId[]): RollgateError =>
     'Set strategy to in-place. To add members, use "rollgate grow".',
   );
 
-/** One that runs is left alone; one that answers as somebody else is not the member. */
-async function requireSame(etcd: EtcdContext, node: NodeId, member: ListedMember): Promise<void> {
+/** Verifies that the process already running on the node is the listed member. */
+async function requireSameMember(etcd: EtcdContext, node: NodeId, member: ListedMember): Promise<void> {
   const status = await statusIfReachable(etcd, node);
   // An unreachable member may still be starting. The gates check that it becomes healthy.
   if (status === undefined || status.memberId === member.id) return;
@@ -65,83 +77,92 @@ async function requireSame(etcd: EtcdContext, node: NodeId, member: ListedMember
 }
 
 /**
- * A member that has joined may start on the data it joined with and on nothing else: on an empty directory it would
- * have forgotten what it confirmed.
+ * Verifies that a member still has the data that it joined with. Without it, the member would lack entries
+ * that it has acknowledged.
  */
-async function requireItsData(host: NodeHost, member: ListedMember, ctx: EffectContext): Promise<void> {
+async function requireMemberData(host: NodeHost, member: ListedMember, ctx: EffectContext): Promise<void> {
   const facts = await host.data.inspect(ctx);
   const empty = facts === undefined || facts.empty;
-  const madeFor = empty ? undefined : await joinOf(host, ctx);
-  if (!empty && (madeFor === undefined || madeFor === member.id)) return;
-  const seen = madeFor === undefined ? 'is empty' : `belongs to member ${hex(madeFor)}`;
+  const ownerId = empty ? undefined : await joinOf(host, ctx);
+  if (!empty && (ownerId === undefined || ownerId === member.id)) return;
+  const problem = ownerId === undefined ? 'is empty' : `belongs to member ${hex(ownerId)}`;
   throw new RollgateError(
     'SYSTEM_REFUSED',
-    `member ${hex(member.id)} (${host.node.id}) already joined the cluster, but its data directory ${seen}`,
+    `member ${hex(member.id)} (${host.node.id}) already joined the cluster, but its data directory ${problem}`,
     `Remove ${host.node.id} from the member list and add it again as a new member.`,
   );
 }
 
-/** An empty data directory for this membership, unless there is one already. */
-async function makeRoom(
+/**
+ * Creates an empty data directory with a join record, unless the directory already belongs to this member.
+ * Other data is moved aside.
+ */
+async function prepareDataDirectory(
   host: NodeHost,
   member: ListedMember,
-  ordinary: LaunchSpec,
+  launchSpec: LaunchSpec,
   ctx: EffectContext,
 ): Promise<void> {
   const facts = await host.data.inspect(ctx);
   if (facts !== undefined && !facts.empty) {
     if ((await joinOf(host, ctx)) === member.id) return;
-    // Unique for this membership: one node may leave and come back more than once in a run.
-    await host.data.moveAside(`replaced-${ctx.runId}-${hex(member.id)}`, ordinary, ctx);
+    // The member ID makes the suffix unique, because a node can leave and rejoin several times in one run.
+    await host.data.moveAside(`replaced-${ctx.runId}-${hex(member.id)}`, launchSpec, ctx);
   }
   await host.data.create(ctx);
   await recordJoin(host, member.id, ctx);
 }
 
-/** The members as they are in the list, which a joining one must name exactly. Only its own name counts. */
+/**
+ * Builds `--initial-cluster` for a joining member. The peer URLs must match the member list exactly. Only the
+ * joiner's name matters, so empty or conflicting names get placeholders.
+ */
 export function initialCluster(
   members: readonly ListedMember[],
   joiner: ListedMember,
   node: NodeId,
-  own: string,
+  joinerUrl: string,
 ): string {
   return members
     .flatMap((m) => {
-      if (m.id === joiner.id) return [`${node}=${own}`];
+      if (m.id === joiner.id) return [`${node}=${joinerUrl}`];
       const name = m.name === '' || m.name === node ? `member-${hex(m.id)}` : m.name;
       return m.peerUrls.map((url) => `${name}=${url}`);
     })
     .join(',');
 }
 
-/** https://etcd.io/docs/v3.6/op-guide/runtime-configuration/#add-a-new-member */
-function joining(ordinary: LaunchSpec, peers: string): LaunchSpec {
-  const args = ordinary.args.filter((arg) => !/^--initial-cluster(-state)?=/.test(arg));
-  return { ...ordinary, args: [...args, `--initial-cluster=${peers}`, '--initial-cluster-state=existing'] };
+/**
+ * Adapts a command line for the first start. See
+ * https://etcd.io/docs/v3.6/op-guide/runtime-configuration/#add-a-new-member.
+ */
+function joinLaunch(launchSpec: LaunchSpec, peers: string): LaunchSpec {
+  const args = launchSpec.args.filter((arg) => !/^--initial-cluster(-state)?=/.test(arg));
+  return { ...launchSpec, args: [...args, `--initial-cluster=${peers}`, '--initial-cluster-state=existing'] };
 }
 
 /**
- * Which membership a data directory was made for. The list alone does not say it: a member that joined and was
- * killed before it published its name looks like one that was never started, and giving such a one an empty
- * directory would make it forget entries that it has confirmed. etcd passes over files that it does not know
- * (`identifyDataDirOrDie` in https://github.com/etcd-io/etcd/blob/main/server/etcdmain/etcd.go), with a warning.
+ * The join record, which contains the ID of the member that a data directory was created for. The member list
+ * is not sufficient: a member that was killed before publishing its name appears never to have started, and
+ * emptying its directory would discard entries that it has acknowledged. etcd ignores unknown files with a
+ * warning (`identifyDataDirOrDie` in https://github.com/etcd-io/etcd/blob/main/server/etcdmain/etcd.go).
  */
-const file = 'rollgate-membership';
+const joinRecordFile = 'rollgate-membership';
 
-/** The id of the member that the directory was made for; `undefined`: it was not made by us. */
+/** Returns the member ID in the join record, or undefined if there is no record. */
 export async function joinOf(host: NodeHost, ctx: EffectContext): Promise<string | undefined> {
-  // A node that has never been started has no directory to read from.
+  // A node that has never been started has no data directory.
   if ((await host.data.inspect(ctx)) === undefined) return undefined;
-  const content = await host.files.read(file, ctx);
+  const content = await host.files.read(joinRecordFile, ctx);
   return content?.toString('utf8').trim();
 }
 
 export const recordJoin = (host: NodeHost, memberId: string, ctx: EffectContext): Promise<void> =>
-  host.files.write(file, `${memberId}\n`, ctx);
+  host.files.write(joinRecordFile, `${memberId}\n`, ctx);
 
-/** From its promotion on, the list says that it has joined. */
-async function forgetJoin(host: NodeHost, ctx: EffectContext): Promise<void> {
-  if ((await joinOf(host, ctx)) !== undefined) await host.files.remove(file, ctx);
+/** Deletes the join record. After promotion, the member list itself shows that the member has joined. */
+async function deleteJoinRecord(host: NodeHost, ctx: EffectContext): Promise<void> {
+  if ((await joinOf(host, ctx)) !== undefined) await host.files.remove(joinRecordFile, ctx);
 }
 
 export const notAMember = (node: NodeId): RollgateError =>
@@ -152,8 +173,8 @@ export const notAMember = (node: NodeId): RollgateError =>
   );
 
 /**
- * A data directory is moved, copied and begun anew as a whole; a log elsewhere would stay behind and be taken for
- * that of the new data.
+ * Rejects `--wal-dir`. rollgate moves, copies and recreates the data directory as a whole, so a separate WAL
+ * would stay behind and be applied to the new data.
  */
 export function requireLogInside({ args }: EtcdSettings): void {
   const separate = args.find((arg) => arg.startsWith('--wal-dir='));
@@ -165,32 +186,33 @@ export function requireLogInside({ args }: EtcdSettings): void {
   );
 }
 
-/** How long a promoted member may take until it knows it itself. */
-const knownWithinMs = 15_000;
+/** How long a promoted member may take to report itself as a voter. */
+const confirmTimeoutMs = 15_000;
 
 /**
- * etcd's own gate passes at 90 % of the leader's index, so the caller measures the distance first; a learner that
- * etcd finds too far behind is refused at once.
+ * Promotes a learner and waits until it reports itself as a voter. The caller must check the replication lag
+ * first, because etcd accepts a learner at only 90% of the leader's index. If etcd considers the learner too
+ * far behind, the promotion fails without retries.
  */
 export async function promoteLearner(etcd: EtcdOperation, node: NodeId): Promise<void> {
   const { cluster, ctx, host } = etcd;
   let id = '';
   await changeMembers(etcd, {
-    what: `promote ${node} to a voting member`,
+    action: `promote ${node} to a voting member`,
     remedy: `Make sure that ${node} is running and has caught up with the leader, then retry.`,
-    done(view) {
+    isApplied(view) {
       const member = memberOf(view, node);
       if (member === undefined) throw notAMember(node);
       id = member.id;
       return member.role === 'voter';
     },
     request: () => ({ path: '/v3/cluster/member/promote', body: { ID: id } }),
-    final: /in sync with leader/,
+    permanentErrors: /in sync with leader/,
   });
 
   const isVoter = (status: Observed<MemberStatus>): boolean =>
     status.kind === 'known' && status.value.memberId === id && !status.value.learner;
-  const limits = { timeoutMs: knownWithinMs, pollMs: 100 };
+  const limits = { timeoutMs: confirmTimeoutMs, pollMs: 100 };
   const status = await poll(() => orUnknown(readStatus(etcd, node), ctx), isVoter, limits, ctx);
   if (!isVoter(status)) {
     const reason =
@@ -204,5 +226,5 @@ export async function promoteLearner(etcd: EtcdOperation, node: NodeId): Promise
     );
   }
   const spec = nodeSpec(cluster, node);
-  await forgetJoin(host(spec), ctx);
+  await deleteJoinRecord(host(spec), ctx);
 }

@@ -1,16 +1,21 @@
-# Run `$1` of a package that apt has on the machine, with what follows `$2`, its packages as NAME=VERSION. Nothing is installed.
-# 44: none of them has it.
-program=$1 packages=$2; shift 2
-place=$(mktemp -d) || exit
-trap 'rm -rf "$place"' EXIT
+# Runs a binary from a .deb file on this host without installing the package. next-version.ts uses this
+# script to test a member's configuration against the next etcd version.
+#
+# Arguments: BINARY PACKAGES [ARG...]. BINARY is a name in /usr/bin, and PACKAGES is a space-separated list
+# of NAME=VERSION. The output and exit code are those of the binary. Exit code 44 means that no available
+# package file contains it.
+binary=$1 packages=$2; shift 2
+tmp_dir=$(mktemp -d) || exit
+trap 'rm -rf "$tmp_dir"' EXIT
 archives=$(apt-config shell d Dir::Cache::archives/d | sed "s/^d='\(.*\)'$/\1/")
 for package in $packages; do
-  name=${package%%=*} file=$(printf %s "${package#*=}" | sed 's/:/%3a/g')
-  # apt prints the place of what a repository on this machine has, and nothing of what it has fetched.
-  listed=$(apt-get install -y --reinstall --allow-downgrades --allow-change-held-packages -o Debug::NoLocking=true --print-uris "$package" | sed -n "s/^'[a-z]*:\(\/[^']*\/${name}_[^']*\)'.*/\1/p")
-  for deb in "$archives/${name}_${file}"_*.deb $listed; do
-    [ ! -f "$deb" ] || dpkg-deb --fsys-tarfile "$deb" | tar -x -C "$place" "./usr/bin/$program" 2>/dev/null || continue
-    [ ! -x "$place/usr/bin/$program" ] || { "$place/usr/bin/$program" "$@"; exit; }
+  name=${package%%=*} version=$(printf %s "${package#*=}" | sed 's/:/%3a/g')
+  # --print-uris gives the path of a package in a local repository. It omits downloaded packages, so the apt
+  # cache is searched too. File names in the cache encode a colon as %3a.
+  local_debs=$(apt-get install -y --reinstall --allow-downgrades --allow-change-held-packages -o Debug::NoLocking=true --print-uris "$package" | sed -n "s/^'[a-z]*:\(\/[^']*\/${name}_[^']*\)'.*/\1/p")
+  for deb in "$archives/${name}_${version}"_*.deb $local_debs; do
+    [ ! -f "$deb" ] || dpkg-deb --fsys-tarfile "$deb" | tar -x -C "$tmp_dir" "./usr/bin/$binary" 2>/dev/null || continue
+    [ ! -x "$tmp_dir/usr/bin/$binary" ] || { "$tmp_dir/usr/bin/$binary" "$@"; exit; }
   done
 done
 exit 44

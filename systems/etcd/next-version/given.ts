@@ -5,109 +5,127 @@ import type { ClusterSpec, EffectContext, NodeHost, NextStart } from '../../../c
 import { launch } from '../launch.js';
 import { processOf, textOf } from '../process.js';
 
-/** What a program of etcd is started with. */
+/*
+ * Determines the flags, environment and configuration file with which a member will start next, so that
+ * preflight checks can test them against another etcd version.
+ */
+
+/** The configuration with which an etcd process starts. */
 export interface Given {
   readonly args: readonly string[];
-  /** Of its settings. */
+  /** The `ETCD_*` environment variables. */
   readonly env: Readonly<Record<string, string>>;
-  /** What its configuration file says, where it has one: then nothing else counts. */
+  /** The parsed configuration file, if any. With a file, etcd ignores all flags and variables. */
   readonly file?: Readonly<Record<string, unknown>>;
 }
 
 export interface Start {
-  readonly given: Given;
-  /** What its process was given; `undefined`: its configuration file has been changed since. */
-  readonly before: Given | undefined;
-  /** Why it may be given something else. */
-  readonly unsure?: string;
+  readonly next: Given;
+  /**
+   * The configuration of the running process, or undefined if its configuration file has changed since it
+   * started.
+   */
+  readonly current: Given | undefined;
+  /** The reason why the next start may differ from `next`. */
+  readonly caveat?: string;
 }
 
 /**
- * The next start of a member: where its machine starts it as it always did, by the word of its service, and of the process that
- * runs now.
- * @throws Error saying why that is not known
+ * Returns a member's current and next configuration. If a service manager starts the member, they are derived
+ * from the running process and the service definition.
+ * @throws Error if the configuration cannot be determined.
  */
 export async function nextStartOf(host: NodeHost, cluster: ClusterSpec, ctx: EffectContext): Promise<Start> {
   if (host.lifecycle.usesServiceConfig === undefined) {
-    const given = await withFile(host, launch(cluster, host.node.id), ctx);
-    return { given, before: given };
+    const config = await withFile(host, launch(cluster, host.node.id), ctx);
+    return { next: config, current: config };
   }
   const { pid, startedAt } = await processOf(host, cluster, ctx);
-  const now = await byProcess(host, pid, ctx);
-  const { unsure, ...next } = byService(now, await host.lifecycle.nextStart?.(ctx), startedAt);
-  const file = fileOf(now);
-  const changed = file === undefined ? 0 : Number(await textOf(host, ['stat', '-Lc', '%Y', file], ctx));
+  const running = await readProcessConfig(host, pid, ctx);
+  const { caveat, ...next } = predictConfig(running, await host.lifecycle.nextStart?.(ctx), startedAt);
+  const file = configFilePath(running);
+  const modifiedSeconds =
+    file === undefined ? 0 : Number(await textOf(host, ['stat', '-Lc', '%Y', file], ctx));
   return {
-    given: await withFile(host, next, ctx),
-    before: changed * 1000 > Date.parse(startedAt) ? undefined : await withFile(host, now, ctx),
-    ...(unsure !== undefined && { unsure }),
+    next: await withFile(host, next, ctx),
+    current: modifiedSeconds * 1000 > Date.parse(startedAt) ? undefined : await withFile(host, running, ctx),
+    ...(caveat !== undefined && { caveat }),
   };
 }
 
-/** It is read anew at each start. */
-export async function withFile(host: NodeHost, given: Given, ctx: EffectContext): Promise<Given> {
-  const file = fileOf(given);
-  if (file === undefined) return given;
+/** Adds the current contents of the configuration file, which etcd reads on every start. */
+export async function withFile(host: NodeHost, config: Given, ctx: EffectContext): Promise<Given> {
+  const file = configFilePath(config);
+  if (file === undefined) return config;
   const text = await textOf(host, ['cat', file], ctx);
-  // As etcd reads it: `yes` is a truth value.
-  return { ...given, file: z.record(z.string(), z.unknown()).parse(parse(text, { version: '1.1' }) ?? {}) };
+  // etcd parses YAML 1.1, in which `yes` is a boolean.
+  return { ...config, file: z.record(z.string(), z.unknown()).parse(parse(text, { version: '1.1' }) ?? {}) };
 }
 
-function byService(
-  now: Given,
+/**
+ * Predicts the next configuration from the service definition. Falls back to that of the running process if
+ * the definition is missing or partly unreadable.
+ */
+function predictConfig(
+  running: Given,
   next: NextStart | undefined,
   startedAt: string,
-): Given & Pick<Start, 'unsure'> {
-  if (next === undefined) return now;
+): Given & Pick<Start, 'caveat'> {
+  if (next === undefined) return running;
   const { command, unread } = next;
   if (unread.length > 0) {
     const changed = unread.filter(({ changedAt }) => changedAt === undefined || changedAt > startedAt);
     const paths = changed.map(({ path }) => path).join(', ');
     return changed.length === 0
-      ? now
-      : { ...now, unsure: `${paths} could not be read and may have changed since etcd started` };
+      ? running
+      : { ...running, caveat: `${paths} could not be read and may have changed since etcd started` };
   }
   const env = settingsIn(Object.entries(next.env));
-  // A program of others that starts it may add to what it is given.
-  if (!isEtcd(command[0])) return { args: now.args, env: { ...now.env, ...env } };
+  // A wrapper may add flags or variables, so keep those of the running process.
+  if (!isEtcd(command[0])) return { args: running.args, env: { ...running.env, ...env } };
   const args = command.slice(1);
-  return { args: args.join(' ') === now.args.join(' ') ? now.args : args, env };
+  return { args: args.join(' ') === running.args.join(' ') ? running.args : args, env };
 }
 
-export const isEtcd = (program = ''): boolean => basename(program).startsWith('etcd');
+export const isEtcd = (binary = ''): boolean => basename(binary).startsWith('etcd');
 
 export const settingsIn = (env: readonly (readonly [string, string])[]): Record<string, string> =>
   Object.fromEntries(env.filter(([name]) => name.startsWith('ETCD_')));
 
-async function byProcess(host: NodeHost, pid: number, ctx: EffectContext): Promise<Given> {
-  const [program = '', ...args] = await wordsOf(host, `/proc/${pid}/cmdline`, ctx);
-  if (!isEtcd(program)) throw new Error(`process ${pid} is ${program}, not etcd`);
-  const env = await wordsOf(host, `/proc/${pid}/environ`, ctx);
+async function readProcessConfig(host: NodeHost, pid: number, ctx: EffectContext): Promise<Given> {
+  const [binary = '', ...args] = await readNulSeparated(host, `/proc/${pid}/cmdline`, ctx);
+  if (!isEtcd(binary)) throw new Error(`process ${pid} is ${binary}, not etcd`);
+  const env = await readNulSeparated(host, `/proc/${pid}/environ`, ctx);
   const pairs = env.map(
-    (word) => [word.slice(0, word.indexOf('=')), word.slice(word.indexOf('=') + 1)] as const,
+    (entry) => [entry.slice(0, entry.indexOf('=')), entry.slice(entry.indexOf('=') + 1)] as const,
   );
   return { args, env: settingsIn(pairs) };
 }
 
-/** Of a file in which each word ends with a zero byte, https://man7.org/linux/man-pages/man5/proc_pid_cmdline.5.html */
-const wordsOf = async (host: NodeHost, path: string, ctx: EffectContext): Promise<string[]> =>
+/**
+ * Reads a file of NUL-terminated strings. See https://man7.org/linux/man-pages/man5/proc_pid_cmdline.5.html.
+ */
+const readNulSeparated = async (host: NodeHost, path: string, ctx: EffectContext): Promise<string[]> =>
   (await textOf(host, ['cat', path], ctx)).replace(/\0$/, '').split('\0');
 
-/** The configuration file that etcd was given, if any. */
-function fileOf({ args, env }: Given): string | undefined {
+/** Returns the path of the configuration file, or undefined if etcd uses none. */
+function configFilePath({ args, env }: Given): string | undefined {
   const flag = /^--?config-file(?:=(.*))?$/;
-  const at = args.findLastIndex((arg) => flag.test(arg));
-  const named = at < 0 ? env['ETCD_CONFIG_FILE'] : (flag.exec(args[at] ?? '')?.[1] ?? args[at + 1]);
-  return named === '' ? undefined : named;
+  const index = args.findLastIndex((arg) => flag.test(arg));
+  const path = index < 0 ? env['ETCD_CONFIG_FILE'] : (flag.exec(args[index] ?? '')?.[1] ?? args[index + 1]);
+  return path === '' ? undefined : path;
 }
 
-/** Whether a setting that is on or off is on: of a file, of the last flag, or of its variable, in this order. */
+/**
+ * Returns whether a boolean setting is enabled. The file takes precedence, then the last flag, then the
+ * environment variable.
+ */
 export function isOn({ args, env, file }: Given, name: string): boolean {
   if (file) return file[name] === true;
   const flag = args.findLast((arg) => [`-${name}`, `--${name}`].includes(arg.replace(/=.*/s, '')));
-  const said = flag === undefined ? env[variableOf(name)] : (/=(.*)/s.exec(flag)?.[1] ?? 'true');
-  // https://pkg.go.dev/strconv#ParseBool
-  return ['1', 't', 'T', 'TRUE', 'true', 'True'].includes(said ?? '');
+  const value = flag === undefined ? env[variableOf(name)] : (/=(.*)/s.exec(flag)?.[1] ?? 'true');
+  // These are the true values of https://pkg.go.dev/strconv#ParseBool.
+  return ['1', 't', 'T', 'TRUE', 'true', 'True'].includes(value ?? '');
 }
 
 export const variableOf = (name: string): string => `ETCD_${name.toUpperCase().replaceAll('-', '_')}`;

@@ -14,78 +14,88 @@ import { type Given, isOn, nextStartOf, type Start, variableOf } from './given.j
 import { type Program, settingsRefused } from './settings-refused.js';
 import { v2LeftOver } from './v2-left-over.js';
 
-const running = async (etcd: EtcdOperation) =>
+/*
+ * Read-only preflight checks that each etcd member could restart on the target versions. They run on the
+ * member's host while the member keeps running.
+ */
+
+const readVersions = async (etcd: EtcdOperation) =>
   new Map((await askStatuses(etcd)).map((s) => [s.node, s.status?.version]));
 
 /**
- * Whether each member would come back to its cluster, and start on these versions, with what it is given: tried beside it, and
- * nothing is changed.
+ * Checks that each member would rejoin its cluster and that the target versions accept its configuration. A
+ * check that cannot run yields a note instead of a blocker.
  */
 export async function settingsOfNext(etcd: EtcdOperation, targets: readonly string[]): Promise<Dependents> {
   const { cluster, ctx } = etcd;
-  const versions = await running(etcd);
-  const found = await Promise.all(
-    cluster.nodes.map((node) => ofNode(etcd.host(node), cluster, versions.get(node.id), targets, ctx)),
+  const versions = await readVersions(etcd);
+  const results = await Promise.all(
+    cluster.nodes.map((node) => checkMember(etcd.host(node), cluster, versions.get(node.id), targets, ctx)),
   );
-  return { notes: found.flatMap((f) => f.notes), obstacles: found.flatMap((f) => f.obstacles) };
+  return { notes: results.flatMap((r) => r.notes), obstacles: results.flatMap((r) => r.obstacles) };
 }
 
-/** Whether 3.6 could read the log of each member, which may have entries of the v2 API. */
+/** Checks 3.5 members for v2 API data, which prevents etcd 3.6 from starting. */
 export async function logsOfNext(
   etcd: EtcdOperation,
   targets: readonly string[],
 ): Promise<readonly Obstacle[]> {
   const { cluster, ctx } = etcd;
   if (!targets.some((target) => compareSeries(target, '3.6') >= 0)) return [];
-  const versions = await running(etcd);
-  const found = cluster.nodes.map(async (node) => {
+  const versions = await readVersions(etcd);
+  const results = cluster.nodes.map(async (node) => {
     const version = versions.get(node.id);
     return version !== undefined && seriesOf(version) === '3.5'
       ? v2LeftOver(etcd.host(node), cluster, version, ctx)
       : [];
   });
-  return (await Promise.all(found)).flat();
+  return (await Promise.all(results)).flat();
 }
 
-async function ofNode(
+async function checkMember(
   host: NodeHost,
   cluster: ClusterSpec,
-  running: string | undefined,
+  runningVersion: string | undefined,
   targets: readonly string[],
   ctx: EffectContext,
 ): Promise<Dependents> {
-  let start: Start;
+  let configs: Start;
   try {
-    start = await nextStartOf(host, cluster, ctx);
+    configs = await nextStartOf(host, cluster, ctx);
   } catch (error) {
     ctx.signal.throwIfAborted();
     const note = `skipped the configuration check for ${host.node.id} because its startup settings could not be determined: ${messageOf(error)}`;
     return { notes: [note], obstacles: [] };
   }
-  const { given, before, unsure } = start;
+  const { next, current, caveat } = configs;
   const notes =
-    unsure === undefined
+    caveat === undefined
       ? []
       : [
-          `the configuration check for ${host.node.id} used the settings of the running process, which may differ from those at the next start: ${unsure}`,
+          `the configuration check for ${host.node.id} used the settings of the running process, which may differ from those at the next start: ${caveat}`,
         ];
-  const obstacles = founderOf(host.node, given);
-  const refusalBy = (version: string, settings: Given): Promise<string | undefined> =>
-    settingsRefused(host, programOf(cluster, version, running), settings, ctx);
+  const obstacles = founderOf(host.node, next);
+  const whyRejected = (version: string, settings: Given): Promise<string | undefined> =>
+    settingsRefused(host, etcdCommand(cluster, version, runningVersion), settings, ctx);
   for (const version of targets) {
-    if (version === running) continue;
-    // Refused for that, but where an installer of the user's has it.
+    if (version === runningVersion) continue;
+    // Another check rejects an undeclared version, unless the operator's own installer provides it.
     if (cluster.artifacts[version] === undefined && host.lifecycle.usesServiceConfig === undefined) continue;
     try {
-      const refused = await refusalBy(version, given);
-      if (refused === undefined) continue;
-      // Where the running version does not take what it runs with, it was not tried as the member is really started.
-      if (running !== undefined && before && (await refusalBy(running, before)) !== undefined)
-        throw new Error(refused);
+      const rejection = await whyRejected(version, next);
+      if (rejection === undefined) continue;
+      // If the running version also rejects its current configuration, the check does not reproduce the real
+      // start and is inconclusive.
+      if (
+        runningVersion !== undefined &&
+        current &&
+        (await whyRejected(runningVersion, current)) !== undefined
+      )
+        throw new Error(rejection);
       obstacles.push({
         code: 'SETTINGS_REFUSED',
         node: host.node.id,
-        message: `etcd ${version} rejects the configuration of ${host.node.id}: ${refused}`,
+        message: `etcd ${version} rejects the configuration of ${host.node.id}: ${rejection}`,
         remedy: `Remove the rejected setting from the flags, environment or configuration file of ${host.node.id}, and restart the member on its current version. Then run the plan again.`,
       });
     } catch (error) {
@@ -98,35 +108,43 @@ async function ofNode(
   return { notes, obstacles };
 }
 
-const founds = 'force-new-cluster';
+const forceFlag = 'force-new-cluster';
 
 /**
- * The one setting by which a member does not go on with the data that it has: it removes all others from its list.
+ * Reports `force-new-cluster`, which makes a restarted member remove all other members from its list. See
  * `bootstrapWALFromSnapshot` in https://github.com/etcd-io/etcd/blob/main/server/etcdserver/bootstrap.go.
  */
-export const founderOf = ({ id }: NodeSpec, given: Given): Obstacle[] =>
-  isOn(given, founds)
+export const founderOf = ({ id }: NodeSpec, config: Given): Obstacle[] =>
+  isOn(config, forceFlag)
     ? [
         {
           code: 'FORCES_NEW_CLUSTER',
           node: id,
-          message: `${id} is configured with ${founds}, so on its next start it would form a separate cluster and miss the writes acknowledged by the other members`,
-          remedy: `Remove the --${founds} flag, the ${variableOf(founds)} variable or the equivalent configuration file key from ${id}. Do not restart the member until you have done so.`,
+          message: `${id} is configured with ${forceFlag}, so on its next start it would form a separate cluster and miss the writes acknowledged by the other members`,
+          remedy: `Remove the --${forceFlag} flag, the ${variableOf(forceFlag)} variable or the equivalent configuration file key from ${id}. Do not restart the member until you have done so.`,
         },
       ]
     : [];
 
 const fromPackage = program(import.meta.url, './from-package.sh');
 
-/** Of a directory, of the package that is installed, or of one that is there to be installed. @throws Error */
-function programOf({ artifacts }: ClusterSpec, version: string, running: string | undefined): Program {
+/**
+ * Returns the command that runs an etcd version from its declared directory, from the installed package, or
+ * from a package file that is not installed yet.
+ * @throws Error if the location of the binary is unknown.
+ */
+function etcdCommand(
+  { artifacts }: ClusterSpec,
+  version: string,
+  runningVersion: string | undefined,
+): Program {
   const artifact = artifacts[version];
   if (artifact?.path !== undefined) return { artifact: artifact.path, executable: 'etcd', args: [] };
   if (artifact?.packages === undefined)
     throw new Error(
       `the location of the etcd binary is unknown (set artifacts."${version}".path in the cluster file)`,
     );
-  if (version === running) return { artifact: '/usr/bin', executable: 'etcd', args: [] };
+  if (version === runningVersion) return { artifact: '/usr/bin', executable: 'etcd', args: [] };
   const packages = Object.entries(artifact.packages).map(([name, exact]) => `${name}=${exact}`);
   return { artifact: '/bin', executable: 'sh', args: ['-c', fromPackage, 'sh', 'etcd', packages.join(' ')] };
 }

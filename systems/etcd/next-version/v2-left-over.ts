@@ -7,17 +7,24 @@ import { DataDirectory } from '../../data-directory.js';
 import { logOf, processOf, textOf } from '../process.js';
 import { seriesOf } from '../status.js';
 
-/** What the check of these finds is all that keeps 3.6 from starting: https://github.com/etcd-io/etcd/pull/21889 */
-const checksLog = '3.5.32';
-const found = /detected custom.*content/;
+/**
+ * From this version on, etcdutl detects all v2 data that prevents 3.6 from starting. See
+ * https://github.com/etcd-io/etcd/pull/21889.
+ */
+const minCheckVersion = '3.5.32';
+const v2Detected = /detected custom.*content/;
 
-/** Tried: the etcd of 3.6 starts afterwards. Keys that are left go into every later snapshot, also with the API off. */
+/**
+ * This procedure was tested with etcd 3.6. The keys must be deleted, because they are copied into every later
+ * snapshot even with the v2 API disabled.
+ */
 export const clearV2 =
   'While the v2 API is enabled, delete all v2 keys (curl -X DELETE "MEMBER/v2/keys/NAME?recursive=true"). Restart the members one at a time with --snapshot-count=1 and without --enable-v2, and write any key to trigger a snapshot. Then restart them with the original snapshot count. See "V2 Store" in https://etcd.io/docs/v3.6/upgrades/upgrade_3_6/.';
 
 /**
- * What the v2 API has left in the data of a member of 3.5, which 3.6 does not start with. The API need not be on any more, and
- * one `GET /health` under it was enough. Only reads, beside the member.
+ * Runs the read-only `etcdutl check v2store` on a running 3.5 member before an upgrade, because etcd 3.6 does
+ * not start on v2 API data. Such data outlasts the API being enabled, and a single `GET /health` was enough
+ * to create it.
  */
 export async function v2LeftOver(
   host: NodeHost,
@@ -26,34 +33,35 @@ export async function v2LeftOver(
   ctx: EffectContext,
 ): Promise<Obstacle[]> {
   const dataDir = DataDirectory.parse(host.node.host);
-  const declared = declaredIn(cluster);
-  const isOwnFit = compareVersions(version, checksLog) >= 0;
-  // One that is older goes to a later 3.5 first, and is looked at then.
-  if (dataDir === undefined || (declared === undefined && !isOwnFit)) return [];
+  const declared = declaredEtcdutl(cluster);
+  const isRecentEnough = compareVersions(version, minCheckVersion) >= 0;
+  // The version rules require an older member to upgrade to a later 3.5 release first, after which this check
+  // applies.
+  if (dataDir === undefined || (declared === undefined && !isRecentEnough)) return [];
   const { id } = host.node;
   const remedy = `Run "etcdutl check v2store --data-dir ${dataDir}" manually on the host.`;
   try {
-    const artifact = isOwnFit ? await placeOf(host, cluster, declared, ctx) : declared;
+    const artifact = isRecentEnough ? await findEtcdutl(host, cluster, declared, ctx) : declared;
     if (artifact === undefined) {
-      const why = "etcdutl was not found next to the etcd binary or on the host's PATH";
-      const there = `Install etcdutl ${version} in the same directory as the etcd binary.`;
-      return [unchecked(id, why, there)];
+      const reason = "etcdutl was not found next to the etcd binary or on the host's PATH";
+      const installRemedy = `Install etcdutl ${version} in the same directory as the etcd binary.`;
+      return [unchecked(id, reason, installRemedy)];
     }
-    const log = await logOf(host, cluster, ctx).catch(() => undefined);
+    const walDir = await logOf(host, cluster, ctx).catch(() => undefined);
     const args = [
       'check',
       'v2store',
       `--data-dir=${dataDir}`,
-      ...(log === undefined ? [] : [`--wal-dir=${log}`]),
+      ...(walDir === undefined ? [] : [`--wal-dir=${walDir}`]),
     ];
     const { code, stdout, stderr } = await host.exec.run(
       { artifact, executable: 'etcdutl', args, timeoutMs: 300_000 },
       ctx,
     );
     if (code === 0) return [];
-    const said = `${stdout}\n${stderr}`.trim();
-    const custom = found.exec(said)?.[0];
-    if (custom === undefined) return [unchecked(id, said.slice(-500), remedy)];
+    const output = `${stdout}\n${stderr}`.trim();
+    const custom = v2Detected.exec(output)?.[0];
+    if (custom === undefined) return [unchecked(id, output.slice(-500), remedy)];
     return [
       {
         code: 'V2_LEFT_OVER',
@@ -68,30 +76,34 @@ export async function v2LeftOver(
   }
 }
 
-const unchecked = (node: string, why: string, remedy: string): Obstacle => ({
+const unchecked = (node: string, reason: string, remedy: string): Obstacle => ({
   code: 'V2_UNCHECKED',
   node,
-  message: `could not check ${node} for v2 API data, which would prevent etcd 3.6 from starting: ${why}`,
+  message: `could not check ${node} for v2 API data, which would prevent etcd 3.6 from starting: ${reason}`,
   remedy,
   acceptAs: 'v2-unchecked',
 });
 
-/** The directory of a declared release whose etcdutl finds it. */
-const declaredIn = ({ artifacts }: ClusterSpec): string | undefined =>
+/** Returns the directory of a declared 3.5 release whose etcdutl is recent enough. */
+const declaredEtcdutl = ({ artifacts }: ClusterSpec): string | undefined =>
   Object.entries(artifacts)
-    .filter(([version]) => seriesOf(version) === '3.5' && compareVersions(version, checksLog) >= 0)
+    .filter(([version]) => seriesOf(version) === '3.5' && compareVersions(version, minCheckVersion) >= 0)
     .flatMap(([, { path }]) => path ?? [])[0];
 
-const find = 'exe=$(readlink "/proc/$1/exe"); PATH="${exe%/*}:${2:+$2:}$PATH"; command -v etcdutl || true';
+const findScript =
+  'exe=$(readlink "/proc/$1/exe"); PATH="${exe%/*}:${2:+$2:}$PATH"; command -v etcdutl || true';
 
-/** The directory of the etcdutl beside the program that runs, else of a declared one, else of one on the PATH. */
-async function placeOf(
+/**
+ * Returns the directory that contains etcdutl. It searches next to the running etcd binary, then in
+ * `declared`, then on the PATH.
+ */
+async function findEtcdutl(
   host: NodeHost,
   cluster: ClusterSpec,
   declared = '',
   ctx: EffectContext,
 ): Promise<string | undefined> {
   const { pid } = await processOf(host, cluster, ctx);
-  const found = (await textOf(host, ['sh', '-c', find, 'sh', String(pid), declared], ctx)).trim();
-  return found === '' ? undefined : dirname(found);
+  const path = (await textOf(host, ['sh', '-c', findScript, 'sh', String(pid), declared], ctx)).trim();
+  return path === '' ? undefined : dirname(path);
 }

@@ -10,48 +10,54 @@ import { askStatuses, byUsefulness, compareSeries, seriesOf } from '../status.js
 import { clearV2 } from '../next-version/v2-left-over.js';
 import { type PatroniCluster, readPatroniClusters } from './clusters.js';
 
-/** The PostgreSQL clusters that would lose their primary with this etcd, or with the version that it is to run. */
+/**
+ * Returns plan notes and blockers for Patroni clusters that use this etcd as their DCS. They can lose their
+ * PostgreSQL primary if etcd is unavailable or if a target version is incompatible with their Patroni.
+ */
 export async function dependentsOn(etcd: EtcdContext, targets: readonly string[]): Promise<Dependents> {
-  const [v2, found] = await Promise.all([v2Keys(etcd), patroniClusters(etcd)]);
-  const old = judgeV2(v2, targets);
-  if (found.kind === 'unknown') {
-    const note = `could not determine whether Patroni uses this etcd cluster as its DCS: ${found.reason}`;
-    return { notes: [note, ...old.notes], obstacles: old.obstacles };
+  const [v2, clusters] = await Promise.all([readV2Keys(etcd), findPatroniClusters(etcd)]);
+  const v2Result = checkV2Api(v2, targets);
+  if (clusters.kind === 'unknown') {
+    const note = `could not determine whether Patroni uses this etcd cluster as its DCS: ${clusters.reason}`;
+    return { notes: [note, ...v2Result.notes], obstacles: v2Result.obstacles };
   }
   const hasLogin = settingsOf(etcd.cluster).user !== undefined;
   return {
-    notes: [...lockNotes(found.value), ...old.notes],
+    notes: [...dcsNotes(clusters.value), ...v2Result.notes],
     obstacles: [
-      ...found.value.flatMap(leaderless),
-      ...(hasLogin ? found.value.flatMap((each) => lockedOut(each, targets)) : []),
-      ...old.obstacles,
+      ...clusters.value.flatMap(noLeaderObstacles),
+      ...(hasLogin ? clusters.value.flatMap((patroni) => versionObstacles(patroni, targets)) : []),
+      ...v2Result.obstacles,
     ],
   };
 }
 
-async function patroniClusters(etcd: EtcdContext): Promise<Observed<readonly PatroniCluster[]>> {
+async function findPatroniClusters(etcd: EtcdContext): Promise<Observed<readonly PatroniCluster[]>> {
   const [node] = byUsefulness(await askStatuses(etcd));
   if (node === undefined) return unknown('the cluster file declares no nodes');
   return orUnknown(readPatroniClusters(etcd, node), etcd.ctx);
 }
 
-/** Whether a version has what came with these releases, one of each series that got it; later series have it all. */
-function hasSince(version: string, releases: readonly string[]): boolean {
-  const own = releases.find((r) => seriesOf(r) === seriesOf(version)) ?? releases.at(-1) ?? '';
-  return compareVersions(version, own) >= 0;
+/**
+ * Returns whether `version` includes a change. `releases` lists, in ascending order, the first release with
+ * the change in each series. All later series include it.
+ */
+function includesChange(version: string, releases: readonly string[]): boolean {
+  const first = releases.find((r) => seriesOf(r) === seriesOf(version)) ?? releases.at(-1) ?? '';
+  return compareVersions(version, first) >= 0;
 }
 
-function lockNotes(found: readonly PatroniCluster[]): string[] {
-  if (found.length === 0) return [];
-  const said = found.map(({ path, leader, paused, versions }) => {
+function dcsNotes(clusters: readonly PatroniCluster[]): string[] {
+  if (clusters.length === 0) return [];
+  const summaries = clusters.map(({ path, leader, paused, versions }) => {
     const state = paused ? 'in maintenance mode' : leader === undefined ? 'no leader' : `leader ${leader}`;
     return `${path} (${state}, Patroni ${versions.join(', ')})`;
   });
-  return [`Patroni uses this etcd cluster as the DCS for ${said.join(', ')}`];
+  return [`Patroni uses this etcd cluster as the DCS for ${summaries.join(', ')}`];
 }
 
-/** Whoever is to lead needs etcd for it, now. */
-const leaderless = ({ path, leader, paused }: PatroniCluster): Obstacle[] =>
+/** Reports a Patroni cluster without a leader, because its election needs etcd to be available. */
+const noLeaderObstacles = ({ path, leader, paused }: PatroniCluster): Obstacle[] =>
   leader !== undefined || paused
     ? []
     : [
@@ -65,22 +71,25 @@ const leaderless = ({ path, leader, paused }: PatroniCluster): Obstacle[] =>
       ];
 
 /**
- * Since these a lease is renewed, and the member list read, only by who has logged in:
- * https://github.com/etcd-io/etcd/security/advisories/GHSA-q8m4-xhhv-38mg. A Patroni before its own does not log in again for
- * that: https://github.com/patroni/patroni/pull/3580
+ * From these etcd releases on, renewing a lease and listing members require authentication. See
+ * https://github.com/etcd-io/etcd/security/advisories/GHSA-q8m4-xhhv-38mg.
  */
-const asksForLogin = ['3.5.28', '3.6.9'];
-const logsInAgain = ['3.3.9', '4.0.8', '4.1.1'];
+const authRequiredSince = ['3.5.28', '3.6.9'];
+/**
+ * From these releases on, Patroni reauthenticates for those requests. See
+ * https://github.com/patroni/patroni/pull/3580.
+ */
+const reauthenticatesSince = ['3.3.9', '4.0.8', '4.1.1'];
 
-function lockedOut({ path, versions }: PatroniCluster, targets: readonly string[]): Obstacle[] {
-  const target = targets.find((t) => hasSince(t, asksForLogin));
-  const old = versions.filter((v) => !hasSince(v, logsInAgain));
-  if (target === undefined || old.length === 0) return [];
+function versionObstacles({ path, versions }: PatroniCluster, targets: readonly string[]): Obstacle[] {
+  const target = targets.find((t) => includesChange(t, authRequiredSince));
+  const outdated = versions.filter((v) => !includesChange(v, reauthenticatesSince));
+  if (target === undefined || outdated.length === 0) return [];
   return [
     {
       code: 'PATRONI_VERSION',
-      message: `${path} runs Patroni ${old.join(', ')}, which is incompatible with etcd ${target} because Patroni does not reauthenticate when it renews its leader lock. Patroni could stop the PostgreSQL primary when an etcd member restarts, and any later restart of Patroni would fail`,
-      remedy: `Upgrade Patroni first. The earliest compatible releases, one per minor version, are ${logsInAgain.join(', ')}.`,
+      message: `${path} runs Patroni ${outdated.join(', ')}, which is incompatible with etcd ${target} because Patroni does not reauthenticate when it renews its leader lock. Patroni could stop the PostgreSQL primary when an etcd member restarts, and any later restart of Patroni would fail`,
+      remedy: `Upgrade Patroni first. The earliest compatible releases, one per minor version, are ${reauthenticatesSince.join(', ')}.`,
     },
   ];
 }
@@ -92,39 +101,39 @@ const V2 = z.looseObject({
 /** The top-level v2 keys, or the reason why they could not be listed. Undefined if no member serves the v2 API. */
 type V2Keys = readonly string[] | string | undefined;
 
-async function v2Keys({ client, cluster, ctx }: EtcdContext): Promise<V2Keys> {
-  const ask = async (node: NodeId): Promise<V2Keys> => {
+async function readV2Keys({ client, cluster, ctx }: EtcdContext): Promise<V2Keys> {
+  const query = async (node: NodeId): Promise<V2Keys> => {
     try {
-      const said: unknown = JSON.parse(await client.get(cluster, node, '/v2/keys/', { signal: ctx.signal }));
-      return V2.parse(said).node.nodes.map((n) => n.key);
+      const body: unknown = JSON.parse(await client.get(cluster, node, '/v2/keys/', { signal: ctx.signal }));
+      return V2.parse(body).node.nodes.map((n) => n.key);
     } catch (error) {
       ctx.signal.throwIfAborted();
       const isAbsent = error instanceof EtcdError && error.message.startsWith('HTTP 404');
-      // A member that is silent is refused for that.
+      // Another check reports unreachable members.
       return isAbsent || error instanceof RollgateError ? undefined : messageOf(error);
     }
   };
-  return (await Promise.all(cluster.nodes.map((n) => ask(n.id)))).find((answer) => answer !== undefined);
+  return (await Promise.all(cluster.nodes.map((n) => query(n.id)))).find((keys) => keys !== undefined);
 }
 
-/** The first series without it: https://etcd.io/docs/v3.6/upgrades/upgrade_3_6/ */
+/** The first release series without the v2 API. See https://etcd.io/docs/v3.6/upgrades/upgrade_3_6/. */
 const withoutV2 = '3.6';
 
-function judgeV2(keys: V2Keys, targets: readonly string[]): Dependents {
+function checkV2Api(keys: V2Keys, targets: readonly string[]): Dependents {
   if (keys === undefined) return { notes: [], obstacles: [] };
-  const held =
+  const keySummary =
     typeof keys === 'string'
       ? `could not list its keys: ${keys}`
       : `top-level keys: ${keys.join(', ') || 'none'}`;
-  const seen = `the etcd v2 API is enabled (${held}). Patroni uses this API if the Patroni configuration has an "etcd" section instead of "etcd3"`;
+  const finding = `the etcd v2 API is enabled (${keySummary}). Patroni uses this API if the Patroni configuration has an "etcd" section instead of "etcd3"`;
   const target = targets.find((t) => compareSeries(t, withoutV2) >= 0);
-  if (target === undefined) return { notes: [seen], obstacles: [] };
+  if (target === undefined) return { notes: [finding], obstacles: [] };
   return {
     notes: [],
     obstacles: [
       {
         code: 'V2_API',
-        message: `${seen}. etcd ${target} has no v2 API and does not start if v2 data exists`,
+        message: `${finding}. etcd ${target} has no v2 API and does not start if v2 data exists`,
         remedy: `Switch all clients to the v3 API. ${clearV2}`,
       },
     ],

@@ -46,9 +46,9 @@ test('R-FORM-5: the first start has the settings of the unit and the members of 
   expect(desk.calls('etcd')[0]).toMatch(
     /^--name=e2 --data-dir=\S+ --initial-cluster=e1=a,e2=b --initial-cluster-state=existing /,
   );
-  expect(await first().look('7')).toEqual({ state: 'works', said: 'ETCD_SNAPSHOT_COUNT=5' });
-  await first().place('7');
-  await first().place('7');
+  expect(await first().status('7')).toEqual({ state: 'works', logTail: 'ETCD_SNAPSHOT_COUNT=5' });
+  await first().commit('7');
+  await first().commit('7');
   expect(readdirSync(at('')).sort()).toEqual(['member', 'proxy']);
   await expect(first().begin('8', unit, '')).rejects.toThrow('not prepared');
 });
@@ -57,10 +57,10 @@ test('R-FORM-5: one that gets nothing is seen, and dropped, but not by a worker 
   await begun();
   for (const name of ['config', 'lock', 'pid']) utimesSync(at(`rollgate-joining-7/${name}`), 1, 1);
   await expect(first(1).dropAll()).rejects.toMatchObject({ code: 'EFFECT_OVERTAKEN' });
-  expect(await first().look('7')).toMatchObject({ state: 'idle' });
+  expect(await first().status('7')).toMatchObject({ state: 'idle' });
   await first().dropAll();
   expect(readdirSync(at(''))).toEqual(['proxy']);
-  await expect(first().place('7')).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
+  await expect(first().commit('7')).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
 });
 
 test('R-FORM-5: the settings of a unit are read as etcd reads them, or said to be unknown', async () => {

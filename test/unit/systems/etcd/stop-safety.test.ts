@@ -26,7 +26,7 @@ function answer(id: string, change: Partial<MemberStatus> = {}, more: Partial<An
   const said = status(id, change);
   return {
     spec: { id: `etcd-${id}`, group: 'default', address: `h:${id}`, host: { kind: 'local' } },
-    first: said,
+    initialStatus: said,
     status: said,
     clusterLevel: known('3.6'),
     quorumRead: known(true),
