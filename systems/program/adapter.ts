@@ -15,25 +15,33 @@ import type { Answer, Arguments, Question, Verb } from './protocol.js';
 import { answers, Doubt, protocolVersion, Refusal } from './protocol.js';
 import { ProgramSettings } from './settings.js';
 
+/*
+ * Calls the adapter, an operator-supplied executable through which rollgate controls a custom service. A call
+ * passes the operation (verb) as the last argument and a JSON request on standard input, and reads one JSON
+ * response from standard output. protocol.ts defines the messages.
+ */
+
 export interface AdapterDependencies {
   readonly host: HostLookup;
   readonly secrets: SecretResolver;
-  /** Told of an answer that took more than half of its time: on a worse day it will be none. */
-  readonly onSlow?: (what: string) => void;
+  /** Receives a warning when a call uses more than half of its timeout, and so might time out under load. */
+  readonly onSlow?: (warning: string) => void;
 }
 
 export interface Limits {
   readonly signal: AbortSignal;
   readonly timeoutMs?: number;
-  readonly endsAlone?: boolean;
-  /** Carries the question, in place of a process of its own. */
+  /** Enforces the timeout even if the worker stalls or crashes. Set it for calls that change the cluster. */
+  readonly killOnDeadline?: boolean;
+  /** Sends the request through a persistent session instead of a new process. */
   readonly by?: (call: ProgramCall, signal: AbortSignal) => Promise<Said>;
 }
 
 /**
- * Ask the adapter of a cluster about one node, or through it. One process for each question: what came of one that
- * dies, hangs or talks nonsense is unknown.
- * @throws SYSTEM_REFUSED when it says that nothing was changed, SYSTEM_UNREACHABLE when the outcome is unknown
+ * Performs one adapter operation on a node and validates the response. By default, each call starts a
+ * process.
+ * @throws SYSTEM_REFUSED if the adapter rejects the request, which guarantees that nothing changed.
+ * @throws SYSTEM_UNREACHABLE if the outcome is unknown, as after a crash, a timeout or an invalid response.
  */
 export async function askAdapter<V extends Verb>(
   { host, secrets, onSlow }: AdapterDependencies,
@@ -41,52 +49,54 @@ export async function askAdapter<V extends Verb>(
   node: NodeId,
   verb: V,
   args: Arguments[V],
-  { signal, timeoutMs, endsAlone, by = runProgram }: Limits,
+  { signal, timeoutMs, killOnDeadline, by: transport = runProgram }: Limits,
 ): Promise<Answer<V>> {
   const settings = settingsOf(cluster);
   const spec = nodeSpec(cluster, node);
-  const [program = '', ...words] = settings.adapter;
+  const [program = '', ...baseArgs] = settings.adapter;
   const withinMs = Math.round(timeoutMs ?? settings.answerWithin);
   const request = {
     protocol: protocolVersion,
     verb,
     withinMs,
-    cluster: { name: cluster.name, nodes: cluster.nodes.map(toldOf) },
-    node: toldOf(spec),
+    cluster: { name: cluster.name, nodes: cluster.nodes.map(nodeInfo) },
+    node: nodeInfo(spec),
     parameters: settings.parameters,
     ...args,
   } satisfies z.infer<typeof Question>;
   const call = {
     program,
-    args: [...words, verb],
+    args: [...baseArgs, verb],
     input: `${JSON.stringify(request)}\n`,
     env: { ...asEnvironment(spec, { withinMs, ...args }), ...(await resolved(secrets, settings)) },
     timeoutMs: withinMs,
-    mostBytes: verb === 'read' ? 64 * 2 ** 20 : 2 ** 20,
-    ...(endsAlone === true && { endsAlone }),
+    maxOutputBytes: verb === 'read' ? 64 * 2 ** 20 : 2 ** 20,
+    ...(killOnDeadline === true && { killOnDeadline }),
   };
-  const began = performance.now();
-  const said =
-    settings.runs === 'worker' ? await by(call, signal) : await runOnNode(host(spec), call, signal);
-  const tookMs = Math.round(performance.now() - began);
+  const startedAt = performance.now();
+  const result =
+    settings.runs === 'worker' ? await transport(call, signal) : await runOnNode(host(spec), call, signal);
+  const tookMs = Math.round(performance.now() - startedAt);
   signal.throwIfAborted();
-  const unknown = (seen: string): RollgateError =>
+  const unknownOutcome = (reason: string): RollgateError =>
     new RollgateError(
       'SYSTEM_UNREACHABLE',
-      `adapter call "${verb}" for ${node} returned no usable result: ${seen}`,
+      `adapter call "${verb}" for ${node} returned no usable result: ${reason}`,
       `To debug the adapter, run "${[program, ...call.args].join(' ')}" with this request on standard input: ${JSON.stringify(request)}`,
     );
-  // Before anything is cut off: the rest of a secret would not be known as one.
-  if (said.kind === 'failed') throw unknown(shown(secrets.redact(said.reason), false));
+  // Redact before truncating, because a partial secret would not be recognized.
+  if (result.kind === 'failed') throw unknownOutcome(truncate(secrets.redact(result.reason), false));
   if (tookMs > withinMs / 2) {
     const limit = timeoutMs === undefined ? 'settings.answerWithin' : 'the timeout';
     onSlow?.(`adapter call "${verb}" for ${node} took ${tookMs} ms (${limit} is ${withinMs} ms)`);
   }
-  const answer = jsonIn(said.output);
-  if (answer === undefined) {
-    throw unknown(`expected one JSON object, but the adapter printed ${shown(secrets.redact(said.output))}`);
+  const response = jsonIn(result.output);
+  if (response === undefined) {
+    throw unknownOutcome(
+      `expected one JSON object, but the adapter printed ${truncate(secrets.redact(result.output))}`,
+    );
   }
-  const refusal = Refusal.safeParse(answer);
+  const refusal = Refusal.safeParse(response);
   if (refusal.success) {
     throw new RollgateError(
       'SYSTEM_REFUSED',
@@ -94,12 +104,12 @@ export async function askAdapter<V extends Verb>(
       'Fix the problem that the adapter reported, then retry.',
     );
   }
-  const doubt = Doubt.safeParse(answer);
-  if (doubt.success) throw unknown(shown(secrets.redact(doubt.data.unknown), false));
-  const parsed = answers[verb].safeParse(answer);
+  const uncertain = Doubt.safeParse(response);
+  if (uncertain.success) throw unknownOutcome(truncate(secrets.redact(uncertain.data.unknown), false));
+  const parsed = answers[verb].safeParse(response);
   if (parsed.success) return parsed.data as Answer<V>;
   const issues = parsed.error.issues.map((i) => `${i.path.join('.') || 'response'}: ${i.message}`);
-  throw unknown(
+  throw unknownOutcome(
     `the response is not valid for adapter protocol ${protocolVersion} (${issues.slice(0, 3).join('; ')})`,
   );
 }
@@ -110,19 +120,22 @@ export interface AdapterContext extends AdapterDependencies {
   readonly ctx: EffectContext;
 }
 
-/** Calls {@link askAdapter} with the context's cluster and cancellation signal. */
+/** Calls {@link invokeAdapter} with the context's cluster and cancellation signal. */
 export const callAdapter = <V extends Verb>(
   adapter: AdapterContext,
   node: NodeId,
   verb: V,
   args: Arguments[V],
-  limits?: Omit<Limits, 'signal'>,
+  options?: Omit<Limits, 'signal'>,
 ): Promise<Answer<V>> =>
-  askAdapter(adapter, adapter.cluster, node, verb, args, { ...limits, signal: adapter.ctx.signal });
+  askAdapter(adapter, adapter.cluster, node, verb, args, { ...options, signal: adapter.ctx.signal });
 
-const toldOf = ({ id, address, group }: NodeSpec) => ({ id, address, group });
+const nodeInfo = ({ id, address, group }: NodeSpec) => ({ id, address, group });
 
-/** Each argument once more for shells, which have no JSON: a list has a line for each entry, its parts apart by a space. */
+/**
+ * Repeats the arguments as `ROLLGATE_*` variables for shell adapters, which cannot easily parse JSON. A list
+ * has one line per entry, with the entry's fields separated by spaces.
+ */
 function asEnvironment({ id, address, group }: NodeSpec, args: object): Record<string, string> {
   const environment: Record<string, string> = {
     ROLLGATE_NODE: id,
@@ -136,6 +149,7 @@ function asEnvironment({ id, address, group }: NodeSpec, args: object): Record<s
   return environment;
 }
 
+/** Resolves `settings.secrets` to environment variables for the adapter. */
 export async function resolved(
   secrets: SecretResolver,
   settings: ProgramSettings,
@@ -161,15 +175,18 @@ async function runOnNode(host: NodeHost, call: ProgramCall, signal: AbortSignal)
   }
 }
 
-/** The beginning of an output, or the end of a reason, which has the last words. */
-function shown(text: string, begins = true): string {
+/**
+ * Shortens text for a message. It keeps the start of an output, but mostly the end of a failure reason, where
+ * the final error appears.
+ */
+function truncate(text: string, isOutput = true): string {
   const trimmed = text.trim();
-  if (!begins) return trimmed.length > 700 ? `${trimmed.slice(0, 150)} … ${trimmed.slice(-500)}` : trimmed;
+  if (!isOutput) return trimmed.length > 700 ? `${trimmed.slice(0, 150)} … ${trimmed.slice(-500)}` : trimmed;
   if (trimmed === '') return 'nothing';
   return JSON.stringify(trimmed.length > 150 ? `${trimmed.slice(0, 150)}…` : trimmed);
 }
 
-/** @throws SPEC_INVALID */
+/** @throws SPEC_INVALID if the cluster's `spec.settings` is invalid. */
 export function settingsOf(cluster: ClusterSpec): ProgramSettings {
   const parsed = ProgramSettings.safeParse(cluster.settings);
   if (parsed.success) return parsed.data;

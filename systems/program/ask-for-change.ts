@@ -3,13 +3,15 @@ import { claimHosts } from '../claim-hosts.js';
 import { type AdapterContext, callAdapter } from './adapter.js';
 import type { Arguments } from './protocol.js';
 
-type Changing = 'transfer' | 'attach' | 'drain' | 'rejoin' | 'raise' | 'lower' | 'add' | 'promote' | 'remove';
+type ChangeVerb =
+  'transfer' | 'attach' | 'drain' | 'rejoin' | 'raise' | 'lower' | 'add' | 'promote' | 'remove';
 
 /**
- * Ask for what the whole cluster changes by, unless a newer effect has begun.
- * @throws what {@link claimHosts} and {@link askAdapter} throw
+ * Requests a cluster-wide change from a custom service's adapter. The activity's fencing token is checked on
+ * the hosts first, so that a superseded attempt changes nothing.
+ * @throws Any error from {@link claimHosts} or {@link callAdapter}.
  */
-export async function askForChange<V extends Changing>(
+export async function askForChange<V extends ChangeVerb>(
   adapter: AdapterContext,
   node: NodeId,
   verb: V,
@@ -17,5 +19,5 @@ export async function askForChange<V extends Changing>(
   timeoutMs: number,
 ): Promise<void> {
   await claimHosts(adapter.host, adapter.cluster, adapter.ctx);
-  await callAdapter(adapter, node, verb, args, { timeoutMs, endsAlone: true });
+  await callAdapter(adapter, node, verb, args, { timeoutMs, killOnDeadline: true });
 }

@@ -5,63 +5,75 @@ import { askForChange } from './ask-for-change.js';
 import type { Describe } from './describe.js';
 import type { Look } from './observe.js';
 
-/** The adapter tells the node, and need not wait for its copy: gates do that, ms. */
+/*
+ * Points replicas of a custom service at their primary with the adapter's optional `attach` operation.
+ * Services such as Redis need this, because their nodes do not find the primary automatically.
+ */
+
+/** The adapter only reconfigures the node. The run's health gates wait for the data to sync. */
 const attachMs = 30_000;
 
+/** Attaches the nodes of a group that do not replicate from its primary, and returns a note for each. */
 export const createAttach =
-  (deps: AdapterDependencies, describe: Describe, look: Look): NonNullable<DataSystem['attach']> =>
+  (deps: AdapterDependencies, describe: Describe, observe: Look): NonNullable<DataSystem['attach']> =>
   async (cluster, group, started, ctx) => {
     if (!(await describe(cluster, ctx)).verbs.includes('attach')) return [];
-    const [seen] = (await look(cluster, ctx, group)).groups;
-    const found = seen && strays(seen, started);
-    if (!found) return [];
-    const to = { to: found.primary, at: nodeSpec(cluster, found.primary).address };
-    const asked = await Promise.allSettled(
-      found.nodes.map((node) => askForChange({ ...deps, cluster, ctx }, node, 'attach', to, attachMs)),
+    const [view] = (await observe(cluster, ctx, group)).groups;
+    const detached = view && strays(view, started);
+    if (!detached) return [];
+    const to = { to: detached.primary, at: nodeSpec(cluster, detached.primary).address };
+    const results = await Promise.allSettled(
+      detached.nodes.map((node) => askForChange({ ...deps, cluster, ctx }, node, 'attach', to, attachMs)),
     );
-    for (const one of asked) if (one.status === 'rejected') throw one.reason;
-    return found.nodes.map((node) => ({
+    for (const result of results) if (result.status === 'rejected') throw result.reason;
+    return detached.nodes.map((node) => ({
       node,
-      text: `was configured to replicate from ${found.primary}${takesWrites(seen, node) ? ` after starting as a second primary; any writes that ${node} accepted in that role are lost` : ''}`,
+      text: `was configured to replicate from ${detached.primary}${acceptsWrites(view, node) ? ` after starting as a second primary; any writes that ${node} accepted in that role are lost` : ''}`,
     }));
   };
 
-const takesWrites = ({ primaries, nodes }: GroupView, id: NodeId): boolean =>
+const acceptsWrites = ({ primaries, nodes }: GroupView, id: NodeId): boolean =>
   primaries.includes(id) && nodes.some((n) => n.id === id && valueOf(n.serving) === true);
 
+/**
+ * Repeats `attach` for a replica that already replicates from the primary, so that it can save the setting
+ * for its next start.
+ */
 export const createKeepUpstream =
-  (deps: AdapterDependencies, describe: Describe, look: Look): NonNullable<DataSystem['keepUpstream']> =>
+  (deps: AdapterDependencies, describe: Describe, observe: Look): NonNullable<DataSystem['keepUpstream']> =>
   async (cluster, node, ctx) => {
     if (!(await describe(cluster, ctx)).verbs.includes('attach')) return;
-    const [seen] = (await look(cluster, ctx, nodeSpec(cluster, node).group)).groups;
-    const follows = seen?.nodes.find((n) => n.id === node)?.upstream;
+    const [view] = (await observe(cluster, ctx, nodeSpec(cluster, node).group)).groups;
+    const follows = view?.nodes.find((n) => n.id === node)?.upstream;
     const to = follows && valueOf(follows);
-    if (to === undefined || seen?.primaries.join() !== to) return;
+    if (to === undefined || view?.primaries.join() !== to) return;
     const upstream = { to, at: nodeSpec(cluster, to).address };
     await askForChange({ ...deps, cluster, ctx }, node, 'attach', upstream, attachMs);
   };
 
 /**
- * The nodes that answer and follow another one than the primary, or none. A node that is attached loses what it alone has: so one
- * that says it is a primary is among them only where it was just started, and nobody is while some node has seen a later epoch.
+ * Returns the primary and the reachable nodes that do not replicate from it, or undefined if the primary is
+ * in doubt, for example because another node has a later epoch. Attaching discards data that only that node
+ * has. A node that claims to be a primary is therefore included only if rollgate has just `started` it.
  */
 export function strays(
   { primaries, nodes }: GroupView,
   started: readonly NodeId[],
 ): { primary: NodeId; nodes: NodeId[] } | undefined {
-  const leading = primaries.filter((id) => !started.includes(id));
-  // A node that was started may have been elected since, and is alone then.
-  const [primary, ...others] = leading.length > 0 ? leading : primaries;
+  const established = primaries.filter((id) => !started.includes(id));
+  // If a newly started node is the only primary, it may have been elected since its start.
+  const [primary, ...others] = established.length > 0 ? established : primaries;
   const epochOf = (n: NodeView | undefined): number | undefined => n && valueOf(n.epoch);
   const epoch = epochOf(nodes.find((n) => n.id === primary));
   if (primary === undefined || others.length > 0 || epoch === undefined) return undefined;
   if (nodes.some((n) => (epochOf(n) ?? 0) > epoch)) return undefined;
-  // It may only have come back alone, and older than a primary that does not answer.
-  if (leading.length === 0 && !nodes.some((n) => valueOf(n.upstream) === primary)) return undefined;
-  const isStray = (n: NodeView): boolean =>
+  // Without a replica, that node may instead have restarted with stale data while the real primary is
+  // unreachable.
+  if (established.length === 0 && !nodes.some((n) => valueOf(n.upstream) === primary)) return undefined;
+  const isDetached = (n: NodeView): boolean =>
     n.id !== primary &&
     valueOf(n.reachable) === true &&
     valueOf(n.upstream) !== primary &&
     (valueOf(n.role) !== 'primary' || started.includes(n.id));
-  return { primary, nodes: nodes.filter(isStray).map((n) => n.id) };
+  return { primary, nodes: nodes.filter(isDetached).map((n) => n.id) };
 }

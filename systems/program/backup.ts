@@ -16,26 +16,27 @@ import { digestFile, flush, keptBackup, publishBackup } from '../backup-file.js'
 import { type AdapterDependencies, callAdapter } from './adapter.js';
 import type { Look } from './observe.js';
 
-/** Everything is read and written; the activity itself may take 15 minutes. */
+/** This timeout stays just below the activity's limit of 15 minutes. */
 const saveMs = 14 * 60_000;
 
 /**
- * The adapter writes the file, and what it is can be told: its size and its SHA-256. Whether anything can be restored from it
- * is not tried. Several groups get a file each, `<path>.<group>.part`, and at `path` a list of them that `sha256sum --check` reads.
+ * Backs up a custom service with the adapter's `backup` operation. rollgate records the file's size and
+ * SHA-256 digest, but does not test a restore. With several replication groups, each is saved to
+ * `<path>.<group>.part`, and `path` is a manifest for `sha256sum --check`.
  */
 export const createSave =
-  (deps: AdapterDependencies, look: Look): BackupFacet['save'] =>
+  (deps: AdapterDependencies, observe: Look): BackupFacet['save'] =>
   async (cluster, path, ctx) => {
     const adapter = { ...deps, cluster, ctx };
     const save = (group: GroupId, to: string): Promise<Backup> =>
-      once(cluster, to, ctx, async (partial) => {
-        const { node, end } = sourceIn((await look(cluster, ctx, group)).groups[0], group);
+      saveOnce(cluster, to, ctx, async (partial) => {
+        const { node, primaryIndex } = chooseSource((await observe(cluster, ctx, group)).groups[0], group);
         const limits = { timeoutMs: saveMs };
         const { applied, content } = await callAdapter(adapter, node, 'backup', { path: partial }, limits);
-        if (end !== undefined && (applied ?? -1) < end) {
+        if (primaryIndex !== undefined && (applied ?? -1) < primaryIndex) {
           const last = applied === undefined ? 'an unreported log entry' : `log entry ${applied}`;
           throw unusable(
-            `the backup ends at ${last}, but entry ${end} was committed before the backup started`,
+            `the backup ends at ${last}, but entry ${primaryIndex} was committed before the backup started`,
           );
         }
         return applied === undefined ? content : `entry ${applied}, ${content}`;
@@ -45,26 +46,29 @@ export const createSave =
     const parts: (Backup & { readonly group: GroupId })[] = [];
     for (const group of [first, ...others])
       parts.push({ ...(await save(group, `${path}.${group}.part`)), group });
-    const list = await once(cluster, path, ctx, async (partial) => {
+    const manifest = await saveOnce(cluster, path, ctx, async (partial) => {
       await writeFile(partial, parts.map((p) => `${p.sha256}  ${basename(p.path)}\n`).join(''), {
         mode: 0o600,
       });
       return `one file per replication group, saved at different times (${parts.map((p) => `${p.group}: ${p.content}`).join('; ')})`;
     });
-    return { ...list, bytes: parts.reduce((sum, p) => sum + p.bytes, 0) };
+    return { ...manifest, bytes: parts.reduce((sum, p) => sum + p.bytes, 0) };
   };
 
-/** @param write makes the file at the path that it is given, and says what it holds */
-async function once(
+/**
+ * Creates the backup at `path`, unless an earlier attempt in this run completed it.
+ * @param write Creates the given file and returns a summary of its contents.
+ */
+async function saveOnce(
   cluster: ClusterSpec,
   path: string,
   ctx: EffectContext,
   write: (partial: string) => Promise<string>,
 ): Promise<Backup> {
-  const kept = await keptBackup(cluster, path, ctx);
-  if (kept) return kept;
-  await clear(path);
-  // The adapter of a worker that has died may still write to the file that it was given.
+  const existing = await keptBackup(cluster, path, ctx);
+  if (existing) return existing;
+  await prepareDirectory(path);
+  // Use a unique name, because the adapter of a crashed worker may still be writing to its own file.
   const partial = `${path}.${randomUUID()}.partial`;
   try {
     const content = await write(partial);
@@ -79,10 +83,13 @@ async function once(
 }
 
 /**
- * A replica that has everything, where there is one: all that it holds is read, which the primary should not do.
- * @returns `end`: what the primary has applied, where the adapter says positions
+ * Selects a replica without lag if possible, to spare the primary a full read. `primaryIndex` is the last
+ * entry that the primary has applied, if the adapter reports it.
  */
-function sourceIn(group: GroupView | undefined, id: GroupId): { node: NodeId; end: number | undefined } {
+function chooseSource(
+  group: GroupView | undefined,
+  id: GroupId,
+): { node: NodeId; primaryIndex: number | undefined } {
   const primary = group?.nodes.find((n) => n.id === group.primaries[0]);
   if (!group || !primary) {
     throw new RollgateError(
@@ -91,22 +98,22 @@ function sourceIn(group: GroupView | undefined, id: GroupId): { node: NodeId; en
       'Wait for the cluster to elect a primary, then retry.',
     );
   }
-  const whole = group.nodes.find((n) => valueOf(n.role) === 'replica' && valueOf(n.lag) === 0);
-  return { node: (whole ?? primary).id, end: valueOf(primary.position)?.offset };
+  const caughtUp = group.nodes.find((n) => valueOf(n.role) === 'replica' && valueOf(n.lag) === 0);
+  return { node: (caughtUp ?? primary).id, primaryIndex: valueOf(primary.position)?.offset };
 }
 
-/** What attempts that died have left. */
-async function clear(path: string): Promise<void> {
+/** Creates the backup directory and deletes the partial files of earlier attempts. */
+async function prepareDirectory(path: string): Promise<void> {
   await mkdir(dirname(path), { recursive: true });
-  const left = (await readdir(dirname(path))).filter(
+  const leftovers = (await readdir(dirname(path))).filter(
     (name) => name.startsWith(`${basename(path)}.`) && name.endsWith('.partial'),
   );
-  for (const name of left) await rm(join(dirname(path), name), { force: true });
+  for (const name of leftovers) await rm(join(dirname(path), name), { force: true });
 }
 
-const unusable = (seen: string): RollgateError =>
+const unusable = (reason: string): RollgateError =>
   new RollgateError(
     'BACKUP_UNVERIFIED',
-    `the adapter did not save a usable backup: ${seen}`,
+    `the adapter did not save a usable backup: ${reason}`,
     `Make the adapter's "backup" operation write all of the node's data to the requested path, then retry.`,
   );

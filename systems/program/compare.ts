@@ -14,18 +14,22 @@ import { type AdapterContext, type AdapterDependencies, callAdapter } from './ad
 import type { Look } from './observe.js';
 import type { Answer } from './protocol.js';
 
-/** A node that has got its data from another one since the entry was chosen knows no digest of it: then another is chosen. */
+/**
+ * A node that has since been restored from a snapshot has no digest for the chosen entry, so a retry chooses
+ * a new entry.
+ */
 const attempts = 3;
-/** For the others to come to the entry, ms. */
-const patienceMs = 5000;
-/** Everything may have to be read for one digest, ms. */
+/** How long a replica may take to reach the chosen entry. */
+const catchUpMs = 5000;
+/** Computing a digest may read all of the data. */
 const digestMs = 60_000;
 
 const required = 'the same data digest on every node at the same log entry';
 
 /**
- * The primary chooses an entry, and each node says what it held there. So nobody has to stop writing, and a difference is
- * one. Whatever is not said is unknown.
+ * Checks that all nodes of a custom service have the same data. The primary chooses a log entry, and every
+ * node returns the digest of its data as of that entry, so writes can continue. The verdict is `hold` for a
+ * mismatch and `unknown` if a digest is missing.
  */
 export const createCompare =
   (deps: AdapterDependencies, observe: Look): BackupFacet['compare'] =>
@@ -34,9 +38,10 @@ export const createCompare =
     let last: Comparison | undefined;
     for (let attempt = 0; attempt < attempts && last?.verdict !== 'hold'; attempt++) {
       const { groups } = await observe(cluster, ctx);
-      const found = await Promise.all(groups.map((group) => compareGroup(adapter, group)));
-      last = found.find((c) => c.verdict === 'hold') ?? found.find((c) => c.verdict === 'unknown');
-      if (!last) return equal(found.map((c) => c.observed).join('; '), found.map((c) => c.digest).join(' '));
+      const results = await Promise.all(groups.map((group) => compareGroup(adapter, group)));
+      last = results.find((c) => c.verdict === 'hold') ?? results.find((c) => c.verdict === 'unknown');
+      if (!last)
+        return equal(results.map((c) => c.observed).join('; '), results.map((c) => c.digest).join(' '));
     }
     return last ?? inconclusive('no node was queried');
   };
@@ -48,40 +53,49 @@ async function compareGroup(
   const [primary, ...others] = primaries;
   if (primary === undefined || others.length > 0)
     return inconclusive(`group ${id} does not have exactly one primary`);
-  const ask = (node: NodeId, args: { at?: number }): Promise<Answer<'compare'>> =>
+  const query = (node: NodeId, args: { at?: number }): Promise<Answer<'compare'>> =>
     callAdapter(adapter, node, 'compare', args, { timeoutMs: digestMs });
   try {
-    const chosen = await ask(primary, {});
+    const chosen = await query(primary, {});
     const replicas = nodes.filter((n) => n.id !== primary).map((n) => n.id);
     const digests = await Promise.all(
-      replicas.map(async (node) => ({ node, digest: await digestAt(ask, node, chosen.at, adapter.ctx) })),
+      replicas.map(async (node) => ({
+        node,
+        digest: await waitForDigest(query, node, chosen.at, adapter.ctx),
+      })),
     );
-    const said = [{ node: primary, digest: chosen.digest }, ...digests];
-    const at = `at entry ${chosen.at}`;
-    if (said.every((s) => s.digest === chosen.digest))
-      return equal(`digest ${chosen.digest} ${at} on ${said.map((s) => s.node).join(', ')}`, chosen.digest);
-    const seen = said.map((s) => `${s.node} ${s.digest}`).join(', ');
-    return { verdict: 'hold', observed: `${at}: ${seen}`, required };
+    const all = [{ node: primary, digest: chosen.digest }, ...digests];
+    const atEntry = `at entry ${chosen.at}`;
+    if (all.every((s) => s.digest === chosen.digest))
+      return equal(
+        `digest ${chosen.digest} ${atEntry} on ${all.map((s) => s.node).join(', ')}`,
+        chosen.digest,
+      );
+    const details = all.map((s) => `${s.node} ${s.digest}`).join(', ');
+    return { verdict: 'hold', observed: `${atEntry}: ${details}`, required };
   } catch (error) {
     adapter.ctx.signal.throwIfAborted();
     return inconclusive(messageOf(error));
   }
 }
 
-/** @throws what it said last, where it does not come to the entry */
-async function digestAt(
-  ask: (node: NodeId, args: { at: number }) => Promise<Answer<'compare'>>,
+/**
+ * Polls a node until it returns the digest for entry `at`.
+ * @throws Error with the last failure if the node does not do so in time.
+ */
+async function waitForDigest(
+  query: (node: NodeId, args: { at: number }) => Promise<Answer<'compare'>>,
   node: NodeId,
   at: number,
   ctx: EffectContext,
 ): Promise<string> {
-  const isAtEntry = (answer: Observed<Answer<'compare'>>): boolean => valueOf(answer)?.at === at;
-  const limits = { timeoutMs: patienceMs, pollMs: 100 };
-  const answer = await poll(() => orUnknown(ask(node, { at }), ctx), isAtEntry, limits, ctx);
-  if (answer.kind === 'unknown') throw new Error(answer.reason);
-  if (isAtEntry(answer)) return answer.value.digest;
+  const isAtEntry = (response: Observed<Answer<'compare'>>): boolean => valueOf(response)?.at === at;
+  const limits = { timeoutMs: catchUpMs, pollMs: 100 };
+  const response = await poll(() => orUnknown(query(node, { at }), ctx), isAtEntry, limits, ctx);
+  if (response.kind === 'unknown') throw new Error(response.reason);
+  if (isAtEntry(response)) return response.value.digest;
   throw new Error(
-    `${node} returned a digest for log entry ${answer.value.at} instead of the requested entry ${at}`,
+    `${node} returned a digest for log entry ${response.value.at} instead of the requested entry ${at}`,
   );
 }
 
@@ -92,8 +106,8 @@ const equal = (observed: string, digest: string): Comparison => ({
   digest,
 });
 
-const inconclusive = (why: string): Comparison => ({
+const inconclusive = (reason: string): Comparison => ({
   verdict: 'unknown',
-  observed: `inconclusive: ${why}`,
+  observed: `inconclusive: ${reason}`,
   required,
 });

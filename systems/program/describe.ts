@@ -4,27 +4,34 @@ import { type AdapterDependencies, askAdapter, settingsOf } from './adapter.js';
 import { type Answer, requiredVerbs, type Verb } from './protocol.js';
 import type { ProgramSettings } from './settings.js';
 
+/** The capabilities of the adapter, the executable through which rollgate controls a custom service. */
 export type Description = Answer<'describe'>;
 export type Describe = (cluster: ClusterSpec, ctx: Pick<EffectContext, 'signal'>) => Promise<Description>;
 
-/** Asks an adapter once what it can do; a worker that was started before it changed does not know of it. */
+/**
+ * Returns a function that calls an adapter's `describe` operation once per cluster and caches the result.
+ * Workers must be restarted to notice a changed adapter.
+ */
 export function createDescriptions(deps: AdapterDependencies): Describe {
-  const asked = new Map<string, Promise<Description>>();
+  const cache = new Map<string, Promise<Description>>();
   return (cluster, { signal }) => {
     const key = JSON.stringify([cluster.name, settingsOf(cluster).adapter]);
-    const known = asked.get(key);
-    // Whoever has asked may have given it up, and with it the adapter.
-    if (known) return known.catch(() => ask(deps, cluster, signal));
-    const asking = ask(deps, cluster, signal);
-    asked.set(key, asking);
-    // The next one tries again.
-    asking.catch(() => asked.delete(key));
-    return asking;
+    const cached = cache.get(key);
+    // The first caller may be canceled, which kills its adapter process. Call the adapter again in that case.
+    if (cached) return cached.catch(() => fetchDescription(deps, cluster, signal));
+    const pending = fetchDescription(deps, cluster, signal);
+    cache.set(key, pending);
+    // Do not cache failures.
+    pending.catch(() => cache.delete(key));
+    return pending;
   };
 }
 
-/** Of the first node that it can be asked through. */
-async function ask(
+/**
+ * Calls `describe` through the first node that responds, and checks that all required operations are
+ * implemented.
+ */
+async function fetchDescription(
   deps: AdapterDependencies,
   cluster: ClusterSpec,
   signal: AbortSignal,
@@ -32,12 +39,14 @@ async function ask(
   const failures: string[] = [];
   for (const { id } of cluster.nodes) {
     try {
-      const found = await askAdapter(deps, cluster, id, 'describe', {}, { signal });
-      const lacking = requiredVerbs.filter((verb) => verb !== 'describe' && !found.verbs.includes(verb));
-      if (lacking.length === 0) return found;
+      const description = await askAdapter(deps, cluster, id, 'describe', {}, { signal });
+      const missing = requiredVerbs.filter(
+        (verb) => verb !== 'describe' && !description.verbs.includes(verb),
+      );
+      if (missing.length === 0) return description;
       throw new RollgateError(
         'SYSTEM_REFUSED',
-        `the adapter for cluster ${cluster.name} does not implement all required operations (missing: ${lacking.join(', ')})`,
+        `the adapter for cluster ${cluster.name} does not implement all required operations (missing: ${missing.join(', ')})`,
         'Implement each missing operation in the adapter, and list it under "verbs" in the "describe" response.',
       );
     } catch (error) {
@@ -45,7 +54,7 @@ async function ask(
       if (error instanceof RollgateError && ['SYSTEM_REFUSED', 'SECRET_UNRESOLVED'].includes(error.code))
         throw error;
       failures.push(messageOf(error));
-      // On the worker it is the same program for each node.
+      // An adapter that runs on the worker would fail in the same way for every node.
       if (settingsOf(cluster).runs === 'worker') break;
     }
   }
@@ -56,17 +65,20 @@ async function ask(
   );
 }
 
-/** What a plan may count on. */
-export function offersOf(found: Description, { runs }: Pick<ProgramSettings, 'runs'>): OfferedCapabilities {
-  const has = (verb: Verb): boolean => found.verbs.includes(verb);
-  const { series, order, understands, reversible } = found.releases;
+/** Converts an adapter's description to the capabilities that a plan can use. */
+export function offersOf(
+  description: Description,
+  { runs }: Pick<ProgramSettings, 'runs'>,
+): OfferedCapabilities {
+  const has = (verb: Verb): boolean => description.verbs.includes(verb);
+  const { series, order, understands, reversible } = description.releases;
   return {
     versionRules: {
       seriesDepth: series,
       step: 'adjacent-series',
       beyond: {
         code: 'VERSION_TOO_FAR',
-        reason: `${found.system} cannot skip a release series, because old and new versions run side by side during a rolling upgrade`,
+        reason: `${description.system} cannot skip a release series, because old and new versions run side by side during a rolling upgrade`,
         remedy: `Upgrade to the next release series first (for example, from 2.x to 3.x before 4.x). If the version numbering has gaps, list the series under releases.order in the adapter's "describe" response.`,
         source: "the cluster's adapter",
       },
@@ -77,7 +89,7 @@ export function offersOf(found: Description, { runs }: Pick<ProgramSettings, 'ru
     },
     switchover: has('transfer') ? 'transfer' : undefined,
     versionSwitch: has('raise') ? { kind: 'by-command', lowers: has('lower') } : undefined,
-    // What is saved on a node's host could neither be read nor told from another file.
+    // The worker could neither read nor verify a backup file on a node's host.
     backup: has('backup') && runs === 'worker' ? 'unrestored' : false,
     compare: has('compare'),
     probe: true,

@@ -3,20 +3,27 @@ import { groupsIn } from '../../core/index.js';
 import { isUnreachable } from '../failures.js';
 import { settingsOf } from './adapter.js';
 
+/* Helpers for the replication groups (shards) of a custom service. */
+
 export const nodesIn = (cluster: ClusterSpec, group: GroupId): NodeId[] =>
   cluster.nodes.filter((n) => n.group === group).map((n) => n.id);
 
 /**
- * Below it there is nothing but what a run has written: the prefix of the settings may hold keys of others. Each of several groups
- * has keys of its own, so that what one of them holds is never taken for a write to another.
+ * Returns the prefix of rollgate's test keys in a group. It always includes `rollgate/`, because
+ * `settings.keyPrefix` may contain application keys. Each group has its own prefix, so that a key in one
+ * group is never counted as a write to another.
  */
 export function ownKeys(cluster: ClusterSpec, group: GroupId): string {
   const { keyPrefix } = settingsOf(cluster);
-  const own = keyPrefix.endsWith('rollgate/') ? keyPrefix : `${keyPrefix}rollgate/`;
-  return groupsIn(cluster).length > 1 ? `${own}${group}/` : own;
+  const prefix = keyPrefix.endsWith('rollgate/') ? keyPrefix : `${keyPrefix}rollgate/`;
+  return groupsIn(cluster).length > 1 ? `${prefix}${group}/` : prefix;
 }
 
-/** Through the first node that does it. @throws what one said whose outcome is unknown, else what the last one said */
+/**
+ * Tries `act` on each node in turn and returns the first success.
+ * @throws The first error with an unknown outcome, because that request may have taken effect, or else the
+ * last error.
+ */
 export async function onAny<T>(
   nodes: readonly NodeId[],
   { signal }: Pick<EffectContext, 'signal'>,

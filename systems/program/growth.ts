@@ -27,62 +27,73 @@ interface Dependencies extends AdapterDependencies, Pick<DataSystem, 'observe'> 
 
 const neededVerbs: readonly Verb[] = ['add', 'promote', 'remove'];
 
-/** For a node that was started to say whose it is, and for one to stop. One that says it later passes no gate either. */
+/**
+ * The limits for a started node to report its cluster, and for a node to stop. A node that reports the wrong
+ * cluster later still fails the health gates.
+ */
 const limits = { timeoutMs: 60_000, pollMs: 100 };
 
-const ownStart =
+const emptyStartNote =
   'each new node is started with an empty data directory; its service must wait to join the existing cluster and must not bootstrap a new cluster (see docs/your-own-service.md)';
 
-/** Growth by the verbs that change the list of members. Each group has a list of its own, and grows as if it were the cluster. */
+/**
+ * Implements `rollgate grow` for a custom service with the adapter's `add`, `promote` and `remove`
+ * operations. Each replication group has its own member list and is treated as a separate cluster.
+ */
 export function createGrowth(deps: Dependencies): GrowthFacet {
-  const growth = ofOneGroup(deps);
-  const around = (cluster: ClusterSpec, node: NodeId): ClusterSpec =>
+  const growth = createGroupGrowth(deps);
+  const groupOf = (cluster: ClusterSpec, node: NodeId): ClusterSpec =>
     withOnly(cluster, nodesIn(cluster, nodeSpec(cluster, node).group));
   return {
     async inspect(cluster, wanted, ctx) {
       const groups = groupsIn(cluster);
-      // Also those to which nobody is added: their nodes are restarted too.
+      // Inspect groups without new nodes too, because the run may also restart their nodes.
       const prospects = await Promise.all(
         groups.map(async (group) => {
           const ids = nodesIn(cluster, group);
-          const own = (some: readonly NodeId[]): NodeId[] => some.filter((id) => ids.includes(id));
+          const inGroup = (nodes: readonly NodeId[]): NodeId[] => nodes.filter((id) => ids.includes(id));
           const { members, add, rebuild, begun } = wanted;
-          const here = { members: own(members), add: own(add), rebuild: own(rebuild), begun: own(begun) };
-          const prospect = await growth.inspect(withOnly(cluster, ids), { ...wanted, ...here }, ctx);
-          const named = (o: Obstacle): Obstacle =>
+          const scoped = {
+            members: inGroup(members),
+            add: inGroup(add),
+            rebuild: inGroup(rebuild),
+            begun: inGroup(begun),
+          };
+          const prospect = await growth.inspect(withOnly(cluster, ids), { ...wanted, ...scoped }, ctx);
+          const withGroup = (o: Obstacle): Obstacle =>
             groups.length > 1 ? { ...o, message: `${group}: ${o.message}` } : o;
-          return { ...prospect, obstacles: prospect.obstacles.map(named) };
+          return { ...prospect, obstacles: prospect.obstacles.map(withGroup) };
         }),
       );
-      return prospects.reduce((all, one) => ({
+      return prospects.reduce((all, next) => ({
         ...all,
-        obstacles: [...all.obstacles, ...one.obstacles],
-        notes: [...new Set([...all.notes, ...one.notes])],
+        obstacles: [...all.obstacles, ...next.obstacles],
+        notes: [...new Set([...all.notes, ...next.notes])],
       }));
     },
-    retire: (cluster, joining, ...rest) => growth.retire(around(cluster, joining.node), joining, ...rest),
-    fill: (cluster, joining, ctx) => growth.fill(around(cluster, joining.node), joining, ctx),
-    start: (cluster, joining, ctx) => growth.start(around(cluster, joining.node), joining, ctx),
-    admit: (cluster, joining, ctx) => growth.admit(around(cluster, joining.node), joining, ctx),
+    retire: (cluster, joining, ...rest) => growth.retire(groupOf(cluster, joining.node), joining, ...rest),
+    fill: (cluster, joining, ctx) => growth.fill(groupOf(cluster, joining.node), joining, ctx),
+    start: (cluster, joining, ctx) => growth.start(groupOf(cluster, joining.node), joining, ctx),
+    admit: (cluster, joining, ctx) => growth.admit(groupOf(cluster, joining.node), joining, ctx),
   };
 }
 
-function ofOneGroup(deps: Dependencies): GrowthFacet {
+function createGroupGrowth(deps: Dependencies): GrowthFacet {
   const growth = growthByMembership({
     ...deps,
     launch,
-    inspect: () => Promise.resolve({ notes: [ownStart] }),
+    inspect: () => Promise.resolve({ notes: [emptyStartNote] }),
   });
   return {
     ...growth,
     async inspect(cluster, wanted, ctx) {
       const { system, verbs } = await deps.describe(cluster, ctx);
       const prospect = await growth.inspect(cluster, wanted, ctx);
-      const lacking = neededVerbs.filter((verb) => !verbs.includes(verb)).map((verb) => `"${verb}"`);
-      if (lacking.length === 0) return prospect;
+      const missing = neededVerbs.filter((verb) => !verbs.includes(verb)).map((verb) => `"${verb}"`);
+      if (missing.length === 0) return prospect;
       const obstacle = {
         code: 'GROWTH_UNSUPPORTED',
-        message: `cannot add nodes because the ${system} adapter does not implement ${lacking.join(', ')}`,
+        message: `cannot add nodes because the ${system} adapter does not implement ${missing.join(', ')}`,
         remedy:
           'Implement "add", "promote" and "remove" in the adapter (see docs/reference/adapter.md), then restart the workers.',
       };
@@ -91,15 +102,16 @@ function ofOneGroup(deps: Dependencies): GrowthFacet {
     async start(cluster, joining, ctx) {
       const adapter = { ...deps, cluster, ctx };
       const spec = nodeSpec(cluster, joining.node);
-      // An attempt before this one may have started it, and beside a second primary the members are not known.
-      await follows(adapter, spec.id);
+      // An earlier attempt may have started the node. Check it first, because a second primary makes the
+      // member list unreadable.
+      await verifyJoined(adapter, spec.id);
       const isEarlyVoter = await votesBeforePromotion(adapter, spec.id);
-      // Start it in either case: the quorum may depend on it now.
+      // Start the node even if it became a voter too early, because the quorum may now depend on it.
       await growth.start(cluster, joining, ctx);
-      const isSettled = async (): Promise<boolean> =>
-        (await follows(adapter, spec.id)) ||
+      const hasJoinedOrStopped = async (): Promise<boolean> =>
+        (await verifyJoined(adapter, spec.id)) ||
         (await deps.host(spec).lifecycle.status(launch(cluster, spec.id), ctx)).kind === 'stopped';
-      await waitUntil(isSettled, limits, ctx);
+      await waitUntil(hasJoinedOrStopped, limits, ctx);
       if (!isEarlyVoter) return;
       throw new RollgateError(
         'SYSTEM_REFUSED',
@@ -110,7 +122,10 @@ function ofOneGroup(deps: Dependencies): GrowthFacet {
   };
 }
 
-/** A growth records a later checkpoint than `filled` before it promotes a node. */
+/**
+ * Returns whether `add` wrongly created a voter. The run records its progress in the node's mode file, and
+ * advances the checkpoint beyond `filled` before it promotes the node.
+ */
 async function votesBeforePromotion(adapter: AdapterContext & Dependencies, node: NodeId): Promise<boolean> {
   const { cluster, ctx } = adapter;
   const members = await adapter.membership.members(cluster, ctx);
@@ -120,31 +135,31 @@ async function votesBeforePromotion(adapter: AdapterContext & Dependencies, node
 }
 
 /**
- * Whether a node that joins is known to have found its cluster. One that has founded its own is stopped at once: what it
- * acknowledged to a client would be lost.
- * @throws SYSTEM_REFUSED
+ * Returns whether a new node is known to have joined the cluster. A node that bootstrapped its own cluster is
+ * stopped immediately, because any write that it acknowledged would be lost.
+ * @throws SYSTEM_REFUSED after stopping the node.
  */
-async function follows(adapter: AdapterContext & Dependencies, node: NodeId): Promise<boolean> {
+async function verifyJoined(adapter: AdapterContext & Dependencies, node: NodeId): Promise<boolean> {
   const { cluster, ctx } = adapter;
-  const said = await callAdapter(adapter, node, 'observe', {}).catch((error: unknown) => {
+  const state = await callAdapter(adapter, node, 'observe', {}).catch((error: unknown) => {
     if (error instanceof RollgateError) return undefined;
     throw error;
   });
-  if (!said || said.role === 'none') return false;
+  if (!state || state.role === 'none') return false;
   const members = await adapter.observe(
     { ...cluster, nodes: cluster.nodes.filter((n) => n.id !== node) },
     ctx,
   );
   const [identity] = nodesOf(members).flatMap((n) => valueOf(n.identity) ?? []);
   if (identity === undefined) return false;
-  // Where a cluster is known by a name from a file, the new one has that too.
-  const leadsAlone = said.role === 'primary' && said.voters?.length === 1;
-  if (said.cluster === identity && !leadsAlone) return true;
+  // If the cluster ID comes from a configuration file, a separate cluster has the same ID.
+  const leadsAlone = state.role === 'primary' && state.voters?.length === 1;
+  if (state.cluster === identity && !leadsAlone) return true;
   const spec = nodeSpec(cluster, node);
   await adapter.host(spec).lifecycle.stop(launch(cluster, node), limits, ctx);
   throw new RollgateError(
     'SYSTEM_REFUSED',
-    `${node} was stopped because it became a ${said.role} in a separate cluster (${said.cluster}) instead of joining cluster ${identity}`,
+    `${node} was stopped because it became a ${state.role} in a separate cluster (${state.cluster}) instead of joining cluster ${identity}`,
     "Abort the run, which moves the node's data aside without deleting it. Configure the service not to bootstrap a cluster when rollgate's state file <dataDir>.rollgate-mode.json exists (see docs/your-own-service.md). Then start a new run.",
   );
 }

@@ -1,7 +1,11 @@
 import { type ClusterSpec, type LaunchSpec, type NodeId, nodeSpec, RollgateError } from '../../core/index.js';
 import { settingsOf } from './adapter.js';
 
-/** A node is started by its own service; this is how it is recognised and stopped. @throws SPEC_INVALID */
+/**
+ * Returns the process name and stop signal of a custom service's node. There are no arguments, because a
+ * service manager starts the node.
+ * @throws SPEC_INVALID for a host of kind `local`, which has no service manager.
+ */
 export function launch(cluster: ClusterSpec, node: NodeId): LaunchSpec {
   const { process, stopSignal } = settingsOf(cluster);
   if (nodeSpec(cluster, node).host.kind === 'local') {
@@ -14,6 +18,7 @@ export function launch(cluster: ClusterSpec, node: NodeId): LaunchSpec {
   return { executable: process, args: [], env: {}, stopSignal };
 }
 
+/** Returns the error for a node whose service status could not be determined. */
 export const serviceUnknown = (node: NodeId, reason: string): RollgateError =>
   new RollgateError(
     'HOST_UNKNOWN',

@@ -30,12 +30,17 @@ import {
 } from './obstacles.js';
 import type { Answer } from './protocol.js';
 
-type Said = Answer<'observe'>;
+/*
+ * Builds the system-independent `ClusterView`, on which plans and gates are based, from the `observe`
+ * responses of a custom service's adapter. protocol.ts describes the response fields.
+ */
 
-/** A look at the nodes of one group, or of all. */
+type NodeState = Answer<'observe'>;
+
+/** Observes all replication groups, or `only` one. */
 export type Look = (cluster: ClusterSpec, ctx: EffectContext, only?: GroupId) => Promise<ClusterView>;
 
-/** One fresh look at every node, or at those of one group, in parallel. */
+/** Queries the nodes of all groups, or of `only` one, concurrently. */
 export async function observe(
   adapter: ObserveContext,
   description: Description,
@@ -55,7 +60,7 @@ export async function observe(
   };
 }
 
-/** What every node says of the whole cluster is said once. */
+/** Removes duplicates, because every node may report the same cluster-wide blocker. */
 const distinct = (all: readonly Obstacle[]): Obstacle[] =>
   all.filter((o, i) => all.findIndex((first) => first.code === o.code && first.message === o.message) === i);
 
@@ -65,83 +70,88 @@ async function observeGroup(
   id: GroupId,
 ): Promise<{ view: GroupView; obstacles: Obstacle[] }> {
   const { cluster, ctx } = adapter;
-  const look = async (spec: NodeSpec): Promise<Seen> => {
+  const observeNode = async (spec: NodeSpec): Promise<Seen> => {
     let slow: string | undefined;
-    const onSlow = (what: string): void => {
-      slow = what;
-      adapter.onSlow?.(what);
+    const onSlow = (warning: string): void => {
+      slow = warning;
+      adapter.onSlow?.(warning);
     };
     try {
-      const said = await callAdapter({ ...adapter, onSlow }, spec.id, 'observe', {});
-      return { spec, said, failure: '', slow };
+      const state = await callAdapter({ ...adapter, onSlow }, spec.id, 'observe', {});
+      return { spec, state, failure: '', slow };
     } catch (error) {
       ctx.signal.throwIfAborted();
       if (!(error instanceof RollgateError)) throw error;
-      return { spec, said: undefined, failure: error.message };
+      return { spec, state: undefined, failure: error.message };
     }
   };
-  const answered = await Promise.all(cluster.nodes.filter((n) => n.group === id).map(look));
-  const first = ofOneCluster(answered);
-  const leading = primariesOf(first, description)[0]?.said;
-  const end = leading?.committed ?? leading?.applied;
-  // What the primary had is known now: whoever seemed behind may only have been asked before it.
-  const seemsBehind = ({ said }: Seen): boolean =>
-    said?.inSync === undefined && said?.applied !== undefined && end !== undefined && said.applied < end;
-  const seen = ofOneCluster(await Promise.all(first.map(async (s) => (seemsBehind(s) ? look(s.spec) : s))));
-  const context = { cluster, description, end };
-  const obstacles = await Promise.all(seen.map((s) => obstaclesOf(adapter, s)));
+  const responses = await Promise.all(cluster.nodes.filter((n) => n.group === id).map(observeNode));
+  const first = discardForeign(responses);
+  const primary = primariesOf(first, description)[0]?.state;
+  const committed = primary?.committed ?? primary?.applied;
+  // A replica may appear behind only because it responded before the primary, so query such replicas again.
+  const seemsBehind = ({ state }: Seen): boolean =>
+    state?.inSync === undefined &&
+    state?.applied !== undefined &&
+    committed !== undefined &&
+    state.applied < committed;
+  const reports = discardForeign(
+    await Promise.all(first.map(async (s) => (seemsBehind(s) ? observeNode(s.spec) : s))),
+  );
+  const context = { cluster, description, committed };
+  const obstacles = await Promise.all(reports.map((s) => obstaclesOf(adapter, s)));
   return {
-    view: groupView(id, seen, context),
+    view: groupView(id, reports, context),
     obstacles: [
-      ...groupObstacles(cluster, answered),
+      ...groupObstacles(cluster, responses),
       ...obstacles.flat(),
-      ...voterObstacles(cluster, description, primariesOf(seen, description)),
-      ...leadObstacles(seen, description),
+      ...voterObstacles(cluster, description, primariesOf(reports, description)),
+      ...leadObstacles(reports, description),
     ],
   };
 }
 
 /**
- * What speaks for another cluster than most of the nodes is none of them: its address, or the adapter, is wrong. Where
- * there is no most, nobody knows which of them is meant.
+ * Discards responses that do not have the most common cluster ID, because the node's address or the adapter
+ * is wrong. In a tie, all responses are discarded.
  */
-function ofOneCluster(seen: readonly Seen[]): Seen[] {
-  const clusters = seen.flatMap((s) => s.said?.cluster ?? []);
+function discardForeign(reports: readonly Seen[]): Seen[] {
+  const clusters = reports.flatMap((s) => s.state?.cluster ?? []);
   const count = (id: string): number => clusters.filter((c) => c === id).length;
   const [first, second] = [...new Set(clusters)].sort((a, b) => count(b) - count(a));
   const isTie = first !== undefined && second !== undefined && count(first) === count(second);
-  const own = isTie ? undefined : first;
-  return seen.map((s) => {
-    if (s.said === undefined || s.said.cluster === own) return s;
-    const failure = `the server at ${s.spec.address} belongs to cluster ${s.said.cluster}, but ${own === undefined ? 'the nodes do not agree on a cluster ID' : `the other nodes belong to cluster ${own}`}`;
-    return { ...s, said: undefined, failure };
+  const majority = isTie ? undefined : first;
+  return reports.map((s) => {
+    if (s.state === undefined || s.state.cluster === majority) return s;
+    const failure = `the server at ${s.spec.address} belongs to cluster ${s.state.cluster}, but ${majority === undefined ? 'the nodes do not agree on a cluster ID' : `the other nodes belong to cluster ${majority}`}`;
+    return { ...s, state: undefined, failure };
   });
 }
 
 /**
- * Those that say they are the primary, the latest first. One of an older epoch does not count where it needs others to acknowledge
- * anything; where it needs nobody, it takes writes that will be lost.
+ * Returns the nodes that report the primary role, with the latest epoch first. A primary of an earlier epoch
+ * counts only if it acknowledges writes alone, because it then accepts writes that will be lost.
  */
-function primariesOf(seen: readonly Seen[], { acknowledges }: Description): Seen[] {
-  const latest = Math.max(0, ...seen.map((s) => s.said?.epoch ?? 0));
-  const all = seen.filter((s) => s.said?.role === 'primary');
-  const present = all.filter((s) => (s.said?.epoch ?? latest) === latest);
-  return acknowledges === 'primary' ? [...new Set([...present, ...all])] : present;
+function primariesOf(reports: readonly Seen[], { acknowledges }: Description): Seen[] {
+  const latest = Math.max(0, ...reports.map((s) => s.state?.epoch ?? 0));
+  const all = reports.filter((s) => s.state?.role === 'primary');
+  const current = all.filter((s) => (s.state?.epoch ?? latest) === latest);
+  return acknowledges === 'primary' ? [...new Set([...current, ...all])] : current;
 }
 
 interface Context {
   readonly cluster: ClusterSpec;
   readonly description: Description;
-  /** The last entry that the primary knew to be committed. */
-  readonly end: number | undefined;
+  /** The index of the last entry that the primary reported as committed. */
+  readonly committed: number | undefined;
 }
 
-function groupView(id: string, seen: readonly Seen[], context: Context): GroupView {
-  const primaries = primariesOf(seen, context.description);
+function groupView(id: string, reports: readonly Seen[], context: Context): GroupView {
+  const primaries = primariesOf(reports, context.description);
   const [primary] = primaries;
   const { acknowledges } = context.description;
-  const epoch = primary?.said?.serving === true ? primary.said.epoch : undefined;
-  const level = levelOf(seen);
+  const epoch = primary?.state?.serving === true ? primary.state.epoch : undefined;
+  const level = levelOf(reports);
   return {
     id,
     primaries: primaries.map((s) => s.spec.id),
@@ -154,105 +164,122 @@ function groupView(id: string, seen: readonly Seen[], context: Context): GroupVi
           )
         : known(acknowledges === 'quorum' ? 'quorum' : 'asynchronous'),
     ...(level && { featureLevel: level }),
-    nodes: seen.map((s) => nodeView(s, seen, context)),
+    nodes: reports.map((s) => nodeView(s, reports, context)),
   };
 }
 
-function levelOf(seen: readonly Seen[]): FeatureLevelView | undefined {
-  if (seen.every((s) => s.said && s.said.level === undefined)) return undefined;
-  const levels = new Set(seen.map((s) => s.said?.level));
+/**
+ * Returns the feature level (the cluster-wide protocol or data format version), or undefined if the service
+ * has none.
+ */
+function levelOf(reports: readonly Seen[]): FeatureLevelView | undefined {
+  if (reports.every((s) => s.state && s.state.level === undefined)) return undefined;
+  const levels = new Set(reports.map((s) => s.state?.level));
   const [active] = levels;
-  const isOne = levels.size === 1 && active !== undefined;
-  const text = seen.map((s) => `${s.spec.id} ${s.said?.level ?? 'unknown'}`).join(', ');
+  const isUniform = levels.size === 1 && active !== undefined;
+  const text = reports.map((s) => `${s.spec.id} ${s.state?.level ?? 'unknown'}`).join(', ');
   return {
-    active: isOne ? known(active) : unknown(`the nodes do not report the same feature level: ${text}`),
+    active: isUniform ? known(active) : unknown(`the nodes do not report the same feature level: ${text}`),
     downgrade: known(undefined),
   };
 }
 
-function nodeView(node: Seen, seen: readonly Seen[], context: Context): NodeView {
-  const { spec, said, failure, slow } = node;
-  const silent = unknown(failure);
-  const when = <T>(read: (s: Said) => Observed<T>): Observed<T> => (said ? read(said) : silent);
-  const told = <T>(value: T | undefined, what: string): Observed<T> =>
-    value === undefined ? unknown(`the adapter does not report "${what}"`) : known(value);
-  const asMember = <T>(read: (s: Said) => Observed<T>): Observed<T> =>
-    when((s) =>
+function nodeView(node: Seen, reports: readonly Seen[], context: Context): NodeView {
+  const { spec, state, failure, slow } = node;
+  const unavailable = unknown(failure);
+  const fromState = <T>(read: (s: NodeState) => Observed<T>): Observed<T> =>
+    state ? read(state) : unavailable;
+  const reported = <T>(value: T | undefined, field: string): Observed<T> =>
+    value === undefined ? unknown(`the adapter does not report "${field}"`) : known(value);
+  const asMember = <T>(read: (s: NodeState) => Observed<T>): Observed<T> =>
+    fromState((s) =>
       s.role === 'none' ? unknown(`${spec.id} is not a cluster member or has no known primary`) : read(s),
     );
-  const { lag, inSync } = syncOf(node, context);
+  const { lag, inSync } = syncState(node, context);
   return {
     id: spec.id,
     group: spec.group,
     address: spec.address,
     lag: asMember(() => lag),
-    reachable: when(() => known(true)),
+    reachable: fromState(() => known(true)),
     role: asMember((s) => (s.role === 'none' ? unknown('') : known(s.role))),
-    version: when((s) => known(s.version)),
+    version: fromState((s) => known(s.version)),
     serving: asMember((s) => known(s.serving)),
     position: asMember(({ applied: offset }) =>
-      told(offset === undefined ? undefined : { offset, text: `entry ${offset}` }, 'applied'),
+      reported(offset === undefined ? undefined : { offset, text: `entry ${offset}` }, 'applied'),
     ),
     inSync: asMember((s) => (s.role === 'learner' ? known(false) : inSync)),
-    upstream: asMember((s) => (s.role === 'primary' ? known(undefined) : told(s.follows, 'follows'))),
-    epoch: asMember((s) => told(s.epoch, 'epoch')),
-    identity: when((s) => known(s.cluster)),
+    upstream: asMember((s) => (s.role === 'primary' ? known(undefined) : reported(s.follows, 'follows'))),
+    epoch: asMember((s) => reported(s.epoch, 'epoch')),
+    identity: fromState((s) => known(s.cluster)),
     inFlight: asMember((s) => known(s.inFlight ?? { count: 0, oldestMs: 0, counted: false })),
     startedAt: unknown('adapters do not report the start time'),
-    stop: stopSafety(spec.id, seen, context),
+    stop: stopSafety(spec.id, reports, context),
     ...(context.description.verbs.includes('drain') && {
-      leads: when((s) => told(s.leads, 'leads')),
+      leads: fromState((s) => reported(s.leads, 'leads')),
     }),
     ...(slow !== undefined && { slow }),
-    ...(said?.level !== undefined && { featureLevel: known(said.level) }),
-    ...(said?.understands && { understands: known(said.understands) }),
-    ...(said?.levelSince !== undefined && {
-      levelSince: known({ offset: said.levelSince, text: `entry ${said.levelSince}` }),
+    ...(state?.level !== undefined && { featureLevel: known(state.level) }),
+    ...(state?.understands && { understands: known(state.understands) }),
+    ...(state?.levelSince !== undefined && {
+      levelSince: known({ offset: state.levelSince, text: `entry ${state.levelSince}` }),
     }),
   };
 }
 
-/** How far a node is from its primary: by its own word where it has one, else by the log that they share. */
-function syncOf({ said, failure }: Seen, { cluster, end }: Context): Pick<NodeView, 'lag' | 'inSync'> {
-  if (!said) return { lag: unknown(failure), inSync: unknown(failure) };
-  if (said.inSync !== undefined) {
-    if (said.role === 'primary') return { lag: known(0), inSync: known(true) };
-    const why = said.inSync
+/**
+ * Returns a node's lag and sync state. It uses the node's own `inSync` report if present, and otherwise
+ * compares log indexes with the primary.
+ */
+function syncState(
+  { state, failure }: Seen,
+  { cluster, committed }: Context,
+): Pick<NodeView, 'lag' | 'inSync'> {
+  if (!state) return { lag: unknown(failure), inSync: unknown(failure) };
+  if (state.inSync !== undefined) {
+    if (state.role === 'primary') return { lag: known(0), inSync: known(true) };
+    const reason = state.inSync
       ? 'the adapter does not report "lag"'
       : 'the replica has not caught up with the primary yet';
-    return { lag: said.lag === undefined ? unknown(why) : known(said.lag), inSync: known(said.inSync) };
+    return { lag: state.lag === undefined ? unknown(reason) : known(state.lag), inSync: known(state.inSync) };
   }
-  if (end === undefined || said.applied === undefined) {
-    const dark = unknown('no primary reported its log position');
-    return { lag: dark, inSync: dark };
+  if (committed === undefined || state.applied === undefined) {
+    const noPosition = unknown('no primary reported its log position');
+    return { lag: noPosition, inSync: noPosition };
   }
-  const lag = Math.max(0, end - said.applied);
+  const lag = Math.max(0, committed - state.applied);
   return { lag: known(lag), inSync: known(lag <= settingsOf(cluster).maxLag) };
 }
 
-/** Would the voters keep a quorum of nodes that answer, serve and are up to date? Where there are none, the adapter says it. */
-function stopSafety(id: string, seen: readonly Seen[], context: Context): StopSafety {
-  const [primary] = primariesOf(seen, context.description);
-  const voters = primary?.said?.voters;
-  const own = seen.find((s) => s.spec.id === id)?.said?.stop;
+/**
+ * Determines whether enough voters remain serving and in sync for a quorum if the node stops. For a service
+ * without voters, the adapter's `stop` field decides, and `window` names a risk that the operator can
+ * acknowledge with `--accept`.
+ */
+function stopSafety(id: string, reports: readonly Seen[], context: Context): StopSafety {
+  const [primary] = primariesOf(reports, context.description);
+  const voters = primary?.state?.voters;
+  const declared = reports.find((s) => s.spec.id === id)?.state?.stop;
   if (!primary) return { verdict: 'unknown', evidence: 'no primary is reachable' };
   if (!voters) {
-    if (!own)
+    if (!declared)
       return {
         verdict: 'unknown',
         evidence: 'the adapter reports neither "voters" nor "stop" in its "observe" response',
       };
-    const { safe, why, acceptAs: name } = own;
+    const { safe, why, acceptAs: name } = declared;
     const window = safe || name === undefined ? undefined : { name, risk: why, borrow: [] };
     return { verdict: safe ? 'pass' : 'hold', evidence: why, ...(window && { window }) };
   }
   const quorum = Math.floor(voters.length / 2) + 1;
-  const left = voters.filter((voter) => {
-    const found = seen.find((s) => s.spec.id === voter);
-    return voter !== id && found?.said?.serving === true && valueOf(syncOf(found, context).inSync) === true;
+  const healthy = voters.filter((voter) => {
+    const report = reports.find((s) => s.spec.id === voter);
+    return (
+      voter !== id && report?.state?.serving === true && valueOf(syncState(report, context).inSync) === true
+    );
   });
   return {
-    verdict: left.length >= quorum ? 'pass' : 'hold',
-    evidence: `a quorum requires ${quorum} of ${voters.length} voters; without ${id}, ${left.length} ${plural(left.length, 'is', 'are')} healthy and in sync${left.length === 0 ? '' : ` (${left.join(', ')})`}`,
+    verdict: healthy.length >= quorum ? 'pass' : 'hold',
+    evidence: `a quorum requires ${quorum} of ${voters.length} voters; without ${id}, ${healthy.length} ${plural(healthy.length, 'is', 'are')} healthy and in sync${healthy.length === 0 ? '' : ` (${healthy.join(', ')})`}`,
   };
 }

@@ -5,34 +5,43 @@ import type { Description } from './describe.js';
 import { launch } from './launch.js';
 import type { Answer } from './protocol.js';
 
-/** What the adapter has said of one node. */
+/*
+ * Derives the conditions that block a run from the `observe` responses of a custom service's adapter. An
+ * operator can acknowledge a blocker that has `acceptAs` with `--accept`.
+ */
+
+/** The result of the adapter's `observe` operation for one node. */
 export interface Seen {
   readonly spec: NodeSpec;
-  readonly said: Answer<'observe'> | undefined;
-  /** Why there is no answer. */
+  readonly state: Answer<'observe'> | undefined;
+  /** The reason why `state` is undefined. */
   readonly failure: string;
+  /** A warning that the call used more than half of its timeout. */
   readonly slow?: string;
 }
 
 /**
- * Whether the process that answers is the one that the host would stop, by all that the cluster file says of a node: as long as
- * both are the same, it is not asked again.
+ * The process IDs that have been verified on their hosts, keyed by cluster name and node spec. A host is
+ * queried again only if the ID or the spec changes.
  */
 export type KnownProcesses = Map<string, number>;
 
-export type ObserveContext = AdapterContext & { readonly known: KnownProcesses };
+export type ObserveContext = AdapterContext & { readonly verifiedPids: KnownProcesses };
 
-/** What the system says, and whether what answers is what the host would stop. */
+/**
+ * Returns the blockers that the adapter reports for a node. Also verifies that the responding process is the
+ * one that the host would stop.
+ */
 export async function obstaclesOf(
-  { host, known: processes, cluster, ctx }: ObserveContext,
-  { spec, said }: Seen,
+  { host, verifiedPids, cluster, ctx }: ObserveContext,
+  { spec, state }: Seen,
 ): Promise<Obstacle[]> {
-  if (!said) return [];
-  const own = said.obstacles.map((o) => ({ ...o, node: spec.id }));
-  const { pid } = said;
+  if (!state) return [];
+  const reported = state.obstacles.map((o) => ({ ...o, node: spec.id }));
+  const { pid } = state;
   if (pid === undefined) {
     return [
-      ...own,
+      ...reported,
       {
         code: 'PROCESS_UNPROVEN',
         node: spec.id,
@@ -43,7 +52,7 @@ export async function obstaclesOf(
     ];
   }
   const key = JSON.stringify([cluster.name, spec]);
-  if (processes.get(key) === pid) return own;
+  if (verifiedPids.get(key) === pid) return reported;
   const status = await host(spec)
     .lifecycle.status(launch(cluster, spec.id), ctx)
     .catch((error: unknown): HostStatus => {
@@ -51,33 +60,36 @@ export async function obstaclesOf(
       return { kind: 'unknown', reason: messageOf(error) };
     });
   if (status.kind === 'running' && status.pid === pid) {
-    processes.set(key, pid);
-    return own;
+    verifiedPids.set(key, pid);
+    return reported;
   }
-  const there =
+  const serviceState =
     status.kind === 'unknown'
       ? `could not be checked (${status.reason})`
       : status.kind === 'stopped'
         ? 'is stopped'
         : `is running as process ${status.pid}`;
   return [
-    ...own,
+    ...reported,
     otherServerAt(
       spec.id,
-      `the server at ${spec.address} is process ${pid}, but the service on the configured host ${there}`,
+      `the server at ${spec.address} is process ${pid}, but the service on the configured host ${serviceState}`,
     ),
   ];
 }
 
-/** Who votes and is not in the cluster file is not looked at, upgraded or asked what it understands. */
+/**
+ * Reports voters that may be missing from the cluster file. rollgate would not observe or upgrade them, nor
+ * check which feature levels they support.
+ */
 export function voterObstacles(
   cluster: ClusterSpec,
   { verbs }: Description,
   primaries: readonly Seen[],
 ): Obstacle[] {
-  return primaries.flatMap(({ spec, said }): Obstacle[] => {
-    if (said?.voters) {
-      const foreign = said.voters.filter((voter) => !cluster.nodes.some((n) => n.id === voter));
+  return primaries.flatMap(({ spec, state }): Obstacle[] => {
+    if (state?.voters) {
+      const foreign = state.voters.filter((voter) => !cluster.nodes.some((n) => n.id === voter));
       return foreign.map((voter) => ({
         code: 'FOREIGN_MEMBER',
         message: `voting member ${voter} is not listed in the cluster file`,
@@ -98,37 +110,43 @@ export function voterObstacles(
   });
 }
 
-/** The cluster file puts a node into another group than that of its primary, or the primaries of several shards into one. */
-export function groupObstacles({ nodes }: ClusterSpec, seen: readonly Seen[]): Obstacle[] {
+/**
+ * Reports a cluster file that separates a replica from its primary's group, or that puts the primaries of
+ * several shards in one group.
+ */
+export function groupObstacles({ nodes }: ClusterSpec, reports: readonly Seen[]): Obstacle[] {
   const remedy = `In the cluster file, set each node's "group" to the name of its shard.`;
-  const leading = seen.filter((s) => s.said?.role === 'primary');
-  // A primary that nobody follows may be a node that has lost its data, or a mistyped address.
-  const followed = leading.filter(({ spec }) => seen.some((s) => s.said?.follows === spec.id));
-  if (new Set(followed.map((s) => s.said?.cluster)).size > 1) {
+  const primaries = reports.filter((s) => s.state?.role === 'primary');
+  // Ignore a primary without replicas, which may instead be a node that lost its data, or a mistyped address.
+  const followed = primaries.filter(({ spec }) => reports.some((s) => s.state?.follows === spec.id));
+  if (new Set(followed.map((s) => s.state?.cluster)).size > 1) {
     const message = `${followed.map((s) => s.spec.id).join(' and ')} are primaries of different shards, but the cluster file puts them in the same group`;
     return [{ code: wrongGroup, message, remedy }];
   }
-  return seen.flatMap(({ spec: { id, group }, said }) => {
-    const primary = nodes.find((n) => n.id === said?.follows && n.group !== group);
+  return reports.flatMap(({ spec: { id, group }, state }) => {
+    const primary = nodes.find((n) => n.id === state?.follows && n.group !== group);
     const message = `${id} is in group ${group} but replicates from ${primary?.id ?? ''} in group ${primary?.group ?? ''}`;
     return primary ? [{ code: wrongGroup, node: id, message, remedy }] : [];
   });
 }
 
-/** Whatever the nodes lead at this moment: by the time of its stop each of them may lead something. */
-export function leadObstacles(seen: readonly Seen[], { verbs }: Description): Obstacle[] {
-  const offered = verbs.includes('drain');
-  const unfit = seen.some(({ said }) => said && (said.leads === undefined) === offered);
-  if (!unfit) return [];
+/**
+ * Reports an adapter that supports only one of `drain` and `leads`. The current counts are irrelevant,
+ * because any node may lead a group by the time it stops.
+ */
+export function leadObstacles(reports: readonly Seen[], { verbs }: Description): Obstacle[] {
+  const canDrain = verbs.includes('drain');
+  const isInconsistent = reports.some(({ state }) => state && (state.leads === undefined) === canDrain);
+  if (!isInconsistent) return [];
   return [
     {
       code: 'LEADERS_STAY',
-      message: offered
+      message: canDrain
         ? 'the adapter implements "drain" but does not report "leads", so rollgate cannot verify that a drained node no longer leads any Raft group or partition'
         : 'some nodes are leaders of Raft groups or partitions, but the adapter does not implement "drain", so stopping a node leaves those groups without a leader until the next election',
       remedy:
         'Make the adapter implement the "drain" operation and include "leads" in its "observe" response.',
-      ...(!offered && { acceptAs: 'leaders-stay' }),
+      ...(!canDrain && { acceptAs: 'leaders-stay' }),
     },
   ];
 }

@@ -6,22 +6,34 @@ import { nodesIn, onAny, ownKeys } from './groups.js';
 import { sessionVerb } from './protocol.js';
 import { createSession } from './session.js';
 
-const registersOfGroup = 3;
+/*
+ * The custom service client of the write probe, a process that writes throughout a run to measure downtime
+ * and detect lost writes. Each write adds a unique ledger key, which is read back at the end of the run. If
+ * writes are atomic, it also overwrites a register key, which readers poll to detect stale reads.
+ */
+
+const registersPerGroup = 3;
 
 const ledgerPrefix = (cluster: ClusterSpec, group: GroupId, runId: string): string =>
   `${ownKeys(cluster, group)}ledger/${runId}/`;
 
-/** A multiple of the groups: `writer % registers` is then a register that writers of one group alone set. */
-const registersOf = (cluster: ClusterSpec, { atomicWrites }: Description): number | undefined =>
-  atomicWrites ? registersOfGroup * groupsIn(cluster).length : undefined;
+/**
+ * The count is a multiple of the number of groups, so that only writers of the same group share the register
+ * `writer % count`.
+ */
+const registerCount = (cluster: ClusterSpec, { atomicWrites }: Description): number | undefined =>
+  atomicWrites ? registersPerGroup * groupsIn(cluster).length : undefined;
 
-/** Without a session each write is a process of the adapter's: what clients waited has its start in it then. */
+/**
+ * Unless the adapter supports sessions, each write starts a process, and the measured latency includes its
+ * startup.
+ */
 export function createProbe(deps: AdapterDependencies, describe: Describe): ProbeFacet {
   const signal = new AbortController().signal;
   const connected = new Map<GroupId, number>();
   return {
     byGroup: true,
-    registers: async (cluster) => registersOf(cluster, await describe(cluster, { signal })),
+    registers: async (cluster) => registerCount(cluster, await describe(cluster, { signal })),
     connect(cluster, { group = groupsIn(cluster)[0] ?? '' }) {
       const start = connected.get(group) ?? 0;
       connected.set(group, start + 1);
@@ -44,48 +56,51 @@ export function createProbe(deps: AdapterDependencies, describe: Describe): Prob
   };
 }
 
-/** Stays with a node as long as it answers, as a client with a list of addresses does. */
+/**
+ * Creates a client that uses one node until a request fails and then moves to the next, like an application
+ * with a list of addresses.
+ */
 function connect(
   deps: AdapterDependencies,
   cluster: ClusterSpec,
   group: GroupId,
-  described: () => Promise<Description>,
+  describe: () => Promise<Description>,
   start: number,
 ): ProbeClient {
   const nodes = nodesIn(cluster, group);
   const closed = new AbortController();
   const session = createSession(deps, cluster);
-  let at = start;
+  let cursor = start;
   const node = (): NodeId => {
-    const found = nodes[at % nodes.length];
-    if (found === undefined) throw new RangeError(`group ${group} in cluster ${cluster.name} has no nodes`);
-    return found;
+    const id = nodes[cursor % nodes.length];
+    if (id === undefined) throw new RangeError(`group ${group} in cluster ${cluster.name} has no nodes`);
+    return id;
   };
   const registerKey = (register: number): string => `${ownKeys(cluster, group)}register/${register}`;
-  const within = (timeoutMs: number, { verbs }: Description): Limits => ({
+  const callOptions = (timeoutMs: number, { verbs }: Description): Limits => ({
     signal: closed.signal,
     timeoutMs,
-    ...(verbs.includes(sessionVerb) && { by: session.ask }),
+    ...(verbs.includes(sessionVerb) && { by: session.send }),
   });
   return {
     async write({ runId, writer, seq }, timeoutMs) {
       const ledger = [`${ledgerPrefix(cluster, group, runId)}${writer}/${seq}`, '1'] as const;
-      const description = await described();
-      const count = registersOf(cluster, description);
+      const description = await describe();
+      const count = registerCount(cluster, description);
       const entries =
         count === undefined
           ? [ledger]
           : [ledger, [registerKey(writer % count), `${runId}:${writer}:${seq}`] as const];
-      const end = performance.now() + timeoutMs;
+      const deadline = performance.now() + timeoutMs;
       let reason = '';
-      // What was refused for sure may go to the next node; what may have been done may not.
-      for (let tried = 0; tried < nodes.length && performance.now() < end; tried++) {
-        const limits = within(Math.max(1, end - performance.now()), description);
+      // Retry on the next node only after a definite rejection. Otherwise, the write could be applied twice.
+      for (let tried = 0; tried < nodes.length && performance.now() < deadline; tried++) {
+        const limits = callOptions(Math.max(1, deadline - performance.now()), description);
         try {
           await askAdapter(deps, cluster, node(), 'write', { entries }, limits);
           return { kind: 'acknowledged' };
         } catch (error) {
-          at++;
+          cursor++;
           reason = messageOf(error);
           if (!isRefused(error)) return { kind: 'unknown', reason };
         }
@@ -95,7 +110,7 @@ function connect(
 
     async read(timeoutMs, register) {
       const prefix = registerKey(register);
-      const limits = within(timeoutMs, await described());
+      const limits = callOptions(timeoutMs, await describe());
       for (let tried = 1; ; tried++) {
         try {
           const { entries } = await askAdapter(
@@ -108,8 +123,8 @@ function connect(
           );
           return parseKey(entries.find(([key]) => key === prefix)?.[1]);
         } catch (error) {
-          at++;
-          // A replica that knows nothing of the newest says so at once, and the next node is asked.
+          cursor++;
+          // A replica that cannot serve a linearizable read rejects it immediately, so try the next node.
           if (tried === nodes.length || !isRefused(error)) throw error;
         }
       }

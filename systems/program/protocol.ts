@@ -1,7 +1,13 @@
 import { z } from 'zod';
 import { Name, VersionText } from '../../core/spec.js';
 
-/** It grows when an adapter that is right today would be wrong. New verbs and new optional fields do not change it. */
+/*
+ * The protocol between rollgate and an adapter, the executable through which it controls a custom service.
+ * Each operation (verb) has one JSON request and one JSON response. Field names and values are a public
+ * interface, documented in docs/reference/adapter.md.
+ */
+
+/** Only breaking changes increase this version. New operations and new optional fields do not. */
 export const protocolVersion = 1;
 
 const Text = z.string().min(1).max(2000);
@@ -18,15 +24,18 @@ const AcceptAs = Name.optional().describe(
   'Risk name that an operator can acknowledge with `--accept`, such as no-persistence.',
 );
 
-/** What the system says against a run, in its own words. */
-const Objection = z.strictObject({
+/** A service-specific condition that blocks a run. */
+const Blocker = z.strictObject({
   code: z.string().regex(/^[A-Z][A-Z0-9_]{2,60}$/, 'a code such as DISK_FULL'),
   message: Text.describe('Description of the problem, including the observed values.'),
   remedy: Text.describe('Action that fixes the problem.'),
   acceptAs: AcceptAs,
 });
 
-/** An adapter answers with one of these; or with `{"refused": "why"}` where nothing was changed. */
+/**
+ * The successful response of each operation. An adapter can instead return a {@link Refusal} or an
+ * {@link UnknownOutcome}.
+ */
 export const answers = {
   describe: z
     .strictObject({
@@ -157,12 +166,12 @@ export const answers = {
           'In-flight requests that stopping the node would interrupt. If omitted, rollgate does not wait for requests to finish.',
         ),
       obstacles: z
-        .array(Objection)
+        .array(Blocker)
         .max(100)
         .default([])
         .describe('Conditions that currently block an upgrade.'),
     })
-    .refine((said) => said.applied !== undefined || said.inSync !== undefined, {
+    .refine((state) => state.applied !== undefined || state.inSync !== undefined, {
       error: 'required, unless the adapter reports inSync and lag instead',
       path: ['applied'],
     })
@@ -256,15 +265,18 @@ export const Refusal = z
   .strictObject({ refused: Text.describe('Reason for rejecting the request.') })
   .describe('The request was rejected and is guaranteed to have no effect.');
 
-/** In a session there is no exit code that could say it. */
+/** This response is needed in session mode, where no exit code can signal a failure. */
 export const Doubt = z
   .strictObject({ unknown: Text.describe('Reason why the outcome is unknown.') })
   .describe('The outcome of the request is unknown.');
 
-/** No question, but the last argument of a process that answers `write` and `read`, a line for a line, until its input ends. */
+/**
+ * The argument that starts an adapter in session mode. The process then handles `write` and `read`, with one
+ * line per request and response, until its standard input closes.
+ */
 export const sessionVerb = 'session';
 
-/** What stands in every question. */
+/** The fields that every request contains. */
 export const Question = z.object({
   protocol: z.literal(protocolVersion),
   verb: z.string().describe('Operation to perform. Also passed as the last command-line argument.'),
@@ -281,16 +293,19 @@ export const Question = z.object({
 
 const Prefix = z.string().describe('Key prefix. An empty prefix matches all keys.');
 
-const Change = z.object({
+const MemberChange = z.object({
   member: z
     .string()
     .describe('ID of the node to add, promote or remove. The request is addressed to the primary.'),
   at: z.string().describe("The member's address in the cluster file."),
 });
 
-const OneStorage = z.object({ engine: z.string().describe('Name of the storage engine to operate on.') });
+const EngineRequest = z.object({ engine: z.string().describe('Name of the storage engine to operate on.') });
 
-/** What a verb is asked with besides. In the environment it stands as well, as `ROLLGATE_ENTRIES` and so on. */
+/**
+ * The additional arguments of each operation. They are also passed as environment variables, such as
+ * `ROLLGATE_ENTRIES`.
+ */
 export const requests = {
   describe: z.object({}),
   observe: z.object({}),
@@ -321,9 +336,9 @@ export const requests = {
   rejoin: z.object({}),
   raise: z.object({ level: z.string() }),
   lower: z.object({ level: z.string() }),
-  add: Change,
-  promote: Change,
-  remove: Change,
+  add: MemberChange,
+  promote: MemberChange,
+  remove: MemberChange,
   compare: z.object({
     at: z
       .int()
@@ -339,9 +354,9 @@ export const requests = {
   }),
   storages: z.object({}),
   wire: z.object({}),
-  export: OneStorage,
-  import: OneStorage.extend({ at: z.int().describe('Log index returned by `export`.') }),
-  digest: OneStorage.extend({
+  export: EngineRequest,
+  import: EngineRequest.extend({ at: z.int().describe('Log index returned by `export`.') }),
+  digest: EngineRequest.extend({
     at: z
       .int()
       .optional()
@@ -349,13 +364,16 @@ export const requests = {
         'Log index at which to compute the digest. If omitted, use the last entry that the node applied, or a later entry.',
       ),
   }),
-  feed: OneStorage,
-  cutover: OneStorage,
-  drop: OneStorage,
+  feed: EngineRequest,
+  cutover: EngineRequest,
+  drop: EngineRequest,
 } as const satisfies Record<Verb, z.ZodObject>;
 
-type Fixed<T> = T extends object ? { readonly [K in keyof T]: Fixed<T[K]> } : T;
-export type Arguments = { readonly [V in Verb]: Fixed<z.infer<(typeof requests)[V]>> };
+type DeepReadonly<T> = T extends object ? { readonly [K in keyof T]: DeepReadonly<T[K]> } : T;
+export type Arguments = { readonly [V in Verb]: DeepReadonly<z.infer<(typeof requests)[V]>> };
 
-/** What no system can do without: a look at each node, and writes by which replication and the result are proven. */
+/**
+ * Every adapter must implement these operations, with which rollgate observes nodes, tests replication and
+ * detects lost writes.
+ */
 export const requiredVerbs = ['describe', 'observe', 'write', 'read'] as const satisfies Verb[];

@@ -2,7 +2,10 @@ import { type NodeId, type NodeSpec, type Obstacle, RollgateError } from '../../
 import { type AdapterContext, callAdapter } from './adapter.js';
 import { ownKeys } from './groups.js';
 
-/** Canaries are read on replicas, so a healthy replica must serve reads. Other checks report unhealthy nodes. */
+/**
+ * Checks before a run that the healthy replicas of a custom service serve local reads. rollgate tests
+ * replication by writing a canary key and reading it on each replica. Other checks report unhealthy nodes.
+ */
 export async function replicaReadObstacles(
   adapter: AdapterContext,
   nodes: readonly NodeId[],

@@ -2,58 +2,82 @@ import { spawn } from 'node:child_process';
 import { messageOf } from '../../core/index.js';
 import { closeAfterExit } from '../../shell/last-output.js';
 
+/*
+ * Runs a custom service's adapter as a child process of the worker, with limits on its time, output and
+ * environment.
+ */
+
 export interface ProgramCall {
   readonly program: string;
   readonly args: readonly string[];
   readonly input: string;
   readonly env: Readonly<Record<string, string>>;
   readonly timeoutMs: number;
-  readonly mostBytes: number;
-  /** It changes something: it ends in time, with what it has started, also when this process is frozen or has died. */
-  readonly endsAlone?: boolean;
+  readonly maxOutputBytes: number;
+  /**
+   * Kills the process group after the timeout even if the worker stalls or crashes, so that a change cannot
+   * take effect late.
+   */
+  readonly killOnDeadline?: boolean;
 }
 
 export type Said =
   | { readonly kind: 'answered'; readonly output: string }
   | { readonly kind: 'failed'; readonly reason: string };
 
-/** Of what it says on standard error, characters: shortened once secrets have been taken out. */
+/**
+ * The number of trailing characters of standard error to keep. The caller shortens them further after
+ * redacting secrets.
+ */
 export const keptWords = 16_384;
 
-/** Nothing else of the worker's environment, which may hold the secrets of other clusters. */
-const inherited = ['PATH', 'HOME', 'LANG', 'TZ', 'TMPDIR', 'SSL_CERT_FILE', 'SSL_CERT_DIR'];
+/**
+ * The adapter inherits only these variables, because the worker's environment may contain other clusters'
+ * secrets.
+ */
+const inheritedVariables = ['PATH', 'HOME', 'LANG', 'TZ', 'TMPDIR', 'SSL_CERT_FILE', 'SSL_CERT_DIR'];
 
-/** `$1` seconds, then the program, which takes the place of this shell: the number of its group is its own. */
-const guarded = `(sleep "$1"; kill -s KILL -- "-$$") </dev/null >/dev/null 2>&1 &
+/**
+ * Starts a watchdog that kills the process group after `$1` seconds. The adapter then replaces the shell, so
+ * `$$` is both its process ID and its group ID.
+ */
+const watchdogScript = `(sleep "$1"; kill -s KILL -- "-$$") </dev/null >/dev/null 2>&1 &
 shift; exec "$@"`;
 
-function commandOf({ program, args, timeoutMs, endsAlone }: ProgramCall): [string, readonly string[]] {
-  if (endsAlone !== true) return [program, args];
-  // Later than by ourselves, who can say why.
+function buildCommand({
+  program,
+  args,
+  timeoutMs,
+  killOnDeadline,
+}: ProgramCall): [string, readonly string[]] {
+  if (killOnDeadline !== true) return [program, args];
+  // Let the worker's own timer fire first, because it can report the reason.
   const seconds = String(Math.ceil(timeoutMs / 1000) + 1);
-  return ['/bin/sh', ['-c', guarded, 'rollgate', seconds, program, ...args]];
+  return ['/bin/sh', ['-c', watchdogScript, 'rollgate', seconds, program, ...args]];
 }
 
-/** In a process group of its own, so that its children end with it. */
+/** Starts the adapter in its own process group, so that it can be killed together with its children. */
 export const startProgram = (program: string, args: readonly string[], env: ProgramCall['env']) =>
   spawn(program, args, {
-    env: { ...Object.fromEntries(inherited.map((name) => [name, process.env[name]])), ...env },
+    env: { ...Object.fromEntries(inheritedVariables.map((name) => [name, process.env[name]])), ...env },
     detached: true,
     stdio: 'pipe',
   });
 
-/** Run a program on this host to its end. One that takes or says too much is killed, with what it has started. */
+/**
+ * Runs the adapter until it exits. Its process group is killed on timeout, excessive output or cancellation.
+ */
 export function runProgram(call: ProgramCall, signal: AbortSignal): Promise<Said> {
   return new Promise((resolve) => {
-    const child = startProgram(...commandOf(call), call.env);
+    const child = startProgram(...buildCommand(call), call.env);
     const output: Buffer[] = [];
     let bytes = 0;
-    let words = '';
+    let stderr = '';
     let reason: string | undefined;
-    const kill = (why: string): void => {
-      // Once it has been waited for, its number may be another process's.
+    const kill = (cause: string): void => {
+      // After the child has been reaped, its ID may belong to another process.
       if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
-      reason ??= why;
+      reason ??= cause;
       process.kill(-child.pid, 'SIGKILL');
     };
     const timer = setTimeout(
@@ -64,35 +88,35 @@ export function runProgram(call: ProgramCall, signal: AbortSignal): Promise<Said
     signal.addEventListener('abort', abort, { once: true });
     child.stdout.on('data', (chunk: Buffer) => {
       bytes += chunk.length;
-      if (bytes <= call.mostBytes) output.push(chunk);
-      else kill(`the response exceeded ${call.mostBytes} bytes`);
+      if (bytes <= call.maxOutputBytes) output.push(chunk);
+      else kill(`the response exceeded ${call.maxOutputBytes} bytes`);
     });
-    child.stderr.on('data', (chunk: Buffer) => (words = `${words}${chunk.toString()}`.slice(-keptWords)));
-    // One that does not read its input may have ended before it was written.
+    child.stderr.on('data', (chunk: Buffer) => (stderr = `${stderr}${chunk.toString()}`.slice(-keptWords)));
+    // Ignore a broken pipe, because the adapter may exit without reading its input.
     child.stdin.on('error', () => undefined);
     child.stdin.end(call.input);
-    const end = (said: Said): void => {
+    const finish = (result: Said): void => {
       clearTimeout(timer);
       signal.removeEventListener('abort', abort);
-      resolve(said);
+      resolve(result);
     };
     child.once('error', (error) =>
-      end({ kind: 'failed', reason: `could not run the adapter: ${messageOf(error)}` }),
+      finish({ kind: 'failed', reason: `could not run the adapter: ${messageOf(error)}` }),
     );
     child.once('exit', () => {
-      // The guard is in its group still, so that the number is nobody else's.
-      if (call.endsAlone === true) endGroup(child.pid);
+      // The watchdog is still in the process group, so the group ID cannot have been reused.
+      if (call.killOnDeadline === true) endGroup(child.pid);
     });
     closeAfterExit(child);
-    child.once('close', (code, ended) => {
-      const last = words.trim();
-      const how =
+    child.once('close', (code, exitSignal) => {
+      const tail = stderr.trim();
+      const failure =
         reason ??
-        (code === 0 ? undefined : `the adapter terminated with ${ended ?? `exit code ${String(code)}`}`);
-      end(
-        how === undefined
+        (code === 0 ? undefined : `the adapter terminated with ${exitSignal ?? `exit code ${String(code)}`}`);
+      finish(
+        failure === undefined
           ? { kind: 'answered', output: Buffer.concat(output).toString('utf8') }
-          : { kind: 'failed', reason: last === '' ? how : `${how}; stderr: ${last}` },
+          : { kind: 'failed', reason: tail === '' ? failure : `${failure}; stderr: ${tail}` },
       );
     });
   });
@@ -102,6 +126,6 @@ export function endGroup(pid: number | undefined): void {
   try {
     if (pid !== undefined) process.kill(-pid, 'SIGKILL');
   } catch {
-    // Nobody of it is left.
+    // The process group no longer exists.
   }
 }

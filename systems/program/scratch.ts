@@ -5,9 +5,13 @@ import { type AdapterDependencies, callAdapter } from './adapter.js';
 import type { Describe } from './describe.js';
 import { nodesIn, onAny, ownKeys } from './groups.js';
 
-/** Keys below `keyPrefix`. Where the adapter cannot erase them they stay. */
+/**
+ * Manages the temporary keys that a run writes to a custom service under `settings.keyPrefix`. `prove` tests
+ * replication by writing a canary key through one node and waiting for it on the nodes in `on`. If the
+ * adapter does not implement `erase`, the keys remain, and `kept` returns a note about them.
+ */
 export const createScratch = (deps: AdapterDependencies, describe: Describe): ScratchFacet => ({
-  // A key needs nothing that has to be made before.
+  // Keys require no setup.
   create: () => Promise.resolve(),
 
   async drop(cluster, ctx) {
@@ -17,9 +21,9 @@ export const createScratch = (deps: AdapterDependencies, describe: Describe): Sc
       onAny(nodesIn(cluster, group), ctx, (node) =>
         callAdapter(adapter, node, 'erase', { prefix: ownKeys(cluster, group) }, { timeoutMs: 30_000 }),
       );
-    // A group that is dark does not keep the others from it.
+    // An unreachable group must not prevent the cleanup of the others.
     const erased = await Promise.allSettled(groupsIn(cluster).map(erase));
-    for (const one of erased) if (one.status === 'rejected') throw one.reason;
+    for (const result of erased) if (result.status === 'rejected') throw result.reason;
   },
 
   async kept(cluster, ctx) {
@@ -30,28 +34,32 @@ export const createScratch = (deps: AdapterDependencies, describe: Describe): Sc
 
   async prove(cluster, { token, from, on, timeoutMs, pollMs }, ctx) {
     const adapter = { ...deps, cluster, ctx };
-    const began = performance.now();
+    const startedAt = performance.now();
     const key = `${ownKeys(cluster, nodeSpec(cluster, from).group)}canary`;
     const value = token.replaceAll(/[^A-Za-z0-9._/:-]/g, '-');
     await callAdapter(adapter, from, 'write', { entries: [[key, value]] });
     const errors = new Map<NodeId, string>();
-    const shows = async (node: NodeId): Promise<boolean> => {
+    const hasCanary = async (node: NodeId): Promise<boolean> => {
       try {
         const { entries } = await callAdapter(adapter, node, 'read', { prefix: key, stale: true });
         errors.delete(node);
-        return entries.some(([found, content]) => found === key && content === value);
+        return entries.some(([name, content]) => name === key && content === value);
       } catch (error) {
         ctx.signal.throwIfAborted();
         errors.set(node, messageOf(error));
         return false;
       }
     };
-    const seen = await Promise.all(
+    const replicated = await Promise.all(
       on.map(async (node) =>
-        (await waitUntil(() => shows(node), { timeoutMs, pollMs }, ctx)) ? [node] : [],
+        (await waitUntil(() => hasCanary(node), { timeoutMs, pollMs }, ctx)) ? [node] : [],
       ),
     );
     const why = [...errors.values()].join('; ');
-    return { seenOn: seen.flat(), ms: Math.round(performance.now() - began), ...(why !== '' && { why }) };
+    return {
+      seenOn: replicated.flat(),
+      ms: Math.round(performance.now() - startedAt),
+      ...(why !== '' && { why }),
+    };
   },
 });

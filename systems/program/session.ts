@@ -14,31 +14,43 @@ import { ownKeys } from './groups.js';
 import { sessionVerb } from './protocol.js';
 import { endGroup, keptWords, type ProgramCall, type Said, startProgram } from './run-program.js';
 
+/*
+ * Session mode keeps a custom service's adapter running and exchanges one JSON line per request and response.
+ * The write probe, which writes continuously during a run, uses it to avoid starting a process for every
+ * write.
+ */
+
 interface Session {
-  /** One question at a time. A process that has left one unanswered is ended: its late answer would be taken for the next one's. */
-  readonly ask: (call: ProgramCall, signal: AbortSignal) => Promise<Said>;
+  /**
+   * Sends one request. Calls must not overlap. After a timeout the process is killed, because its late
+   * response would be matched to the next request.
+   */
+  readonly send: (call: ProgramCall, signal: AbortSignal) => Promise<Said>;
   end(): void;
 }
 
-/** One process of the adapter for all questions of a client, started when the first one comes and whenever it has ended. */
+/** Creates a session whose process starts on the first request and is restarted when needed. */
 export function createSession({ secrets }: AdapterDependencies, cluster: ClusterSpec): Session {
-  let talk: Talk | undefined;
+  let current: SessionProcess | undefined;
   return {
-    async ask(call, signal) {
-      if (!talk?.isOpen()) {
+    async send(call, signal) {
+      if (!current?.isOpen()) {
         const settings = settingsOf(cluster);
-        const [program = '', ...words] = settings.adapter;
+        const [program = '', ...baseArgs] = settings.adapter;
         const env = await resolved(secrets, settings);
         signal.throwIfAborted();
-        talk = startTalk(program, [...words, sessionVerb], env);
+        current = startSessionProcess(program, [...baseArgs, sessionVerb], env);
       }
-      return talk.ask(call, signal);
+      return current.send(call, signal);
     },
-    end: () => talk?.end('the adapter session was closed'),
+    end: () => current?.end('the adapter session was closed'),
   };
 }
 
-/** A read that a process of its own answers, and a session does not: the probe would never write. What fails both ways is the node's. */
+/**
+ * Checks before a run that session mode works, because the probe could not write otherwise. A read that also
+ * fails outside a session indicates a node problem and is not reported here.
+ */
 export async function rehearseSession(
   adapter: AdapterContext,
   describe: Describe,
@@ -47,82 +59,90 @@ export async function rehearseSession(
   const { cluster, ctx } = adapter;
   if (node === undefined || !(await describe(cluster, ctx)).verbs.includes(sessionVerb)) return [];
   const args = { prefix: `${ownKeys(cluster, nodeSpec(cluster, node).group)}canary`, stale: true };
-  const failure = async (by?: Session): Promise<string | undefined> => {
-    const read = callAdapter(adapter, node, 'read', args, { by: by?.ask }).finally(() => by?.end());
+  const readError = async (session?: Session): Promise<string | undefined> => {
+    const read = callAdapter(adapter, node, 'read', args, { by: session?.send }).finally(() =>
+      session?.end(),
+    );
     const result = await orUnknown(read, ctx);
     return result.kind === 'unknown' ? result.reason : undefined;
   };
-  const inSession = () => failure(createSession(adapter, cluster));
-  // Twice: the machine may have stood still for the first.
-  const why =
-    (await inSession()) !== undefined && (await failure()) === undefined ? await inSession() : undefined;
+  const inSession = () => readError(createSession(adapter, cluster));
+  // Require two failures in session mode, because the first may be due to a brief stall of the host.
+  const reason =
+    (await inSession()) !== undefined && (await readError()) === undefined ? await inSession() : undefined;
   const remedy =
     'In session mode, make the adapter print and flush exactly one line per request. Send all other output to standard error.';
-  return why === undefined
+  return reason === undefined
     ? []
-    : [{ code: 'REHEARSAL_FAILED', message: `the adapter failed in session mode: ${why}`, remedy }];
+    : [{ code: 'REHEARSAL_FAILED', message: `the adapter failed in session mode: ${reason}`, remedy }];
 }
 
-interface Talk {
-  readonly ask: Session['ask'];
+interface SessionProcess {
+  readonly send: Session['send'];
   isOpen(): boolean;
-  end(why: string): void;
+  end(reason: string): void;
 }
 
-function startTalk(program: string, args: readonly string[], env: ProgramCall['env']): Talk {
+function startSessionProcess(
+  program: string,
+  args: readonly string[],
+  env: ProgramCall['env'],
+): SessionProcess {
   const child = startProgram(program, args, env);
   let isOpen = true;
-  let asked: { readonly mostBytes: number; readonly answer: (said: Said) => void } | undefined;
-  let [output, words] = ['', ''];
-  const end = (why: string): void => {
-    // Once it has been waited for, its number may be another process's.
+  let pending: { readonly maxOutputBytes: number; readonly respond: (result: Said) => void } | undefined;
+  let [output, stderr] = ['', ''];
+  const end = (reason: string): void => {
+    // After the child has been reaped, its ID may belong to another process.
     if (isOpen && child.exitCode === null && child.signalCode === null) endGroup(child.pid);
     isOpen = false;
     child.stdout.destroy();
     child.stderr.destroy();
-    const last = words.trim();
-    asked?.answer({ kind: 'failed', reason: last === '' ? why : `${why}; stderr: ${last}` });
+    const tail = stderr.trim();
+    pending?.respond({ kind: 'failed', reason: tail === '' ? reason : `${reason}; stderr: ${tail}` });
   };
   child.stdout.setEncoding('utf8').on('data', (text: string) => {
     output += text;
     const lineEnd = output.indexOf('\n');
-    // Whatever is said beyond one line for one question would shift every answer after it.
-    if (!asked || (lineEnd !== -1 && lineEnd < output.length - 1))
+    // Any extra output would misalign all later responses with their requests.
+    if (!pending || (lineEnd !== -1 && lineEnd < output.length - 1))
       end('the adapter session printed more than one line for a request');
-    else if (output.length > asked.mostBytes) end(`the response exceeded ${asked.mostBytes} bytes`);
+    else if (output.length > pending.maxOutputBytes)
+      end(`the response exceeded ${pending.maxOutputBytes} bytes`);
     else if (lineEnd !== -1) {
       const line = output;
-      asked.answer({ kind: 'answered', output: line });
-      // Words that are no answer: the answer may still follow.
+      pending.respond({ kind: 'answered', output: line });
+      // If the line was not the response, the real response may still follow, so the process cannot be
+      // reused.
       if (!line.trimStart().startsWith('{'))
         end('the adapter session printed a line that is not a JSON object');
     }
   });
   child.stderr
     .setEncoding('utf8')
-    .on('data', (text: string) => (words = `${words}${text}`.slice(-keptWords)));
-  // Its end says more than the broken pipe.
+    .on('data', (text: string) => (stderr = `${stderr}${text}`.slice(-keptWords)));
+  // Ignore a broken pipe, because the exit status is more informative.
   child.stdin.on('error', () => undefined);
   child.once('error', (error) => end(`could not run the adapter: ${messageOf(error)}`));
-  child.once('close', (code, by) =>
-    end(`the adapter session terminated with ${by ?? `exit code ${String(code)}`}`),
+  child.once('close', (code, exitSignal) =>
+    end(`the adapter session terminated with ${exitSignal ?? `exit code ${String(code)}`}`),
   );
   closeAfterExit(child);
   return {
     isOpen: () => isOpen && child.exitCode === null && child.signalCode === null,
     end,
-    ask: ({ input, timeoutMs, mostBytes }, signal) =>
+    send: ({ input, timeoutMs, maxOutputBytes }, signal) =>
       new Promise((resolve) => {
         const timer = setTimeout(end, timeoutMs, `the adapter did not respond within ${timeoutMs} ms`);
         const abort = (): void => end('the call was canceled');
         signal.addEventListener('abort', abort, { once: true });
-        const answer = (said: Said): void => {
+        const respond = (result: Said): void => {
           clearTimeout(timer);
           signal.removeEventListener('abort', abort);
-          [asked, output, words] = [undefined, '', ''];
-          resolve(said);
+          [pending, output, stderr] = [undefined, '', ''];
+          resolve(result);
         };
-        asked = { mostBytes, answer };
+        pending = { maxOutputBytes, respond };
         child.stdin.write(input);
       }),
   };

@@ -1,7 +1,10 @@
 import { z } from 'zod';
 import { Duration, SecretRef } from '../../core/spec.js';
 
-/** `spec.settings` of a cluster whose system is `program`: one that an adapter program of the user's speaks for. */
+/**
+ * The schema of `spec.settings` for the system `program`: a custom service that rollgate controls through an
+ * operator-supplied adapter executable.
+ */
 export const ProgramSettings = z.strictObject({
   adapter: z
     .array(z.string().min(1))

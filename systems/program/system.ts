@@ -19,29 +19,34 @@ import { createStorage } from './storage/facet.js';
 import { createTransfer } from './transfer.js';
 import { createVersionSwitch } from './version-switch.js';
 
-/** A system that rollgate does not know: a program of the user's speaks for it, see docs/your-own-service.md. */
+/**
+ * Creates the `DataSystem` for custom services, which rollgate controls through an operator-supplied adapter
+ * executable. See docs/your-own-service.md.
+ */
 export function createProgramSystem(deps: SystemDependencies): DataSystem {
   const describe = createDescriptions(deps);
-  const known: KnownProcesses = new Map();
-  const look: Look = async (cluster, ctx, only) =>
-    observe({ ...deps, known, cluster, ctx }, await describe(cluster, ctx), only);
-  const membership = createMembership(deps, look);
+  const verifiedPids: KnownProcesses = new Map();
+  const observeCluster: Look = async (cluster, ctx, only) =>
+    observe({ ...deps, verifiedPids, cluster, ctx }, await describe(cluster, ctx), only);
+  const membership = createMembership(deps, observeCluster);
   return {
     name: 'program',
     positionUnit: 'entries',
-    versionRules: noRules,
+    versionRules: placeholderRules,
     requiredPorts: (cluster) => (settingsOf(cluster).runs === 'node' ? ['exec'] : []),
-    // All facets are here; which of them the adapter has is asked for when a plan is made.
+    // This object has every facet (optional group of operations). `offers` tells the plan which ones the
+    // adapter supports.
     offers: async (cluster, ctx) => offersOf(await describe(cluster, ctx), settingsOf(cluster)),
-    observe: (cluster, ctx) => look(cluster, ctx),
+    observe: (cluster, ctx) => observeCluster(cluster, ctx),
     launch,
-    // It finds its primary by itself, or is attached once it answers.
+    // A replica either finds its primary automatically or is attached after it starts.
     startAsReplica: () => Promise.resolve(),
-    attach: createAttach(deps, describe, look),
-    keepUpstream: createKeepUpstream(deps, describe, look),
+    attach: createAttach(deps, describe, observeCluster),
+    keepUpstream: createKeepUpstream(deps, describe, observeCluster),
     rehearse: async (cluster, { nodes }, ctx) => [
       ...(await rehearseSession({ ...deps, cluster, ctx }, describe, nodes[0])),
-      // Not before the step for a single node, which may be the rollback of a version that serves no reads.
+      // Skip this preflight check before a single-node step, which may be the rollback of a version that
+      // serves no reads.
       ...(nodes.length > 1 ? await replicaReadObstacles({ ...deps, cluster, ctx }, nodes) : []),
     ],
     leadership: createLeadership(deps, describe),
@@ -50,17 +55,18 @@ export function createProgramSystem(deps: SystemDependencies): DataSystem {
       read: (_cluster, node, setting) => Promise.reject(noSettings(node, setting)),
       write: (_cluster, node, setting) => Promise.reject(noSettings(node, setting)),
     },
-    switchover: createTransfer(deps, look),
+    switchover: createTransfer(deps, observeCluster),
     probe: createProbe(deps, describe),
-    versionSwitch: createVersionSwitch(deps, look),
+    versionSwitch: createVersionSwitch(deps, observeCluster),
     membership,
-    growth: createGrowth({ ...deps, describe, membership, observe: look }),
+    growth: createGrowth({ ...deps, describe, membership, observe: observeCluster }),
     storage: createStorage(deps, describe),
-    backup: { save: createSave(deps, look), compare: createCompare(deps, look) },
+    backup: { save: createSave(deps, observeCluster), compare: createCompare(deps, observeCluster) },
   };
 }
 
-const noRules: DataSystem['versionRules'] = {
+/** Placeholder version rules. A plan uses the adapter's rules from `offers` instead. */
+const placeholderRules: DataSystem['versionRules'] = {
   seriesDepth: 1,
   step: 'same-series',
   beyond: {

@@ -5,18 +5,23 @@ import { askForChange } from './ask-for-change.js';
 import { onAny } from './groups.js';
 import type { Look } from './observe.js';
 
-/** How long the adapter may take for it, ms. */
+/** How long the adapter may take to commit the change. */
 const commitMs = 30_000;
 
+/**
+ * Raises or lowers the feature level (the cluster-wide protocol or data format version) of a custom service.
+ * Each group that is not at the target level gets the request through its primary, or through any node if
+ * there is none.
+ */
 export function createVersionSwitch(deps: AdapterDependencies, observe: Look): Required<CommandedSwitch> {
   const change =
     (verb: 'raise' | 'lower') => async (cluster: ClusterSpec, to: string, ctx: EffectContext) => {
       const view = await observe(cluster, ctx);
-      const ask = (node: string) =>
+      const request = (node: string) =>
         askForChange({ ...deps, cluster, ctx }, node, verb, { level: to }, commitMs);
       for (const { primaries, nodes } of view.groups) {
         if (nodes.every((n) => n.featureLevel && valueOf(n.featureLevel) === to)) continue;
-        await onAny(primaries.length > 0 ? primaries.slice(0, 1) : nodes.map((n) => n.id), ctx, ask);
+        await onAny(primaries.length > 0 ? primaries.slice(0, 1) : nodes.map((n) => n.id), ctx, request);
       }
     };
   return { kind: 'by-command', raise: change('raise'), lower: change('lower') };

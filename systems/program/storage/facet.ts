@@ -8,7 +8,17 @@ import { compareStorages, entry } from './compare.js';
 import { inspect } from './inspect.js';
 import { inWords, serves, type Storage, storagesOf } from './storages.js';
 
-/** The adapter takes each step, and what has come of it is read from the states of the node's storages. */
+/**
+ * Moves a node of a custom service to another storage engine. The adapter performs each step, and rollgate
+ * verifies the resulting state of the new engine:
+ *
+ * 1. `export` saves the data as of a log entry (state `partial`).
+ * 2. `make` imports it into the new engine (`made`).
+ * 3. `feed` catches up and starts writing to both engines (`fed`).
+ * 4. `cutOver` activates the engine (`serving`), after which `drop` can delete the other one.
+ *
+ * `look` reports which engine is active, and `wire` reports what the node presents to its peers.
+ */
 export function createStorage(deps: AdapterDependencies, describe: Describe): StorageFacet {
   return {
     inspect: async (cluster, nodes, ctx) =>
@@ -23,49 +33,49 @@ export function createStorage(deps: AdapterDependencies, describe: Describe): St
       return engine === undefined ? undefined : { engine };
     },
 
-    async look(cluster, of, ctx) {
-      const all = await storagesOf({ ...deps, cluster, ctx }, of.node);
+    async look(cluster, target, ctx) {
+      const all = await storagesOf({ ...deps, cluster, ctx }, target.node);
       const serving = all.find(serves);
       return {
-        serves: serving ? whichIs(serving, of) : 'neither',
+        serves: serving ? oldOrNew(serving, target) : 'neither',
         name: serving?.engine ?? 'none',
         hasOther: all.length > 1,
-        // A removal that was cut off: there is no way back to what is left.
+        // The deletion of the old engine was interrupted, so a rollback is no longer possible.
         ...(serving &&
-          whichIs(serving, of) === 'new' &&
+          oldOrNew(serving, target) === 'new' &&
           all.some((s) => s.state === 'partial') && { isOldPartial: true }),
       };
     },
 
-    async export(cluster, of, ctx) {
-      const { find, refusal, change } = await openNode({ ...deps, cluster, ctx }, of);
-      const { engine } = of.to;
+    async export(cluster, target, ctx) {
+      const { find, refusal, change } = await openNode({ ...deps, cluster, ctx }, target);
+      const { engine } = target.to;
       if (engine === undefined || (find('new')?.state ?? 'partial') !== 'partial')
         throw refusal(
           'data can be exported only for a target storage engine that the node does not have yet',
         );
-      // An export that does not show would not be removed by `drop`.
+      // The export must be listed as `partial`, or `drop` would never delete it.
       return entry((await change('export', { engine }, 'partial')).at);
     },
 
-    async make(cluster, of, at, ctx) {
-      const { find, refusal, change } = await openNode({ ...deps, cluster, ctx }, of);
+    async make(cluster, target, at, ctx) {
+      const { find, refusal, change } = await openNode({ ...deps, cluster, ctx }, target);
       const storage = find('new');
       if (!storage) throw refusal('no exported data is available to import into the new storage engine');
       if (storage.state === 'partial')
         await change('import', { engine: storage.engine, at: at.offset }, 'made');
     },
 
-    async feed(cluster, of, ctx) {
-      const { all, refusal, change } = await openNode({ ...deps, cluster, ctx }, of);
+    async feed(cluster, target, ctx) {
+      const { all, refusal, change } = await openNode({ ...deps, cluster, ctx }, target);
       const other = all.find((s) => !serves(s));
       if (!other || other.state === 'partial')
         throw refusal('dual writes require a second storage engine with a complete copy of the data');
       if (other.state !== 'fed') await change('feed', { engine: other.engine }, 'fed');
     },
 
-    async cutOver(cluster, of, use, ctx) {
-      const { find, refusal, change } = await openNode({ ...deps, cluster, ctx }, of);
+    async cutOver(cluster, target, use, ctx) {
+      const { find, refusal, change } = await openNode({ ...deps, cluster, ctx }, target);
       const storage = find(use);
       if (storage?.state === 'serving') return;
       if (storage?.state !== 'fed')
@@ -73,17 +83,18 @@ export function createStorage(deps: AdapterDependencies, describe: Describe): St
           `the ${use} storage is not receiving writes, so switching to it could lose acknowledged data`,
         );
       const needed = (await describe(cluster, ctx)).storage?.cutover ?? 'stopped';
-      const spec = nodeSpec(cluster, of.node);
-      const status = await deps.host(spec).lifecycle.status(launch(cluster, of.node), ctx);
-      if (status.kind === 'unknown') throw serviceUnknown(of.node, status.reason);
-      // A node that does not come up on the new storage must find back: an adapter that needs it running is asked all the same.
+      const spec = nodeSpec(cluster, target.node);
+      const status = await deps.host(spec).lifecycle.status(launch(cluster, target.node), ctx);
+      if (status.kind === 'unknown') throw serviceUnknown(target.node, status.reason);
+      // A stopped node is accepted even if the adapter wants it running, so that a node that fails to start
+      // on the new engine can be rolled back.
       if (needed === 'stopped' && status.kind === 'running')
         throw refusal('the node is running but must be stopped for the cutover');
       await change('cutover', { engine: storage.engine }, 'serving');
     },
 
-    async drop(cluster, of, which, ctx) {
-      const { all, find, refusal, change } = await openNode({ ...deps, cluster, ctx }, of);
+    async drop(cluster, target, which, ctx) {
+      const { all, find, refusal, change } = await openNode({ ...deps, cluster, ctx }, target);
       const storage = find(which);
       if (!storage) return;
       if (serves(storage) || !all.some(serves))
@@ -93,39 +104,48 @@ export function createStorage(deps: AdapterDependencies, describe: Describe): St
   };
 }
 
-const whichIs = ({ engine }: Storage, { to }: ChangingNode): WhichStorage =>
+const oldOrNew = ({ engine }: Storage, { to }: ChangingNode): WhichStorage =>
   engine === to.engine ? 'new' : 'old';
 
-/** The storages of a node as they are now, for one effect. @throws SYSTEM_REFUSED when it is not known which is the old one */
-async function openNode(adapter: AdapterContext, of: ChangingNode) {
+/**
+ * Reads a node's storage engines and returns helpers for one step. `change` checks the fencing token, calls
+ * the adapter and verifies the resulting state.
+ * @throws SYSTEM_REFUSED if the old engine cannot be identified.
+ */
+async function openNode(adapter: AdapterContext, target: ChangingNode) {
   const { cluster, ctx } = adapter;
-  const { node } = of;
+  const { node } = target;
   const all = await storagesOf(adapter, node);
-  const refusal = (why: string, seen = all): RollgateError =>
+  const refusal = (reason: string, storages = all): RollgateError =>
     new RollgateError(
       'SYSTEM_REFUSED',
-      `cannot continue the storage change on ${node}: ${why}; current engines: ${inWords(seen)}`,
+      `cannot continue the storage change on ${node}: ${reason}; current engines: ${inWords(storages)}`,
       "Check the node's server log for the cause, then retry or roll back.",
     );
-  if (all.filter((s) => whichIs(s, of) === 'old').length > 1)
+  if (all.filter((s) => oldOrNew(s, target) === 'old').length > 1)
     throw refusal('the original storage engine cannot be identified');
 
   async function change<V extends 'export' | 'import' | 'feed' | 'cutover' | 'drop'>(
     verb: V,
     args: Arguments[V],
-    leaves: Storage['state'] | 'gone',
+    expected: Storage['state'] | 'gone',
   ): Promise<Answer<V>> {
     const spec = nodeSpec(cluster, node);
     await adapter.host(spec).lock.claim(ctx);
-    const limits = { timeoutMs: settingsOf(cluster).storageWithin, endsAlone: true };
-    const answer = await callAdapter(adapter, node, verb, args, limits);
+    const limits = { timeoutMs: settingsOf(cluster).storageWithin, killOnDeadline: true };
+    const response = await callAdapter(adapter, node, verb, args, limits);
     const after = await storagesOf(adapter, node);
-    if ((after.find((s) => s.engine === args.engine)?.state ?? 'gone') === leaves) return answer;
+    if ((after.find((s) => s.engine === args.engine)?.state ?? 'gone') === expected) return response;
     throw refusal(
-      `expected ${args.engine} to be ${leaves === 'gone' ? 'deleted' : `in state "${leaves}"`} after "${verb}"`,
+      `expected ${args.engine} to be ${expected === 'gone' ? 'deleted' : `in state "${expected}"`} after "${verb}"`,
       after,
     );
   }
 
-  return { all, refusal, change, find: (which: WhichStorage) => all.find((s) => whichIs(s, of) === which) };
+  return {
+    all,
+    refusal,
+    change,
+    find: (which: WhichStorage) => all.find((s) => oldOrNew(s, target) === which),
+  };
 }

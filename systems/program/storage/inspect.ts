@@ -5,8 +5,11 @@ import type { Description } from '../describe.js';
 import type { Verb } from '../protocol.js';
 import { inWords, storagesOf } from './storages.js';
 
-/** A change of storage needs each of them (R-MIG 6). */
-const steps = {
+/**
+ * The adapter operations that a storage change requires, with descriptions for messages. See R-MIG 6 in
+ * test/RULES.md.
+ */
+const storageVerbs = {
   storages: "lists a node's storage engines",
   wire: "reports a node's identity and peer protocols",
   export: "exports a node's data as of a log entry",
@@ -17,14 +20,15 @@ const steps = {
   drop: "deletes an engine's data",
 } as const satisfies Partial<Record<Verb, string>>;
 
+/** Runs the preflight checks for changing the storage engine of a custom service. Read-only. */
 export async function inspect(
   adapter: AdapterContext,
   description: Description,
   nodes: readonly ChangingNode[],
 ): Promise<StorageProspect> {
-  const obstacles = [...lacking(description), ...notOffered(description, nodes)];
+  const obstacles = [...missingOperations(description), ...unsupportedTargets(description, nodes)];
   if (obstacles.length === 0)
-    obstacles.push(...(await Promise.all(nodes.map((of) => tryNode(adapter, of)))).flat());
+    obstacles.push(...(await Promise.all(nodes.map((target) => checkNode(adapter, target)))).flat());
   return {
     obstacles,
     cures: [],
@@ -41,9 +45,9 @@ const unsupported = (message: string, remedy: string): Obstacle => ({
   remedy,
 });
 
-function lacking({ system, verbs, storage }: Description): Obstacle[] {
-  const absent = Object.entries(steps).flatMap(([verb, does]) =>
-    verbs.includes(verb) ? [] : `"${verb}" (${does})`,
+function missingOperations({ system, verbs, storage }: Description): Obstacle[] {
+  const absent = Object.entries(storageVerbs).flatMap(([verb, purpose]) =>
+    verbs.includes(verb) ? [] : `"${verb}" (${purpose})`,
   );
   if (!storage) absent.push('the "storage" field in "describe" (lists the available engines)');
   if (absent.length === 0) return [];
@@ -55,7 +59,7 @@ function lacking({ system, verbs, storage }: Description): Obstacle[] {
   ];
 }
 
-function notOffered({ system, storage }: Description, nodes: readonly ChangingNode[]): Obstacle[] {
+function unsupportedTargets({ system, storage }: Description, nodes: readonly ChangingNode[]): Obstacle[] {
   if (!storage) return [];
   const remedy = `Specify only a storage engine. Available engines: ${storage.engines.join(', ')}.`;
   for (const { to } of nodes) {
@@ -72,8 +76,11 @@ function notOffered({ system, storage }: Description, nodes: readonly ChangingNo
   return [];
 }
 
-/** An adapter may know more than the release that this node runs. */
-async function tryNode(adapter: AdapterContext, { node, to }: ChangingNode): Promise<Obstacle[]> {
+/**
+ * Calls the read-only storage operations on a node, whose version may support less than the adapter does.
+ * Also detects an unfinished earlier change.
+ */
+async function checkNode(adapter: AdapterContext, { node, to }: ChangingNode): Promise<Obstacle[]> {
   try {
     const storages = await storagesOf(adapter, node);
     await callAdapter(adapter, node, 'wire', {});

@@ -2,13 +2,19 @@ import type { NodeId } from '../../../core/index.js';
 import { type AdapterContext, callAdapter } from '../adapter.js';
 import type { Answer } from '../protocol.js';
 
-/** A storage of an own service is known by the name of its engine. */
+/**
+ * One storage engine on a node of a custom service. Its state is `serving` (active), `fed` (receiving every
+ * write), `made` (complete up to some log entry) or `partial` (incomplete).
+ */
 export interface Storage {
   readonly engine: string;
   readonly state: Answer<'storages'>['storages'][string];
 }
 
-/** @throws what {@link askAdapter} throws */
+/**
+ * Lists a node's storage engines.
+ * @throws Any error from {@link callAdapter}.
+ */
 export async function storagesOf(adapter: AdapterContext, node: NodeId): Promise<Storage[]> {
   const { storages } = await callAdapter(adapter, node, 'storages', {});
   return Object.entries(storages).map(([engine, state]) => ({ engine, state }));
@@ -16,6 +22,6 @@ export async function storagesOf(adapter: AdapterContext, node: NodeId): Promise
 
 export const serves = ({ state }: Storage): boolean => state === 'serving';
 
-/** `bolt (serving), journal (fed)` */
+/** Formats the engines for a message, for example `bolt (serving), journal (fed)`. */
 export const inWords = (storages: readonly Storage[]): string =>
   storages.map(({ engine, state }) => `${engine} (${state})`).join(', ');

@@ -17,7 +17,15 @@ afterEach(() => vi.useRealTimers());
 async function start(rest: string, timeoutMs: number) {
   const file = join(directory, `${timeoutMs}`);
   const args = ['-c', `sleep 300 >/dev/null & echo $! >"$1"; ${rest}`, 'adapter', file];
-  const call = { program: 'sh', args, input: '', env: {}, timeoutMs, mostBytes: 100, endsAlone: true };
+  const call = {
+    program: 'sh',
+    args,
+    input: '',
+    env: {},
+    timeoutMs,
+    maxOutputBytes: 100,
+    killOnDeadline: true,
+  };
   const said = await runProgram(call, new AbortController().signal);
   vi.useRealTimers();
   const pid = (await readFile(file, 'utf8')).trim();
@@ -44,7 +52,7 @@ it('R-TRUTH-1: the answer of a program is not lost where the worker stands still
     void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
   const go = join(directory, 'go');
   const args = ['-c', 'until [ -e "$1" ]; do sleep 0.01; done; echo done', 'adapter', go];
-  const call = { program: 'sh', args, input: '', env: {}, timeoutMs: 60_000, mostBytes: 100 };
+  const call = { program: 'sh', args, input: '', env: {}, timeoutMs: 60_000, maxOutputBytes: 100 };
   const said = runProgram(call, new AbortController().signal);
   // The end of another child is learned with that of the program, whose output came too late for this turn of the loop.
   spawn('echo').stdout.once('data', () => {
