@@ -18,7 +18,7 @@ import { noPlugins, type Plugins } from './plugins.js';
 interface AdapterOptions {
   readonly secrets: SecretResolver;
   readonly plugins?: Plugins;
-  /** Directory of the worker for copies of data that lies on other machines. */
+  /** A directory on the worker host for temporary copies of data from remote hosts. */
   readonly scratch?: string;
   readonly effect?: SystemDependencies['effect'];
   readonly onSlow?: SystemDependencies['onSlow'];
@@ -30,7 +30,11 @@ interface Adapters {
   readonly router: (cluster: ClusterSpec) => Router;
 }
 
-/** Every system, host and router that a process can use: those of rollgate and those of plugins. */
+/**
+ * Returns the lookups for all systems, hosts and routers (connection poolers and load balancers), both built
+ * in and from plugins. Plugins that use the `Host` interface of release 0.1.0, the "released" interface, are
+ * converted to and from the current node ports here.
+ */
 export function createAdapters({
   secrets,
   plugins = noPlugins,
@@ -42,14 +46,14 @@ export function createAdapters({
   const host = createHosts(
     { scratch },
     {
-      ...mapped(plugins.hostKinds ?? {}, (part) => ({
+      ...mapValues(plugins.hostKinds ?? {}, (part) => ({
         ...part,
         create(): HostLookup {
           const portsOf = part.create({ secrets, installed: createInstalledHost({ scratch }) });
           return (node) => bindHost(node, portsOf(node));
         },
       })),
-      ...mapped(plugins.hosts, (part, kind) => ({
+      ...mapValues(plugins.hosts, (part, kind) => ({
         ...part,
         create(): HostLookup {
           const released = part.create({
@@ -68,18 +72,18 @@ export function createAdapters({
     return releasedHosts.get(node.host.kind) ?? toReleasedHost(host, bound);
   };
   const deps = { host, secrets, effect, onSlow };
-  const ownSystem = createSystems(deps);
+  const builtInSystem = createSystems(deps);
   return {
     host,
     system: createSystems(
       deps,
-      mapped(
+      mapValues(
         plugins.systems,
-        (part) => () => part.create({ ...deps, host: releasedHost, nodeHost: host, system: ownSystem }),
+        (part) => () => part.create({ ...deps, host: releasedHost, nodeHost: host, system: builtInSystem }),
       ),
     ),
     router: createRouters(
-      mapped(plugins.routers, (part) => ({
+      mapValues(plugins.routers, (part) => ({
         ...part,
         create: () => (settings: unknown) =>
           part.create({ secrets, settings: part.settings.parse(settings) }),
@@ -88,8 +92,8 @@ export function createAdapters({
   };
 }
 
-const mapped = <A, B>(
+const mapValues = <A, B>(
   parts: Readonly<Record<string, A>>,
-  change: (part: A, name: string) => B,
+  transform: (part: A, name: string) => B,
 ): Record<string, B> =>
-  Object.fromEntries(Object.entries(parts).map(([name, part]) => [name, change(part, name)]));
+  Object.fromEntries(Object.entries(parts).map(([name, part]) => [name, transform(part, name)]));

@@ -1,47 +1,48 @@
 import type { ZodType } from 'zod';
 import { RollgateError } from '../core/index.js';
 
-/** Adapters of plugins, by their kind. */
+/** The host or router implementations that plugins provide, keyed by `kind`. */
 export type AddedKinds<T> = Readonly<
   Record<string, { readonly settings: ZodType; readonly create: () => T }>
 >;
 
 /**
- * The adapter for settings of some `kind`, made when it is first needed and kept.
+ * Returns a lookup that validates a `host` or `routing` entry of a cluster file and returns the
+ * implementation for its `kind`. Each implementation is created on first use and cached.
  *
- * @param of names the settings in errors, e.g. `the host settings of node pg-1`
- * @throws SPEC_INVALID for an unknown kind or settings that are not valid for it
+ * The lookup throws SPEC_INVALID for an unknown kind or invalid settings. Its `label` identifies the entry in
+ * that error, for example `the host settings of node pg-1`.
  */
 export function adaptersByKind<K extends string, T>(
   settings: Readonly<Record<K, ZodType>>,
   create: Readonly<Record<K, () => T>>,
-  added: AddedKinds<T>,
-): (value: { readonly kind: string }, of: string) => T {
-  const known = new Map(Object.entries(added));
+  pluginKinds: AddedKinds<T>,
+): (value: { readonly kind: string }, label: string) => T {
+  const kinds = new Map(Object.entries(pluginKinds));
   for (const kind of Object.keys(create) as K[]) {
-    known.set(kind, { settings: settings[kind], create: create[kind] });
+    kinds.set(kind, { settings: settings[kind], create: create[kind] });
   }
-  const made = new Map<string, T>();
-  return (value, of) => {
+  const instances = new Map<string, T>();
+  return (value, label) => {
     const { kind } = value;
-    const found = known.get(kind);
-    if (!found) {
+    const entry = kinds.get(kind);
+    if (!entry) {
       throw new RollgateError(
         'SPEC_INVALID',
-        `unknown kind "${kind}" in ${of}`,
-        `Use one of these kinds: ${[...known.keys()].join(', ')}. If a plugin provides "${kind}", load it on every worker with --plugin.`,
+        `unknown kind "${kind}" in ${label}`,
+        `Use one of these kinds: ${[...kinds.keys()].join(', ')}. If a plugin provides "${kind}", load it on every worker with --plugin.`,
       );
     }
-    const issue = found.settings.safeParse(value).error?.issues[0];
+    const issue = entry.settings.safeParse(value).error?.issues[0];
     if (issue) {
       throw new RollgateError(
         'SPEC_INVALID',
-        `invalid value for "${issue.path.join('.')}" in ${of} (${issue.message})`,
-        `Correct ${of} in the cluster file.`,
+        `invalid value for "${issue.path.join('.')}" in ${label} (${issue.message})`,
+        `Correct ${label} in the cluster file.`,
       );
     }
-    const adapter = made.get(kind) ?? found.create();
-    made.set(kind, adapter);
+    const adapter = instances.get(kind) ?? entry.create();
+    instances.set(kind, adapter);
     return adapter;
   };
 }

@@ -8,21 +8,22 @@ const Codec = z.custom<PayloadCodec>((value) => {
   return typeof codec?.encode === 'function' && typeof codec.decode === 'function';
 });
 
-/** What a module may export: one codec, or a DataConverter of the SDK, of which only the codecs are taken. */
-const Exported = z.union([
+/**
+ * A codec module exports either one codec or a Temporal `DataConverter`, of which only the codecs are used.
+ */
+const CodecExport = z.union([
   z.looseObject({ payloadCodecs: z.array(Codec).min(1) }).transform((converter) => converter.payloadCodecs),
   Codec.transform((codec) => [codec]),
 ]);
 
 /**
- * Load the codec that encodes whatever Temporal stores of a run.
+ * Loads the operator's payload codecs, which encode (usually encrypt) the run data that Temporal stores.
  *
- * @param file path, relative to the current directory, or `file:` URL of a module whose default export is a
- *   `PayloadCodec` of Temporal's SDK, or a `DataConverter` with some
- * @throws PLUGIN_REFUSED
+ * @param file The module's path relative to the current directory, or its `file:` URL.
+ * @throws PLUGIN_REFUSED if the module cannot be loaded or its default export contains no codec.
  */
 export async function loadCodec(file: string): Promise<PayloadCodec[]> {
-  const codecs = Exported.safeParse(await loadModule('codec', file));
+  const codecs = CodecExport.safeParse(await loadModule('codec', file));
   if (codecs.success) return codecs.data;
   throw new RollgateError(
     'PLUGIN_REFUSED',

@@ -5,18 +5,26 @@ import { createInstalledHost } from '../hosts/installed/host.js';
 import { hostSettings } from './settings.js';
 
 interface HostDependencies {
-  /** Directory of the worker for copies of data that lies on other machines. */
+  /** A directory on the worker host for temporary copies of data from remote hosts. */
   readonly scratch?: string;
 }
 
-/** Every kind of host. A new one is one line here and one in settings.ts. */
-const hosts = (deps: HostDependencies): Readonly<Record<keyof typeof hostSettings, () => HostLookup>> => ({
+/** The built-in host kinds. To add a kind, register it here and its schema in settings.ts. */
+const builtInHosts = (
+  deps: HostDependencies,
+): Readonly<Record<keyof typeof hostSettings, () => HostLookup>> => ({
   local: createLocalHost,
   installed: () => createInstalledHost(deps),
 });
 
-/** @returns the host of a node; it throws SPEC_INVALID for an unknown kind or settings that are not valid for it */
-export function createHosts(deps: HostDependencies = {}, added: AddedKinds<HostLookup> = {}): HostLookup {
-  const hostOf = adaptersByKind(hostSettings, hosts(deps), added);
+/**
+ * Returns a lookup from a node to its host, selected by `host.kind` in the cluster file. The lookup throws
+ * SPEC_INVALID for an unknown kind or invalid settings.
+ */
+export function createHosts(
+  deps: HostDependencies = {},
+  pluginKinds: AddedKinds<HostLookup> = {},
+): HostLookup {
+  const hostOf = adaptersByKind(hostSettings, builtInHosts(deps), pluginKinds);
   return (node) => hostOf(node.host, `the host settings of node ${node.id}`)(node);
 }

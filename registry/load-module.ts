@@ -2,18 +2,23 @@ import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { messageOf, RollgateError } from '../core/index.js';
 
-/** @param file path, relative to the current directory, or `file:` URL */
+/**
+ * Converts a path relative to the current directory to a `file:` URL. A `file:` URL is returned unchanged.
+ */
 export const moduleUrl = (file: string): string =>
   file.startsWith('file:') ? file : pathToFileURL(resolve(file)).href;
 
-/** The default export of a module of the user's. @throws PLUGIN_REFUSED */
-export async function loadModule(what: 'codec' | 'plugin', file: string): Promise<unknown> {
+/**
+ * Imports an operator-supplied plugin or codec and returns its default export.
+ * @throws PLUGIN_REFUSED if the import fails.
+ */
+export async function loadModule(kind: 'codec' | 'plugin', file: string): Promise<unknown> {
   try {
     return ((await import(moduleUrl(file))) as { readonly default?: unknown }).default;
   } catch (error) {
     throw new RollgateError(
       'PLUGIN_REFUSED',
-      `could not load ${what} ${file}: ${messageOf(error)}`,
+      `could not load ${kind} ${file}: ${messageOf(error)}`,
       'Specify a module that Node.js can import, and make sure that its dependencies are installed.',
       { cause: error },
     );

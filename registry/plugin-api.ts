@@ -5,7 +5,7 @@ import type { HostLookup, NodePorts } from '../core/ports/node/host.js';
 import type { Host, SystemDependencies } from '../compat/host.js';
 import type { Router } from '../core/ports/router.js';
 
-/** Of {@link Plugin} and the ports. It grows when a plugin that is right today would be wrong. */
+/** The version of {@link Plugin} and the interfaces in core/ports. Only breaking changes increase it. */
 export const pluginProtocol = 1;
 
 /**
@@ -30,13 +30,17 @@ export interface Plugin {
   readonly routers?: Readonly<Record<string, PluginPart<RouterDependencies, Router>>>;
 }
 
+/** One system, host kind or router of a plugin. */
 interface PluginPart<Dependencies, Port> {
   /**
-   * A schema of zod 4 for what the cluster file says: `spec.settings` of a system, else the whole of `host` or `routing`, with
-   * `kind` as a literal.
+   * A Zod 4 schema for this part of the cluster file. For a system, it validates `spec.settings`. Otherwise,
+   * it validates the entire `host` or `routing` entry and must declare `kind` as a literal.
    */
   readonly settings: SettingsSchema;
-  /** Called when it is first needed, once in each process; for a router whenever one is needed. */
+  /**
+   * Creates the implementation. Systems and hosts are created once per process, on first use. Routers are
+   * created on every use.
+   */
   readonly create: (deps: Dependencies) => Port;
 }
 

@@ -4,6 +4,8 @@ import { type Plugin, pluginProtocol } from './plugin-api.js';
 import { hostSettings, routingSettings, systemSettings } from './settings.js';
 import { loadModule, moduleUrl } from './load-module.js';
 
+/* Loads and validates the modules specified with `--plugin`. plugin-api.ts defines what a plugin exports. */
+
 /** The systems, host kinds and proxy integrations of all loaded plugins, keyed by name. */
 export interface Plugins
   extends Required<Pick<Plugin, 'systems' | 'hosts' | 'routers'>>, Pick<Plugin, 'hostKinds'> {
@@ -13,13 +15,13 @@ export interface Plugins
 
 export const noPlugins: Plugins = { modules: [], systems: {}, hosts: {}, routers: {} };
 
-const partsOf = (what: string) =>
+const partsSchema = (label: string) =>
   z.record(
     z
       .string()
       .regex(
         /^[a-z0-9][a-z0-9-]{0,30}$/,
-        `must be a valid ${what} name (lowercase letters, digits and hyphens)`,
+        `must be a valid ${label} name (lowercase letters, digits and hyphens)`,
       ),
     z.strictObject({
       settings: z.instanceof(z.ZodType, { error: 'must be a Zod 4 schema' }),
@@ -27,12 +29,12 @@ const partsOf = (what: string) =>
     }),
   );
 
-const Shape = z.strictObject({
+const PluginSchema = z.strictObject({
   protocol: z.literal(pluginProtocol),
-  systems: partsOf('system').optional(),
-  hosts: partsOf('host').optional(),
-  hostKinds: partsOf('host').optional(),
-  routers: partsOf('router').optional(),
+  systems: partsSchema('system').optional(),
+  hosts: partsSchema('host').optional(),
+  hostKinds: partsSchema('host').optional(),
+  routers: partsSchema('router').optional(),
 });
 
 /**
@@ -48,12 +50,12 @@ export async function loadPlugins(files: readonly string[]): Promise<Plugins> {
   for (const file of files) {
     const url = moduleUrl(file);
     if (loaded.modules.includes(url)) continue;
-    loaded = join(loaded, await load(file), { file, url });
+    loaded = mergePlugin(loaded, await loadPlugin(file), { file, url });
   }
   return loaded;
 }
 
-async function load(file: string): Promise<Plugin> {
+async function loadPlugin(file: string): Promise<Plugin> {
   const plugin = await loadModule('plugin', file);
   const protocol = z.looseObject({ protocol: z.int() }).safeParse(plugin).data?.protocol;
   if (protocol !== undefined && protocol !== pluginProtocol) {
@@ -63,27 +65,28 @@ async function load(file: string): Promise<Plugin> {
       protocol > pluginProtocol ? 'Install a newer release of rollgate.' : 'Update the plugin.',
     );
   }
-  const wrong = plugin === undefined ? 'the module has no default export' : wrongIn(plugin);
-  if (wrong === undefined) return plugin as Plugin;
+  const problem = plugin === undefined ? 'the module has no default export' : whyInvalid(plugin);
+  if (problem === undefined) return plugin as Plugin;
   throw new RollgateError(
     'PLUGIN_REFUSED',
-    `${file} is not a valid plugin: ${wrong}`,
+    `${file} is not a valid plugin: ${problem}`,
     `Use an ES module that contains "export default { protocol: ${pluginProtocol}, … } satisfies Plugin".`,
   );
 }
 
-function wrongIn(plugin: unknown): string | undefined {
-  const parsed = Shape.safeParse(plugin);
+/** Returns the first problem with a plugin's default export, or undefined if the export is valid. */
+function whyInvalid(plugin: unknown): string | undefined {
+  const parsed = PluginSchema.safeParse(plugin);
   const [issue] = parsed.error?.issues ?? [];
   if (issue) {
-    const said = issue.code === 'invalid_key' ? (issue.issues[0] ?? issue) : issue;
-    return `${issue.path.join('.') || 'the default export'}: ${said.message}`;
+    const cause = issue.code === 'invalid_key' ? (issue.issues[0] ?? issue) : issue;
+    return `${issue.path.join('.') || 'the default export'}: ${cause.message}`;
   }
   for (const port of ['hosts', 'hostKinds', 'routers'] as const) {
     for (const [kind, { settings }] of Object.entries(parsed.data?.[port] ?? {})) {
       const { properties } = z.toJSONSchema(settings, { io: 'input', unrepresentable: 'any' });
-      const said = properties?.['kind'];
-      if (typeof said !== 'object' || said.const !== kind) {
+      const declared = properties?.['kind'];
+      if (typeof declared !== 'object' || declared.const !== kind) {
         return `${port}.${kind}.settings: must be an object schema with kind: z.literal('${kind}')`;
       }
     }
@@ -91,7 +94,10 @@ function wrongIn(plugin: unknown): string | undefined {
   return undefined;
 }
 
-function join(loaded: Plugins, plugin: Plugin, { file, url }: { file: string; url: string }): Plugins {
+/**
+ * Adds a plugin to those already loaded. A plugin cannot replace a built-in name or another plugin's name.
+ */
+function mergePlugin(loaded: Plugins, plugin: Plugin, { file, url }: { file: string; url: string }): Plugins {
   const hosts = { ...hostSettings, ...loaded.hosts, ...loaded.hostKinds };
   const namesInUse = [
     ['systems', { ...systemSettings, ...loaded.systems }],

@@ -10,11 +10,11 @@ import { inARow } from '../routers/in-a-row.js';
 import { createNoRouter } from '../routers/none.js';
 import { unnamedRouters } from '../routers/unnamed.js';
 
-/** A router as one entry of `routing` has it. */
+/** Creates the router for one `routing` entry of a cluster file. */
 export type FromSettings = (settings: unknown) => Router;
 
-/** Every way of routing. A new one is one line here and one in registry/settings.ts. */
-const routers = (
+/** The built-in router kinds. To add a kind, register it here and its schema in settings.ts. */
+const builtInRouters = (
   scriptsOn: ReturnType<typeof createScripts>,
 ): Readonly<Record<keyof typeof routingSettings, () => FromSettings>> => ({
   none: () => () => ({
@@ -32,13 +32,17 @@ const routers = (
   command: () => (settings) => createCommandRouter(routingSettings.command.parse(settings), scriptsOn),
 });
 
-/** @returns the router of a cluster; it throws SPEC_INVALID for an unknown kind or settings that are not valid for it */
-export function createRouters(added: AddedKinds<FromSettings> = {}): (cluster: ClusterSpec) => Router {
-  const routerOf = adaptersByKind(routingSettings, routers(createScripts()), added);
+/**
+ * Returns a lookup from a cluster to its router, which controls the connection pooler or load balancer in
+ * front of the cluster. Several `routing` entries are combined into one router. The lookup throws
+ * SPEC_INVALID for an unknown kind or invalid settings.
+ */
+export function createRouters(pluginKinds: AddedKinds<FromSettings> = {}): (cluster: ClusterSpec) => Router {
+  const routerOf = adaptersByKind(routingSettings, builtInRouters(createScripts()), pluginKinds);
   return ({ name, routing }) => {
-    const [first = createNoRouter(), ...more] = [routing]
+    const [first = createNoRouter(), ...rest] = [routing]
       .flat()
       .map((settings) => routerOf(settings, `the routing settings of cluster ${name}`)(settings));
-    return more.length === 0 ? first : inARow([first, ...more]);
+    return rest.length === 0 ? first : inARow([first, ...rest]);
   };
 }

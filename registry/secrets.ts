@@ -3,21 +3,24 @@ import { RollgateError, type SecretRef, type SecretResolver } from '../core/inde
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Shorter values would take ordinary words out of a message, and a secret that short protects nothing. */
-const shortestRedacted = 4;
+/**
+ * Shorter secrets are not redacted, because they would match ordinary words and offer no protection anyway.
+ */
+const minRedactedLength = 4;
 
 /**
- * Resolve `env:NAME` and `file:/path`. A file is read at each call, so that a rotated secret is seen; one final
- * newline, which editors add, is not part of it.
+ * Creates the resolver for the secret references `env:NAME` and `file:/path`. It remembers every resolved
+ * value so that `redact` can remove it from messages. Files are read on every call to pick up rotated
+ * secrets, and one trailing newline is ignored.
  */
 export function createSecretResolver(env: Environment = process.env): SecretResolver {
   const forms = new Set<string>();
   let pattern: RegExp | undefined;
 
   const remember = (value: string): string => {
-    if (value.length < shortestRedacted) return value;
-    for (const form of formsOf(value)) forms.add(form);
-    // The longest first: a short form may be part of a longer one.
+    if (value.length < minRedactedLength) return value;
+    for (const form of encodedForms(value)) forms.add(form);
+    // Match the longest form first, because a shorter form may be a substring of it.
     const alternatives = [...forms].sort((a, b) => b.length - a.length).map(escapeForPattern);
     pattern = new RegExp(alternatives.join('|'), 'g');
     return value;
@@ -27,7 +30,7 @@ export function createSecretResolver(env: Environment = process.env): SecretReso
     async resolve(ref) {
       if (ref.startsWith('env:')) return remember(fromEnvironment(ref, env));
       if (ref.startsWith('file:/')) return remember(await fromFile(ref));
-      // Whatever stands here may be the secret itself, so it is not shown.
+      // An invalid reference may be a literal secret, so the message omits it.
       throw new RollgateError(
         'SECRET_UNRESOLVED',
         'invalid secret reference (the value is hidden because it may be the secret itself)',
@@ -51,10 +54,10 @@ function fromEnvironment(ref: SecretRef, env: Environment): string {
 
 async function fromFile(ref: SecretRef): Promise<string> {
   const path = ref.slice('file:'.length);
-  const refuse = (seen: string): RollgateError =>
+  const unresolved = (reason: string): RollgateError =>
     new RollgateError(
       'SECRET_UNRESOLVED',
-      `could not resolve secret ${ref}: ${seen}`,
+      `could not resolve secret ${ref}: ${reason}`,
       `Store the secret in ${path} on the worker host, and make the file readable by the user that runs the worker.`,
     );
   let text: string;
@@ -62,21 +65,24 @@ async function fromFile(ref: SecretRef): Promise<string> {
     text = await readFile(path, 'utf8');
   } catch (error) {
     const code = error instanceof Error && 'code' in error ? String(error.code) : 'an unknown error';
-    throw refuse(`reading the file failed with ${code}`);
+    throw unresolved(`reading the file failed with ${code}`);
   }
   const value = text.replace(/\r?\n$/, '');
-  if (value === '') throw refuse('the file is empty');
+  if (value === '') throw unresolved('the file is empty');
   return value;
 }
 
-/** How a value may stand in a message: as it is, in a URL, in a form, in JSON (also twice, as in a logged error). */
-function formsOf(value: string): string[] {
+/**
+ * Returns the forms in which a secret can appear in a message: plain, URL-encoded, form-encoded, and
+ * JSON-escaped once or twice (as in a logged error).
+ */
+function encodedForms(value: string): string[] {
   const json = JSON.stringify(value).slice(1, -1);
   return [value, json, JSON.stringify(json).slice(1, -1), ...urlForms(value)];
 }
 
 function urlForms(value: string): string[] {
-  // A lone surrogate has no URL form.
+  // `encodeURIComponent` throws on a lone surrogate.
   if (/\p{Surrogate}/u.test(value)) return [];
   const component = encodeURIComponent(value);
   const form = new URLSearchParams([['', value]]).toString().slice(1);

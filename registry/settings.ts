@@ -22,13 +22,13 @@ export const systemSettings: Readonly<Record<string, ZodType>> = {
 
 type Settings = Readonly<Record<string, ZodType<{ kind: string }>>>;
 
-/** `host` of a node. */
+/** The schema of a node's `host` entry for each kind. */
 export const hostSettings = {
   local: LocalHostSettings,
   installed: InstalledHostSettings,
 } as const satisfies Settings;
 
-/** `routing` of a cluster. */
+/** The schema of a cluster's `routing` entry for each kind. */
 export const routingSettings = {
   none: z.strictObject({
     kind: z

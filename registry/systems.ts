@@ -6,7 +6,7 @@ import { createProgramSystem } from '../systems/program/system.js';
 
 type Systems = Readonly<Record<string, (deps: SystemDependencies) => DataSystem>>;
 
-/** A new system is one new folder and one line here (and one in settings.ts). */
+/** The built-in systems. To add a system, register it here and its schema in settings.ts. */
 const systems: Systems = {
   postgres: createPostgresSystem,
   etcd: createEtcdSystem,
@@ -14,23 +14,23 @@ const systems: Systems = {
 };
 
 /**
- * @param added those of plugins
- * @throws SPEC_INVALID for a system that neither this release nor a plugin knows
+ * Returns a lookup from `spec.system` in a cluster file to the implementation, which is created on first use
+ * and cached. The lookup throws SPEC_INVALID for an unknown system.
  */
-export function createSystems(deps: SystemDependencies, added: Systems = {}): (name: string) => DataSystem {
-  const known = new Map(Object.entries({ ...added, ...systems }));
-  const made = new Map<string, DataSystem>();
+export function createSystems(deps: SystemDependencies, plugins: Systems = {}): (name: string) => DataSystem {
+  const factories = new Map(Object.entries({ ...plugins, ...systems }));
+  const instances = new Map<string, DataSystem>();
   return (name) => {
-    const create = known.get(name);
+    const create = factories.get(name);
     if (!create) {
       throw new RollgateError(
         'SPEC_INVALID',
-        `unknown system "${name}" (available systems: ${[...known.keys()].join(', ')})`,
+        `unknown system "${name}" (available systems: ${[...factories.keys()].join(', ')})`,
         'Correct spec.system in the cluster file. If a plugin provides the system, load it on every worker with --plugin.',
       );
     }
-    const system = made.get(name) ?? create(deps);
-    made.set(name, system);
+    const system = instances.get(name) ?? create(deps);
+    instances.set(name, system);
     return system;
   };
 }

@@ -7,10 +7,15 @@ import { type Backup, type ClusterSpec, type EffectContext, RollgateError } from
 import { errorCode, ifExists } from '../util/errors.js';
 import { jsonIn } from '../util/json.js';
 
+/*
+ * Stores backups on the worker host so that a retried activity can reuse them. A backup is written under a
+ * temporary name, checked, and then renamed. A file with the final name is therefore complete, and
+ * `<path>.json` records its cluster, run and digest.
+ */
+
 /**
- * A backup that an earlier call of this run has made: a file has its name only once it is whole and has been looked at, and
- * the record beside it says what was found then.
- * @throws BACKUP_UNVERIFIED when another file is in its place
+ * Returns the backup that an earlier attempt in this run saved at `path`, or undefined if there is no file.
+ * @throws BACKUP_UNVERIFIED if `path` contains a different file.
  */
 export async function keptBackup(
   cluster: ClusterSpec,
@@ -21,33 +26,36 @@ export async function keptBackup(
   if (sha256 === undefined) return undefined;
   const record = await readJson(`${path}.json`, BackupRecord);
   if (record?.sha256 !== sha256 || record.cluster !== cluster.name || record.runId !== ctx.runId) {
-    const whose =
+    const mismatch =
       record === undefined
         ? 'its metadata file is missing or invalid'
         : `its metadata refers to cluster ${record.cluster}, run ${record.runId}, digest ${record.sha256}`;
     throw new RollgateError(
       'BACKUP_UNVERIFIED',
-      `${path} already exists (digest ${sha256}) and is not a backup from this run: ${whose}`,
+      `${path} already exists (digest ${sha256}) and is not a backup from this run: ${mismatch}`,
       `Move ${path} elsewhere, then retry.`,
     );
   }
   return { path, sha256, bytes: record.bytes, content: record.content };
 }
 
-/** Give a whole file its name, with a record by which {@link keptBackup} knows it. */
+/**
+ * Writes the metadata that {@link findExistingBackup} checks, then renames the complete file `partial` to its
+ * final path.
+ */
 export async function publishBackup(
   cluster: ClusterSpec,
   partial: string,
-  { path, ...found }: Backup,
+  { path, ...backup }: Backup,
   ctx: EffectContext,
 ): Promise<Backup> {
-  const { sha256, bytes, content } = found;
+  const { sha256, bytes, content } = backup;
   await writeJson(`${path}.json`, { cluster: cluster.name, runId: ctx.runId, sha256, bytes, content });
   await publish(partial, path);
   return { path, sha256, bytes, content };
 }
 
-/** What was found when it was made, beside it in `<path>.json`. */
+/** The contents of `<path>.json`. `content` is a human-readable summary of the backup. */
 const BackupRecord = z.strictObject({
   cluster: z.string(),
   runId: z.string(),
@@ -56,13 +64,13 @@ const BackupRecord = z.strictObject({
   content: z.string(),
 });
 
-/** @returns `undefined` when there is none, or none that can be understood */
+/** Reads a JSON file. Returns undefined if the file is missing, malformed or does not match the schema. */
 export async function readJson<T>(path: string, schema: z.ZodType<T>): Promise<T | undefined> {
   const text = await ifExists(readFile(path, 'utf8'));
   return text === undefined ? undefined : schema.safeParse(jsonIn(text)).data;
 }
 
-/** Atomic and flushed. */
+/** Replaces a JSON file atomically and flushes it to disk. */
 export async function writeJson(path: string, value: unknown): Promise<void> {
   const partial = `${path}.partial`;
   await rm(partial, { force: true });
@@ -76,7 +84,7 @@ export async function writeJson(path: string, value: unknown): Promise<void> {
   await publish(partial, path);
 }
 
-/** @returns `undefined` when there is no such file */
+/** Returns the SHA-256 digest of a file in hexadecimal, or undefined if the file does not exist. */
 export async function digestFile(path: string, ctx: EffectContext): Promise<string | undefined> {
   const hash = createHash('sha256');
   try {
@@ -92,7 +100,7 @@ export async function digestFile(path: string, ctx: EffectContext): Promise<stri
   return hash.digest('hex');
 }
 
-/** Give a finished file its name, so that it is there as a whole or not at all. */
+/** Renames a file atomically and flushes its directory, so that the new name survives a crash. */
 export async function publish(partial: string, path: string): Promise<void> {
   await rename(partial, path);
   await flush(dirname(path));

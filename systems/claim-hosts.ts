@@ -2,9 +2,10 @@ import type { ClusterSpec, EffectContext, HostLookup } from '../core/index.js';
 import { RollgateError } from '../core/index.js';
 
 /**
- * For what a service changes as a whole: it compares no tokens (EffectContext.token), so the hosts of its nodes do. A worker
- * that was frozen after its look would ask for it when others have gone on, or back.
- * @throws EFFECT_OVERTAKEN, and HOST_UNKNOWN when no host could be asked
+ * Presents the activity's fencing token (`EffectContext.token`) to every host before a cluster-wide change.
+ * The service does not check fencing tokens itself. Without this check, a stalled worker could request an
+ * outdated change after the run has moved on or rolled back.
+ * @throws EFFECT_OVERTAKEN if a host has received a newer token, or HOST_UNKNOWN if no host is reachable.
  */
 export async function claimHosts(host: HostLookup, cluster: ClusterSpec, ctx: EffectContext): Promise<void> {
   const claims = cluster.nodes.map((node) => host(node).lock.claim(ctx));
@@ -12,8 +13,9 @@ export async function claimHosts(host: HostLookup, cluster: ClusterSpec, ctx: Ef
     c.status === 'rejected' && c.reason instanceof Error ? [c.reason] : [],
   );
   ctx.signal.throwIfAborted();
-  // One that is down has seen nothing newer than the others.
-  const isOver = (e: Error): boolean => e instanceof RollgateError && e.code === 'EFFECT_OVERTAKEN';
-  const failure = failures.find(isOver) ?? (failures.length === claims.length ? failures[0] : undefined);
+  // Unreachable hosts are tolerated, on the assumption that they have no newer token than the others.
+  const isSuperseded = (e: Error): boolean => e instanceof RollgateError && e.code === 'EFFECT_OVERTAKEN';
+  const failure =
+    failures.find(isSuperseded) ?? (failures.length === claims.length ? failures[0] : undefined);
   if (failure !== undefined) throw failure;
 }

@@ -1,6 +1,9 @@
 import { z } from 'zod';
 
-/** What a system needs of any kind of host: where the data directory is. */
+/**
+ * Extracts the path of the data directory from a node's `host` settings, for any host kind. The result is
+ * undefined if neither `dataDir` nor `directory` is set.
+ */
 export const DataDirectory = z
   .looseObject({ directory: z.string().optional(), dataDir: z.string().optional() })
   .transform((host) => host.dataDir ?? (host.directory === undefined ? undefined : `${host.directory}/data`));

@@ -2,7 +2,9 @@ import { z } from 'zod';
 
 const File = z.string().optional();
 
-/** Of TLS to a server. Paths are on the worker's host. */
+/**
+ * The schema fields that systems share for TLS connections to a server. The paths refer to the worker host.
+ */
 export const tlsFiles = {
   ca: File.describe('Path of the file containing the trusted CA certificates.'),
   cert: File.describe('Path of the client certificate file.'),

@@ -1,4 +1,4 @@
-/** What a text says, or `undefined` where it is no JSON: for a schema to judge. */
+/** Parses JSON, or returns undefined if the text is malformed. Callers validate the result with a schema. */
 export function jsonIn(text: string): unknown {
   try {
     return JSON.parse(text);

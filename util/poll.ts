@@ -1,6 +1,11 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { pauseAfter } from '../core/soon.js';
 
+/*
+ * Sleeping and polling with cancellation and heartbeats. These helpers use real timers, so workflow code
+ * cannot use them.
+ */
+
 export interface PollOptions<T = unknown> {
   /** The pause between two checks. */
   readonly pollMs: number;
