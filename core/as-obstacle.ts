@@ -1,7 +1,10 @@
 import { type ErrorCode, RollgateError } from './errors.js';
 import type { NodeId, Obstacle } from './view.js';
 
-/** What has failed in a rehearsal is an obstacle. @throws the error itself, where it is no RollgateError */
+/**
+ * Converts the error of a failed preflight check to an obstacle (a condition that blocks a run).
+ * @throws The original error if it is not a `RollgateError`.
+ */
 export function asObstacle(error: unknown, node?: NodeId): Obstacle & { readonly code: ErrorCode } {
   if (!(error instanceof RollgateError)) throw error;
   const { code, message, remedy } = error;

@@ -1,13 +1,18 @@
 import type { ClusterSpec } from './spec.js';
 import type { Aside, ClusterView, NodeId } from './view.js';
 
-/** The nodes that stand aside. */
+/*
+ * Helpers for special-purpose replicas, such as delayed and cascading replicas, which are never promoted.
+ * Observations, plans and activity arguments mark such a replica with the `aside` property.
+ */
+
+/** The special-purpose replicas of a cluster, by node ID. */
 export type Asides = Readonly<Record<NodeId, Aside>>;
 
 export const asidesOf = (nodes: readonly { readonly id: NodeId; readonly aside?: Aside }[] = []): Asides =>
   Object.fromEntries(nodes.flatMap(({ id, aside }) => (aside ? [[id, aside]] : [])));
 
-/** The nodes that the cluster file itself keeps from leading. */
+/** Returns the nodes that the cluster file excludes from promotion. */
 export const declaredAside = ({ nodes }: Pick<ClusterSpec, 'nodes'>): Asides =>
   Object.fromEntries(
     nodes
@@ -16,24 +21,24 @@ export const declaredAside = ({ nodes }: Pick<ClusterSpec, 'nodes'>): Asides =>
   );
 
 /**
- * The view, in which these nodes stand aside as well, whatever was seen: a replica whose upstream has become the primary
- * looks like any other.
+ * Marks the given nodes as special-purpose replicas in a new observation. The observation alone is not
+ * enough: a cascading replica looks like an ordinary one after its upstream node is promoted.
  */
-export const stillAside = (view: ClusterView, asides: Asides): ClusterView => ({
+export const stillAside = (view: ClusterView, replicas: Asides): ClusterView => ({
   ...view,
   groups: view.groups.map((group) => ({
     ...group,
     nodes: group.nodes.map((node) => {
-      const aside = node.aside ?? asides[node.id];
+      const aside = node.aside ?? replicas[node.id];
       return aside ? { ...node, aside } : node;
     }),
   })),
 });
 
-/** Nodes that a switchover leaves with the node that they follow. */
-export const staying = (asides: Asides = {}): NodeId[] =>
-  Object.keys(asides).filter((id) => asides[id]?.follows !== undefined);
+/** Returns the cascading replicas, which keep their upstream node in a switchover. */
+export const staying = (replicas: Asides = {}): NodeId[] =>
+  Object.keys(replicas).filter((id) => replicas[id]?.follows !== undefined);
 
-/** The nodes among these that show at once what the primary writes. */
-export const prompt = (ids: readonly NodeId[], asides: Asides): NodeId[] =>
-  ids.filter((id) => asides[id]?.late !== true);
+/** Filters out the replicas that receive or apply changes with a delay. */
+export const prompt = (ids: readonly NodeId[], replicas: Asides): NodeId[] =>
+  ids.filter((id) => replicas[id]?.late !== true);

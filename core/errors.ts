@@ -3,7 +3,7 @@
  * messages or remedies, because those include values observed at the time of the error.
  */
 export const errorCatalogue = {
-  // what the user wrote
+  // Configuration and usage
   SPEC_UNREADABLE: { exit: 2, retryable: false },
   SPEC_INVALID: { exit: 2, retryable: false },
   USAGE: { exit: 2, retryable: false },
@@ -17,7 +17,7 @@ export const errorCatalogue = {
   WAIT_TIMED_OUT: { exit: 124, retryable: true },
   PLAN_REFUSED: { exit: 1, retryable: false },
   PLAN_CHANGED: { exit: 1, retryable: false },
-  // hosts
+  // Hosts
   ARTIFACT_ABSENT: { exit: 1, retryable: false },
   ARTIFACT_MISMATCH: { exit: 1, retryable: false },
   HOST_USER_UNKNOWN: { exit: 1, retryable: false },
@@ -29,11 +29,11 @@ export const errorCatalogue = {
   HOST_UNKNOWN: { exit: 1, retryable: true },
   DATA_HELD: { exit: 1, retryable: false },
   EFFECT_OVERTAKEN: { exit: 1, retryable: true },
-  // client routing
+  // Client routing
   ROUTER_UNREACHABLE: { exit: 1, retryable: true },
   ROUTER_REFUSED: { exit: 1, retryable: true },
   CLIENTS_NOT_HELD: { exit: 1, retryable: true },
-  // systems
+  // Databases and services
   SYSTEM_UNREACHABLE: { exit: 1, retryable: true },
   SYSTEM_REFUSED: { exit: 1, retryable: false },
   SECRET_UNRESOLVED: { exit: 1, retryable: false },
@@ -55,7 +55,7 @@ export const errorCatalogue = {
   CONSUMER_STALLED: { exit: 1, retryable: false },
   FORMAT_UNKNOWN: { exit: 1, retryable: false },
   BACKUP_UNVERIFIED: { exit: 1, retryable: false },
-  // the run
+  // Steps of a run
   REHEARSAL_FAILED: { exit: 1, retryable: false },
   GATE_HELD: { exit: 1, retryable: false },
   WINDOW_CLOSED: { exit: 1, retryable: false },
@@ -103,7 +103,10 @@ export class RollgateError extends Error {
   }
 }
 
-/** A plugin may have a copy of rollgate of its own, whose errors say the same. */
+/**
+ * Makes `instanceof RollgateError` a structural check, because a plugin may load its own copy of rollgate and
+ * therefore of this class. Subclasses keep the default check.
+ */
 Object.defineProperty(RollgateError, Symbol.hasInstance, {
   value(this: unknown, value: unknown): boolean {
     if (this !== RollgateError) return Function.prototype[Symbol.hasInstance].call(this, value);

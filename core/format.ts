@@ -34,11 +34,12 @@ export function formatBytes(bytes: number): string {
 export const formatCount = (count: number): string => String(count).replaceAll(/\B(?=(\d{3})+(?!\d))/g, ',');
 
 /** Returns the form of a word or phrase that agrees with `count`. */
-export const plural = (count: number, one: string, many = `${one}s`): string => (count === 1 ? one : many);
+export const plural = (count: number, singular: string, pluralForm = `${singular}s`): string =>
+  count === 1 ? singular : pluralForm;
 
 /** Formats a count with its noun: `1 row`, `1,200 rows`. */
-export const counted = (count: number, one: string, many?: string): string =>
-  `${formatCount(count)} ${plural(count, one, many)}`;
+export const counted = (count: number, singular: string, pluralForm?: string): string =>
+  `${formatCount(count)} ${plural(count, singular, pluralForm)}`;
 
 /** Lists at most `limit` names and counts the rest: `a, b and 3 more`. */
 export function listed(names: readonly string[], limit = 10): string {

@@ -1,10 +1,13 @@
 import type { NodeSpec } from './spec.js';
 
-/** What a run has recorded about a node, so that an address that moves cannot redirect a change to another node. */
+/**
+ * The identity that a run records for a node, so that a floating address cannot redirect a change to another
+ * node.
+ */
 export interface NodeIdentity {
-  /** The result of `Host.identify`. */
+  /** The result of `NodeLifecycle.identify`. */
   readonly host?: string | undefined;
-  /** Absent until the node's server has answered. */
+  /** Omitted until the node's server has responded. */
   readonly server?: ServerIdentity | undefined;
 }
 
@@ -14,7 +17,7 @@ export interface ServerIdentity {
   readonly runsInDataDir: boolean;
 }
 
-/** By {@link identityKey}. */
+/** The recorded identities, keyed by {@link identityKey}. */
 export type Identities = Readonly<Record<string, NodeIdentity>>;
 
 /** The address is part of the key because a temporary copy of a node runs under the node's ID, on another port. */

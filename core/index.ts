@@ -1,3 +1,5 @@
+/* The domain types and interfaces that `rollgate/core` publishes for plugins and client applications. */
+
 export * from './aside.js';
 export * from './errors.js';
 export { listed } from './format.js';

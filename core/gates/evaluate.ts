@@ -3,17 +3,18 @@ import { type Gate, type GateVerdict, requirement } from './gate.js';
 import { judge } from './judge.js';
 
 /**
- * One verdict a gate, in the order of `gates` (R-ROLL 3). Fails closed: without an observation, with a stale
- * one, or where a fact that the gate reads is unknown, the verdict is `unknown`.
+ * Evaluates gates (health conditions) against an observation and returns their verdicts in the same order.
+ * Evaluation fails closed: the verdict is `unknown` if the observation is missing or stale, or lacks a value
+ * that the gate needs. See R-ROLL 3 in test/RULES.md.
  */
 export function evaluateGates(
   gates: readonly Gate[],
   view: Observation | undefined,
   ctx: GateContext,
 ): GateVerdict[] {
-  const seen = freshView(view, ctx);
+  const freshness = checkFreshness(view, ctx);
   return gates.map((gate) => {
-    const finding = seen.kind === 'fresh' ? judge(gate, seen.view, ctx) : notKnown(seen.why);
+    const finding = freshness.kind === 'fresh' ? judge(gate, freshness.view, ctx) : notKnown(freshness.why);
     return {
       name: gate.gate,
       node: 'node' in gate ? gate.node : undefined,
@@ -25,11 +26,11 @@ export function evaluateGates(
   });
 }
 
-/** Whether there are verdicts and all of them pass: having asked nothing is no pass. */
+/** Whether every gate passed. An empty list does not count as a pass. */
 export const allPass = (verdicts: readonly GateVerdict[]): boolean =>
   verdicts.length > 0 && verdicts.every((v) => v.verdict === 'pass');
 
-/** Whether two lists have the same gates for the same nodes with the same verdicts, whatever their figures. */
+/** Whether two lists have the same gates, nodes and verdicts, ignoring the observed values. */
 export const sameVerdicts = (a: readonly GateVerdict[], b: readonly GateVerdict[]): boolean =>
   a.length === b.length &&
   a.every((left, i) => {
@@ -37,10 +38,10 @@ export const sameVerdicts = (a: readonly GateVerdict[], b: readonly GateVerdict[
     return left.name === right?.name && left.node === right.node && left.verdict === right.verdict;
   });
 
-type Seen =
+type Freshness =
   { readonly kind: 'fresh'; readonly view: Observation } | { readonly kind: 'blind'; readonly why: string };
 
-function freshView(view: Observation | undefined, ctx: GateContext): Seen {
+function checkFreshness(view: Observation | undefined, ctx: GateContext): Freshness {
   if (!view) {
     return {
       kind: 'blind',
@@ -48,7 +49,7 @@ function freshView(view: Observation | undefined, ctx: GateContext): Seen {
     };
   }
   const age = Date.parse(ctx.now) - Date.parse(view.observedAt);
-  // Written so that NaN, from a time that is none, is never fresh.
+  // An invalid timestamp yields NaN, which fails this comparison and is therefore never fresh.
   if (Math.abs(age) <= ctx.maxAgeMs) return { kind: 'fresh', view };
   if (Number.isNaN(age))
     return { kind: 'blind', why: `the cluster status has an invalid timestamp (${view.observedAt})` };

@@ -4,10 +4,15 @@ import type { RoutingState } from '../ports/router.js';
 import { type ClusterView, type NodeId, type NodeView, type Observed, type Role, valueOf } from '../view.js';
 import type { Verdict } from './gate.js';
 
-/** What one gate found; the rest of a verdict is added around it. */
+/*
+ * The building blocks of gates (health conditions) and plan checks. Each `why…` function checks one property
+ * of an observed node and returns `undefined` if the check passes, so checks can be chained with `??`.
+ */
+
+/** The result of a check. `evaluateGates` extends it to a full `GateVerdict`. */
 export interface Finding {
   readonly verdict: Verdict;
-  /** A plain sentence with node names and figures. */
+  /** A description of the observed state, with node names and values. */
   readonly observed: string;
 }
 
@@ -31,13 +36,16 @@ export function whyUnmet<T>(
   return reason === undefined ? undefined : hold(reason);
 }
 
-/** All objections as one finding. `hold` is named before `unknown`, because it is the surer one; neither passes. */
+/**
+ * Merges failed checks into one finding, or returns `undefined` if there are none. The verdict `hold` (not
+ * met) takes precedence over `unknown`, because it is definite.
+ */
 export function objecting(objections: readonly Finding[]): Finding | undefined {
   const first = objections.find((o) => o.verdict === 'hold') ?? objections[0];
   return first && { verdict: first.verdict, observed: objections.map((o) => o.observed).join('; ') };
 }
 
-/** What speaks against one node, fact by fact; `undefined` when nothing does. */
+/** A failed check, or `undefined` if the check passed. */
 export type Objection = Finding | undefined;
 
 export const whyUnreachable = (node: NodeView): Objection =>
@@ -61,8 +69,8 @@ const whyNotServing = (node: NodeView): Objection =>
   );
 
 /**
- * What speaks against the health of a node: it answers, says its role, and serves. This is the only definition;
- * whatever asks for a healthy node asks here.
+ * Checks that a node is reachable, reports its role and serves requests. All gates and plans share this
+ * definition of a healthy node.
  */
 export const whyUnhealthy = (node: NodeView): Objection =>
   whyUnreachable(node) ?? whyRoleUnknown(node) ?? whyNotServing(node);
@@ -72,13 +80,16 @@ export const whyNotInSync = (node: NodeView): Objection =>
     isInSync ? undefined : `${node.id} is not in sync`,
   );
 
-/** A negative lag is no distance: the node may have what the primary never had. */
-export function whyLagExceeds(node: NodeView, most: number, unit: string): Objection {
+/**
+ * Checks the replication lag. A negative lag counts as unknown, because the node may have diverged from the
+ * primary.
+ */
+export function whyLagExceeds(node: NodeView, maxLag: number, unit: string): Objection {
   if (node.lag.kind === 'known' && !isDistance(node.lag.value)) {
     return notKnown(`${node.id} reports an invalid replication lag of ${node.lag.value} ${unit}`);
   }
   return whyUnmet(node.lag, `the replication lag of ${node.id}`, (lag) =>
-    lag <= most ? undefined : `${node.id} is ${lag} ${unit} behind`,
+    lag <= maxLag ? undefined : `${node.id} is ${lag} ${unit} behind`,
   );
 }
 
@@ -92,7 +103,7 @@ export const whyNotReplicatingFrom = (node: NodeView, primary: NodeId): Objectio
       : `${node.id} is replicating from ${upstream} instead of ${primary}`;
   });
 
-/** What speaks against the upstream of a replica: the primary, or any node where it stands aside for following another. */
+/** Checks that a replica replicates from the primary. A cascading replica may replicate from any node. */
 export const whyWrongUpstream = (node: NodeView, primary: NodeId): Objection =>
   node.aside?.follows === undefined
     ? whyNotReplicatingFrom(node, primary)
@@ -105,25 +116,25 @@ export const whyWrongVersion = (node: NodeView, allowed: readonly string[]): Obj
     allowed.includes(version) ? undefined : `${node.id} is running version ${version}`,
   );
 
-/** What gates are judged by. */
+/** The observed state against which gates are evaluated. */
 export interface Observation extends ClusterView {
-  /** Streams of a migration, as far as a gate asks for them. */
+  /** The replication streams of a major upgrade. Only the streams that a gate refers to are observed. */
   readonly streams?: Readonly<Partial<Record<Direction, Observed<StreamView>>>>;
 }
 
-/** What a gate is given beside the observation. */
+/** The inputs of a gate other than the observation. */
 export interface GateContext {
-  /** ISO 8601, when the verdict is made. */
+  /** The time of the evaluation, in ISO 8601 format. */
   readonly now: string;
-  /** An observation older than this is stale, ms. So is one from further in the future than this. */
+  /** An observation is stale if its timestamp differs from `now` by more than this, in either direction. */
   readonly maxAgeMs: number;
-  /** Nodes that the run itself keeps out of routing. */
+  /** The nodes that this run has removed from client routing. */
   readonly drained: readonly NodeId[];
-  /** What the router says of each node; a node that is absent is unknown. */
+  /** The routing state that the proxy reports for each node. A missing entry counts as unknown. */
   readonly routing?: Readonly<Record<NodeId, RoutingState>>;
-  /** Since when the waiter has seen each node healthy and in sync without interruption, ISO 8601. */
+  /** The time since which each node has been continuously healthy and in sync, in ISO 8601 format. */
   readonly heldSince?: Readonly<Record<NodeId, string>>;
-  /** Why there is no observation. */
+  /** The error message, if the observation failed. */
   readonly failure?: string;
 }
 

@@ -2,25 +2,31 @@ import type { Direction } from '../kinds/major-upgrade/migration.js';
 import { replicationName } from '../format.js';
 import type { GroupId, NodeId, Position } from '../view.js';
 
-/** `unknown` (also: stale, errored) never passes. */
+/*
+ * Defines the gates and describes what each one requires. A gate is a health condition that must pass before
+ * a step of a run continues. `step-gates.ts` assigns gates to steps, and `check-gate.ts` evaluates them.
+ */
+
+/** Whether a condition is met (`pass`), is not met (`hold`), or could not be evaluated (`unknown`). */
 export type Verdict = 'pass' | 'hold' | 'unknown';
 
-/**
- * Every gate that is waited for. Each is a pure function of a fresh observation, see {@link judge} in judge.ts.
- */
+/** A gate that a run polls until it passes, with its parameters. */
 export type Gate =
-  /** Every node but those in `except` answers and serves. */
+  /** Every node other than those in `except` is reachable and serves requests. */
   | { readonly gate: 'cluster-healthy'; readonly group: GroupId; readonly except: readonly NodeId[] }
   /** Exactly one node of the group is a writable primary. */
   | { readonly gate: 'one-primary'; readonly group: GroupId }
-  /** Nothing that forbids a run (a base backup in progress, paused replay) has come up since the plan. */
+  /**
+   * No unacknowledged blocker, such as a running base backup or paused WAL replay, has appeared since
+   * planning.
+   */
   | {
       readonly gate: 'no-obstacles';
       readonly group: GroupId;
       readonly accepted: readonly string[];
       readonly primaryStays?: true | undefined;
     }
-  /** The system itself says that quorum and redundancy survive without this node, or the window is accepted. */
+  /** Stopping the node preserves quorum and redundancy, or `acceptedWindows` acknowledges the risk. */
   | {
       readonly gate: 'quorum-without-node';
       readonly node: NodeId;
@@ -33,23 +39,23 @@ export type Gate =
       readonly maxLag: number;
       readonly except: readonly NodeId[];
     }
-  /** The versions that would run side by side are allowed together. */
+  /** Every node runs one of `versions`. */
   | { readonly gate: 'version-skew'; readonly group: GroupId; readonly versions: readonly string[] }
-  /** No other node of the cluster is out of client routing. Answered from the run's state and the router. */
+  /** No other node is drained, according to both the run state and the proxy. */
   | { readonly gate: 'nothing-else-drained'; readonly node: NodeId }
-  /** Every client transaction that was there when the drain began, at `since`, has ended. */
+  /** All client transactions that started before the drain (`since`) have finished. */
   | { readonly gate: 'in-flight-finished'; readonly node: NodeId; readonly since: string }
-  /** The node has applied everything the primary had. */
+  /** The node has applied all of the primary's changes. */
   | { readonly gate: 'lag-zero'; readonly node: NodeId }
-  /** The node answers and serves in the role it should have. */
+  /** The node is reachable, reports its role and serves requests. */
   | { readonly gate: 'node-healthy'; readonly node: NodeId }
-  /** Without `version`: any. */
+  /** The node reports `version`, or any version if that is omitted. */
   | { readonly gate: 'version-reported'; readonly node: NodeId; readonly version?: string }
-  /** Caught up, in sync, following the primary. */
+  /** The node replicates from the primary, is in sync and has no lag. */
   | { readonly gate: 'caught-up'; readonly node: NodeId }
   /** The node has been healthy and in sync without interruption for `forMs`. */
   | { readonly gate: 'soak-held'; readonly node: NodeId; readonly forMs: number }
-  /** Before the fence: at least one of `candidates` is in sync, within `maxLag`, on the target version. */
+  /** Before fencing, at least one candidate is in sync, is within `maxLag` and runs `version`. */
   | {
       readonly gate: 'candidate-in-sync';
       readonly group: GroupId;
@@ -57,7 +63,7 @@ export type Gate =
       readonly maxLag: number;
       readonly version: string;
     }
-  /** After the fence: at least one of `candidates` has applied exactly the fence's position. */
+  /** After fencing, at least one candidate has replayed up to exactly the old primary's final position. */
   | {
       readonly gate: 'candidate-at-fence';
       readonly group: GroupId;
@@ -65,43 +71,46 @@ export type Gate =
       readonly position: Position;
     }
   | { readonly gate: 'epoch-grew'; readonly group: GroupId; readonly node: NodeId; readonly above: number }
-  /** Every node of `replicas` follows `primary` on its epoch. */
+  /** Every node in `replicas` replicates from `primary` in the same epoch (timeline or term). */
   | {
       readonly gate: 'replicas-follow';
       readonly group: GroupId;
       readonly primary: NodeId;
       readonly replicas: readonly NodeId[];
     }
-  /** Every node of the group but those in `except` reports its version. */
+  /** Every node other than those in `except` runs the version that `versions` lists for it. */
   | {
       readonly gate: 'all-on-target';
       readonly group: GroupId;
       readonly versions: Readonly<Record<NodeId, string>>;
       readonly except?: readonly NodeId[];
     }
-  /** The node itself is on this feature level: its data can be read by a program that knows no later one. */
+  /** The node is at this feature level, so a binary that supports no higher level can read its data. */
   | { readonly gate: 'node-feature-level'; readonly node: NodeId; readonly level: string }
-  /** The group and every node of it are on this feature level, and no downgrade is under way. */
+  /** The group and all its nodes are at this feature level, and no downgrade is in progress. */
   | { readonly gate: 'feature-level-active'; readonly group: GroupId; readonly level: string }
-  /** Every node says itself that its running release understands this feature level. */
+  /** Every node reports that its running version supports this feature level. */
   | { readonly gate: 'feature-level-understood'; readonly group: GroupId; readonly level: string }
-  /** The feature level of the group changed at one entry of its log, as every node says that says where. */
+  /**
+   * All nodes changed feature level at the same position in the replication log, if the system reports it.
+   */
   | { readonly gate: 'feature-level-position'; readonly group: GroupId }
-  /** A version that is to run in the group understands the feature level that the group is on now. */
+  /** The version to be installed supports the group's current feature level. */
   | {
       readonly gate: 'version-understands-level';
       readonly group: GroupId;
       readonly version: string;
-      /** The feature levels that the version understands, as far as known. */
+      /** The feature levels that the version is known to support. */
       readonly levels: readonly string[];
     }
-  /** A learner that serves and is at most `maxLag` behind; an absolute distance. */
+  /** The node is a reachable learner (non-voting member) that lags by at most `maxLag`. */
   | { readonly gate: 'learner-caught-up'; readonly node: NodeId; readonly maxLag: number }
-  /** Of the whole cluster: each group has one primary, every node serves, and no replica lags more than `maxLag`. */
+  /** Every group has one primary, all nodes are healthy, and no replica lags by more than `maxLag`. */
   | { readonly gate: 'replicas-caught-up'; readonly maxLag: number }
-  /** Of a migration: the stream flows, and its receiver is at most `maxLag` behind. */
+  /** Replication between the clusters of a major upgrade is running and lags by at most `maxLag`. */
   | { readonly gate: 'stream-caught-up'; readonly direction: Direction; readonly maxLag: number };
 
+/** The name of a polled gate, or of a check that reports a single verdict, such as a canary write. */
 export type GateName =
   | Gate['gate']
   | 'canary-replicated'

@@ -36,7 +36,10 @@ import { checkSoakHeld } from './soak.js';
 type NodeGate = Extract<Gate, { node: string }>;
 type GroupGate = Exclude<Extract<Gate, { group: string }>, { gate: 'epoch-grew' }>;
 
-/** What a gate says to an observation that is fresh. */
+/**
+ * Evaluates one gate (a health condition; see {@link Gate}) against an observation of the cluster. The
+ * caller, `evaluateGates`, has already rejected stale observations.
+ */
 export function judge(gate: Gate, view: Observation, ctx: GateContext): Finding {
   if (gate.gate === 'stream-caught-up')
     return checkStreamCaughtUp(gate, view.streams?.[gate.direction], view.positionUnit);
@@ -46,15 +49,15 @@ export function judge(gate: Gate, view: Observation, ctx: GateContext): Finding 
     if (!group) return notKnown(`no status is available for replication group ${gate.group}`);
     return gate.gate === 'epoch-grew'
       ? checkEpochGrew(group, gate.node, gate.above)
-      : judgeGroup(gate, group, view);
+      : checkGroupGate(gate, group, view);
   }
   const group = view.groups.find((g) => g.nodes.some((n) => n.id === gate.node));
   const node = group?.nodes.find((n) => n.id === gate.node);
   if (!group || !node) return notKnown(`no status is available for ${gate.node}`);
-  return judgeNode(gate, node, group, view, ctx);
+  return checkNodeGate(gate, node, group, view, ctx);
 }
 
-function judgeGroup(gate: GroupGate, group: GroupView, view: ClusterView): Finding {
+function checkGroupGate(gate: GroupGate, group: GroupView, view: ClusterView): Finding {
   const unit = view.positionUnit;
   switch (gate.gate) {
     case 'cluster-healthy':
@@ -62,7 +65,7 @@ function judgeGroup(gate: GroupGate, group: GroupView, view: ClusterView): Findi
         group,
         gate.except,
         whyUnhealthy,
-        (ids) => `${namesAre(ids)} healthy${slowness(group.nodes)}`,
+        (ids) => `${namesAre(ids)} healthy${slowWarnings(group.nodes)}`,
       );
     case 'one-primary':
       return checkOnePrimary(group);
@@ -121,7 +124,7 @@ function judgeGroup(gate: GroupGate, group: GroupView, view: ClusterView): Findi
   }
 }
 
-function judgeNode(
+function checkNodeGate(
   gate: Exclude<NodeGate, { group: string }>,
   node: NodeView,
   group: GroupView,
@@ -141,7 +144,7 @@ function judgeNode(
     case 'lag-zero':
       return checkNoLag(node, unit);
     case 'node-healthy':
-      return whyUnhealthy(node) ?? pass(`${node.id} is healthy${slowness([node])}`);
+      return whyUnhealthy(node) ?? pass(`${node.id} is healthy${slowWarnings([node])}`);
     case 'version-reported':
       return checkVersion(node, gate.version);
     case 'caught-up':
@@ -164,24 +167,26 @@ function judgeNode(
   }
 }
 
-/** An answer that comes just in time passes; whoever reads the verdict shall know before one comes too late. */
-const slowness = (nodes: readonly NodeView[]): string =>
+/** A slow response still passes, but the verdict warns the operator before a request times out. */
+const slowWarnings = (nodes: readonly NodeView[]): string =>
   nodes.map(({ slow }) => (slow === undefined ? '' : ` (warning: ${slow})`)).join('');
 
-/** A node that does not answer may hide what forbids the run. */
+/** Checks for unacknowledged blockers. Every node must be reachable, or a blocker could go undetected. */
 function checkNoObstacles(
   group: GroupView,
   view: ClusterView,
   { accepted, primaryStays }: Extract<Gate, { gate: 'no-obstacles' }>,
 ): Finding {
-  const found = view.obstacles
+  const blockers = view.obstacles
     .filter((o) => o.acceptAs === undefined || !accepted.includes(o.acceptAs))
     .filter((o) => !(primaryStays && o.switchoverOnly));
-  if (found.length > 0) return hold(found.map((o) => `${o.code}: ${o.message}`).join('; '));
+  if (blockers.length > 0) return hold(blockers.map((o) => `${o.code}: ${o.message}`).join('; '));
   return everyNode(group, [], whyUnreachable, (ids) => `no blockers were found on ${ids.join(', ')}`);
 }
 
-/** The system's own word; a risk that it names counts as a hold unless the spec accepts exactly this name. */
+/**
+ * Returns the system's verdict on stopping the node. A risk (`window`) passes only if it was acknowledged.
+ */
 function checkQuorumWithout(node: NodeView, accepted: readonly string[]): Finding {
   const { verdict, evidence, window } = node.stop;
   if (verdict === 'hold' && window && accepted.includes(window.name)) {
@@ -197,14 +202,15 @@ const checkVersion = (node: NodeView, version = valueOf(node.version) ?? ''): Fi
   pass(`${node.id} is running version ${version}`);
 
 function checkNoLag(node: NodeView, unit: string): Finding {
-  if (node.aside?.late) return whyUnreachable(node) ?? pass(notWaitedFor(node));
+  if (node.aside?.late) return whyUnreachable(node) ?? pass(lagIgnoredText(node));
   return whyUnreachable(node) ?? whyLagExceeds(node, 0, unit) ?? pass(`${node.id} has no replication lag`);
 }
 
-const notWaitedFor = ({ id, aside }: NodeView): string =>
+/** Explains why the lag of a delayed replica (`aside.late`) is ignored. */
+const lagIgnoredText = ({ id, aside }: NodeView): string =>
   `${id} ${aside?.reason ?? ''}, so its replication lag is ignored`;
 
-/** In sync with a primary that does not answer would be a memory, not an observation. */
+/** Requires a reachable primary, because the sync state of the replicas would otherwise be out of date. */
 function checkOthersInSync(
   group: GroupView,
   except: readonly string[],
@@ -213,8 +219,8 @@ function checkOthersInSync(
 ): Finding {
   const primary = group.nodes.find((n) => n.id === solePrimary(group));
   if (!primary) return hold(`cannot check whether the replicas are in sync: ${sayPrimaries(group)}`);
-  const silent = whyUnreachable(primary);
-  if (silent) return silent;
+  const unreachable = whyUnreachable(primary);
+  if (unreachable) return unreachable;
   const others = group.nodes.filter((n) => n.id !== primary.id && !except.includes(n.id) && !n.aside);
   if (others.length === 0) return pass(`${primary.id} has no other replica that must be in sync`);
   const objections = others.flatMap(
@@ -228,11 +234,11 @@ function checkCaughtUp(node: NodeView, group: GroupView, unit: string): Finding 
   const primary = solePrimary(group);
   if (primary === undefined)
     return hold(`cannot check whether ${node.id} has caught up: ${sayPrimaries(group)}`);
-  const unwell = whyUnhealthy(node);
-  if (unwell) return unwell;
+  const unhealthy = whyUnhealthy(node);
+  if (unhealthy) return unhealthy;
   if (primary === node.id) return pass(`${node.id} is the only primary`);
   const { aside } = node;
-  if (aside?.late) return pass(notWaitedFor(node));
+  if (aside?.late) return pass(lagIgnoredText(node));
   const behind = whyWrongUpstream(node, primary) ?? whyLagExceeds(node, 0, unit);
   if (aside) return behind ?? pass(`${node.id} ${aside.reason} and has no replication lag`);
   return (
@@ -240,7 +246,9 @@ function checkCaughtUp(node: NodeView, group: GroupView, unit: string): Finding 
   );
 }
 
-/** A node that the gate names and the observation lacks has not said what it runs. */
+/**
+ * Checks the version of each node. The result is unknown if a listed node is missing from the observation.
+ */
 function checkAllOnTarget(
   group: GroupView,
   versions: Readonly<Record<string, string>>,
@@ -248,16 +256,18 @@ function checkAllOnTarget(
 ): Finding {
   const missing = Object.keys(versions).filter((id) => !group.nodes.some((n) => n.id === id));
   if (missing.length > 0) return notKnown(`no status is available for ${missing.join(', ')}`);
-  const wanted = (n: NodeView): string[] => [versions[n.id]].filter((v) => v !== undefined);
+  const expected = (n: NodeView): string[] => [versions[n.id]].filter((v) => v !== undefined);
   return everyNode(
     group,
     except,
-    (n) => whyUnreachable(n) ?? whyWrongVersion(n, wanted(n)),
+    (n) => whyUnreachable(n) ?? whyWrongVersion(n, expected(n)),
     (ids) => `${namesAre(ids)} running the target version`,
   );
 }
 
-/** Whether the group and every node are on this feature level; a downgrade under way would take it back. */
+/**
+ * Checks that the group and all its nodes are at a feature level, and that no downgrade is about to lower it.
+ */
 export function checkLevelActive(group: GroupView, level: string): Finding {
   if (!group.featureLevel) return notKnown(`group ${group.id} does not report a feature level`);
   return (
@@ -276,31 +286,31 @@ export function checkLevelActive(group: GroupView, level: string): Finding {
   );
 }
 
-/** Every node of the group but those in `except`; a group in which nobody is left to judge is not known. */
+/** Passes if all nodes other than `except` pass the check. The result is unknown if no node remains. */
 function everyNode(
   group: GroupView,
   except: readonly NodeId[],
-  objection: (node: NodeView) => Objection,
-  fine: (ids: readonly NodeId[]) => string,
+  check: (node: NodeView) => Objection,
+  describePass: (ids: readonly NodeId[]) => string,
 ): Finding {
-  const judged = group.nodes.filter((n) => !except.includes(n.id));
-  if (judged.length === 0) return notKnown(`no status is available for any node in group ${group.id}`);
-  return objecting(judged.flatMap((n) => objection(n) ?? [])) ?? pass(fine(judged.map((n) => n.id)));
+  const nodes = group.nodes.filter((n) => !except.includes(n.id));
+  if (nodes.length === 0) return notKnown(`no status is available for any node in group ${group.id}`);
+  return objecting(nodes.flatMap((n) => check(n) ?? [])) ?? pass(describePass(nodes.map((n) => n.id)));
 }
 
-/** At least one of `candidates`; what is not known of one is no objection to another. */
+/** Passes if at least one candidate passes the check, even if the state of the others is unknown. */
 function someNode(
   group: GroupView,
   candidates: readonly NodeId[],
-  objection: (node: NodeView) => Objection,
-  fine: (ids: readonly NodeId[]) => string,
+  check: (node: NodeView) => Objection,
+  describePass: (ids: readonly NodeId[]) => string,
 ): Finding {
   if (candidates.length === 0) return hold('there is no promotion candidate');
-  const found = candidates.map((id) => {
+  const results = candidates.map((id) => {
     const node = group.nodes.find((n) => n.id === id);
-    return { id, objection: node ? objection(node) : notKnown(`no status is available for ${id}`) };
+    return { id, objection: node ? check(node) : notKnown(`no status is available for ${id}`) };
   });
-  const good = found.filter((f) => !f.objection).map((f) => f.id);
-  if (good.length > 0) return pass(fine(good));
-  return objecting(found.flatMap((f) => f.objection ?? [])) ?? hold('there is no promotion candidate');
+  const passing = results.filter((f) => !f.objection).map((f) => f.id);
+  if (passing.length > 0) return pass(describePass(passing));
+  return objecting(results.flatMap((f) => f.objection ?? [])) ?? hold('there is no promotion candidate');
 }

@@ -1,22 +1,26 @@
 import { type GroupView, type NodeView, type Position, unknown, valueOf } from '../view.js';
 import { type Finding, notKnown, objecting, pass, whyUnmet, whyUnreachable } from './facts.js';
 
-/* Gates on feature levels. A level that a node does not report is unknown: systems without levels are never asked. */
+/*
+ * Implements the gates on feature levels. A feature level is the cluster-wide version of behavior and
+ * formats, such as etcd's cluster version. These gates apply only to systems that have feature levels, so a
+ * missing level counts as unknown.
+ */
 
-const nothingSaid = ({ id }: { id: string }, what: string) => unknown(`${id} does not report ${what}`);
+const notReported = ({ id }: { id: string }, subject: string) => unknown(`${id} does not report ${subject}`);
 
-/** The node itself is on this feature level. */
+/** Checks the feature level that a node reports. Returns `undefined` if the check passes. */
 export const whyNotAtLevel = (node: NodeView, level: string): Finding | undefined =>
   node.featureLevel === undefined
     ? notKnown(`${node.id} does not report a feature level`)
-    : whyUnmet(node.featureLevel, `the feature level of ${node.id}`, (seen) =>
-        seen === level ? undefined : `${node.id} is at feature level ${seen}`,
+    : whyUnmet(node.featureLevel, `the feature level of ${node.id}`, (actual) =>
+        actual === level ? undefined : `${node.id} is at feature level ${actual}`,
       );
 
-/** The running release of the node says itself that it understands this feature level. */
+/** Checks that the node's running version supports a feature level. Returns `undefined` if it does. */
 export const whyLevelUnsupported = (node: NodeView, level: string): Finding | undefined =>
   whyUnmet(
-    node.understands ?? nothingSaid(node, 'its supported feature levels'),
+    node.understands ?? notReported(node, 'its supported feature levels'),
     `which feature levels ${node.id} supports`,
     (levels) =>
       levels.includes(level)
@@ -24,13 +28,13 @@ export const whyLevelUnsupported = (node: NodeView, level: string): Finding | un
         : `${node.id} does not support feature level ${level} (supported: ${levels.join(', ') || 'none'})`,
   );
 
-/** Whether a version, which understands these feature levels, can take part in the group as it is now. */
+/** Checks that the group's current feature level is among the `levels` that a version supports. */
 export const checkVersionFits = (
   { id, featureLevel }: GroupView,
   { version, levels }: { version: string; levels: readonly string[] },
 ): Finding =>
   whyUnmet(
-    featureLevel?.active ?? nothingSaid({ id }, 'a feature level'),
+    featureLevel?.active ?? notReported({ id }, 'a feature level'),
     `the feature level of group ${id}`,
     (active) =>
       levels.includes(active)
@@ -38,11 +42,13 @@ export const checkVersionFits = (
         : `group ${id} is at feature level ${active}, which version ${version} does not support (supported: ${levels.join(', ') || 'none known'})`,
   ) ?? pass(`version ${version} supports the current feature level of group ${id}`);
 
-/** Where the feature level changed, as the first node that knows it says. */
+/** Returns the log position of the last feature level change, from the first node that reports one. */
 export const levelSince = ({ nodes }: GroupView): Position | undefined =>
   nodes.flatMap((n) => (n.levelSince && valueOf(n.levelSince)) ?? [])[0];
 
-/** The feature level changed at the same entry of the log on every node; a system that does not say where is not asked. */
+/**
+ * Checks that all nodes changed feature level at the same log position. Passes if the system reports none.
+ */
 export function checkOnePosition(group: GroupView): Finding {
   const { id, nodes } = group;
   if (nodes.every((n) => n.levelSince === undefined)) {
@@ -53,12 +59,12 @@ export function checkOnePosition(group: GroupView): Finding {
     (n) =>
       whyUnreachable(n) ??
       whyUnmet(
-        n.levelSince ?? nothingSaid(n, 'this position'),
+        n.levelSince ?? notReported(n, 'this position'),
         `the log position at which ${n.id} changed feature level`,
-        (at) =>
-          at.offset === first?.offset
+        (position) =>
+          position.offset === first?.offset
             ? undefined
-            : `${n.id} changed feature level at log position ${at.text}, expected ${first?.text ?? ''}`,
+            : `${n.id} changed feature level at log position ${position.text}, expected ${first?.text ?? ''}`,
       ) ??
       [],
   );

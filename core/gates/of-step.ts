@@ -5,64 +5,68 @@ import type { RunSettings } from '../spec.js';
 import type { GroupId, NodeId } from '../view.js';
 import type { Gate, GateName } from './gate.js';
 
-/**
- * The gates of each step, in the order in which they are asked. The plan prints their names, and the step
- * waits for them: there is no other list. A value that only a running step knows (when a drain began, who was
- * promoted) is a guess in the plan.
+/*
+ * Lists the gates (health conditions; see `gate.ts`) of each step. Plans print the gate names and workflows
+ * wait for the gates, both from these functions, so they cannot disagree. Plans pass placeholders for values
+ * that are known only at run time, such as the start time of a drain.
  */
+
+/** The gates of a step, keyed by phase in execution order. */
 export type StepGates = Readonly<Record<string, readonly Gate[] | SingleVerdict>>;
 
-/** The verdict of an activity that tries something, such as a canary: nobody waits for it as for a gate. */
+/** The name of a check that an activity performs once, such as a canary write. Such a check is not polled. */
 type SingleVerdict = GateName;
 
-/** The gates of a step by name; one that is asked twice is named where it is asked first. */
+/** Returns the distinct gate names of the steps, in order of first use. */
 export const gateNames = (...steps: readonly StepGates[]): GateName[] => [
   ...new Set(
     steps
       .flatMap((step) => Object.values(step))
-      .flatMap((asked) => (typeof asked === 'string' ? [asked] : asked.map((g) => g.gate))),
+      .flatMap((gates) => (typeof gates === 'string' ? [gates] : gates.map((g) => g.gate))),
   ),
 ];
 
-/** Limits from the spec of a run: what its gates pass over, and the lag that they allow. */
+/** The acknowledged risks and the maximum replication lag of a run. */
 type Limits = Pick<RunSettings, 'accept' | 'maxLag'>;
 
-/** Copies of all nodes are equal, and a backup was restored once; asked of systems that can. */
-export const savedGates = (means: Saving): StepGates => ({
-  ...copiesGates(means),
-  ...(means?.backup === true ? { backup: 'backup-verified' } : {}),
+/** Returns the data comparison and backup verification, as far as the system supports them. */
+export const savedGates = (capabilities: BackupSupport): StepGates => ({
+  ...copiesGates(capabilities),
+  ...(capabilities?.backup === true ? { backup: 'backup-verified' } : {}),
 });
 
-type Saving = Pick<Capabilities, 'backup' | 'compare'> | undefined;
+type BackupSupport = Pick<Capabilities, 'backup' | 'compare'> | undefined;
 
-/** The copies of all nodes are equal after a time with two versions side by side. */
-export const endCopies = (means: Saving): StepGates =>
-  comparesAtEnd(means) ? { copies: 'copies-identical' } : {};
+/** Returns the final data comparison, which detects nodes that diverged while running different versions. */
+export const endCopies = (capabilities: BackupSupport): StepGates =>
+  comparesAtEnd(capabilities) ? { copies: 'copies-identical' } : {};
 
-const copiesGates = (means: Saving): StepGates =>
-  comparesCopies(means) ? { copies: 'copies-identical' } : {};
+const copiesGates = (capabilities: BackupSupport): StepGates =>
+  comparesCopies(capabilities) ? { copies: 'copies-identical' } : {};
 
-const wellGates = (group: GroupId): Gate[] => [
+const healthGates = (group: GroupId): Gate[] => [
   { gate: 'cluster-healthy', group, except: [] },
   { gate: 'one-primary', group },
 ];
 
-/** The group is in order again after a run that was terminated: a plan can be made of it. */
+/**
+ * Returns the gates that confirm that a group has recovered from a terminated run and is ready for planning.
+ */
 export const wholeGates = (
   { group, primary, replicas }: Omit<Promoted, 'above'>,
   { maxLag }: Limits,
 ): Gate[] => [
-  ...wellGates(group),
+  ...healthGates(group),
   { gate: 'replicas-follow', group, primary, replicas },
   { gate: 'others-in-sync', node: primary, maxLag, except: [] },
 ];
 
-/** The gates before a node is taken out of service (R-ROLL 3). */
-const outGates = (
+/** Returns the gates before a node is taken out of service. See R-ROLL 3 in test/RULES.md. */
+const stopGates = (
   { node, group, versions }: { node: NodeId; group: GroupId; versions: readonly string[] },
   { accept, maxLag }: Limits,
 ): Gate[] => [
-  ...wellGates(group),
+  ...healthGates(group),
   { gate: 'no-obstacles', group, accepted: accept },
   { gate: 'quorum-without-node', node, acceptedWindows: accept },
   { gate: 'others-in-sync', node, maxLag, except: [] },
@@ -70,42 +74,43 @@ const outGates = (
   { gate: 'nothing-else-drained', node },
 ];
 
-/** The gates that pass when a node serves on its version. */
-const upGates = (node: NodeId, version: string): Gate[] => [
+const startGates = (node: NodeId, version: string): Gate[] => [
   { gate: 'node-healthy', node },
   { gate: 'version-reported', node, version },
 ];
 
-/** In a downgrade, the data of these nodes is on the lower level before an older program opens it. */
+/**
+ * Requires the nodes to reach the lower feature level of a downgrade before an older binary opens their data.
+ */
 export const levelGates = (nodes: readonly NodeId[], level: string | undefined): Gate[] =>
   level === undefined ? [] : nodes.map((node) => ({ gate: 'node-feature-level', node, level }));
 
-/** The gate after the last node of a group: the feature level that was cleared comes up on every node. */
+/** Requires the group and all its nodes to be at a feature level, unless `level` is `undefined`. */
 export const activeGates = (group: GroupId, level: string | undefined): Gate[] =>
   level === undefined ? [] : [{ gate: 'feature-level-active', group, level }];
 
-/** The feature levels that versions understand, where a command changes the level; absent: no command does. */
-type Understood = Readonly<Record<string, readonly string[]>> | undefined;
+/** The feature levels that each version supports, or `undefined` if no command can change the level. */
+type SupportedLevels = Readonly<Record<string, readonly string[]>> | undefined;
 
-/** The gate before a version runs in a group whose feature level a command changes, perhaps since the plan. */
-export const fittingGates = (group: GroupId, version: string, understood: Understood): Gate[] =>
-  understood
-    ? [{ gate: 'version-understands-level', group, version, levels: understood[version] ?? [] }]
-    : [];
+/**
+ * Requires a version to support the current feature level, which a command may have changed since planning.
+ */
+export const fittingGates = (group: GroupId, version: string, supported: SupportedLevels): Gate[] =>
+  supported ? [{ gate: 'version-understands-level', group, version, levels: supported[version] ?? [] }] : [];
 
-/** A node that is out of service comes back on its version (R-ROLL 5, 6). */
+/** Returns the gates for returning a node to service on version `to`. See R-ROLL 5 and 6. */
 export const rejoinGates = ({ node, to, soak }: { node: NodeId; to: string; soak: number }) =>
   ({
-    started: upGates(node, to),
+    started: startGates(node, to),
     caughtUp: [{ gate: 'caught-up', node }],
     canary: 'canary-replicated',
     soak: [{ gate: 'soak-held', node, forMs: soak }],
   }) satisfies StepGates;
 
 /**
- * One node is taken out, replaced and brought back.
- *
- * @param step `level`: the feature level that the node must be on, when it goes down; `since`: when the drain began
+ * Returns the gates for draining a node, upgrading it in place and returning it to service.
+ * @param step.level In a downgrade, the feature level that the node must reach before it stops.
+ * @param step.since The start time of the drain.
  */
 export function replaceGates(
   step: {
@@ -114,24 +119,25 @@ export function replaceGates(
     to: string;
     versions: readonly string[];
     level: string | undefined;
-    understood?: Understood;
+    understood?: SupportedLevels;
     since: string;
   },
   limits: Limits & Pick<RunSettings, 'soak'>,
 ) {
   const { node, group, to, level, since } = step;
-  const fitting = fittingGates(group, to, step.understood);
+  const levelSupport = fittingGates(group, to, step.understood);
   return {
-    before: [...outGates(step, limits), ...levelGates([node], level), ...fitting],
+    before: [...stopGates(step, limits), ...levelGates([node], level), ...levelSupport],
     artifact: 'artifact-verified',
     draining: [
       { gate: 'in-flight-finished', node, since },
       { gate: 'lag-zero', node },
       { gate: 'nothing-else-drained', node },
       { gate: 'one-primary', group },
-      // The level is asked again directly before the stop: after the last node it rises by itself, some time later.
+      // Check the level again just before the stop, because it rises asynchronously after the last node is
+      // upgraded.
       ...levelGates([node], level),
-      ...fitting,
+      ...levelSupport,
     ],
     ...rejoinGates({ node, to, soak: limits.soak }),
   } satisfies StepGates;
@@ -141,11 +147,13 @@ interface Promoted {
   readonly group: GroupId;
   readonly primary: NodeId;
   readonly replicas: readonly NodeId[];
-  /** The epoch before. */
+  /** The epoch (timeline or term) before the switchover. */
   readonly above: number;
 }
 
-/** A new primary: alone, on a later epoch, followed by the others. */
+/**
+ * Verifies that the promoted node is the only primary, has a later epoch, and replicates to the other nodes.
+ */
 export const promotedGates = ({ group, primary, replicas, above }: Promoted) =>
   ({
     verified: [
@@ -159,20 +167,22 @@ interface Candidates {
   readonly group: GroupId;
   readonly from: NodeId;
   readonly candidates: readonly NodeId[];
-  /** The version that the candidates are to run. */
+  /** The version that the candidates must run. */
   readonly version: string;
 }
 
-/** The gates before a switchover; `versions` absent: nothing stops, so redundancy of the others is not asked. */
+/**
+ * Returns the gates before a switchover. Omit `versions` if no node stops, which skips the redundancy checks.
+ */
 export const switchoverGates = (
   { group, from, candidates, version, versions }: Candidates & { versions?: readonly string[] },
   limits: Limits,
 ): Gate[] => [
-  ...(versions ? outGates({ node: from, group, versions }, limits) : wellGates(group)),
+  ...(versions ? stopGates({ node: from, group, versions }, limits) : healthGates(group)),
   { gate: 'candidate-in-sync', group, candidates, maxLag: limits.maxLag, version },
 ];
 
-/** The whole switchover, as a plan sees it: the first candidate is promoted. */
+/** Returns all gates of a switchover for a plan, assuming that the first candidate is promoted. */
 export function plannedSwitchover(
   step: Parameters<typeof switchoverGates>[0] & { how: Capabilities['switchover'] },
   limits: Limits,
@@ -186,66 +196,67 @@ export function plannedSwitchover(
   };
 }
 
-/** The gates before the feature level changes (R-SWITCH 1). */
+/** Returns the gates before the feature level changes during a rolling upgrade. See R-SWITCH 1. */
 export function switchGates(
   step: {
     group: GroupId;
     how: SwitchKind;
     from: string;
     to: string;
-    /** by-last-node: the node whose replacement raises the feature level. */
+    /** For `by-last-node`, the node whose upgrade raises the feature level. */
     last: NodeId | undefined;
-    /** The version that each node of the group is to report by then. */
+    /** The version that each node must run by this step. */
     versions: Readonly<Record<NodeId, string>>;
-    /** Every node of the group: each is watched for `burnIn`. */
+    /** The nodes that must stay healthy for `burnIn` milliseconds. */
     members: readonly NodeId[];
     burnIn: number;
-    means: Saving;
+    means: BackupSupport;
   },
   { accept }: Limits,
 ) {
   const { group, how, from, to, last, versions, members, burnIn } = step;
   const byLast = how === 'by-last-node';
   const predicates: Gate[] = [
-    ...wellGates(group),
+    ...healthGates(group),
     { gate: 'no-obstacles', group, accepted: accept },
     ...(byLast && last !== undefined
       ? [{ gate: 'all-on-target' as const, group, versions, except: [last] }]
       : []),
-    // A level that is lowered before every node is on it would be refused, or rise afterwards.
+    // Wait until every node is at the higher level. Otherwise, the downgrade is rejected or the level rises
+    // later.
     ...(how === 'lower' && from !== to ? activeGates(group, from) : []),
   ];
-  // Burn-in shows new behaviour, and a level that goes down or stays brings none.
+  // The burn-in period tests new behavior, so it applies only if the level rises.
   const burning: Gate[] =
     byLast && burnIn > 0 ? members.map((node) => ({ gate: 'soak-held', node, forMs: burnIn })) : [];
   return {
     predicates,
-    // Copies are compared before anybody is asked to approve, and again after: an approval may take a day.
+    // The data is compared before the approval and again after it, because an approval can take a day.
     ...copiesGates(step.means),
     burning,
     ...savedGates(step.means),
   } satisfies StepGates;
 }
 
-/** The gates before and after one command changes the feature level of a group (R-SWITCH 1, 2). */
+/** Returns the gates before and after a command changes a group's feature level. See R-SWITCH 1 and 2. */
 export function commandGates(
   step: {
     group: GroupId;
-    /** The level that every node is on before; `undefined`, on the way back: a straggler must not stop that. */
+    /** The required current level. It is `undefined` in a rollback, which a lagging node must not block. */
     from: string | undefined;
     to: string;
-    /** Every node of the group: each is watched for `burnIn`. */
+    /** The nodes that must stay healthy for `burnIn` milliseconds. */
     members: readonly NodeId[];
     burnIn: number;
-    means: Saving;
+    means: BackupSupport;
   },
   { accept }: Limits,
 ) {
   const { group, from, to, members, burnIn } = step;
   return {
-    /** Predicates can change until the command: they are asked once more directly before it. */
+    /** These preconditions are checked again immediately before the command. */
     predicates: [
-      ...wellGates(group),
+      ...healthGates(group),
       { gate: 'no-obstacles', group, accepted: accept },
       { gate: 'feature-level-understood', group, level: to },
       ...activeGates(group, from),
@@ -256,41 +267,43 @@ export function commandGates(
   } satisfies StepGates;
 }
 
-/** Every node is on the feature level that a command has set; `undefined`: on any. */
+/**
+ * Requires a healthy group at the feature level that a command has set, or at any level if it is `undefined`.
+ */
 export const commandedGates = (group: GroupId, level: string | undefined): Gate[] => [
-  ...wellGates(group),
+  ...healthGates(group),
   ...(level === undefined
     ? []
     : [...activeGates(group, level), { gate: 'feature-level-position' as const, group }]),
 ];
 
-/** The cluster at the end of a run: asked of the cluster, not of the run's own record. */
+/** Returns the gates that verify the result of a run on the live cluster. */
 export const endGates = (
   groups: readonly { readonly group: GroupId; readonly versions: Readonly<Record<NodeId, string>> }[],
   level: string | undefined,
 ): Gate[] =>
   groups.flatMap(({ group, versions }) => [
-    ...wellGates(group),
+    ...healthGates(group),
     { gate: 'all-on-target' as const, group, versions },
     ...activeGates(group, level),
   ]);
 
-/** The first member of a new cluster serves. */
+/** Returns the gates for starting the first member of a new cluster. */
 export const serveGates = (node: NodeId, group: GroupId, version: string): Gate[] => [
-  ...upGates(node, version),
+  ...startGates(node, version),
   { gate: 'one-primary', group },
 ];
 
-/** A node joins as a learner and gets its vote (R-FORM 4). */
+/** Returns the gates for adding a learner and promoting it to a voting member. See R-FORM 4. */
 export const joinGates = (
   step: {
     node: NodeId;
     group: GroupId;
     version: string;
     learnerLag: number;
-    /** Whether an interrupted learner of ours is there already: it goes on, whatever the obstacles. */
+    /** Whether an interrupted attempt has already added the learner. If so, blockers do not stop the step. */
     joined: boolean;
-    /** Members that must be on `level` before, when the feature level goes down. */
+    /** In a downgrade, the members that must reach `level` first. */
     members: readonly NodeId[];
     level: string | undefined;
   },
@@ -298,16 +311,19 @@ export const joinGates = (
 ) =>
   ({
     before: [
-      ...wellGates(step.group),
+      ...healthGates(step.group),
       ...(step.joined ? [] : [{ gate: 'no-obstacles' as const, group: step.group, accepted: accept }]),
       ...levelGates(step.members, step.level),
     ],
     learning: [{ gate: 'learner-caught-up', node: step.node, maxLag: step.learnerLag }],
-    member: [...upGates(step.node, step.version), { gate: 'caught-up', node: step.node }],
+    member: [...startGates(step.node, step.version), { gate: 'caught-up', node: step.node }],
     canary: 'canary-replicated',
   }) satisfies StepGates;
 
-/** One node is taken out and brought back as it is. Only the names of these gates count: the step asks `replaceGates`. */
+/**
+ * Returns the gates of a restart for a plan. Only their names are meaningful; the workflow uses
+ * `replaceGates`.
+ */
 export function restartGates(
   node: NodeId,
   group: GroupId,
@@ -317,13 +333,16 @@ export function restartGates(
   return { ...replaceGates(step, limits), artifact: [] };
 }
 
-/** A node comes into a running cluster (R-FORM 5). Nothing stops, so the redundancy of the members is not asked. */
+/**
+ * Returns the gates for adding a node to a running cluster. No member stops, so redundancy is not checked.
+ * See R-FORM 5.
+ */
 export const growthGates = (
   { node, group, to, joinsAs }: { node: NodeId; group: GroupId; to: string; joinsAs: 'learner' | 'replica' },
   { learnerLag, soak }: { learnerLag: number; soak: number },
 ) =>
   ({
-    before: wellGates(group),
+    before: healthGates(group),
     learning: [
       joinsAs === 'learner'
         ? { gate: 'learner-caught-up', node, maxLag: learnerLag }
@@ -332,7 +351,7 @@ export const growthGates = (
     ...rejoinGates({ node, to, soak }),
   }) satisfies StepGates;
 
-/** One node changes its storage (R-MIG 6). */
+/** Returns the gates for moving a node to new storage. See R-MIG 6. */
 export const storageGates = (
   node: NodeId,
   group: GroupId,
@@ -342,25 +361,27 @@ export const storageGates = (
     ...restartGates(node, group, limits),
     compared: 'storage-equal',
     fed: [{ gate: 'soak-held', node, forMs: limits.feedFor }],
-    again: [...wellGates(group), ...leaveGates(node, limits), { gate: 'lag-zero', node }],
+    again: [...healthGates(group), ...leaveGates(node, limits), { gate: 'lag-zero', node }],
     wire: 'wire-unchanged',
   }) satisfies StepGates;
 
-/** The gates before a member is removed. */
+/** Returns the gates before a member is removed. */
 export const leaveGates = (node: NodeId, { accept, maxLag }: Limits): Gate[] => [
   { gate: 'quorum-without-node', node, acceptedWindows: accept },
   { gate: 'others-in-sync', node, maxLag, except: [] },
 ];
 
-/** Of a migration: the receiver of a stream has what the sender has. */
+/** Requires replication between the clusters of a major upgrade to have caught up. */
 export const streamGates = (direction: Direction, { maxLag }: Limits): Gate[] => [
   { gate: 'stream-caught-up', direction, maxLag },
 ];
 
-/** Of a migration: the side that takes the writes, or is to, has lost none of its servers. */
+/**
+ * Requires all nodes of the cluster that accepts, or will accept, writes in a major upgrade to be healthy.
+ */
 export const replicaGates = ({ maxLag }: Limits): Gate[] => [{ gate: 'replicas-caught-up', maxLag }];
 
-/** Of a migration: what came up since the plan and would stay behind when the writes move. */
+/** The checks of a major upgrade for objects that appeared after planning and would not be migrated. */
 export const nothingLeftBehind = {
   obstacles: 'no-obstacles',
   definitions: 'definitions-equal',

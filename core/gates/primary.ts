@@ -15,11 +15,19 @@ import {
   whyWrongUpstream,
 } from './facts.js';
 
-/** The only node that takes writes, as seen; whether others are hidden is {@link checkOnePrimary}'s question. */
+/*
+ * Implements the gates (health conditions) on the primary of a replication group and on draining a node.
+ * `checkGate` dispatches to these functions.
+ */
+
+/**
+ * Returns the only node that was observed to accept writes, or `undefined` if there are none or several. Use
+ * {@link checkOnePrimary} to also rule out an undetected primary.
+ */
 export const solePrimary = (group: GroupView): NodeId | undefined =>
   group.primaries.length === 1 ? group.primaries[0] : undefined;
 
-/** "no node takes writes", or who does. */
+/** Describes which nodes accept writes. */
 export const sayPrimaries = (group: GroupView): string =>
   group.primaries.length === 0
     ? `no node in group ${group.id} is accepting writes`
@@ -27,7 +35,10 @@ export const sayPrimaries = (group: GroupView): string =>
       ? `${group.primaries.join('')} is accepting writes`
       : `multiple nodes (${group.primaries.join(', ')}) are accepting writes`;
 
-/** A node that does not answer, or does not say its role, could be a second primary: then nothing is known. */
+/**
+ * Checks for exactly one primary. The result is unknown if a node is unreachable or reports no role, because
+ * that node could be a second primary.
+ */
 export function checkOnePrimary(group: GroupView): Finding {
   if (group.primaries.length > 1) return hold(sayPrimaries(group));
   const hidden = objecting(group.nodes.flatMap((n) => whyUnreachable(n) ?? whyRoleUnknown(n) ?? []));
@@ -44,10 +55,10 @@ export function checkOnePrimary(group: GroupView): Finding {
   return pass(`${primary} is the only primary`);
 }
 
-/** What speaks against a group as a whole: a node that is not healthy, then everything but one primary. */
+/** Checks that all nodes are healthy and exactly one is the primary. Returns `undefined` if so. */
 export function whyGroupUnhealthy(group: GroupView): Finding | undefined {
-  const unwell = objecting(group.nodes.flatMap((n) => whyUnhealthy(n) ?? []));
-  if (unwell) return unwell;
+  const unhealthy = objecting(group.nodes.flatMap((n) => whyUnhealthy(n) ?? []));
+  if (unhealthy) return unhealthy;
   const primary = checkOnePrimary(group);
   return primary.verdict === 'pass' ? undefined : primary;
 }
@@ -64,53 +75,63 @@ export function checkEpochGrew(group: GroupView, node: NodeId, above: number): F
   );
 }
 
-/** Compared with the primary's own epoch: a replica on an older one follows a history that has ended. */
+/**
+ * Checks that the replicas replicate from the primary and are in its epoch. An older epoch is an obsolete
+ * timeline or term.
+ */
 export function checkReplicasFollow(group: GroupView, primary: NodeId, replicas: readonly NodeId[]): Finding {
   if (solePrimary(group) !== primary)
     return hold(`${primary} should be the only primary, but ${sayPrimaries(group)}`);
-  const leading = group.nodes.find((n) => n.id === primary);
-  if (!leading) return notKnown(`no status is available for ${primary}`);
-  if (leading.epoch.kind === 'unknown') {
+  const primaryNode = group.nodes.find((n) => n.id === primary);
+  if (!primaryNode) return notKnown(`no status is available for ${primary}`);
+  if (primaryNode.epoch.kind === 'unknown') {
     return notKnown(
-      `could not determine the epoch (timeline or term) of ${primary}: ${leading.epoch.reason}`,
+      `could not determine the epoch (timeline or term) of ${primary}: ${primaryNode.epoch.reason}`,
     );
   }
-  const wanted = leading.epoch.value;
+  const primaryEpoch = primaryNode.epoch.value;
   const objections = replicas.flatMap((id): Finding | readonly Finding[] => {
     const node = group.nodes.find((n) => n.id === id);
     if (!node) return notKnown(`no status is available for ${id}`);
     const epoch = () =>
       whyUnmet(node.epoch, `the epoch (timeline or term) of ${id}`, (e) =>
-        Number.isFinite(e) && e === wanted
+        Number.isFinite(e) && e === primaryEpoch
           ? undefined
-          : `${id} is in epoch ${e}, but primary ${primary} is in epoch ${wanted}`,
+          : `${id} is in epoch ${e}, but primary ${primary} is in epoch ${primaryEpoch}`,
       );
-    // One that receives late learns of the new epoch late.
+    // A delayed replica reaches the new epoch later, so it only has to be reachable.
     if (node.aside?.late) return whyUnreachable(node) ?? [];
     return whyUnreachable(node) ?? whyWrongUpstream(node, primary) ?? epoch() ?? [];
   });
   const followers =
     replicas.length === 0 ? 'no replica is required to replicate' : `${namesAre(replicas)} replicating`;
-  return objecting(objections) ?? pass(`${followers} from ${primary} (epoch ${wanted})`);
+  return objecting(objections) ?? pass(`${followers} from ${primary} (epoch ${primaryEpoch})`);
 }
 
-/** Nodes that the run has drained are known to be out even if the router says otherwise. */
+/**
+ * Checks that no other node is drained. A node that this run drained counts even if the proxy reports
+ * otherwise.
+ */
 export function checkNothingElseDrained(node: NodeId, view: ClusterView, ctx: GateContext): Finding {
   const routing = ctx.routing ?? {};
-  const seen = [...nodesOf(view).map((n) => n.id), ...Object.keys(routing), ...ctx.drained];
-  const others = [...new Set(seen)].filter((id) => id !== node);
-  const out = others.filter((id) => ctx.drained.includes(id) || routing[id] === 'drained');
-  if (out.length > 0) return hold(`${namesAre(out)} drained`);
-  const dark = others.filter((id) => (routing[id] ?? 'unknown') === 'unknown');
-  if (dark.length > 0)
-    return notKnown(`could not determine whether client traffic is routed to ${dark.join(', ')}`);
+  const ids = [...nodesOf(view).map((n) => n.id), ...Object.keys(routing), ...ctx.drained];
+  const others = [...new Set(ids)].filter((id) => id !== node);
+  const drained = others.filter((id) => ctx.drained.includes(id) || routing[id] === 'drained');
+  if (drained.length > 0) return hold(`${namesAre(drained)} drained`);
+  const undetermined = others.filter((id) => (routing[id] ?? 'unknown') === 'unknown');
+  if (undetermined.length > 0)
+    return notKnown(`could not determine whether client traffic is routed to ${undetermined.join(', ')}`);
   if (others.length === 0) return pass('the cluster has no other nodes');
-  const free = others.filter((id) => routing[id] === 'not-managed');
-  const unmanaged = free.length > 0 ? `; rollgate does not manage client routing for ${free.join(', ')}` : '';
+  const unmanagedIds = others.filter((id) => routing[id] === 'not-managed');
+  const unmanaged =
+    unmanagedIds.length > 0 ? `; rollgate does not manage client routing for ${unmanagedIds.join(', ')}` : '';
   return pass(`${namesAre(others)} not drained${unmanaged}`);
 }
 
-/** Transactions begun after the drain are not waited for: they are not ours to end, and more always come. */
+/**
+ * Checks that the node leads no additional consensus groups and that the transactions from before the drain
+ * have finished. Later transactions are ignored, because clients may keep starting new ones.
+ */
 export function checkInFlightFinished(node: NodeView, since: string, view: ClusterView): Finding {
   const { inFlight, leads, id } = node;
   const leading =
@@ -126,11 +147,13 @@ export function checkInFlightFinished(node: NodeView, since: string, view: Clust
   if (inFlight.value.counted === false)
     return pass(`${id} does not report in-flight client requests, so the run did not wait for them`);
   if (count === 0) return pass(`${id} has no open client transactions`);
-  const began = Date.parse(view.observedAt) - oldestMs;
+  const oldestStart = Date.parse(view.observedAt) - oldestMs;
   const drainedAt = Date.parse(since);
   if (!isDistance(count) || !isDistance(oldestMs) || Number.isNaN(drainedAt)) {
     return notKnown(`could not determine the age of the oldest client transaction on ${id} (${count} open)`);
   }
-  const said = `${id} has ${counted(count, 'open client transaction')} (oldest: ${oldestMs} ms)`;
-  return began >= drainedAt ? pass(`${said}, none of which started before the drain`) : hold(said);
+  const summary = `${id} has ${counted(count, 'open client transaction')} (oldest: ${oldestMs} ms)`;
+  return oldestStart >= drainedAt
+    ? pass(`${summary}, none of which started before the drain`)
+    : hold(summary);
 }

@@ -5,17 +5,21 @@ import { type Finding, notKnown, objecting, pass, whyLagExceeds, whyUnmet } from
 import type { Gate } from './gate.js';
 import { solePrimary, whyGroupUnhealthy } from './primary.js';
 
-/** Gates of a storage migration: the stream between its sides, and the servers of the side that takes the writes. */
+/**
+ * Implements the gates (health conditions) of a major upgrade, on replication between and within its
+ * clusters.
+ */
 
 export function checkStreamCaughtUp(
   { direction, maxLag }: Extract<Gate, { gate: 'stream-caught-up' }>,
-  seen: Observed<StreamView> | undefined,
+  status: Observed<StreamView> | undefined,
   unit: string,
 ): Finding {
   const stream = replicationName(direction);
-  if (!seen) return notKnown(`no status is available for ${stream}`);
-  if (seen.kind === 'unknown') return notKnown(`could not determine the status of ${stream}: ${seen.reason}`);
-  const { flowing, lag, error } = seen.value;
+  if (!status) return notKnown(`no status is available for ${stream}`);
+  if (status.kind === 'unknown')
+    return notKnown(`could not determine the status of ${stream}: ${status.reason}`);
+  const { flowing, lag, error } = status.value;
   const objections = [
     whyUnmet(flowing, `whether ${stream} is running`, (isRunning) =>
       isRunning ? undefined : `${stream} is not running`,
@@ -29,7 +33,10 @@ export function checkStreamCaughtUp(
   return error === undefined ? objection : { ...objection, observed: `${objection.observed}; ${error}` };
 }
 
-/** Lag alone is asked for: whether a replica counts as in sync is a matter of the cluster's own settings. */
+/**
+ * Checks health and replication lag. The sync state is ignored, because it depends on the cluster's own
+ * settings.
+ */
 export function checkReplicasCaughtUp(view: ClusterView, maxLag: number): Finding {
   if (view.groups.every((g) => g.nodes.length === 0)) return notKnown('no status is available for any node');
   const objections = view.groups.flatMap((group): Finding | readonly Finding[] => {

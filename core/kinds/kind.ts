@@ -4,73 +4,86 @@ import type { RunFailure } from '../run/status.js';
 import type { ViewBlock, ViewLine } from '../run/view-block.js';
 
 /**
- * What only one kind of run says of itself. Engine, client, command line and report read it, and name no kind; how it is run
- * and undone is in its folder of `workflows/`.
+ * Describes one kind of run, such as a rolling upgrade. The engine, client, command line and report use these
+ * descriptors instead of referring to individual kinds. The kind's procedure is in `workflows/`.
  */
 export interface RunKind<S extends RunState> {
-  /** The name that people read: `rolling upgrade`. */
+  /** The display name, such as `rolling upgrade`. */
   readonly title: string;
-  /** The Temporal workflow of this kind. */
+  /** The Temporal workflow type. */
   readonly workflow: string;
-  /** The key of the run's spec that says how the run goes about it. */
+  /** The key of the run's spec under which its settings are stored. */
   readonly document: Exclude<keyof S['spec'], 'cluster'> & string;
-  /** The target of a run, as its report has it: a version, a cluster, a node. */
+  /** Returns the target as the report stores it, such as a version, cluster or node. */
   target(spec: S['spec']): string;
-  /** The target in words, where it needs some; `levels`: the first change of the feature level. */
+  /** Formats the target for display. `levels` is the run's first feature level change. */
   targetWords?(target: string, levels?: { readonly from: string; readonly to: string }): string;
-  /** How the start of a run is announced. `rollback`: the run only takes back what earlier ones have begun */
-  start(spec: S['spec'], rollback?: boolean): RunAnnouncement;
+  /**
+   * Returns the metadata for starting the workflow. `rollback` is set if the run only undoes earlier runs.
+   */
+  start(spec: S['spec'], rollback?: boolean): RunMetadata;
   readonly plan: PlanWords;
-  /** Where the run is going, in a few words. */
+  /** Summarizes the current goal, such as `upgrade to 17.10`. */
   aim(state: S): string;
-  /** What a rollback would do now, and what it costs (R-SAGA 6); `undefined`: nothing is to be said of it. */
+  /**
+   * Describes what a rollback would do now and at what cost, or returns `undefined` to show nothing. See
+   * R-SAGA 6 in test/RULES.md.
+   */
   undo(state: S): string | undefined;
-  /** The table of nodes, where it is not that of an upgrade. */
+  /** Returns the node table. The default is the table of a rolling upgrade. */
   nodes?(state: S): ViewBlock;
-  /** Further lines about the run. `at`: now, ISO 8601 */
-  details?(state: S, at: string): ViewLine[];
-  /** The meaning of the approval that is waited for, where the title of the step does not say enough. */
+  /** Returns additional status lines. `now` is in ISO 8601 format. */
+  details?(state: S, now: string): ViewLine[];
+  /**
+   * Explains the consequences of the pending approval, or returns `undefined` if the step title is enough.
+   */
   approval?(state: S): string | undefined;
-  /** How far the run is, in one line for people and as data. */
+  /** Summarizes the progress, both as a line of text and as data. */
   brief?(state: S): { readonly text: string; readonly data: Readonly<Record<string, unknown>> };
-  /** The progress of what takes long. `part` changes with each tenth. `at`: now, ISO 8601 */
-  progress?(state: S, at: string): { readonly part: string; readonly text: string } | undefined;
-  /** Why acknowledged writes are lost, where the spec has accepted that by name. */
+  /** Describes the long-running operation in progress, if any. `part` changes with every 10% of progress. */
+  progress?(state: S, now: string): { readonly part: string; readonly text: string } | undefined;
+  /** Returns the failure to report if an acknowledged risk explains the lost writes. */
   acceptedLoss?(state: S): Pick<RunFailure, 'code' | 'message' | 'remedy'> | undefined;
-  /** What a pipeline says of a stage of this kind; absent: no pipeline may have one. */
-  readonly stage?: StageWords<S>;
+  /** Describes this kind as a pipeline stage. If omitted, the kind cannot be a stage. */
+  readonly stage?: StageDescriptor<S>;
 }
 
-interface RunAnnouncement {
-  /** The target, for lists and search. */
+interface RunMetadata {
+  /** The target, for run lists and the search attribute. */
   readonly target: string;
-  /** The aim, written after the name of the cluster and its system. */
+  /** The goal, which is displayed after the cluster name and system. */
   readonly aim: string;
   readonly memo: Readonly<Record<string, unknown>>;
 }
 
 export interface PlanWords {
-  /** The words before the name of the cluster, and before the target. */
+  /** The text before the cluster name and the text before the target. */
   readonly heading: readonly [string, string];
   /** The reason why an empty plan has nothing to do. */
   readonly done: string;
   readonly columns: readonly (readonly [head: string, cell: (node: PlanNode) => string])[];
-  /** Whether a plan that does not name its kind is of this one; absent: never, or as the last resort. */
+  /**
+   * Recognizes a plan of this kind by its nodes. A plan that no kind recognizes is shown as a rolling
+   * upgrade.
+   */
   isOf?(nodes: readonly PlanNode[]): boolean;
 }
 
-interface StageWords<S extends RunState> {
+interface StageDescriptor<S extends RunState> {
   /** Whether a pipeline can undo the stage after it has completed. */
   readonly isUndoable: boolean;
-  /** The target of the stage, for a table of stages. */
+  /** Returns the target for the table of stages. */
   to(spec: S['spec']): string;
-  /** The target in words. */
+  /** Formats the target for display. */
   aim(to: string): string;
-  /** What a rollback does to this stage now, where it is not simply undone; `none`: there is no rollback. */
+  /**
+   * Describes a rollback of this stage. Returns `undefined` for the default text, or `none` if it is
+   * impossible.
+   */
   undo?(state: S): string | undefined;
 }
 
-/** The columns that the plans of all kinds begin with. */
+/** The leading columns of the node table in every plan. */
 export const columnsOfAll: PlanWords['columns'] = [
   ['node', (n) => n.id],
   ['group', (n) => n.group],

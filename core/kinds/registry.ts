@@ -19,25 +19,25 @@ export const runKinds = {
   StorageChange: storageChange,
 } as const satisfies { [S in RunState as S['kind']]: RunKind<S> };
 
-/** The kind of a run. */
+/** Returns the descriptor for a run. */
 export const kindOf = <S extends RunState>(state: S): RunKind<S> =>
-  // The table has under each name the kind of that name.
+  // The `satisfies` clause above guarantees that the entry matches the state type.
   runKinds[state.kind] as unknown as RunKind<S>;
 
-/** A kind, by the name that reports have for it. */
+/** Returns the descriptor for a kind name stored in a report, or `undefined` if the name is unknown. */
 export const kindNamed = (
   name: string,
 ): Pick<RunKind<RunState>, 'title' | 'targetWords' | 'stage'> | undefined =>
   Object.entries(runKinds).find(([kind]) => kind === name)?.[1];
 
-/** The name of the kind of a run that has not begun. */
+/** Infers the kind of run from the document that its spec contains. */
 export function nameOfKind(spec: RunState['spec']): RunState['kind'] {
-  const found = Object.entries(runKinds).find(([, { document }]) => document in spec);
-  if (!found)
+  const entry = Object.entries(runKinds).find(([, { document }]) => document in spec);
+  if (!entry)
     throw new RangeError(`could not determine the kind of run from the keys ${Object.keys(spec).join(', ')}`);
-  return found[0] as RunState['kind'];
+  return entry[0] as RunState['kind'];
 }
 
-/** The kind of a run that has not begun. */
+/** Returns the descriptor for a run that has no state yet. */
 export const kindOfSpec = (spec: RunState['spec']): RunKind<RunState> =>
   runKinds[nameOfKind(spec)] as unknown as RunKind<RunState>;

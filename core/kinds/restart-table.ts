@@ -1,7 +1,10 @@
 import type { NodeProgress } from '../run/state.js';
 import { toneOfNode, type ViewBlock } from '../run/view-block.js';
 
-/** The table of a run that changes no version, and ends with a restart of each node. One column is the caller's. */
+/**
+ * Builds the node status table for cluster growth and storage changes, which restart nodes without changing
+ * their version. `head` and `cell` define the column that is specific to the kind of run.
+ */
 export const restartTable = (
   nodes: readonly NodeProgress[],
   head: string,

@@ -2,36 +2,44 @@ import type { ProbeBucket } from '../run/ledger.js';
 import type { RunState } from '../run/state.js';
 import type { PipelineState } from './state.js';
 
-/** What a pipeline has run so far, oldest first, the stage in progress last; any other run is its only chapter. */
+/*
+ * A pipeline executes several runs (stages) in one workflow. A chapter is the state of one such execution,
+ * either a stage or the rollback of a stage. Finished chapters are stored in `RunState.chapters`.
+ */
+
+/** Returns all chapters, ending with the current one. A run outside a pipeline has one chapter. */
 export const chaptersOf = (state: RunState): readonly RunState[] => [...(state.chapters ?? []), state];
 
-/** The cluster by whose name the run is found: that with which its pipeline began, whichever its stage is of. */
+/**
+ * Returns the cluster name that identifies the run in commands. For a pipeline, this is the first stage's
+ * cluster.
+ */
 export const clusterOfRun = (state: RunState): string => (state.chapters?.[0] ?? state).run.cluster;
 
-/** Which stage a chapter is of. */
+/** The pipeline stage to which a chapter belongs. */
 export interface ChapterPlace {
-  /** From 0; absent: the pipeline has no stage of this run id. */
+  /** The zero-based stage index. It is omitted if no stage matches the run ID. */
   readonly stage?: number;
-  /** It undoes what the stage had done. */
+  /** Whether the chapter is the rollback of the stage. */
   readonly rollback: boolean;
 }
 
-/** The place of a chapter in its pipeline, by its run id: that of the stage, or of the rollback of the stage. */
+/** Finds the stage of a chapter by its run ID. A rollback has the stage's run ID with the suffix `.back`. */
 export function placeOf(chapter: Pick<RunState, 'run'>, { stages }: PipelineState): ChapterPlace {
   const { id } = chapter.run;
   const stage = stages.findIndex(({ runId }) => id === runId || id === `${runId}.back`);
   return stage < 0 ? { rollback: false } : { stage, rollback: id !== stages[stage]?.runId };
 }
 
-/** Whether nothing more will run: the end of a stage is not yet that of its pipeline. */
+/** Whether the whole run has finished, including all stages if it is a pipeline. */
 export const isOver = ({ status, pipeline }: Pick<RunState, 'status' | 'pipeline'>): boolean =>
   pipeline ? pipeline.outcome !== undefined : status.kind === 'ended';
 
-const most = { events: 300, samples: 300, seconds: 300 };
+const limits = { events: 300, samples: 300, seconds: 300 };
 
 /**
- * A stage that has ended, for the stages after it: all that its report tells and its undoing needs, with a record
- * thin enough that many of them fit into one state.
+ * Compacts the state of a finished stage so that many chapters fit in one Temporal payload. The result keeps
+ * everything that the report and a rollback need.
  */
 export function asChapter(state: RunState): RunState {
   const { writes } = state;
@@ -39,27 +47,34 @@ export function asChapter(state: RunState): RunState {
     ...state,
     pipeline: undefined,
     chapters: undefined,
-    timeline: thinned(state.timeline, most.events),
-    samples: thinned(state.samples, most.samples, (s) => s.at),
-    ...(writes && { writes: { ...writes, buckets: merged(writes.buckets) } }),
+    timeline: downsample(state.timeline, limits.events),
+    samples: downsample(state.samples, limits.samples, (s) => s.at),
+    ...(writes && { writes: { ...writes, buckets: mergeBuckets(writes.buckets) } }),
   };
 }
 
-/** Its beginning and its end, and every nth in between; what has the same name stays together. */
-function thinned<T>(list: readonly T[], limit: number, nameOf = (_: T, i: number): string => String(i)): T[] {
+/**
+ * Keeps about `limit` evenly spaced items, including the first and last. Items with the same key stay
+ * together.
+ */
+function downsample<T>(
+  list: readonly T[],
+  limit: number,
+  keyOf = (_: T, i: number): string => String(i),
+): T[] {
   if (list.length <= limit) return [...list];
-  const names = [...new Set(list.map(nameOf))];
-  const kept = Math.max(2, Math.floor((limit * names.length) / list.length));
-  const wanted = new Set(
-    Array.from({ length: kept }, (_, i) => names[Math.round((i * (names.length - 1)) / (kept - 1))]),
+  const keys = [...new Set(list.map(keyOf))];
+  const count = Math.max(2, Math.floor((limit * keys.length) / list.length));
+  const selected = new Set(
+    Array.from({ length: count }, (_, i) => keys[Math.round((i * (keys.length - 1)) / (count - 1))]),
   );
-  return list.filter((item, i) => wanted.has(nameOf(item, i)));
+  return list.filter((item, i) => selected.has(keyOf(item, i)));
 }
 
-/** Neighbours as one, so that no second without a write is left out. */
-function merged(buckets: readonly ProbeBucket[]): readonly ProbeBucket[] {
-  if (buckets.length <= most.seconds) return buckets;
-  return merged(
+/** Merges adjacent buckets of the write probe. Dropping buckets instead could hide a write gap. */
+function mergeBuckets(buckets: readonly ProbeBucket[]): readonly ProbeBucket[] {
+  if (buckets.length <= limits.seconds) return buckets;
+  return mergeBuckets(
     buckets.flatMap((first, i) => {
       if (i % 2 === 1) return [];
       const second = buckets[i + 1];

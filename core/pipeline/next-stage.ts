@@ -6,37 +6,47 @@ import { capitalized } from '../format.js';
 import { chaptersOf, isOver, placeOf } from './chapter.js';
 import type { PipelineState } from './state.js';
 
-/** Where a pipeline goes when a stage of it has ended. */
+/*
+ * Selects the next stage of a pipeline, and describes the pipeline's progress and rollback for status output.
+ * A chapter is the stored state of one executed stage or stage rollback.
+ */
+
+/** The stage to run or roll back next. */
 type NextStage =
   | { readonly direction: 'forward'; readonly stage: number }
-  /** `done`: that stage as it had ended, which is to be undone. */
+  /** `done` is the final state of the stage to roll back. */
   | { readonly direction: 'back'; readonly stage: number; readonly done: UndoableRunState };
 
 /**
- * What comes after the stage whose final state this is; `undefined`: the pipeline is over. A stage that did not
- * complete leads back over the ones before it only when the spec says so, and nothing of itself is left.
+ * Returns the action after a finished stage, or `undefined` if the pipeline is finished. If the stage did not
+ * complete, earlier stages are rolled back only with `onFailure: rollback` and only if the stage left no
+ * changes.
  */
 export function nextStage(state: RunState): NextStage | undefined {
   const { pipeline } = state;
   const outcome = outcomeOf(state);
   if (!pipeline) return undefined;
-  if (pipeline.direction === 'back') return outcome === 'rolled-back' ? backFrom(state, pipeline) : undefined;
+  if (pipeline.direction === 'back')
+    return outcome === 'rolled-back' ? stageToUndo(state, pipeline) : undefined;
   if (outcome === 'completed') {
     const stage = pipeline.stage + 1;
     return stage < pipeline.stages.length ? { direction: 'forward', stage } : undefined;
   }
-  return pipeline.onFailure === 'rollback' && leftNothing(state) ? backFrom(state, pipeline) : undefined;
+  return pipeline.onFailure === 'rollback' && leftNothing(state) ? stageToUndo(state, pipeline) : undefined;
 }
 
-/** It has gone back; or it was refused, before it had changed anything. */
+/** Whether the stage was rolled back, or its plan was refused before it changed anything. */
 const leftNothing = (state: RunState): boolean =>
   outcomeOf(state) === 'rolled-back' ||
   (outcomeOf(state) === 'failed' && state.plan?.kind === 'refused' && state.leftUndone.length === 0);
 
 const isUndoable = (state: RunState): state is UndoableRunState => kindOf(state).stage?.isUndoable === true;
 
-/** The newest stage before this one that changed something, as far as stages can be undone. */
-function backFrom(
+/**
+ * Returns the latest earlier stage that made changes, or `undefined` if there is none after the point of no
+ * return.
+ */
+function stageToUndo(
   { chapters = [] }: RunState,
   { stage, stages, pointOfNoReturn }: PipelineState,
 ): NextStage | undefined {
@@ -51,8 +61,8 @@ function backFrom(
 }
 
 /**
- * Where a pipeline stands, in one line: `stage 2 of 2 in pipeline orders-18: orders-to-18 (major upgrade to
- * orders-18); earlier stages: orders-17.10 completed`. `undefined`: the run is no stage.
+ * Describes the current stage and the outcomes of earlier ones in one line. Returns `undefined` if the run is
+ * not part of a pipeline.
  */
 export function stageText(state: RunState): string | undefined {
   const { pipeline } = state;
@@ -69,7 +79,7 @@ export function stageText(state: RunState): string | undefined {
   ].join('; ');
 }
 
-/** `orders-17.10`, `rollback of orders-17.10`. */
+/** Returns a display name such as `orders-17.10` or `rollback of orders-17.10`. */
 export function chapterName(chapter: RunState, pipeline: PipelineState): string {
   const { stage, rollback } = placeOf(chapter, pipeline);
   const name = (stage === undefined ? undefined : pipeline.stages[stage]?.name) ?? chapter.run.name;
@@ -77,21 +87,23 @@ export function chapterName(chapter: RunState, pipeline: PipelineState): string 
 }
 
 /**
- * What a rollback from here means for this stage and the ones before it (R-SAGA 6), in one sentence; `undefined` where
- * there is nothing to roll back.
+ * Describes how a rollback would affect this stage and the earlier ones, or returns `undefined` if there is
+ * nothing to roll back. See R-SAGA 6 in test/RULES.md.
  */
 export function undoAcrossStages(state: RunState): string | undefined {
   const { pipeline } = state;
   if (!pipeline || isOver(state) || state.status.kind === 'ended') return undefined;
-  const own = kindOf(state).stage?.undo?.(state);
-  return own === 'none' ? undefined : `${capitalized(own ?? undoing(state))}${undoneBefore(state, pipeline)}`;
+  const text = kindOf(state).stage?.undo?.(state);
+  return text === 'none'
+    ? undefined
+    : `${capitalized(text ?? defaultUndoText(state))}${earlierStagesText(state, pipeline)}`;
 }
 
-const undoing = (state: RunState): string =>
+const defaultUndoText = (state: RunState): string =>
   isGoingBack(state) ? 'this stage is being rolled back' : 'a rollback reverts this stage';
 
-function undoneBefore(state: RunState, pipeline: PipelineState): string {
-  const further = undoneWith(state);
+function earlierStagesText(state: RunState, pipeline: PipelineState): string {
+  const further = simulateRollback(state);
   if (further.length > 0)
     return `. The pipeline then also rolls back ${further.join(', followed by ')} (onFailure: rollback).`;
   const done = pipeline.stages.slice(0, pipeline.stage).map((s) => s.name);
@@ -104,8 +116,10 @@ function undoneBefore(state: RunState, pipeline: PipelineState): string {
     : `. Earlier stages (${done.join(', ')}) made no changes that need to be rolled back.`;
 }
 
-/** The stages that would be undone after this one, newest first: by the same rule that undoes them. */
-function undoneWith(state: RunState): string[] {
+/**
+ * Lists the stages that would be rolled back after this one, latest first, by simulating {@link nextStage}.
+ */
+function simulateRollback(state: RunState): string[] {
   const names: string[] = [];
   let ended: RunState = { ...state, status: { kind: 'ended', outcome: 'rolled-back', at: '' } };
   for (;;) {

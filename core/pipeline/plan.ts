@@ -9,96 +9,99 @@ import { compareVersions, series } from '../plan/version-path.js';
 import type { RollingUpgradeSpec, StorageMigrationSpec, VersionSwitchSpec } from '../spec.js';
 import { known, type NodeView, type Observed, unknown, valueOf } from '../view.js';
 
-type SeenCluster = PlanFacts;
-type SeenPair = Omit<MigrationPlanInput, 'migration'>;
+type ClusterFacts = PlanFacts;
+type PairFacts = Omit<MigrationPlanInput, 'migration'>;
 
-/** A stage, and what was seen of the clusters that it changes. */
+/** The document of a stage, with the observed state (`seen`) of the clusters that it changes. */
 export type SeenStage =
-  | { readonly upgrade: RollingUpgradeSpec; readonly seen: SeenCluster }
-  | { readonly versionSwitch: VersionSwitchSpec; readonly seen: SeenCluster }
-  | { readonly migration: StorageMigrationSpec; readonly seen: SeenPair };
+  | { readonly upgrade: RollingUpgradeSpec; readonly seen: ClusterFacts }
+  | { readonly versionSwitch: VersionSwitchSpec; readonly seen: ClusterFacts }
+  | { readonly migration: StorageMigrationSpec; readonly seen: PairFacts };
 
-/** What the stages before leave of a cluster; absent: as it was seen. */
-interface Left {
+/** The expected state of a cluster after the earlier stages. An omitted field is unchanged. */
+interface Projection {
   readonly version?: string;
-  /** To which a version switch brings it. */
+  /** The feature level that a version switch sets. */
   readonly level?: string;
 }
 
 /**
- * The plans of all stages: the first from the observation, each later one from what the stages before would leave,
- * so that what forbids it (an artifact, a version step, an obstacle) is told before anything changes.
+ * Plans all stages of a pipeline. Each stage is planned against the expected result of the earlier ones, so
+ * that a missing artifact, invalid version path or blocker is reported before anything changes.
  */
 export function planPipeline(stages: readonly SeenStage[], digest: PlanFacts['digest']): PipelinePlan {
-  const left = new Map<string, Left>();
+  const projections = new Map<string, Projection>();
   const plans = stages.map((stage): PipelinePlan['stages'][number] => {
     if ('migration' in stage) {
-      const seen = pairAfter(left.get(stage.seen.pair.source.name)?.version, stage.seen);
-      return { name: stage.migration.name, plan: planMigration({ ...seen, migration: stage.migration }) };
+      const facts = projectPair(projections.get(stage.seen.pair.source.name)?.version, stage.seen);
+      return { name: stage.migration.name, plan: planMigration({ ...facts, migration: stage.migration }) };
     }
     const { cluster } = stage.seen;
-    const before = left.get(cluster.name) ?? {};
-    const seen = clusterAfter(before, stage.seen);
+    const before = projections.get(cluster.name) ?? {};
+    const facts = projectCluster(before, stage.seen);
     if ('versionSwitch' in stage) {
       const { versionSwitch } = stage;
-      left.set(cluster.name, { ...before, level: versionSwitch.to });
-      return { name: versionSwitch.name, plan: planVersionSwitch({ ...seen, versionSwitch }) };
+      projections.set(cluster.name, { ...before, level: versionSwitch.to });
+      return { name: versionSwitch.name, plan: planVersionSwitch({ ...facts, versionSwitch }) };
     }
     const { upgrade } = stage;
-    left.set(cluster.name, { ...before, version: upgrade.to });
-    return { name: upgrade.name, plan: planRollingUpgrade({ ...seen, upgrade }) };
+    projections.set(cluster.name, { ...before, version: upgrade.to });
+    return { name: upgrade.name, plan: planRollingUpgrade({ ...facts, upgrade }) };
   });
-  const last = plans.flatMap(({ name, plan }) => {
+  const irreversible = plans.flatMap(({ name, plan }) => {
     const step = plan.pointOfNoReturn;
     return step === undefined ? [] : [{ stage: name, step }];
   });
   return {
-    kind: kindOf(plans.map((s) => s.plan.kind)),
+    kind: overallVerdict(plans.map((s) => s.plan.kind)),
     hash: hashOf(
       plans.map((s) => s.plan.hash),
       digest,
     ),
     stages: plans,
-    pointOfNoReturn: last[0],
+    pointOfNoReturn: irreversible[0],
   };
 }
 
-function kindOf(kinds: readonly Plan['kind'][]): Plan['kind'] {
+function overallVerdict(kinds: readonly Plan['kind'][]): Plan['kind'] {
   if (kinds.includes('refused')) return 'refused';
   return kinds.every((k) => k === 'done') ? 'done' : 'possible';
 }
 
-/** Every node on the version, and the group on the feature level that it brings, or that a command has brought. */
-function clusterAfter({ version, level: commanded }: Left, seen: SeenCluster): SeenCluster {
-  if (version === undefined && commanded === undefined) return seen;
-  const brought = version === undefined || isCommanded(seen) ? commanded : series(version, seen.rules);
-  const level = brought === undefined ? undefined : known(brought);
+/**
+ * Projects an observation to the expected version and feature level. The level follows from the version,
+ * unless the system sets it by command.
+ */
+function projectCluster({ version, level: commanded }: Projection, facts: ClusterFacts): ClusterFacts {
+  if (version === undefined && commanded === undefined) return facts;
+  const expected = version === undefined || isCommanded(facts) ? commanded : series(version, facts.rules);
+  const level = expected === undefined ? undefined : known(expected);
   return {
-    ...seen,
+    ...facts,
     view: {
-      ...seen.view,
-      groups: seen.view.groups.map((g) => ({
+      ...facts.view,
+      groups: facts.view.groups.map((g) => ({
         ...g,
         ...(g.featureLevel && level ? { featureLevel: { active: level, downgrade: known(undefined) } } : {}),
         nodes: g.nodes.map((n) => ({
           ...n,
           ...(n.featureLevel && level ? { featureLevel: level, levelSince: undefined } : {}),
-          ...(version === undefined ? {} : { version: known(version), ...understoodAfter(n, version, seen) }),
+          ...(version === undefined ? {} : { version: known(version), ...projectLevels(n, version, facts) }),
         })),
       })),
     },
     installed:
       version === undefined
-        ? seen.installed
-        : Object.fromEntries(Object.keys(seen.installed).map((id) => [id, known(version)])),
+        ? facts.installed
+        : Object.fromEntries(Object.keys(facts.installed).map((id) => [id, known(version)])),
   };
 }
 
-/** A release that does not run yet cannot say what it understands: the rules of the system do. */
-function understoodAfter(
+/** Takes the supported feature levels from the version rules, because the version is not running yet. */
+function projectLevels(
   node: NodeView,
   version: string,
-  { rules }: SeenCluster,
+  { rules }: ClusterFacts,
 ): { understands?: Observed<readonly string[]> } {
   if (!node.understands || valueOf(node.version) === version) return {};
   const levels = rules.understands?.[series(version, rules)];
@@ -106,13 +109,16 @@ function understoodAfter(
   return { understands: levels ? known(levels) : unknown(reason) };
 }
 
-/** The software of the source is another one by then; its data is not. */
-function pairAfter(version: string | undefined, seen: SeenPair): SeenPair {
-  const { view } = seen;
-  if (version === undefined || !view) return seen;
+/**
+ * Projects the inputs of a major upgrade to a new source version, dropping the blockers that this version
+ * fixes.
+ */
+function projectPair(version: string | undefined, facts: PairFacts): PairFacts {
+  const { view } = facts;
+  if (version === undefined || !view) return facts;
   const obstacles = view.obstacles.filter(({ code }) => {
     const from = view.goneFrom?.[code];
     return from === undefined || compareVersions(version, from) < 0;
   });
-  return { ...seen, view: { ...view, obstacles, versions: { ...view.versions, source: version } } };
+  return { ...facts, view: { ...view, obstacles, versions: { ...view.versions, source: version } } };
 }

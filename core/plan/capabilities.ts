@@ -1,33 +1,40 @@
 import type { VersionSwitchFacet } from '../ports/data-system.js';
 
-/** What a system can do, and how, where not all systems do alike. */
+/** The optional features of a database or service, which determine the steps of a plan. */
 export interface Capabilities {
   /**
-   * `fence`: the old primary is stopped first; `transfer`: one committed operation moves the primary and fences the old one;
-   * `handover`: the cluster's own manager moves it, and nobody proves that the new one has every write.
+   * The switchover method.
+   * - `fence`: rollgate stops the old primary and then promotes a replica.
+   * - `transfer`: One committed operation moves the leadership and fences the old leader.
+   * - `handover`: A cluster manager switches over. rollgate cannot verify that the candidate has every write.
    */
   readonly switchover?: 'fence' | 'transfer' | 'handover';
-  /** Whether the system can save everything to a file. `unrestored`: nobody tries to restore from that file. */
+  /**
+   * Whether the system can take a backup. `unrestored` means that the backup is not verified by a restore.
+   */
   readonly backup: boolean | 'unrestored';
   /**
-   * Whether the copies of its nodes are compared, also at the end of an upgrade or version switch. Absent:
-   * they are compared where backups are restored, but not at that end.
+   * Whether the data of all nodes is compared, both before and after an upgrade or version switch. If
+   * omitted, it is compared only beforehand, and only if `backup` is `true`.
    */
   readonly compare?: boolean;
   readonly versionSwitch?: { readonly kind: VersionSwitchFacet['kind']; readonly lowers: boolean };
   readonly probe?: boolean;
-  /** How many groups have writers of their own in the probe; absent: its clients are one crowd. */
+  /**
+   * The number of groups with their own probe writers. It is omitted if the probe does not distinguish
+   * groups.
+   */
   readonly probedGroups?: number;
   readonly membership?: boolean;
-  /** Replicas are told whom to follow, after each start and each move of the primary. */
+  /** Set if replicas must be pointed at the primary after each start and switchover. */
   readonly attaches?: true;
-  /** A node that is drained hands over the further groups that it leads. */
+  /** Set if a drained node transfers the leadership of its additional consensus groups. */
   readonly handsOver?: true;
 }
 
-type Saving = Pick<Capabilities, 'backup' | 'compare'>;
+type BackupSupport = Pick<Capabilities, 'backup' | 'compare'>;
 
-/** The capabilities that a plan keeps for its run. */
+/** Selects the capabilities that are stored in a plan (`Plan.means`) and covered by its hash. */
 export const keptFor = ({
   switchover,
   backup,
@@ -44,19 +51,22 @@ export const keptFor = ({
   ...(handsOver && { handsOver }),
 });
 
-/** Whether a run must see that a group has its primary, and that what was stopped for a switchover comes back. */
-export const seesToPrimary = (can: Pick<Capabilities, 'switchover'> | undefined): boolean =>
-  can?.switchover === 'fence' || can?.switchover === 'handover';
+/**
+ * Whether the run must ensure that each group has a primary, and restart the nodes that a switchover stopped.
+ */
+export const seesToPrimary = (support: Pick<Capabilities, 'switchover'> | undefined): boolean =>
+  support?.switchover === 'fence' || support?.switchover === 'handover';
 
-/** Whether a run compares the copies of all nodes before it changes anything. */
-export const comparesCopies = (can: Saving | undefined): boolean => can?.compare ?? can?.backup === true;
+/** Whether the run compares the data of all nodes before it changes anything. */
+export const comparesCopies = (support: BackupSupport | undefined): boolean =>
+  support?.compare ?? support?.backup === true;
 
-/** Whether a run compares the copies once more when everything is done. */
-export const comparesAtEnd = (can: Saving | undefined): boolean => can?.compare === true;
+/** Whether the run compares the data again at the end. */
+export const comparesAtEnd = (support: BackupSupport | undefined): boolean => support?.compare === true;
 
-/** What a step sees to before it changes anything, where the system can. */
-export const savingEffects = (can: Saving): string[] => [
-  ...(comparesCopies(can) ? ['verifies that all nodes have identical data'] : []),
-  ...(can.backup === true ? ['takes a backup and verifies that it can be restored'] : []),
-  ...(can.backup === 'unrestored' ? ['takes a backup, without testing a restore'] : []),
+/** Describes the data comparison and backup for a plan step, as far as the system supports them. */
+export const savingEffects = (support: BackupSupport): string[] => [
+  ...(comparesCopies(support) ? ['verifies that all nodes have identical data'] : []),
+  ...(support.backup === true ? ['takes a backup and verifies that it can be restored'] : []),
+  ...(support.backup === 'unrestored' ? ['takes a backup, without testing a restore'] : []),
 ];

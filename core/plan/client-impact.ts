@@ -2,7 +2,10 @@ import { duration } from '../format.js';
 import { type PlanInput, routersOf } from './input.js';
 import type { PlanStep } from './plan.js';
 
-/** What clients can expect while these steps run, one sentence for each effect. */
+/**
+ * Returns the sentences of a plan's "Client impact" section, which tells operators what interruptions to
+ * expect.
+ */
 export function clientImpactOf(input: PlanInput, steps: readonly PlanStep[]): string[] {
   const switchovers = steps.filter(
     ({ action }) => action.kind === 'switchover' || action.kind === 'return',

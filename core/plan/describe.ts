@@ -10,17 +10,16 @@ interface DescribeOptions {
 }
 
 /**
- * Render a plan as plain text. By default, the plan of a three-node cluster fits on one screen.
- *
- * @param words the headings for this kind of run; inferred from the plan's nodes by default
+ * Renders a plan as plain text. By default, the plan of a three-node cluster fits on one screen.
+ * @param layout The headings and columns for this kind of run. The default is inferred from the plan's nodes.
  */
 export const describePlan = (
   plan: Plan,
-  words: PlanWords = wordsOf(plan),
+  layout: PlanWords = inferLayout(plan),
   { verbose = false }: DescribeOptions = {},
-): string => render([...sectionsOf(plan, words, verbose), verboseHint(plan.kind, verbose)]);
+): string => render([...sectionsOf(plan, layout, verbose), verboseHint(plan.kind, verbose)]);
 
-/** Render the plan of each stage, below the hash that covers all of them. */
+/** Renders the plan of each stage, below the hash that covers all of them. */
 export function describePipelinePlan(
   { kind, hash, stages, pointOfNoReturn }: PipelinePlan,
   { verbose = false }: DescribeOptions = {},
@@ -35,7 +34,7 @@ export function describePipelinePlan(
     ],
     ...stages.flatMap(({ name, plan }, i) => [
       [`Stage ${i + 1}: ${name}${i === 0 ? '' : ' (assumes that the earlier stages complete)'}`],
-      ...sectionsOf(plan, wordsOf(plan), verbose),
+      ...sectionsOf(plan, inferLayout(plan), verbose),
     ]),
     verboseHint(kind, verbose),
   ]);
@@ -47,9 +46,9 @@ const render = (sections: readonly string[][]): string =>
     .map((lines) => lines.join('\n'))
     .join('\n\n');
 
-const sectionsOf = (plan: Plan, words: PlanWords, verbose: boolean): string[][] => [
-  heading(plan, words),
-  nodeTable(plan, words),
+const sectionsOf = (plan: Plan, layout: PlanWords, verbose: boolean): string[][] => [
+  heading(plan, layout),
+  nodeTable(plan, layout),
   ...plan.refusals.map(describeRefusal),
   ...(verbose ? plan.steps.map((step, i) => describeStep(step, i, plan)) : [stepList(plan)]),
   summary(plan, verbose),
@@ -60,7 +59,7 @@ const verboseHint = (kind: Plan['kind'], verbose: boolean): string[] =>
     ? ["Use --verbose to see each step's actions, gates and rollback method."]
     : [];
 
-const wordsOf = ({ nodes }: Plan): PlanWords =>
+const inferLayout = ({ nodes }: Plan): PlanWords =>
   Object.values(runKinds).find(({ plan }) => plan.isOf?.(nodes))?.plan ?? runKinds.RollingUpgrade.plan;
 
 const verdicts: Record<Plan['kind'], string> = {
@@ -69,17 +68,17 @@ const verdicts: Record<Plan['kind'], string> = {
   refused: 'refused (no changes were made)',
 };
 
-const heading = (plan: Plan, { heading: words, done }: PlanWords): string[] => [
-  `${words[0]} ${plan.cluster} (${plan.system})${words[1]} ${plan.target}: ${verdicts[plan.kind]}${plan.kind === 'done' ? ` (${done})` : ''}`,
+const heading = (plan: Plan, { heading: parts, done }: PlanWords): string[] => [
+  `${parts[0]} ${plan.cluster} (${plan.system})${parts[1]} ${plan.target}: ${verdicts[plan.kind]}${plan.kind === 'done' ? ` (${done})` : ''}`,
   `plan ${plan.hash}, based on the cluster state at ${plan.observedAt}`,
 ];
 
 const maxNamesWidth = 40;
 
 /** Adjacent nodes with equal values share a row. The group column appears only if there are several groups. */
-function nodeTable({ nodes }: Plan, words: PlanWords): string[] {
+function nodeTable({ nodes }: Plan, layout: PlanWords): string[] {
   const hasGroups = new Set(nodes.map((n) => n.group)).size > 1;
-  const columns = words.columns.filter(([head]) => hasGroups || head !== 'group');
+  const columns = layout.columns.filter(([head]) => hasGroups || head !== 'group');
   const rows: string[][] = [];
   for (const node of nodes) {
     const row = columns.map(([, cell]) => cell(node));
@@ -141,7 +140,9 @@ function summary(plan: Plan, verbose: boolean): string[] {
   ];
 }
 
-/** A risk that applies to many nodes or objects repeats its explanation. The failed check showed it in full. */
+/**
+ * Shortens a risk that repeats its explanation for many nodes or objects. The failed check showed it in full.
+ */
 const abridged = (risk: string): string =>
   risk.length <= 200 ? risk : `${risk.slice(0, 180).replace(/\s+\S*$/, '')} … (see --verbose)`;
 
@@ -157,7 +158,7 @@ const field = (label: string, values: readonly string[]): string[] =>
 
 const width = 100;
 
-/** Wrap text with a hanging indent. A command in backticks stays on one line. */
+/** Wraps text with a hanging indent. A command in backticks stays on one line. */
 function wrapped(prefix: string, text: string): string[] {
   const lines: string[] = [];
   for (const word of text.match(/(?:`[^`]*`|\S)+/g) ?? []) {

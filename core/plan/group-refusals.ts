@@ -7,7 +7,10 @@ import { unlearned } from './refusals.js';
 import { isCommanded } from './understands.js';
 import { versionPath } from './version-path.js';
 
-/** Why a replication group as a whole forbids a run. `changes`: the nodes of the cluster that would be replaced. */
+/**
+ * Returns the failed plan checks (refusals) that concern a replication group as a whole.
+ * @param changes The nodes, in any group, that the run would stop.
+ */
 export function groupRefusals(
   input: PlanInput,
   group: GroupView,
@@ -15,7 +18,7 @@ export function groupRefusals(
 ): readonly Refusal[] {
   const changing = changes.filter((c) => group.nodes.some((n) => n.id === c.id));
   return [
-    ...(changing.length > 0 ? takeOverRefusals(group) : []),
+    ...(changing.length > 0 ? candidateRefusals(group) : []),
     ...primaryRefusals(group),
     ...identityRefusals(group),
     ...unknownRefusals(input, group),
@@ -23,16 +26,16 @@ export function groupRefusals(
   ];
 }
 
-/** A learner has no vote and cannot take over. */
-function takeOverRefusals(group: GroupView): Refusal[] {
+/** Requires a promotion candidate. Learners and special-purpose replicas (`aside`) do not qualify. */
+function candidateRefusals(group: GroupView): Refusal[] {
   const voters = group.nodes.filter((n) => valueOf(n.role) !== 'learner');
-  const aside = voters.filter((n) => n.aside && !group.primaries.includes(n.id));
-  if (voters.length - aside.length >= 2) return [];
-  if (aside.length > 0) {
+  const ineligible = voters.filter((n) => n.aside && !group.primaries.includes(n.id));
+  if (voters.length - ineligible.length >= 2) return [];
+  if (ineligible.length > 0) {
     return [
       {
         code: 'NO_SUCCESSOR',
-        message: `no replica in group ${group.id} is eligible for promotion: ${aside.map((n) => `${n.id} ${n.aside?.reason ?? ''}`).join('; ')}`,
+        message: `no replica in group ${group.id} is eligible for promotion: ${ineligible.map((n) => `${n.id} ${n.aside?.reason ?? ''}`).join('; ')}`,
         remedy: 'Add a replica that can be promoted, or make an existing replica eligible.',
       },
     ];
@@ -59,9 +62,10 @@ function primaryRefusals(group: GroupView): Refusal[] {
       },
     ];
   }
-  // A silent node may be the primary: it is refused for its silence, and NO_PRIMARY would be a guess.
-  const silent = group.nodes.some((n) => whyUnreachable(n) ?? whyRoleUnknown(n));
-  if (group.primaries.length === 1 || silent) return [];
+  // A node with an unknown role may be the primary, so NO_PRIMARY could be wrong. That node fails its own
+  // check.
+  const hasUnknownRole = group.nodes.some((n) => whyUnreachable(n) ?? whyRoleUnknown(n));
+  if (group.primaries.length === 1 || hasUnknownRole) return [];
   return [
     {
       code: 'NO_PRIMARY',
@@ -78,52 +82,55 @@ function identityRefusals(group: GroupView): Refusal[] {
     if (identity !== undefined) identities.set(identity, [...(identities.get(identity) ?? []), node.id]);
   }
   if (identities.size < 2) return [];
-  const seen = [...identities].map(([identity, ids]) => `${ids.join(', ')}: ${identity}`).join('; ');
+  const summary = [...identities].map(([identity, ids]) => `${ids.join(', ')}: ${identity}`).join('; ');
   return [
     {
       code: 'FOREIGN_NODE',
-      message: `the nodes in group ${group.id} report different cluster identifiers (${seen})`,
+      message: `the nodes in group ${group.id} report different cluster identifiers (${summary})`,
       remedy: 'Correct the node addresses in the cluster file.',
     },
   ];
 }
 
 function unknownRefusals(input: PlanInput, group: GroupView): Refusal[] {
-  // A node that does not answer, or says nothing of itself, is refused by its own name already.
+  // A node that is unreachable or reports no role already fails its own check.
   if (group.nodes.some((n) => whyUnreachable(n) || n.role.kind === 'unknown')) return [];
-  return [...darkRefusals(group), ...(input.rules.levels || isCommanded(input) ? levelRefusals(group) : [])];
+  return [
+    ...replicationRefusals(group),
+    ...(input.rules.levels || isCommanded(input) ? levelRefusals(group) : []),
+  ];
 }
 
-/** The feature level decides which way a run has to go, and which steps ask for an approval. */
+/** Requires a known feature level, because it determines the steps and which of them need approval. */
 function levelRefusals({ id, featureLevel: level }: GroupView): Refusal[] {
-  const dark = level
+  const unknowns = level
     ? unlearned([
         ['feature level', level.active],
         ['downgrade status', level.downgrade],
       ])
     : ['feature level (not reported)'];
-  if (dark.length === 0) return [];
+  if (unknowns.length === 0) return [];
   return [
     {
       code: 'FEATURE_LEVEL_UNKNOWN',
-      message: `could not determine the following for group ${id}: ${dark.join('; ')}`,
+      message: `could not determine the following for group ${id}: ${unknowns.join('; ')}`,
       remedy:
         "Wait until all nodes report the same feature level, and check that rollgate's database user has the privileges to read the feature level.",
     },
   ];
 }
 
-function darkRefusals(group: GroupView): Refusal[] {
-  const dark = unlearned([
+function replicationRefusals(group: GroupView): Refusal[] {
+  const unknowns = unlearned([
     ['epoch (timeline or term)', group.epoch],
     ['replication mode', group.durability],
   ]);
-  if (dark.length === 0) return [];
+  if (unknowns.length === 0) return [];
   return [
     {
       code: 'NODE_STATE_UNKNOWN',
       node: group.primaries[0],
-      message: `could not determine the following for group ${group.id}: ${dark.join('; ')}`,
+      message: `could not determine the following for group ${group.id}: ${unknowns.join('; ')}`,
       remedy: "Check that rollgate's database user has the privileges to read the replication status.",
     },
   ];
@@ -142,7 +149,7 @@ function switchoverRefusals(input: PlanInput, group: GroupView, changing: readon
   ];
 }
 
-/** Why the target cannot be reached from what the nodes run, by the system's table. */
+/** Checks that the system's version rules allow a direct change from each running version to the target. */
 export function versionRefusals(input: PlanInput, changes: readonly PlanNode[]): readonly Refusal[] {
   const { to } = input.change;
   const sources = [...new Set(changes.map((n) => n.from))].filter((from) => from !== notLearned);

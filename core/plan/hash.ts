@@ -9,10 +9,10 @@ import { withoutEchoesOfRights } from './refusals.js';
 const unhashedKeys = ['name', 'poll', 'accept', 'approvals', 'windows', 'freezes'];
 
 /**
- * The hash that approvals are bound to. It covers the plan's decisions as structured data, never text or measurements.
- * Lists are sorted, because the order of replicas depends on their lag and the order of keys on the file.
- *
- * @param details further decisions that are specific to the kind of run
+ * Computes the hash that approvals are bound to. It covers the plan's decisions as structured data, never
+ * text or measurements. Lists are sorted, because the order of replicas depends on their lag and the order of
+ * keys on the file.
+ * @param details Additional decisions that are specific to the kind of run.
  */
 export function planHash(
   input: PlanInput,
@@ -36,7 +36,7 @@ export function planHash(
     details,
     kind: plan.kind,
     nodes: byId(plan.nodes).map((node) => {
-      const seen = findNode(view, node.id);
+      const observed = findNode(view, node.id);
       const { id, group, role, from, to, level, joins, aside } = node;
       return {
         id,
@@ -47,7 +47,7 @@ export function planHash(
         level,
         joins,
         aside: aside && { follows: aside.follows, late: aside.late },
-        identity: seen && valueOf(seen.identity),
+        identity: observed && valueOf(observed.identity),
         artifacts: artifactsOf(node),
         overrides: acceptedStop(input, id)?.borrow.map((b) => [b.node, b.setting, b.value]),
       };
@@ -59,17 +59,17 @@ export function planHash(
   return hashOf(decided, input.digest);
 }
 
-/** The whole plan: what it decides, with its hash, and what its reader and its run should know. */
+/** Builds the final plan by adding the hash, summary and derived fields to a planner's decisions. */
 export function finished(
   input: PlanInput,
   decided: Parameters<typeof planHash>[1],
-  more: Pick<Plan, 'target' | 'notes' | 'routineNotes' | 'levels' | 'understands' | 'rollback'>,
+  summary: Pick<Plan, 'target' | 'notes' | 'routineNotes' | 'levels' | 'understands' | 'rollback'>,
   details?: object,
 ): Plan {
   const plan = { ...decided, refusals: withoutEchoesOfRights(decided.refusals) };
   return {
     ...plan,
-    ...more,
+    ...summary,
     hash: planHash(input, plan, details),
     cluster: input.cluster.name,
     system: input.cluster.system,
@@ -80,11 +80,11 @@ export function finished(
   };
 }
 
-/** The hash of a plan of any kind, over everything that it decides. */
+/** Returns the first 16 hexadecimal digits of a hash that is independent of the order of object keys. */
 export const hashOf = (decided: object, digest: PlanInput['digest']): string =>
   digest(JSON.stringify(canonical(decided))).slice(0, 16);
 
-/** The structured part of each step, without its title and description. */
+/** Returns the structured part of each step, without its title and description. */
 export const decidedSteps = (steps: readonly PlanStep[]): readonly unknown[] =>
   byId(steps).map(({ id, action, gates, reversibility, approval }) => ({
     id,

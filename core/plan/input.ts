@@ -4,10 +4,15 @@ import { findNode, valueOf } from '../view.js';
 import type { Capabilities } from './capabilities.js';
 import type { ArtifactReport, Plan, PlanNode, VersionRules } from './plan.js';
 
-/** The change that is wanted, as far as every kind of run has it. */
+/*
+ * The inputs that the planners share, and helpers that derive nodes and acknowledged risks from them. In
+ * stored names, a `window` is a risk that an operator can acknowledge with `--accept`.
+ */
+
+/** The requested change, in a form that is common to all kinds of run. */
 export interface WantedChange
   extends RunSettings, Partial<Pick<RollingUpgradeSpec, 'downgrade' | 'restart' | 'strategy' | 'install'>> {
-  /** The version that every node is to run; for a version switch, the feature level. */
+  /** The target version, or the target feature level of a version switch. */
   readonly to: string;
   readonly switch: RollingUpgradeSpec['switch'];
 }
@@ -16,97 +21,96 @@ export interface PlanInput extends PlanFacts {
   readonly change: WantedChange;
 }
 
-/** What was seen of a cluster: a plan of any kind is made from it. */
+/** The configuration and observed state of a cluster. */
 export interface PlanFacts {
   readonly cluster: ClusterSpec;
   readonly view: ClusterView;
-  /** For every node: what its host found of the target and of the version it runs now. */
+  /** The availability of the target and current versions on each node's host. */
   readonly artifacts: readonly ArtifactReport[];
-  /** Node → the version that its host would start, by the host's own record. */
+  /** The installed version of each node, which its host would run at the next start. */
   readonly installed: Readonly<Record<NodeId, Observed<string | undefined>>>;
-  /** Notes of the system on those who depend on the cluster; absent: none. */
+  /** Notes about the services that depend on the cluster. */
   readonly notes?: readonly string[];
-  /** What a rehearsal of a switchover has found; it counts where the plan has one. Absent: nothing. */
+  /** The blockers from the switchover preflight checks. They apply only if the plan includes a switchover. */
   readonly rehearsed?: readonly Obstacle[];
-  /** Groups in which a run has ended in the middle of a change; absent: none. */
+  /** The groups in which an earlier run was interrupted during a change. */
   readonly cutOff?: readonly GroupId[];
   readonly rules: VersionRules;
-  /** The optional facets that the system has. */
   readonly capabilities: Capabilities;
-  /** A cryptographic digest, hexadecimal: passed in, because planning is pure. */
+  /** Returns a cryptographic hash in hexadecimal. The caller supplies it so that planning stays pure. */
   readonly digest: (text: string) => string;
 }
 
-/** Stands for a version or role that could not be learned, in tables only. */
+/** The placeholder in plans for a version or role that could not be determined. */
 export const notLearned = 'unknown';
 
-/** The version of a node that has left: nothing is installed on it. */
+/** The placeholder for the target version of a node that leaves the cluster. */
 export const removed = 'removed';
 
-/** Every node of the cluster file, whether it was observed or not, and then any that only the observation has. */
+/** Lists every node in the cluster file, followed by any observed nodes that the file omits. */
 export function planNodes({ cluster, change, view }: PlanInput): PlanNode[] {
   const declared = cluster.nodes.map((n) => ({ id: n.id, group: n.group }));
   const surplus = view.groups
     .flatMap((g) => g.nodes.map((n) => ({ id: n.id, group: g.id })))
     .filter((n) => !declared.some((d) => d.id === n.id));
   return [...declared, ...surplus].map(({ id, group }) => {
-    const seen = findNode(view, id);
+    const observed = findNode(view, id);
     return {
-      ...(seen?.aside && { aside: seen.aside }),
+      ...(observed?.aside && { aside: observed.aside }),
       id,
-      group: seen?.group ?? group,
-      role: (seen && valueOf(seen.role)) ?? notLearned,
-      from: (seen && valueOf(seen.version)) ?? notLearned,
+      group: observed?.group ?? group,
+      role: (observed && valueOf(observed.role)) ?? notLearned,
+      from: (observed && valueOf(observed.version)) ?? notLearned,
       to: change.to,
     };
   });
 }
 
-/** Whether an updater of the user's installs the target: a node that joins is installed by the run in any case. */
+/** Whether an external updater installs the target version. rollgate always installs it on new members. */
 export const isByCaller = ({ install, strategy }: Pick<WantedChange, 'install' | 'strategy'>): boolean =>
   install === 'by-caller' && strategy !== 'by-membership';
 
-/** The input of a plan; if the plan moves the primary, with what the rehearsal of a switchover has found. */
-export const withRehearsal = (input: PlanInput, moves: boolean): PlanInput =>
-  moves && input.rehearsed
+/** Adds the blockers from the switchover preflight checks if the plan includes a switchover. */
+export const withRehearsal = (input: PlanInput, hasSwitchover: boolean): PlanInput =>
+  hasSwitchover && input.rehearsed
     ? { ...input, view: { ...input.view, obstacles: [...input.view.obstacles, ...input.rehearsed] } }
     : input;
 
-type StopWindow = NonNullable<StopSafety['window']>;
+type StopRisk = NonNullable<StopSafety['window']>;
 
-/** The window that taking this node down opens, where the spec accepts it. */
-export function acceptedStop(input: PlanInput, id: NodeId): StopWindow | undefined {
+/** Returns the risk of stopping a node, or `undefined` if there is none or it was not acknowledged. */
+export function acceptedStop(input: PlanInput, id: NodeId): StopRisk | undefined {
   const stop = findNode(input.view, id)?.stop;
   return stop?.verdict === 'hold' && stop.window && input.change.accept.includes(stop.window.name)
     ? stop.window
     : undefined;
 }
 
-/** What the spec accepts and this plan makes use of: windows that its steps open, and obstacles that it passes over. */
+/** Returns the acknowledged risks that apply to this plan, from both node stops and blockers. */
 export function acceptedWindows(input: PlanInput, changes: readonly PlanNode[]): Plan['windows'] {
-  const ofStops = changes.flatMap(({ id }) => acceptedStop(input, id) ?? []);
-  return acknowledgedRisks(input.view.obstacles, input.change.accept, ofStops);
+  const stopRisks = changes.flatMap(({ id }) => acceptedStop(input, id) ?? []);
+  return acknowledgedRisks(input.view.obstacles, input.change.accept, stopRisks);
 }
 
-/** The blockers that `accept` acknowledges, together with `others`, merged by risk name. */
+/** Returns the blockers that `accept` acknowledges, together with `others`, merged by risk name. */
 export function acknowledgedRisks(
   obstacles: readonly Obstacle[],
   accept: readonly string[],
   others: Plan['windows'] = [],
 ): Plan['windows'] {
-  const found = [
+  const risks = [
     ...obstacles.flatMap(({ acceptAs, message }) =>
       acceptAs !== undefined && accept.includes(acceptAs) ? [{ name: acceptAs, risk: message }] : [],
     ),
     ...others,
   ];
-  const names = [...new Set(found.map(({ name }) => name))].sort();
-  // One name may stand for what several nodes risk.
-  const risksOf = (name: string) => new Set(found.flatMap((f) => (f.name === name ? [f.risk] : [])));
+  const names = [...new Set(risks.map(({ name }) => name))].sort();
+  // Several nodes can report a risk with the same name.
+  const risksOf = (name: string) => new Set(risks.flatMap((f) => (f.name === name ? [f.risk] : [])));
   return names.map((name) => ({ name, risk: [...risksOf(name)].join('; ') }));
 }
 
-/** Every name that this cluster offers to be accepted now. */
+/** Returns the names of all risks that can currently be acknowledged for this cluster. */
 export const acceptableNames = ({ view }: PlanInput): ReadonlySet<string> =>
   new Set(
     [
@@ -115,14 +119,14 @@ export const acceptableNames = ({ view }: PlanInput): ReadonlySet<string> =>
     ].filter((name) => name !== undefined),
   );
 
-/** A remedy, with the name under which the risk may be accepted instead. */
+/** Appends instructions for acknowledging the risk to a remedy, if the risk has a name. */
 export function orAccept(remedy: string, name: string | undefined, risk?: string): string {
   if (name === undefined) return remedy;
-  const bears = risk === undefined ? '' : ` Risk: ${risk}.`;
-  return `${remedy} To proceed anyway, acknowledge the risk with \`--accept ${name}\` or in spec.accept.${bears}`;
+  const riskText = risk === undefined ? '' : ` Risk: ${risk}.`;
+  return `${remedy} To proceed anyway, acknowledge the risk with \`--accept ${name}\` or in spec.accept.${riskText}`;
 }
 
-/** The kinds of the routers between clients and nodes, in the order in which clients meet them. */
+/** Returns the kinds of the configured proxies, starting with the one closest to the clients. */
 export const routersOf = ({ routing }: Pick<ClusterSpec, 'routing'>): string[] => [
   ...new Set([routing].flat().flatMap(({ kind }) => (kind === 'none' ? [] : kind))),
 ];

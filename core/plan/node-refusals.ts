@@ -6,22 +6,25 @@ import { notLearned, orAccept, type PlanInput, removed } from './input.js';
 import type { PlanNode, Refusal } from './plan.js';
 import { artifactRefusals, hostUnreadable, unlearned } from './refusals.js';
 
-/** Why one node forbids a run. `changes`: it would be taken down. */
+/**
+ * Returns the failed plan checks (refusals) for one node's health and replication. If the run would stop the
+ * node (`willStop`), the node must also be safe to stop.
+ */
 export function nodeRefusals(
   input: PlanInput,
   group: GroupView,
   node: NodeView,
-  changes: boolean,
+  willStop: boolean,
 ): readonly Refusal[] {
   const unreachable = unreachableRefusal(node);
   if (unreachable) return [unreachable];
-  const dark = darkFacts(group, node, changes);
-  if (dark.length > 0) {
+  const unknowns = unknownFacts(group, node, willStop);
+  if (unknowns.length > 0) {
     return [
       {
         code: 'NODE_STATE_UNKNOWN',
         node: node.id,
-        message: `could not determine the following for ${node.id}: ${dark.join('; ')}`,
+        message: `could not determine the following for ${node.id}: ${unknowns.join('; ')}`,
         remedy:
           "Fix the reported error. If access was denied, grant the missing privilege to rollgate's database user.",
       },
@@ -30,26 +33,27 @@ export function nodeRefusals(
   return [
     ...servingRefusals(node),
     ...syncRefusals(input, group, node),
-    ...(changes ? stopRefusals(input, node) : []),
+    ...(willStop ? stopRefusals(input, node) : []),
   ];
 }
 
 export function unreachableRefusal(node: NodeView): Refusal | undefined {
   if (!whyUnreachable(node)) return undefined;
-  const why = node.reachable.kind === 'unknown' ? `: ${node.reachable.reason}` : '';
+  const reason = node.reachable.kind === 'unknown' ? `: ${node.reachable.reason}` : '';
   return {
     code: 'NODE_UNREACHABLE',
     node: node.id,
-    message: `${node.id} (${node.address}) is unreachable${why}`,
+    message: `${node.id} (${node.address}) is unreachable${reason}`,
     remedy: `Check that ${node.id} is running, that the worker can reach it, and that the credentials are correct.`,
   };
 }
 
 /**
- * Every fact that a gate of the run will ask for: better refused now than held with a node out of service, or
- * between promotion and release.
+ * Lists the values that the run's gates need but that could not be observed. Refusing the plan is safer than
+ * blocking later, when a node is out of service or clients are paused. Special-purpose replicas (`aside`)
+ * need fewer values.
  */
-function darkFacts(group: GroupView, node: NodeView, changes: boolean): string[] {
+function unknownFacts(group: GroupView, node: NodeView, willStop: boolean): string[] {
   const isPrimary = group.primaries.includes(node.id);
   const facts: (readonly [string, Observed<unknown>])[] = [
     ['role', node.role],
@@ -61,13 +65,13 @@ function darkFacts(group: GroupView, node: NodeView, changes: boolean): string[]
   if (!isPrimary) {
     if (!node.aside) facts.push(['replication state', node.inSync]);
     if (!node.aside?.late) facts.push(['replication lag', node.lag], ['upstream node', node.upstream]);
-    if (changes) facts.push(['open transactions', node.inFlight]);
+    if (willStop) facts.push(['open transactions', node.inFlight]);
   }
-  const dark = unlearned(facts);
-  if (changes && node.stop.verdict === 'unknown') {
-    dark.push(`whether it can be stopped safely (${node.stop.evidence})`);
+  const unknowns = unlearned(facts);
+  if (willStop && node.stop.verdict === 'unknown') {
+    unknowns.push(`whether it can be stopped safely (${node.stop.evidence})`);
   }
-  return dark;
+  return unknowns;
 }
 
 function servingRefusals(node: NodeView): Refusal[] {
@@ -114,7 +118,10 @@ function syncRefusals({ change, view }: PlanInput, group: GroupView, node: NodeV
   return refusals;
 }
 
-/** The system's own word on quorum and redundancy without the node. */
+/**
+ * Checks that stopping the node preserves quorum and redundancy, unless that risk (`window`) was
+ * acknowledged.
+ */
 function stopRefusals({ change }: PlanInput, node: NodeView): Refusal[] {
   const { verdict, evidence, window } = node.stop;
   if (verdict !== 'hold' || (window && change.accept.includes(window.name))) return [];
@@ -133,7 +140,7 @@ function stopRefusals({ change }: PlanInput, node: NodeView): Refusal[] {
   ];
 }
 
-/** The target must be there, and the former version for a rollback. */
+/** Checks that each host has the target version, and the current version for a rollback. */
 export function versionsOnHosts(input: PlanInput, changes: readonly PlanNode[]): readonly Refusal[] {
   const check = (node: NodeId, version: string, purpose: 'upgrade' | 'rollback'): Refusal[] =>
     artifactRefusals(input.artifacts, { node, version, purpose });
@@ -143,17 +150,22 @@ export function versionsOnHosts(input: PlanInput, changes: readonly PlanNode[]):
   ]);
 }
 
-/** A run that installs nothing starts no node but a former primary, around a fence. */
+/**
+ * Checks the installed version for a run that installs nothing. Such a run restarts only a fenced primary.
+ */
 export const installedOfPrimary = (input: PlanInput, changes: readonly PlanNode[]): readonly Refusal[] =>
   seesToPrimary(input.capabilities)
     ? changes.filter((n) => n.role === 'primary').flatMap((n) => installedRefusal(input, n))
     : [];
 
-/** A switchover that is taken back starts the old primary again: with what its host has installed. */
+/**
+ * Checks that the installed version is the running one, because a reverted switchover restarts the old
+ * primary.
+ */
 export function installedRefusal({ installed }: PlanInput, node: PlanNode): Refusal[] {
   const record = installed[node.id];
   if (record && valueOf(record) === node.from) return [];
-  const seen =
+  const problem =
     record?.kind === 'known'
       ? `the installed version recorded on its host is ${record.value ?? 'missing'}`
       : `the installed version could not be determined${record ? `: ${record.reason}` : ''}`;
@@ -162,7 +174,7 @@ export function installedRefusal({ installed }: PlanInput, node: PlanNode): Refu
       code: 'NOT_INSTALLED',
       ...(record?.kind === 'unknown' && { cause: hostUnreadable }),
       node: node.id,
-      message: `${node.id} is running ${node.from}, but ${seen}`,
+      message: `${node.id} is running ${node.from}, but ${problem}`,
       remedy: `Make the installed version match the running version (${node.from}), so that ${node.id} can be restarted without changing versions.`,
     },
   ];

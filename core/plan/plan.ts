@@ -3,15 +3,28 @@ import type { ClusterSpec, FormationStage } from '../spec.js';
 import type { Aside, GroupId, NodeId } from '../view.js';
 import type { Capabilities } from './capabilities.js';
 
+/*
+ * The types of a plan, and of the version rules that planning applies. Plans are stored in the run state and
+ * printed as JSON, so their property names cannot change.
+ */
+
 /**
- * What it costs to undo a step: `free` nothing was changed for clients; `re-roll` the same procedure to the
- * former version; `cut-back` switch back to a copy kept current; `take-out` a new node leaves again;
- * `restore` from a backup; `none` not at all.
+ * How a step is rolled back.
+ * - `free`: Only cleanup is needed, because nothing changed for clients.
+ * - `re-roll`: The procedure is repeated with the previous version.
+ * - `cut-back`: The run switches back to a copy that was kept up to date.
+ * - `take-out`: The new node is removed.
+ * - `restore`: A backup must be restored.
+ * - `none`: The step is irreversible.
  */
 export type Reversibility = 'free' | 're-roll' | 'cut-back' | 'take-out' | 'restore' | 'none';
 
 export type StepId = string;
 
+/**
+ * The operation of a step. `replace` upgrades a node in place, `switch` changes the feature level, `change`
+ * moves a node to new storage, `return` switches back to the original primary, and `accept` finalizes.
+ */
 export type StepAction =
   | { readonly kind: 'prepare' }
   | { readonly kind: 'replace'; readonly node: NodeId; readonly from: string; readonly to: string }
@@ -27,7 +40,7 @@ export type StepAction =
       readonly from: string;
       readonly to: string;
       readonly how: SwitchKind;
-      /** by-last-node: the node whose replacement raises the feature level. */
+      /** For `by-last-node`, the node whose upgrade raises the feature level. */
       readonly last?: NodeId;
     }
   /** One command changes the feature level of all nodes. */
@@ -39,8 +52,9 @@ export type StepAction =
   | { readonly kind: 'finish' };
 
 /**
- * `by-last-node`: the system raises the feature level by itself when its last node changes; `lower`: it is told to go to a
- * lower level before its nodes do; `cancel`: a downgrade under way is withdrawn.
+ * How a rolling upgrade changes the feature level: automatically when the last node is upgraded
+ * (`by-last-node`), by lowering it before the nodes are downgraded (`lower`), or by canceling a downgrade
+ * (`cancel`).
  */
 export type SwitchKind = 'by-last-node' | 'lower' | 'cancel';
 
@@ -64,30 +78,32 @@ export interface PlanStep {
   readonly effects: readonly string[];
 }
 
+/** A failed check that prevents a run from starting. */
 export interface Refusal {
   readonly code: string;
   readonly node?: NodeId;
   readonly message: string;
   readonly remedy: string;
-  /** The name under which the spec may accept it, where it can be accepted. */
+  /** The risk name for `--accept`, if the failed check can be acknowledged. */
   readonly acceptAs?: string;
   /** Distinguishes the cases of one code, so that programs need not match the message. */
   readonly cause?: string;
 }
 
+/** A node in a plan, with its current (`from`) and target (`to`) versions. */
 export interface PlanNode {
   readonly id: NodeId;
   readonly group: GroupId;
   readonly role: string;
   readonly from: string;
   readonly to: string;
-  /** The feature level that the node is on, in the plan of a version switch. */
+  /** In a version switch, the node's current feature level. */
   readonly level?: string;
-  /** In the plan of a growth. */
+  /** In a cluster growth, whether the node is added, rebuilt or already a member. */
   readonly joins?: 'add' | 'rebuild' | 'no';
-  /** What the node serves from, in the plan of a change of storage. */
+  /** In a storage change, the node's current storage. */
   readonly storage?: string;
-  /** Absent: it is a replica like others, or the primary. */
+  /** Set for a special-purpose replica, which is never promoted. */
   readonly aside?: Aside;
 }
 
@@ -179,11 +195,14 @@ export interface PipelinePlan {
 
 export type { ArtifactReport } from '../ports/node/software.js';
 
-/** Version paths are data: one row a rule, each with its reason and source. */
+/**
+ * A rule that marks releases as bad or requires an intermediate version (`via`). `source` cites the upstream
+ * documentation.
+ */
 export type VersionRow =
   | {
       readonly kind: 'known-bad';
-      /** Inclusive bounds. */
+      /** The first affected version. Both `from` and `to` are inclusive. */
       readonly from: string;
       readonly to: string;
       readonly reason: string;
@@ -191,7 +210,7 @@ export type VersionRow =
     }
   | {
       readonly kind: 'waypoint';
-      /** Applies to nodes on a version in [from, below) that go to `series`. */
+      /** The rule applies to upgrades from a version in [from, below) to `series`. */
       readonly from: string;
       readonly below: string;
       readonly series: string;
@@ -201,15 +220,21 @@ export type VersionRow =
     };
 
 export interface VersionRules {
-  /** How many leading components of a version name its series (PostgreSQL 1: `17`; etcd 2: `3.5`). */
+  /**
+   * The number of version components that identify a release series: 1 for PostgreSQL (`17`), 2 for etcd
+   * (`3.5`).
+   */
   readonly seriesDepth: number;
-  /** Whether a rolling upgrade may go to the next series or must stay in its own. */
+  /** Whether a rolling upgrade must stay within its series or can move to the next one. */
   readonly step: 'same-series' | 'adjacent-series';
-  /** Whether an earlier release runs on data that a later one has used. Absent: unknown, which plans say. */
+  /**
+   * Whether an older release can run on data written by a newer one. If omitted, plans report this as
+   * unknown.
+   */
   readonly reversible?: 'always' | 'within-series' | 'never';
-  /** All series in their order, where one was left out; absent: the next one has the next number. */
+  /** All series in order. Set this field if the series are not numbered consecutively. */
   readonly order?: readonly string[];
-  /** Said when the target is out of reach. */
+  /** The failed check to report if `step` does not allow the target. */
   readonly beyond: {
     readonly code: string;
     readonly reason: string;
@@ -217,20 +242,19 @@ export interface VersionRules {
     readonly source: string;
   };
   readonly rows: readonly VersionRow[];
-  /** The day (ISO 8601) up to which the project's own notes are in `rows`, and where the later ones are; absent: nobody has said. */
+  /** The date (ISO 8601) on which `rows` was last updated, and where to find later upstream release notes. */
   readonly asOf?: { readonly day: string; readonly notes: string };
   /**
-   * Series → the feature levels that its releases understand, where a command changes the level and not the last node;
-   * absent: nobody has said.
+   * The feature levels that each series is known to support, for systems that change the level by command.
    */
   readonly understands?: Readonly<Record<string, readonly string[]>>;
-  /** The nodes agree on a feature level, which is the series of their version; absent: they have none. */
+  /** Set if the nodes agree on a feature level that equals the series of their version, as in etcd. */
   readonly levels?: {
-    /** Whether the system has a way down to the feature level before, so that a switch can be undone. */
+    /** Whether the feature level can be lowered again for a rollback. */
     readonly lowered: 'by-command' | 'never';
-    /** The lowest version that knows the way down to the series before its own. */
+    /** The first version that supports a downgrade to the previous series. */
     readonly lowerFrom: string;
-    /** Whether a new member on the lower version may join while the feature level is being downgraded; absent: it may not. */
+    /** Whether a new member on the older version can join during a downgrade. The default is `false`. */
     readonly joinsWhileDowngrading?: boolean;
     readonly source: string;
   };

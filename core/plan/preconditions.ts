@@ -6,7 +6,10 @@ import type { PlanNode, PlanStep, Refusal } from './plan.js';
 import { obstacleRefusals, probeRefusals, unknownStepRefusals } from './refusals.js';
 import { notUnderstoodRefusals } from './understands.js';
 
-/** Every reason why a run that changes something must not start (R-PLAN 2). */
+/**
+ * Runs the plan checks of an upgrade or version switch and returns all that fail (the refusals). See R-PLAN 2
+ * in test/RULES.md.
+ */
 export function refusalsOf(
   input: PlanInput,
   changes: readonly PlanNode[],
@@ -14,7 +17,7 @@ export function refusalsOf(
 ): readonly Refusal[] {
   return [
     ...membershipRefusals(input),
-    // Nodes that are on the target are taken down too, where all are restarted.
+    // With `restart`, the nodes that already run the target version are stopped too.
     ...stateRefusals(input, input.change.restart === true ? planNodes(input) : changes),
     ...versionRefusals(input, changes),
     ...(isByCaller(input.change) ? installedOfPrimary : versionsOnHosts)(input, changes),
@@ -25,8 +28,8 @@ export function refusalsOf(
 }
 
 /**
- * Why "every node is on the target" cannot be said: a member that has not answered, or an answer from somebody
- * else. What is wrong with the cluster otherwise is no reason to refuse doing nothing.
+ * Returns the failed checks that prevent a "nothing to do" verdict, namely unreachable and foreign nodes.
+ * Other health problems do not matter to a run that changes nothing.
  */
 export function refusalsOfDone(input: PlanInput): readonly Refusal[] {
   return [
@@ -36,14 +39,15 @@ export function refusalsOfDone(input: PlanInput): readonly Refusal[] {
   ];
 }
 
-/** What is wrong with the cluster itself, whatever the target. */
+/** Checks the health of the cluster, independently of the target version. */
 export function stateRefusals(input: PlanInput, changes: readonly PlanNode[]): readonly Refusal[] {
-  // The remedies of the others would make a second primary, or a replica that is there already.
+  // If nodes are in the wrong group, the other checks would advise creating a second primary or a duplicate
+  // replica.
   const misplaced = input.view.obstacles.filter((o) => o.code === wrongGroup);
   if (misplaced.length > 0) return obstacleRefusals(misplaced, []);
   const isChanged = (id: NodeId): boolean => changes.some((c) => c.id === id);
   return [
-    // They name causes; what follows may be their consequence.
+    // List the blockers first, because they may be the cause of the other failed checks.
     ...obstacleRefusals(input.view.obstacles, input.change.accept),
     ...input.view.groups.flatMap((group) => [
       ...groupRefusals(input, group, changes),
@@ -52,7 +56,7 @@ export function stateRefusals(input: PlanInput, changes: readonly PlanNode[]): r
   ];
 }
 
-/** The cluster file and the observation must speak of the same nodes. */
+/** Checks that the cluster file lists exactly the observed nodes. */
 export function membershipRefusals({ cluster, view }: PlanInput): Refusal[] {
   const missing = cluster.nodes.filter((n) => !findNode(view, n.id));
   const surplus = nodesOf(view).filter((n) => !cluster.nodes.some((declared) => declared.id === n.id));
@@ -72,9 +76,7 @@ export function membershipRefusals({ cluster, view }: PlanInput): Refusal[] {
   ];
 }
 
-/**
- * A step of a node that is on the target by now is known: the spec of a run that is started again stays valid.
- */
+/** Rejects approvals of unknown steps. Completed steps count as known, so that the spec can be run again. */
 function approvalRefusals(input: PlanInput, steps: readonly PlanStep[]): Refusal[] {
   const { change, cluster, view, rules } = input;
   const known = new Set([

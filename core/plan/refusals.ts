@@ -6,29 +6,32 @@ import { orAccept } from './input.js';
 import type { ArtifactReport, Refusal } from './plan.js';
 import { stepName } from './step-name.js';
 
-/* Why a run of whatever kind is refused: upgrades, formations and migrations share these. */
+/*
+ * Plan checks that several kinds of run share. A refusal is a failed check, so an empty result means success.
+ */
 
-/** For messages: what could not be learned, with the reason; what has the same one stands together. */
+/** Formats the labels of the unknown values for a message, grouped by the reason that they are unknown. */
 export function unlearned(facts: readonly (readonly [string, Observed<unknown>])[]): string[] {
   const byReason = new Map<string, string[]>();
-  for (const [what, fact] of facts) {
-    if (fact.kind === 'unknown') byReason.set(fact.reason, [...(byReason.get(fact.reason) ?? []), what]);
+  for (const [label, fact] of facts) {
+    if (fact.kind === 'unknown') byReason.set(fact.reason, [...(byReason.get(fact.reason) ?? []), label]);
   }
-  return [...byReason].map(([reason, all]) => `${all.join(', ')} (${reason})`);
+  return [...byReason].map(([reason, labels]) => `${labels.join(', ')} (${reason})`);
 }
 
-/** A version must be on the host of a node as the cluster file declares it. */
+/** Checks that a version is available on a node's host and matches the cluster file. */
 export function artifactRefusals(
   artifacts: readonly ArtifactReport[],
   { node, version, purpose }: { node: NodeId; version: string; purpose: 'upgrade' | 'rollback' },
 ): Refusal[] {
   const state = artifacts.find((a) => a.node === node && a.version === version)?.state;
   if (state?.kind === 'ok') return [];
-  const { code, seen, remedy } = problemOf(state, node, version);
-  const noWayBack = purpose === 'rollback' && ['absent', 'missing', 'undeclared'].includes(state?.kind ?? '');
+  const { code, seen, remedy } = describeProblem(state, node, version);
+  const blocksRollback =
+    purpose === 'rollback' && ['absent', 'missing', 'undeclared'].includes(state?.kind ?? '');
   return [
     {
-      code: noWayBack ? 'NO_WAY_BACK' : code,
+      code: blocksRollback ? 'NO_WAY_BACK' : code,
       node,
       message: `cannot use version ${version} on ${node}: ${seen}`,
       remedy: `${remedy}${purpose === 'rollback' ? ` Version ${version} is required for a rollback.` : ''}`,
@@ -36,7 +39,7 @@ export function artifactRefusals(
   ];
 }
 
-function problemOf(
+function describeProblem(
   state: Exclude<ArtifactReport['state'], { kind: 'ok' }> | undefined,
   node: NodeId,
   version: string,
@@ -77,7 +80,7 @@ function problemOf(
   }
 }
 
-/** Whatever forbids the run, and was not accepted by name. */
+/** Converts the unacknowledged blockers to failed checks. */
 export const obstacleRefusals = (obstacles: readonly Obstacle[], accepted: readonly string[]): Refusal[] =>
   distinctObstacles(obstacles)
     .filter((o) => o.acceptAs === undefined || !accepted.includes(o.acceptAs))
@@ -101,7 +104,7 @@ export function withoutEchoesOfRights(refusals: readonly Refusal[]): Refusal[] {
   return refusals.filter((r) => !(denied.has(r.node) && isInconclusive(r)));
 }
 
-/** A node that joins brings no data: what its directory holds may be somebody's. */
+/** Requires a joining node's data directory to be empty, so that no existing data is overwritten. */
 export function notEmptyRefusals(node: NodeId, empty: Observed<boolean> | undefined): Refusal[] {
   if (empty && valueOf(empty) === true) return [];
   const isUnread = empty?.kind === 'unknown';
@@ -120,13 +123,13 @@ export function notEmptyRefusals(node: NodeId, empty: Observed<boolean> | undefi
   ];
 }
 
-/** A run that is to be proven must be able to prove. */
+/** Checks that the system supports the write probe if the probe is enabled. */
 export function probeRefusals(
-  wanted: boolean,
+  enabled: boolean,
   system: string,
   capabilities: { readonly probe?: boolean },
 ): Refusal[] {
-  if (!wanted || capabilities.probe === true) return [];
+  if (!enabled || capabilities.probe === true) return [];
   return [
     {
       code: 'PROBE_UNSUPPORTED',
@@ -136,7 +139,7 @@ export function probeRefusals(
   ];
 }
 
-/** Steps for which the spec wants an approval, and which the plan does not have. */
+/** Rejects the entries of `approvals.before` that name no step of the plan. */
 export const unknownStepRefusals = (before: readonly string[], known: ReadonlySet<string>): Refusal[] =>
   before
     .filter((name) => !known.has(name))
@@ -146,15 +149,15 @@ export const unknownStepRefusals = (before: readonly string[], known: ReadonlySe
       remedy: `Remove the entry from approvals.before, or use one of these steps: ${[...known].map(stepName).join(', ')}.`,
     }));
 
-/** @param what is done for one replication group alone */
-export function severalGroupsRefusals(cluster: ClusterSpec, what: string, remedy: string): Refusal[] {
+/** Rejects a cluster with several replication groups for an operation that supports only one. */
+export function severalGroupsRefusals(cluster: ClusterSpec, operation: string, remedy: string): Refusal[] {
   const groups = groupsIn(cluster);
   if (groups.length < 2) return [];
-  const message = `${what} supports only one replication group, but ${cluster.name} has several (${groups.join(', ')})`;
+  const message = `${operation} supports only one replication group, but ${cluster.name} has several (${groups.join(', ')})`;
   return [{ code: 'SEVERAL_GROUPS', message, remedy }];
 }
 
-/** Names that a command gives, and the cluster file has not. */
+/** Rejects node names that the cluster file does not define. */
 export const unknownNodeRefusals = ({ name, nodes }: ClusterSpec, named: readonly NodeId[]): Refusal[] =>
   named
     .filter((node) => !nodes.some((n) => n.id === node))

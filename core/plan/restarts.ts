@@ -6,23 +6,26 @@ import type { PlanStep } from './plan.js';
 import { approved, type Draft, switchOver, windowEffects } from './steps.js';
 
 /**
- * The proof that each node comes up from what lies on its disk (R-PROOF 3): one at a time, the primary last.
- * @param group with the nodes that it has by then, and the primary of now
- * @param isMoved whether a step before has moved the primary, to a node that no plan can name
+ * Returns the plan steps that restart every node of a group, one at a time with the primary last, to verify
+ * that each one starts from its on-disk state. See R-PROOF 3 in test/RULES.md.
+ * @param group The group with the nodes that it will have by then, and with its current primary.
+ * @param hasSwitched Whether an earlier step switches over, so that the plan cannot know the primary.
  */
-export function restartSteps(input: PlanInput, group: GroupView, isMoved: boolean): Draft[] {
-  const [home = ''] = group.primaries;
+export function restartSteps(input: PlanInput, group: GroupView, hasSwitched: boolean): Draft[] {
+  const [primary = ''] = group.primaries;
   const isFenced = input.capabilities.switchover === 'fence';
-  const { action, gates, effects } = switchOver(input, group, home);
-  const there: Draft = {
+  const { action, gates, effects } = switchOver(input, group, primary);
+  const switchover: Draft = {
     id: `restart-primary/${group.id}`,
     title: 'Switch over to restart the primary',
     action,
     gates,
     reversibility: 'free',
     effects: [
-      ...(isMoved
-        ? [`performs a second switchover${group.nodes.some((n) => n.id === home) ? `, back to ${home}` : ''}`]
+      ...(hasSwitched
+        ? [
+            `performs a second switchover${group.nodes.some((n) => n.id === primary) ? `, back to ${primary}` : ''}`,
+          ]
         : effects),
       isFenced
         ? 'restarts the previous primary as part of the switchover'
@@ -31,16 +34,21 @@ export function restartSteps(input: PlanInput, group: GroupView, isMoved: boolea
   };
   const restarts = (ids: readonly NodeId[]): Draft[] => ids.map((id) => restartStep(input, group, id));
   const ids = group.nodes.map((n) => n.id);
-  if (isMoved) return [...restarts(ids), there];
-  const back: Draft = {
+  if (hasSwitched) return [...restarts(ids), switchover];
+  const failback: Draft = {
     id: `return/${group.id}`,
-    title: `Switch back to ${home}`,
+    title: `Switch back to ${primary}`,
     gates,
     reversibility: 'free',
-    action: { kind: 'return', node: home },
-    effects: [`switches over to ${home}, the original primary, without requiring another approval`],
+    action: { kind: 'return', node: primary },
+    effects: [`switches over to ${primary}, the original primary, without requiring another approval`],
   };
-  return [...restarts(ids.filter((id) => id !== home)), there, ...restarts(isFenced ? [] : [home]), back];
+  return [
+    ...restarts(ids.filter((id) => id !== primary)),
+    switchover,
+    ...restarts(isFenced ? [] : [primary]),
+    failback,
+  ];
 }
 
 export const restartStep = (input: PlanInput, group: GroupView, node: NodeId): Draft => ({
@@ -56,21 +64,25 @@ export const restartStep = (input: PlanInput, group: GroupView, node: NodeId): D
   ],
 });
 
-/** The group as it will be with these nodes: one that is not there yet is taken for a replica like the others. */
+/**
+ * Returns the expected view of a group with the given nodes. A node that has not joined yet is modeled as a
+ * replica.
+ */
 export function withNodes(group: GroupView, ids: readonly NodeId[]): GroupView {
-  const like = group.nodes.find((n) => group.primaries.includes(n.id));
-  const coming = (id: NodeId): NodeView[] => (like ? [{ ...like, id, role: known('replica') }] : []);
-  return { ...group, nodes: ids.flatMap((id) => group.nodes.find((n) => n.id === id) ?? coming(id)) };
+  const template = group.nodes.find((n) => group.primaries.includes(n.id));
+  const newReplica = (id: NodeId): NodeView[] =>
+    template ? [{ ...template, id, role: known('replica') }] : [];
+  return { ...group, nodes: ids.flatMap((id) => group.nodes.find((n) => n.id === id) ?? newReplica(id)) };
 }
 
 /**
- * The steps of an upgrade, with that proof before the last one where it is asked for.
- * @param groups with the nodes that they have by then
+ * Inserts the restart steps before the last step of an upgrade, if the spec sets `restart`.
+ * @param groups The groups with the nodes that they will have by then.
  */
 export function withRestarts(input: PlanInput, steps: PlanStep[], groups: readonly GroupView[]): PlanStep[] {
   if (input.change.restart !== true) return steps;
-  const isMoved = ({ id }: GroupView): boolean =>
+  const hasSwitched = ({ id }: GroupView): boolean =>
     steps.some((s) => s.action.kind === 'switchover' && s.action.group === id);
-  const restarts = groups.flatMap((group) => restartSteps(input, group, isMoved(group)));
+  const restarts = groups.flatMap((group) => restartSteps(input, group, hasSwitched(group)));
   return approved(input, [...steps.slice(0, -1), ...restarts, ...steps.slice(-1)]);
 }

@@ -2,7 +2,10 @@ import type { PlanInput } from './input.js';
 import type { Plan, PlanNode, PlanStep, Refusal } from './plan.js';
 import { compareVersions, series } from './version-path.js';
 
-/** Whether the former versions can run on the data after these changes, according to the system's rules. */
+/**
+ * Determines from the system's version rules whether the previous versions can run on the upgraded data.
+ * Returns `undefined` if they can, so that a rollback is possible.
+ */
 export function rollbackOf({ rules }: PlanInput, changes: readonly PlanNode[]): Plan['rollback'] {
   if (rules.reversible === undefined) return 'unknown';
   const crossesSeries = changes.some(({ from, to }) => series(from, rules) !== series(to, rules));
@@ -11,11 +14,11 @@ export function rollbackOf({ rules }: PlanInput, changes: readonly PlanNode[]): 
   return isReversible ? undefined : 'impossible';
 }
 
-/** Mark the upgrade of each node as irreversible, which makes the first one the point of no return. */
+/** Marks the upgrade of each node as irreversible, which makes the first one the point of no return. */
 export const asIrreversible = (steps: readonly PlanStep[]): PlanStep[] =>
   steps.map((step) => (step.action.kind === 'replace' ? { ...step, reversibility: 'none' } : step));
 
-/** A downgrade is the rollback of an earlier upgrade, so an irreversible step cannot be taken downwards. */
+/** Rejects a downgrade that would undo an irreversible upgrade. */
 export const irreversibleRefusals = (input: PlanInput, changes: readonly PlanNode[]): Refusal[] =>
   changes
     .filter((node) => input.change.downgrade === true && rollbackOf(input, [node]) === 'impossible')

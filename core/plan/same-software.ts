@@ -7,35 +7,39 @@ import type { PlanNode, PlanStep, Refusal } from './plan.js';
 import { membershipRefusals } from './preconditions.js';
 import { probeRefusals, unknownStepRefusals } from './refusals.js';
 
-/* What the plans of a growth and of a change of storage share: every node keeps its version, and is restarted at the end. */
+/*
+ * Planning helpers for cluster growth and storage changes, which change no version and finish by restarting
+ * nodes.
+ */
 
-/** What the primary runs; empty: that is not known. */
+/** Returns the primary's version, or an empty string if it is unknown. */
 export function versionOfPrimary(view: ClusterView): string {
   const primary = nodesOf(view).find((n) => valueOf(n.role) === 'primary');
   return (primary && valueOf(primary.version)) ?? '';
 }
 
 /**
- * @param found what the system says against the change itself
- * @param counts whether an obstacle of the observation is still there when nodes are restarted
+ * Builds a planner input whose target is the version that the primary already runs.
+ * @param blockers The blockers from the preflight checks of the change itself.
+ * @param applies Returns whether an observed blocker will still apply when the nodes are restarted.
  */
 export function sameSoftware(
   facts: PlanFacts,
   settings: RunSettings,
-  found: readonly Obstacle[],
-  counts: (obstacle: Obstacle) => boolean,
+  blockers: readonly Obstacle[],
+  applies: (obstacle: Obstacle) => boolean,
 ): PlanInput {
   const { view, capabilities, rehearsed = [] } = facts;
   return {
     ...facts,
-    view: { ...view, obstacles: [...[...view.obstacles, ...rehearsed].filter(counts), ...found] },
+    view: { ...view, obstacles: [...[...view.obstacles, ...rehearsed].filter(applies), ...blockers] },
     change: { ...settings, to: versionOfPrimary(view), switch: { approval: false, burnIn: 0 } },
-    // No data is overwritten that a backup could bring back. Copies are made, so they are compared at the end too.
+    // No data is overwritten, so no backup is needed. Data is copied, so it is also compared at the end.
     capabilities: { ...capabilities, backup: false, compare: comparesCopies(capabilities) },
   };
 }
 
-/** Why these nodes could not all be restarted as they are, or the run not be proven. */
+/** Returns the failed checks for the final restarts, the write probe and the approvals. */
 export function proofRefusals(
   input: PlanInput,
   nodes: readonly PlanNode[],
@@ -50,27 +54,32 @@ export function proofRefusals(
     message: `the nodes run different versions (${versions.join(', ')}), so switching over and back is not safe`,
     remedy: 'Upgrade all nodes to the same version first: `rollgate upgrade FILE --to VERSION`',
   };
-  const immovable = {
+  const noSwitchover = {
     code: 'SWITCHOVER_UNSUPPORTED',
     message: `the primary must be restarted, but switchover is not supported for ${view.system}`,
     remedy: 'Implement switchover in the adapter.',
   };
-  // A document stays valid when the step of a node has been taken.
-  const ofNodes = nodes.flatMap(({ id }) => ['add', 'rebuild', 'change'].map((what) => `${what}/${id}`));
+  // Allow approvals of completed node steps, so that the document can be run again.
+  const nodeSteps = nodes.flatMap(({ id }) =>
+    ['add', 'rebuild', 'change'].map((action) => `${action}/${id}`),
+  );
   return [
     ...membershipRefusals(input),
     ...(movesPrimary && versions.length > 1 ? [mixed] : []),
-    ...(movesPrimary && capabilities.switchover === undefined ? [immovable] : []),
+    ...(movesPrimary && capabilities.switchover === undefined ? [noSwitchover] : []),
     ...running.flatMap((n) => installedRefusal(input, n)),
     ...probeRefusals(change.probe.enabled, view.system, capabilities),
     ...unknownStepRefusals(
-      change.approvals.before.filter((name) => !ofNodes.includes(name)),
+      change.approvals.before.filter((name) => !nodeSteps.includes(name)),
       new Set(['start', ...(movesPrimary ? ['switchover'] : []), ...steps.map((s) => s.id)]),
     ),
   ];
 }
 
-/** The probe finds the primary by itself, and so says nothing of clients that do not. */
+/**
+ * Warns about clients that connect directly to the primary. The write probe fails over automatically, so it
+ * does not measure their downtime.
+ */
 export const clientNotes = ({ cluster, view, capabilities }: PlanInput): string[] =>
   routersOf(cluster).length > 0 || capabilities.switchover === 'transfer'
     ? []

@@ -26,7 +26,13 @@ import type { Plan, PlanStep, SwitchKind } from './plan.js';
 import { understoodLevels } from './understands.js';
 import { compareVersions, runsLater, series } from './version-path.js';
 
-/** The steps of a rolling upgrade, in order, as they look from here. */
+/*
+ * Builds the plan steps of a rolling upgrade, several of which other kinds of run reuse. A step lists its
+ * gates (health conditions) and describes its actions (`effects`) for the operator. The workflow selects the
+ * actual steps from fresh observations; see `kinds/rolling-upgrade/next-step.ts`.
+ */
+
+/** Returns the expected steps of a rolling upgrade, in order. */
 export function stepsOf(input: PlanInput): PlanStep[] {
   return approved(input, [
     prepare(input),
@@ -35,7 +41,7 @@ export function stepsOf(input: PlanInput): PlanStep[] {
   ]);
 }
 
-/** The steps, each with whether it waits for an approval. */
+/** Marks the steps that require approval. */
 export function approved(input: PlanInput, steps: readonly Draft[]): PlanStep[] {
   const { before } = input.change.approvals;
   return steps.map((step, i) => ({
@@ -48,6 +54,7 @@ export function approved(input: PlanInput, steps: readonly Draft[]): PlanStep[] 
   }));
 }
 
+/** A step before {@link withApprovals} has determined whether it requires approval. */
 export type Draft = Omit<PlanStep, 'approval'>;
 
 /** The fields that the first and last steps have in every kind of run. */
@@ -74,7 +81,10 @@ export function probeEffect({ enabled, writers, interval }: RunSettings['probe']
   return `starts the write probe (${clients}, write interval ${duration(interval)})`;
 }
 
-/** @param triesCanary whether the run stops nodes that serve today, so that a canary is tried first */
+/**
+ * Returns the first step. Set `triesCanary` if the run stops serving nodes, so that replication is verified
+ * first.
+ */
 export function prepare({ change, capabilities }: PlanInput, triesCanary = true): Draft {
   return {
     ...prepareStep,
@@ -108,7 +118,7 @@ export function finish(input: PlanInput): Draft {
   };
 }
 
-/** The effects with which every run on a living cluster ends. */
+/** Describes the final actions of every run on an existing cluster. */
 export const closing = ({ change }: PlanInput): string[] => [
   ...(change.probe.enabled
     ? ['stops the write probe and fails the run if any acknowledged write is missing']
@@ -130,68 +140,73 @@ function groupSteps(input: PlanInput, group: GroupView): Draft[] {
     ...order.flatMap((id, i) => {
       const last = i === order.length - 1;
       const switchover = group.primaries.includes(id);
-      const raised = last && raises(input, group, id);
-      // A feature level that was cleared is up on every node when the last one is done.
+      const raised = last && raisesLevel(input, group, id);
+      // If the feature level changes, every node must report the new level after the last node is done.
       const active = last && (raised || before !== undefined) ? level : undefined;
       return [
         ...(switchover ? [switchOver(input, group, id)] : []),
         ...(raised ? [switchByLastNode(input, group, id)] : []),
-        replaceReplica(input, group, id, active),
+        upgradeStep(input, group, id, active),
       ];
     }),
   ];
 }
 
-/** Whether the last node raises the feature level: only if its own version brings an earlier one. */
-const raises = ({ change, rules }: PlanInput, group: GroupView, last: NodeId): boolean =>
+/** Whether upgrading the last node raises the feature level, which requires that it runs an older series. */
+const raisesLevel = ({ change, rules }: PlanInput, group: GroupView, last: NodeId): boolean =>
   rules.levels !== undefined &&
   switchByLast(group, last, { [last]: change.to }, series(change.to, rules)) !== undefined;
 
 /**
- * The feature levels that the former versions and the target bring; `undefined`: all are on that of the
- * target. A downgrade that another run has half done counts: each node must still be asked for its own level.
+ * Returns the feature levels of the oldest running version and of the target, or `undefined` if no level
+ * changes. A partial downgrade by another run counts as a change, because each node's level must still be
+ * checked.
  */
 export function levelsOf({ change, rules, view }: PlanInput): Plan['levels'] {
   if (!rules.levels) return undefined;
   const to = series(change.to, rules);
   const versions = view.groups.flatMap((g) => g.nodes.flatMap((n) => valueOf(n.version) ?? []));
-  const brought = versions.map((version) => series(version, rules)).sort(compareVersions);
+  const runningLevels = versions.map((version) => series(version, rules)).sort(compareVersions);
   const active = view.groups.map(activeLevel);
   const downgrade = view.groups.map((g) => g.featureLevel && valueOf(g.featureLevel.downgrade));
-  const concerned =
+  const changesLevel =
     downgrade.some((level) => level !== undefined) ||
-    [...brought, ...active].some((level) => level !== undefined && level !== to);
-  const [from] = brought;
-  return concerned && from !== undefined ? { from, to } : undefined;
+    [...runningLevels, ...active].some((level) => level !== undefined && level !== to);
+  const [from] = runningLevels;
+  return changesLevel && from !== undefined ? { from, to } : undefined;
 }
 
-/** The system raises the feature level when this node changes: whoever may say no must say it before. */
+/**
+ * Returns the checks and approval that precede the last node, whose upgrade raises the feature level
+ * automatically.
+ */
 export function switchByLastNode(input: PlanInput, group: GroupView, last: NodeId): Draft {
   const { change, rules, capabilities } = input;
   const from = activeLevel(group) ?? notLearned;
   const to = series(change.to, rules);
-  const back = rules.levels?.lowered === 'by-command';
+  const isReversible = rules.levels?.lowered === 'by-command';
   const { burnIn } = change.switch;
   return {
     id: switchStepId('by-last-node', group.id),
     title: `Allow the feature level to rise from ${from} to ${to}`,
     action: { kind: 'switch', group: group.id, from, to, how: 'by-last-node', last },
-    reversibility: back ? 're-roll' : 'none',
-    gates: switchNames(input, group, { how: 'by-last-node', from, to, last }),
+    reversibility: isReversible ? 're-roll' : 'none',
+    gates: switchGateNames(input, group, { how: 'by-last-node', from, to, last }),
     effects: [
       `runs the final checks before ${last}, the last node, is upgraded; ${input.view.system} then raises the feature level automatically`,
       ...savingEffects(capabilities),
       ...(burnIn > 0 ? [`requires all nodes to stay healthy for ${duration(burnIn)} (burn-in)`] : []),
-      back
+      isReversible
         ? `can still be rolled back after ${last} is upgraded, using ${input.view.system}'s downgrade procedure to return to ${from}`
         : `cannot be rolled back after ${last} is upgraded`,
     ],
   };
 }
 
+/** Returns the step that lowers the feature level or cancels a downgrade before any node changes. */
 export function switchFirst(input: PlanInput, group: GroupView, how: SwitchKind): Draft {
   const { change, rules, capabilities } = input;
-  // A feature level that is to be lowered may still be on its way up.
+  // Derive the level to lower from the versions, because the reported level may not have risen yet.
   const from = (how === 'lower' ? levelsOf(input)?.from : activeLevel(group)) ?? notLearned;
   const to = series(change.to, rules);
   return {
@@ -202,7 +217,7 @@ export function switchFirst(input: PlanInput, group: GroupView, how: SwitchKind)
         : `Downgrade the feature level from ${from} to ${to}`,
     action: { kind: 'switch', group: group.id, from, to, how },
     reversibility: 're-roll',
-    gates: switchNames(input, group, { how, from, to, last: undefined }),
+    gates: switchGateNames(input, group, { how, from, to, last: undefined }),
     effects: [
       ...savingEffects(capabilities),
       how === 'cancel'
@@ -212,7 +227,7 @@ export function switchFirst(input: PlanInput, group: GroupView, how: SwitchKind)
   };
 }
 
-const switchNames = (
+const switchGateNames = (
   input: PlanInput,
   group: GroupView,
   step: Pick<Parameters<typeof switchGates>[0], 'how' | 'from' | 'to' | 'last'>,
@@ -231,16 +246,16 @@ const switchNames = (
     ),
   );
 
-function replaceReplica(input: PlanInput, group: GroupView, node: NodeId, active: string | undefined): Draft {
+function upgradeStep(input: PlanInput, group: GroupView, node: NodeId, active: string | undefined): Draft {
   const { change, capabilities } = input;
   const byCaller = isByCaller(change);
   const { to } = change;
-  const seen = group.nodes.find((n) => n.id === node);
-  const from = reportedVersion(seen) ?? notLearned;
-  const late = seen?.aside?.late === true;
+  const observed = group.nodes.find((n) => n.id === node);
+  const from = reportedVersion(observed) ?? notLearned;
+  const isDelayed = observed?.aside?.late === true;
   const level = series(to, input.rules);
   // An older binary cannot open data at a higher feature level, so the node must lower its level first.
-  const lowersLevel = input.rules.levels !== undefined && runsLater(reportedVersion(seen), level);
+  const lowersLevel = input.rules.levels !== undefined && runsLater(reportedVersion(observed), level);
   const { before, artifact, ...later } = replaceGates(
     {
       node,
@@ -266,12 +281,12 @@ function replaceReplica(input: PlanInput, group: GroupView, node: NodeId, active
       ...windowEffects(input, node),
       drainEffect(input, node),
       ...(capabilities.handsOver ? [`transfers leadership of every consensus group that ${node} leads`] : []),
-      `waits up to ${duration(change.timeouts.drain)} for open transactions to finish${late ? '' : ' and replication lag to reach zero'}`,
+      `waits up to ${duration(change.timeouts.drain)} for open transactions to finish${isDelayed ? '' : ' and replication lag to reach zero'}`,
       byCaller
         ? `waits for the external updater to install ${change.to} on ${node} and run \`rollgate rejoin\``
         : `shuts down ${node} cleanly, verifies and installs ${change.to}, and starts the node`,
       ...(capabilities.attaches ? [`configures ${node} to replicate from the primary`] : []),
-      `waits up to ${duration(change.timeouts.rejoin)} for ${node} to ${late ? 'accept connections' : 'catch up and receive a canary write'}`,
+      `waits up to ${duration(change.timeouts.rejoin)} for ${node} to ${isDelayed ? 'accept connections' : 'catch up and receive a canary write'}`,
       ...routingEffects(input, (routers) => `enables ${node} in ${routers}`),
       `requires ${node} to stay healthy for ${duration(change.soak)} (soak period)`,
     ],
@@ -295,7 +310,7 @@ export function switchOver(input: PlanInput, group: GroupView, from: NodeId): Dr
     effects: [
       ...windowEffects(input, from),
       `verifies replication with a canary write on ${from}`,
-      ...movingEffects(input, group, from, [...candidates].sort().join(', ')),
+      ...switchoverEffects(input, group, from, [...candidates].sort().join(', ')),
       ...(input.capabilities.attaches
         ? ['configures the other nodes to replicate from the new primary']
         : []),
@@ -306,7 +321,7 @@ export function switchOver(input: PlanInput, group: GroupView, from: NodeId): Dr
   };
 }
 
-function movingEffects(
+function switchoverEffects(
   { capabilities, change }: PlanInput,
   group: GroupView,
   from: NodeId,
@@ -348,11 +363,12 @@ export function routingEffects({ cluster }: PlanInput, describe: (routers: strin
 export const drainEffect = (input: PlanInput, node: NodeId): string =>
   routingEffects(input, (routers) => `disables ${node} in ${routers}`)[0] ?? unmanaged;
 
+/** Describes the acknowledged risk of stopping a node and the temporary overrides that it requires. */
 export function windowEffects(input: PlanInput, node: NodeId): string[] {
-  const window = acceptedStop(input, node);
-  if (!window) return [];
+  const risk = acceptedStop(input, node);
+  if (!risk) return [];
   return [
-    `incurs the acknowledged risk ${window.name}`,
-    ...window.borrow.map((b) => `temporarily sets ${b.setting} to "${b.value}" on ${b.node}`),
+    `incurs the acknowledged risk ${risk.name}`,
+    ...risk.borrow.map((b) => `temporarily sets ${b.setting} to "${b.value}" on ${b.node}`),
   ];
 }

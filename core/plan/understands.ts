@@ -4,47 +4,55 @@ import { notLearned, type PlanInput } from './input.js';
 import type { Plan, PlanNode, Refusal } from './plan.js';
 import { series } from './version-path.js';
 
-/** Whether a command sets the feature level of the system: then what a run installs must understand it. */
+/*
+ * Checks that the versions a run installs support the cluster's feature level (the cluster-wide version of
+ * behavior and formats). The stored property `understands` lists the supported levels.
+ */
+
+/** Whether the feature level is set by a command, so that it is independent of the installed versions. */
 export const isCommanded = ({ capabilities }: Pick<PlanInput, 'capabilities'>): boolean =>
   capabilities.versionSwitch?.kind === 'by-command';
 
-/** The feature levels of a version: by the word of a node of the same series, else by the system's table. */
+/**
+ * Returns the levels that a version supports, from a running node of the same series or else from the version
+ * rules. Returns `undefined` if neither has them.
+ */
 function levelsOf(version: string, { view, rules }: PlanInput): readonly string[] | undefined {
-  const told = nodesOf(view).flatMap((n) => {
+  const reported = nodesOf(view).flatMap((n) => {
     const [running, levels] = [valueOf(n.version), n.understands && valueOf(n.understands)];
     const same = running !== undefined && series(running, rules) === series(version, rules);
     return same && levels ? [levels] : [];
   });
-  return told[0] ?? rules.understands?.[series(version, rules)];
+  return reported[0] ?? rules.understands?.[series(version, rules)];
 }
 
-const versionsIn = (input: PlanInput, changes: readonly PlanNode[]): string[] => [
+const usedVersions = (input: PlanInput, changes: readonly PlanNode[]): string[] => [
   ...new Set([input.change.to, ...changes.map((n) => n.from)].filter((v) => v !== notLearned)),
 ];
 
-/** What the gates of a run compare the feature level with, before each node. */
+/** Returns the supported levels of each version, which the run's gates check before each node. */
 export const understoodLevels = (input: PlanInput, changes: readonly PlanNode[]): Plan['understands'] =>
   isCommanded(input)
-    ? Object.fromEntries(versionsIn(input, changes).map((v) => [v, levelsOf(v, input) ?? []]))
+    ? Object.fromEntries(usedVersions(input, changes).map((v) => [v, levelsOf(v, input) ?? []]))
     : undefined;
 
-/** The target, and what a rollback would install, must understand the feature level that each group is on. */
+/** Checks that the target and rollback versions support the current feature level of every group. */
 export function notUnderstoodRefusals(input: PlanInput, changes: readonly PlanNode[]): Refusal[] {
   if (!isCommanded(input) || changes.length === 0) return [];
   const levels = input.view.groups.flatMap((group) => activeLevel(group) ?? []);
   return [...new Set(levels)].flatMap((level) =>
-    versionsIn(input, changes).flatMap((version): Refusal[] => {
-      const known = levelsOf(version, input);
-      if (known?.includes(level)) return [];
-      const what = version === input.change.to ? 'target' : 'rollback';
-      const seen = known
-        ? `does not support it (supported levels: ${known.join(', ') || 'none'})`
+    usedVersions(input, changes).flatMap((version): Refusal[] => {
+      const supported = levelsOf(version, input);
+      if (supported?.includes(level)) return [];
+      const purpose = version === input.change.to ? 'target' : 'rollback';
+      const problem = supported
+        ? `does not support it (supported levels: ${supported.join(', ') || 'none'})`
         : 'is not known to support it';
       return [
         {
           code: 'LEVEL_NOT_UNDERSTOOD',
-          message: `the cluster is at feature level ${level}, but ${what} version ${version} ${seen}`,
-          remedy: known
+          message: `the cluster is at feature level ${level}, but ${purpose} version ${version} ${problem}`,
+          remedy: supported
             ? `Choose a release that supports feature level ${level}, or first run a VersionSwitch to a level that ${version} supports.`
             : `Declare the feature levels that ${series(version, input.rules)} supports in the version rules of ${input.view.system} (releases.understands in an adapter).`,
         },

@@ -2,7 +2,7 @@ import type { GroupId } from '../view.js';
 import type { PlanInput } from './input.js';
 import type { Plan, Refusal } from './plan.js';
 
-/** What a planner found, before it is known whether the run can start. */
+/** The results of a planner, before it is known whether the run can start. */
 interface Findings extends Pick<Plan, 'nodes' | 'steps' | 'refusals' | 'windows' | 'cutOff'> {
   /** Whether the cluster is already in the requested state. */
   readonly isDone?: boolean;
@@ -12,15 +12,15 @@ interface Findings extends Pick<Plan, 'nodes' | 'steps' | 'refusals' | 'windows'
  * Decides whether a plan is refused, has nothing to do, or is possible. Only a possible plan keeps its steps.
  * If an earlier run left nodes stopped (`cutOff`), one failed check replaces those that follow from it.
  */
-export function decidePlan({ isDone = false, ...found }: Findings): Findings & Pick<Plan, 'kind'> {
-  const refusals = found.cutOff ? [cutOffRefusal(found.cutOff)] : found.refusals;
+export function decidePlan({ isDone = false, ...findings }: Findings): Findings & Pick<Plan, 'kind'> {
+  const refusals = findings.cutOff ? [cutOffRefusal(findings.cutOff)] : findings.refusals;
   const kind = refusals.length > 0 ? 'refused' : isDone ? 'done' : 'possible';
-  const steps = kind === 'possible' ? found.steps : [];
-  return { kind, ...found, refusals, steps, windows: isDone ? [] : found.windows };
+  const steps = kind === 'possible' ? findings.steps : [];
+  return { kind, ...findings, refusals, steps, windows: isDone ? [] : findings.windows };
 }
 
-/** Refusals that follow from nodes being down, or without a primary. */
-const ofStoppedNodes: readonly string[] = [
+/** The codes of the failed checks that stopped nodes or a missing primary can cause. */
+const stoppedNodeCodes: readonly string[] = [
   'NO_PRIMARY',
   'NODE_UNREACHABLE',
   'NODE_NOT_SERVING',
@@ -28,18 +28,21 @@ const ofStoppedNodes: readonly string[] = [
   'NOT_IN_SYNC',
   'NOT_FOLLOWING_PRIMARY',
   'NO_QUORUM',
-  // While nodes are down, clients wait at the router, and the router cannot log in.
+  // While nodes are down, the proxy may be pausing clients and cannot log in.
   'ROUTER_PAUSED',
   'ROUTER_NO_LOGIN',
 ];
 
-/** Groups that a run has left stopped. Other refusals come first: the cluster file may name other data. */
+/**
+ * Returns the groups that an interrupted run left stopped, or `undefined` if that does not explain every
+ * failed check. Other failures take precedence, because the cluster file may refer to the wrong data.
+ */
 export function cutOffGroups(
   { cutOff }: PlanInput,
-  found: readonly Refusal[],
+  refusals: readonly Refusal[],
 ): readonly GroupId[] | undefined {
-  const isLeft = cutOff !== undefined && cutOff.length > 0 && found.length > 0;
-  return isLeft && found.every((r) => ofStoppedNodes.includes(r.code)) ? cutOff : undefined;
+  const wasInterrupted = cutOff !== undefined && cutOff.length > 0 && refusals.length > 0;
+  return wasInterrupted && refusals.every((r) => stoppedNodeCodes.includes(r.code)) ? cutOff : undefined;
 }
 
 const cutOffRefusal = (groups: readonly GroupId[]): Refusal => ({

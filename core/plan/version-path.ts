@@ -1,10 +1,16 @@
 import type { VersionRow, VersionRules } from './plan.js';
 
+/*
+ * Compares versions and applies a system's version rules to decide whether an upgrade or downgrade is
+ * allowed. A series is a release line, such as PostgreSQL 17 or etcd 3.6. A waypoint is a required
+ * intermediate version.
+ */
+
 type VersionPath =
-  /** Nothing to do. */
+  /** The versions are equal. */
   | { readonly kind: 'same' }
   | { readonly kind: 'direct' }
-  /** Possible as several runs: to each waypoint in order, then to the target. */
+  /** The change needs one run to each waypoint in order, and then one to the target. */
   | {
       readonly kind: 'via';
       readonly waypoints: readonly string[];
@@ -13,7 +19,7 @@ type VersionPath =
     }
   | {
       readonly kind: 'refused';
-      /** The code of the system's table, or VERSION_KNOWN_BAD, VERSION_DOWNGRADE, VERSION_UNREADABLE. */
+      /** A code from the version rules, or VERSION_KNOWN_BAD, VERSION_DOWNGRADE or VERSION_UNREADABLE. */
       readonly code: string;
       readonly reason: string;
       readonly remedy: string;
@@ -23,14 +29,14 @@ type VersionPath =
 type KnownBad = Extract<VersionRow, { kind: 'known-bad' }>;
 type Waypoint = Extract<VersionRow, { kind: 'waypoint' }>;
 
-const ours = 'see docs/guarantees.md';
+const docsSource = 'see docs/guarantees.md';
 
 /**
- * Numeric, component by component: `17.5` < `17.10`. A missing component counts as 0.
- * NaN, with which no comparison is true, when either is not made of numbers.
+ * Compares versions numerically by component, so that `17.5` precedes `17.10`. A missing component counts as
+ * 0. Returns NaN, which fails every comparison, if either version is not numeric.
  */
 export function compareVersions(a: string, b: string): number {
-  if (!readable(a) || !readable(b)) return Number.NaN;
+  if (!isNumeric(a) || !isNumeric(b)) return Number.NaN;
   const left = components(a);
   const right = components(b);
   for (let i = 0; i < Math.max(left.length, right.length); i++) {
@@ -41,9 +47,11 @@ export function compareVersions(a: string, b: string): number {
 }
 
 /**
- * The way from one version to another by the system's table (R-PLAN 2). `allowDowngrade` is for rolling back:
- * the same reach downwards, and a version that is known to be bad may be returned to. `wantsDowngrade` is for a run of its own, which
- * lowers no feature level.
+ * Returns the path between two versions. See R-PLAN 2 in test/RULES.md.
+ * @param options.allowDowngrade Allows a rollback over the same distance as an upgrade, even to a known bad
+ * version.
+ * @param options.wantsDowngrade Allows a requested downgrade within one series, which lowers no feature
+ * level.
  */
 export function versionPath(
   from: string,
@@ -51,7 +59,7 @@ export function versionPath(
   rules: VersionRules,
   options: { readonly allowDowngrade?: boolean; readonly wantsDowngrade?: boolean | undefined } = {},
 ): VersionPath {
-  const unreadable = [from, to].find((v) => !readable(v));
+  const unreadable = [from, to].find((v) => !isNumeric(v));
   if (unreadable !== undefined) {
     return {
       kind: 'refused',
@@ -59,17 +67,17 @@ export function versionPath(
       reason: `"${unreadable}" is not a dotted numeric version`,
       remedy:
         'Make sure that both the running version and the target are release versions, not betas or development builds.',
-      source: ours,
+      source: docsSource,
     };
   }
   const direction = compareVersions(from, to);
   if (direction === 0) return { kind: 'same' };
-  if (direction < 0) return up(from, to, rules);
-  const isWanted = options.wantsDowngrade === true && series(from, rules) === series(to, rules);
-  return down(from, to, rules, options.allowDowngrade === true || isWanted);
+  if (direction < 0) return upgradePath(from, to, rules);
+  const isRequested = options.wantsDowngrade === true && series(from, rules) === series(to, rules);
+  return downgradePath(from, to, rules, options.allowDowngrade === true || isRequested);
 }
 
-/** The row that says why a version is bad, if the table has one. */
+/** Returns the rule that marks a version as bad, if there is one. */
 export const knownBad = (version: string, rules: VersionRules): KnownBad | undefined =>
   rules.rows.find(
     (row): row is KnownBad =>
@@ -78,7 +86,7 @@ export const knownBad = (version: string, rules: VersionRules): KnownBad | undef
       compareVersions(version, row.to) <= 0,
   );
 
-function down(from: string, to: string, rules: VersionRules, allowed: boolean): VersionPath {
+function downgradePath(from: string, to: string, rules: VersionRules, allowed: boolean): VersionPath {
   if (!withinReach(from, to, rules)) return { kind: 'refused', ...rules.beyond };
   if (allowed) return { kind: 'direct' };
   if (canLower(from, to, rules)) return badTarget(to, rules) ?? { kind: 'direct' };
@@ -86,7 +94,7 @@ function down(from: string, to: string, rules: VersionRules, allowed: boolean): 
     return {
       kind: 'refused',
       code: 'VERSION_DOWNGRADE',
-      source: ours,
+      source: docsSource,
       reason: `${to} is a release series, not a specific release`,
       remedy: `Specify a full version number, in the same form as ${from}.`,
     };
@@ -96,18 +104,18 @@ function down(from: string, to: string, rules: VersionRules, allowed: boolean): 
     code: 'VERSION_DOWNGRADE',
     reason: `${to} is older than ${from}`,
     remedy: `Specify a version later than ${from}. To undo an upgrade, including a completed one, use \`rollgate rollback\`.`,
-    source: ours,
+    source: docsSource,
   };
 }
 
-function up(from: string, to: string, rules: VersionRules): VersionPath {
+function upgradePath(from: string, to: string, rules: VersionRules): VersionPath {
   const row = rules.rows.find((r): r is Waypoint => r.kind === 'waypoint' && applies(r, from, to, rules));
   if (!row && !withinReach(from, to, rules)) return { kind: 'refused', ...rules.beyond };
   const bad = badTarget(to, rules);
   if (bad) return bad;
   if (!row) return { kind: 'direct' };
-  // Both legs by the same table: a waypoint may itself need one. Each leg is shorter, so this ends.
-  const legs = [up(from, row.via, rules), up(row.via, to, rules)] as const;
+  // Either leg may need another waypoint. The recursion terminates because each leg is shorter.
+  const legs = [upgradePath(from, row.via, rules), upgradePath(row.via, to, rules)] as const;
   const refused = legs.find((leg) => leg.kind === 'refused');
   if (refused) return refused;
   const [before, after] = legs.map((leg) => (leg.kind === 'via' ? leg.waypoints : []));
@@ -120,7 +128,7 @@ function up(from: string, to: string, rules: VersionRules): VersionPath {
   };
 }
 
-/** Whether the system itself has a way down from the series of one version to that of the other. */
+/** Whether the system has a downgrade procedure between the series of the two versions. */
 const canLower = (from: string, to: string, rules: VersionRules): boolean =>
   rules.levels?.lowered === 'by-command' &&
   compareVersions(from, rules.levels.lowerFrom) >= 0 &&
@@ -139,7 +147,7 @@ function badTarget(to: string, rules: VersionRules): Extract<VersionPath, { kind
   );
 }
 
-/** A waypoint counts only if it lies between the two versions. */
+/** Whether a waypoint rule matches the upgrade and its waypoint is strictly between the two versions. */
 const applies = (row: Waypoint, from: string, to: string, rules: VersionRules): boolean =>
   series(to, rules) === row.series &&
   compareVersions(from, row.from) >= 0 &&
@@ -159,18 +167,20 @@ function withinReach(from: string, to: string, rules: VersionRules): boolean {
   return Math.abs((a[last] ?? 0) - (b[last] ?? 0)) === 1;
 }
 
-const readable = (version: string): boolean => /^\d+(\.\d+)*$/.test(version);
+const isNumeric = (version: string): boolean => /^\d+(\.\d+)*$/.test(version);
 const components = (version: string): number[] => version.split('.').map(Number);
 
-/** Whether a version is one of a series: `3.6.1` of `3.6`. */
+/** Whether a version belongs to a series, as `3.6.1` belongs to `3.6`. */
 export const isOfSeries = (version: string, level: string): boolean =>
   version === level || version.startsWith(`${level}.`);
 
-/** Whether a version is of a later series than this one; a version that is not known may be. */
+/** Whether a version belongs to a later series than `level`. An unknown version is assumed to. */
 export const runsLater = (version: string | undefined, level: string): boolean =>
   version === undefined || !(isOfSeries(version, level) || compareVersions(version, level) < 0);
 
-/** The leading components of a version that name its series, and its feature level where there are feature levels: `3.6`. */
+/**
+ * Returns the series of a version, such as `3.6`. With `VersionRules.levels`, this is also its feature level.
+ */
 export const series = (version: string, rules: Pick<VersionRules, 'seriesDepth'>): string => {
   const parts = components(version);
   return Array.from({ length: rules.seriesDepth }, (_, i) => parts[i] ?? 0).join('.');

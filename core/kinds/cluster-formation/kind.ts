@@ -8,6 +8,10 @@ import { undoOfFormation } from './undo.js';
 const briefText = ({ mode, checkpoint }: FormationState): string =>
   `mode ${mode}, checkpoint ${checkpoint === '' ? 'none' : checkpoint}`;
 
+/**
+ * Describes cluster formation for plans, status output and reports. A formation converts a standalone node
+ * (the seed) to the first member of a cluster and then adds the other members.
+ */
 export const clusterFormation: RunKind<FormationRunState> = {
   title: 'cluster formation',
   workflow: workflowTypes.clusterFormation,
@@ -30,7 +34,6 @@ export const clusterFormation: RunKind<FormationRunState> = {
       : `rollback of ${seed} to a standalone node`;
   },
   undo: ({ spec, formation }) => undoOfFormation(spec.formation.seed, formation),
-  /** What the mode file of the seed says, and what this run has reached. */
   details: ({ formation, spec }) => [
     line(`Formation: ${briefText(formation)}; requested stages: ${spec.stages.join(', ')}`),
     ...(formation.checkpoints.length > 0

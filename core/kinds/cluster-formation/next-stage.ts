@@ -12,8 +12,9 @@ export type NextStage =
   | { readonly stage: 'stuck'; readonly message: string; readonly remedy: string };
 
 /**
- * The next stage from *here*, of those asked for: decided from the mode file and the member list, never from what a
- * run remembers, so that a rerun after any interruption goes on where the data stands.
+ * Selects the next of the requested stages of a cluster formation, which converts a standalone node (the
+ * seed) to a cluster. The decision uses only the member list and the mode file, rollgate's progress record
+ * next to the seed's data directory, so a new run can resume after any interruption.
  */
 export function nextStage(
   view: FormationView,
@@ -30,19 +31,25 @@ export function nextStage(
     };
   }
   const mode = view.mode.value?.mode ?? 'standalone';
-  if (mode === 'standalone' || mode === 'preparing') return due(stages, { stage: 'init', node: seed });
-  if (mode === 'seeded') return due(stages, { stage: 'serve', node: seed });
+  if (mode === 'standalone' || mode === 'preparing')
+    return ifRequested(stages, { stage: 'init', node: seed });
+  if (mode === 'seeded') return ifRequested(stages, { stage: 'serve', node: seed });
 
   const members = view.members && valueOf(view.members);
-  const leader = view.view?.groups[0]?.primaries;
-  if (!members || leader?.length !== 1) return { stage: 'stuck', ...unreadableMemberList(view) };
+  const leaders = view.view?.groups[0]?.primaries;
+  if (!members || leaders?.length !== 1) return { stage: 'stuck', ...unreadableMemberList(view) };
   const voters = votersOf(view);
   const joining = formation.expand.find((id) => !voters.includes(id) && !formation.remove.includes(id));
   if (joining !== undefined && stages.includes('expand')) return { stage: 'expand', node: joining };
-  const [from] = leader;
-  const wanted = formation.leader;
-  if (wanted !== undefined && from !== undefined && from !== wanted && stages.includes('transfer-leader')) {
-    return { stage: 'transfer-leader', node: wanted, from };
+  const [from] = leaders;
+  const targetLeader = formation.leader;
+  if (
+    targetLeader !== undefined &&
+    from !== undefined &&
+    from !== targetLeader &&
+    stages.includes('transfer-leader')
+  ) {
+    return { stage: 'transfer-leader', node: targetLeader, from };
   }
   const leaving = formation.remove.find((id) => members.some((m) => m.node === id));
   if (leaving !== undefined && stages.includes('remove-member')) {
@@ -51,6 +58,11 @@ export function nextStage(
   return { stage: 'complete' };
 }
 
-/** The stage that is due, where it is asked for; if not, the run ends, because later stages need it. */
-const due = (stages: readonly FormationStage[], step: Extract<NextStage, { node: NodeId }>): NextStage =>
-  stages.includes(step.stage) ? step : { stage: 'complete' };
+/**
+ * Returns the stage if it was requested. Otherwise the run is complete, because later stages depend on this
+ * one.
+ */
+const ifRequested = (
+  stages: readonly FormationStage[],
+  step: Extract<NextStage, { node: NodeId }>,
+): NextStage => (stages.includes(step.stage) ? step : { stage: 'complete' });

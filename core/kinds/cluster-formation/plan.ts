@@ -17,15 +17,18 @@ import type { ClusterSpec, FormationStage } from '../../spec.js';
 import { type GroupId, type NodeId, valueOf } from '../../view.js';
 import { type FormationPlanInput, refusalsOfFormation } from './refusals.js';
 
-/** What a formation would do, in order, or why it is refused. Read-only and pure. */
+/**
+ * Plans a cluster formation, which converts a standalone node (the seed) to a single-member cluster, adds
+ * members, and optionally transfers leadership and removes members. Returns the steps or the failed checks.
+ */
 export function planFormation(input: FormationPlanInput): Plan {
   const { cluster, formation, stages } = input;
-  const steps = stepsOfFormation(input);
+  const steps = pendingSteps(input);
   const refusals = refusalsOfFormation(input, steps);
   const kind = refusals.length > 0 ? 'refused' : steps.length === 0 ? 'done' : 'possible';
-  const shown = kind === 'possible' ? framed(input, steps) : [];
+  const allSteps = kind === 'possible' ? withCommonSteps(input, steps) : [];
   const nodes = nodesOf(input);
-  const decided = { kind, nodes, steps: decidedSteps(shown), refusals: decidedRefusals(refusals) };
+  const decided = { kind, nodes, steps: decidedSteps(allSteps), refusals: decidedRefusals(refusals) };
   return {
     kind,
     hash: hashOf({ cluster, formation, stages, ...decided }, input.digest),
@@ -33,19 +36,22 @@ export function planFormation(input: FormationPlanInput): Plan {
     system: cluster.system,
     target: `${formation.version}, ${stages.join(', ')}`,
     nodes,
-    steps: shown,
+    steps: allSteps,
     refusals,
     windows: [],
     means: keptFor(input.capabilities),
     notes: notesOf(input),
-    clientImpact: clientImpactOf(input, shown),
-    pointOfNoReturn: shown.find((s) => s.reversibility === 'none' || s.reversibility === 'restore')?.id,
+    clientImpact: clientImpactOf(input, allSteps),
+    pointOfNoReturn: allSteps.find((s) => s.reversibility === 'none' || s.reversibility === 'restore')?.id,
     observedAt: input.observedAt,
   };
 }
 
-/** The steps, with those of every run. `prepare` comes once a member serves, because it starts the probe. */
-function framed(input: FormationPlanInput, steps: readonly PlanStep[]): PlanStep[] {
+/**
+ * Adds the `prepare` and `finish` steps and marks the approvals. `prepare` starts the write probe, so it
+ * comes after the steps that start the first member.
+ */
+function withCommonSteps(input: FormationPlanInput, steps: readonly PlanStep[]): PlanStep[] {
   const { before } = input.formation.approvals;
   const seeding = steps.filter(({ action }) => isSeeding(action));
   const changing = steps.filter(({ action }) => !isSeeding(action));
@@ -91,30 +97,30 @@ function notesOf({ formation, view }: FormationPlanInput): string[] {
   ];
 }
 
-/** The stages that are asked for and still to be done, in order. */
-function stepsOfFormation(input: FormationPlanInput): PlanStep[] {
+/** Returns the steps of the requested stages that are not complete yet, in order. */
+function pendingSteps(input: FormationPlanInput): PlanStep[] {
   const { formation, stages, view } = input;
   const { seed } = formation;
   const mode = valueOf(view.mode)?.mode ?? 'standalone';
   const voters = votersOf(view);
-  const leads = view.view?.groups[0]?.primaries[0];
-  const asked = (stage: FormationStage): boolean => stages.includes(stage);
-  const fresh = mode === 'standalone' || mode === 'preparing';
+  const leader = view.view?.groups[0]?.primaries[0];
+  const isRequested = (stage: FormationStage): boolean => stages.includes(stage);
+  const needsInit = mode === 'standalone' || mode === 'preparing';
   return [
-    ...(asked('init') && fresh ? [init(input)] : []),
-    ...(asked('serve') && mode !== 'cluster' ? [serve(input)] : []),
-    ...(asked('expand')
+    ...(isRequested('init') && needsInit ? [init(input)] : []),
+    ...(isRequested('serve') && mode !== 'cluster' ? [serve(input)] : []),
+    ...(isRequested('expand')
       ? formation.expand
           .filter((id) => !voters.includes(id) && !formation.remove.includes(id))
           .map((id) => expand(input, id))
       : []),
-    ...(asked('transfer-leader') && formation.leader !== undefined && formation.leader !== leads
+    ...(isRequested('transfer-leader') && formation.leader !== undefined && formation.leader !== leader
       ? [transfer(input, formation.leader)]
       : []),
-    ...(asked('remove-member')
+    ...(isRequested('remove-member')
       ? formation.remove
           .filter((id) => mode !== 'cluster' || membersOf(view).includes(id))
-          .map((id) => remove(input, id, id === (formation.leader ?? leads ?? seed)))
+          .map((id) => remove(input, id, id === (formation.leader ?? leader ?? seed)))
       : []),
   ];
 }
@@ -178,7 +184,7 @@ const expand = ({ formation, cluster }: FormationPlanInput, node: NodeId): PlanS
 const groupOf = ({ nodes }: ClusterSpec, node: NodeId): GroupId =>
   nodes.find((n) => n.id === node)?.group ?? 'default';
 
-const leading = ({ cluster, formation }: FormationPlanInput, node: NodeId): StepGates =>
+const transferGates = ({ cluster, formation }: FormationPlanInput, node: NodeId): StepGates =>
   plannedSwitchover(
     {
       group: groupOf(cluster, node),
@@ -194,19 +200,21 @@ const transfer = (input: FormationPlanInput, to: NodeId): PlanStep =>
   step('transfer-leader', to, {
     title: `Transfer leadership to ${to}`,
     reversibility: 're-roll',
-    gates: gateNames(leading(input, to)),
+    gates: gateNames(transferGates(input, to)),
     effects: [
       `waits for ${to} to catch up, transfers leadership, and verifies that every member reports the new leader`,
     ],
   });
 
-const remove = (input: FormationPlanInput, node: NodeId, leads: boolean): PlanStep =>
+const remove = (input: FormationPlanInput, node: NodeId, isLeader: boolean): PlanStep =>
   step('remove-member', node, {
     title: `Remove ${node}`,
     reversibility: 're-roll',
-    gates: gateNames(...(leads ? [leading(input, node)] : []), { before: leaveGates(node, input.formation) }),
+    gates: gateNames(...(isLeader ? [transferGates(input, node)] : []), {
+      before: leaveGates(node, input.formation),
+    }),
     effects: [
-      ...(leads ? [`transfers leadership from ${node} to another member`] : []),
+      ...(isLeader ? [`transfers leadership from ${node} to another member`] : []),
       `removes ${node} from the member list and verifies that it no longer serves clients`,
       `retains the data directory of ${node}; restarting the node does not add it back to the cluster`,
     ],

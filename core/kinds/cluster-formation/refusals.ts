@@ -16,25 +16,30 @@ import { knownMembers, membersOf } from '../../run/members.js';
 import type { ClusterFormationSpec, ClusterSpec, FormationStage } from '../../spec.js';
 import { type NodeId, type Obstacle, valueOf } from '../../view.js';
 
+/*
+ * The plan checks of a cluster formation, which converts a standalone node (the seed) to a cluster. Each
+ * function returns its failed checks (refusals).
+ */
+
 export interface FormationPlanInput {
   readonly cluster: ClusterSpec;
   readonly formation: ClusterFormationSpec;
   readonly stages: readonly FormationStage[];
   readonly view: FormationView;
   readonly artifacts: readonly ArtifactReport[];
-  /** What would fail of the effects on the hosts. */
+  /** The blockers that the preflight checks found on the hosts. */
   readonly rehearsed?: readonly Obstacle[];
-  /** A node whose host does not start it as a formation says. */
+  /** A node that a service manager starts, so that rollgate cannot set its command line. */
   readonly startsAsBefore?: NodeId | undefined;
   readonly capabilities: Capabilities & { readonly formation: boolean };
   readonly rules: VersionRules;
-  /** ISO 8601. */
+  /** The time of the observation, in ISO 8601 format. */
   readonly observedAt: string;
-  /** A cryptographic digest, hexadecimal: passed in, because planning is pure. */
+  /** Returns a cryptographic hash in hexadecimal. The caller supplies it so that planning stays pure. */
   readonly digest: (text: string) => string;
 }
 
-/** Every reason why a formation must not start; nothing has been changed. */
+/** Returns all failed checks that prevent the formation from starting. */
 export function refusalsOfFormation(input: FormationPlanInput, steps: readonly PlanStep[]): Refusal[] {
   const { view, formation } = input;
   if (!input.capabilities.formation) {
@@ -46,12 +51,12 @@ export function refusalsOfFormation(input: FormationPlanInput, steps: readonly P
       },
     ];
   }
-  const unfit = severalGroupsRefusals(
+  const unsupported = severalGroupsRefusals(
     input.cluster,
     'cluster formation',
     'Use a separate cluster file for each replication group.',
   );
-  if (unfit.length > 0) return unfit;
+  if (unsupported.length > 0) return unsupported;
   if (input.startsAsBefore !== undefined) {
     return [
       {
@@ -73,16 +78,17 @@ export function refusalsOfFormation(input: FormationPlanInput, steps: readonly P
     ];
   }
   const needsInit = nodesIn(steps, 'init').length > 0;
-  // A node that is named wrongly is refused for its name, and not for what is then missing of it.
-  const named = steps.filter((s) => !isMisnamed(input, s));
+  // `nodeRefusals` reports invalid node names. Skip those nodes in the other checks to avoid follow-on
+  // errors.
+  const validSteps = steps.filter((s) => !isMisnamed(input, s));
   return [
     ...stageOrderRefusals(input),
     ...nodeRefusals(input),
-    ...tooFewRefusals(input, named),
+    ...tooFewRefusals(input, validSteps),
     ...(needsInit ? standaloneRefusals(input, view.standalone) : []),
     ...memberRefusals(input),
-    ...targetRefusals(input, named),
-    ...versionOnHosts(input, named),
+    ...targetRefusals(input, validSteps),
+    ...softwareRefusals(input, validSteps),
     ...obstacleRefusals(input.rehearsed ?? [], formation.accept),
     ...probeRefusals(formation.probe.enabled, input.cluster.system, input.capabilities),
     ...unknownApprovals(input, steps),
@@ -93,7 +99,7 @@ export function refusalsOfFormation(input: FormationPlanInput, steps: readonly P
 const nodesIn = (steps: readonly PlanStep[], ...stages: FormationStage[]): NodeId[] =>
   steps.flatMap(({ action }) => (action.kind === 'form' && stages.includes(action.stage) ? action.node : []));
 
-/** A stage needs what an earlier one makes. */
+/** Rejects stages whose prerequisite stage is neither complete nor requested. */
 function stageOrderRefusals({ view, stages, formation }: FormationPlanInput): Refusal[] {
   const mode = valueOf(view.mode)?.mode ?? 'standalone';
   const missing =
@@ -141,7 +147,10 @@ function nodeRefusals({ cluster, formation }: FormationPlanInput): Refusal[] {
   return refusals;
 }
 
-/** Two members are both needed for a write, so neither can be taken away: the gate would hold for ever. */
+/**
+ * Rejects a removal from fewer than three members. Quorum needs both of two members, so the gate would never
+ * pass.
+ */
 function tooFewRefusals({ view }: FormationPlanInput, steps: readonly PlanStep[]): Refusal[] {
   const voters = knownMembers(view).filter((m) => m.role === 'voter');
   const before = Math.max(1, voters.length) + nodesIn(steps, 'expand').length;
@@ -162,9 +171,12 @@ function isMisnamed({ cluster, formation }: FormationPlanInput, { action }: Plan
   return !declared || (action.stage === 'expand' && action.node === formation.seed);
 }
 
-function standaloneRefusals({ formation, rules }: FormationPlanInput, seen?: StandaloneView): Refusal[] {
+function standaloneRefusals(
+  { formation, rules }: FormationPlanInput,
+  standalone?: StandaloneView,
+): Refusal[] {
   const { seed } = formation;
-  if (!seen)
+  if (!standalone)
     return [
       {
         code: 'SEED_UNKNOWN',
@@ -173,32 +185,32 @@ function standaloneRefusals({ formation, rules }: FormationPlanInput, seen?: Sta
         remedy: 'Run the plan again.',
       },
     ];
-  const dark = unlearned([
-    ['data integrity', seen.coherent],
-    ['stored member list', seen.members],
-    ['storage version', seen.series],
-    ['data size', seen.bytes],
-    ['free disk space', seen.freeBytes],
-    ['process state', seen.running],
+  const unknowns = unlearned([
+    ['data integrity', standalone.coherent],
+    ['stored member list', standalone.members],
+    ['storage version', standalone.series],
+    ['data size', standalone.bytes],
+    ['free disk space', standalone.freeBytes],
+    ['process state', standalone.running],
   ]);
   const refusals: Refusal[] = [];
   const refuse = (code: string, message: string, remedy: string): void =>
     void refusals.push({ code, node: seed, message, remedy });
-  if (dark.length > 0) {
+  if (unknowns.length > 0) {
     refuse(
       'SEED_UNKNOWN',
-      `could not determine the following for ${seed}: ${dark.join('; ')}`,
+      `could not determine the following for ${seed}: ${unknowns.join('; ')}`,
       'Give the worker read access to the data directory.',
     );
   }
-  if (valueOf(seen.coherent) === false) {
+  if (valueOf(standalone.coherent) === false) {
     refuse(
       'SEED_INCOHERENT',
       `the data directory of ${seed} is incomplete or corrupt`,
       'Restore the data directory from a backup.',
     );
   }
-  const members = valueOf(seen.members);
+  const members = valueOf(standalone.members);
   if (members && members.length !== 1) {
     refuse(
       'NOT_STANDALONE',
@@ -206,17 +218,17 @@ function standaloneRefusals({ formation, rules }: FormationPlanInput, seen?: Sta
       'Add members to the existing cluster instead, or correct the data directory in the cluster file.',
     );
   }
-  const seriesSeen = valueOf(seen.series);
-  const wanted = series(formation.version, rules);
-  if (seriesSeen !== undefined && seriesSeen !== wanted) {
+  const actualSeries = valueOf(standalone.series);
+  const expectedSeries = series(formation.version, rules);
+  if (actualSeries !== undefined && actualSeries !== expectedSeries) {
     refuse(
       'VERSION_MISMATCH',
-      `${seed} has storage version ${seriesSeen}, but the formation specifies version ${formation.version}`,
-      `Set spec.version to a ${seriesSeen} release, and upgrade the cluster after it is formed.`,
+      `${seed} has storage version ${actualSeries}, but the formation specifies version ${formation.version}`,
+      `Set spec.version to a ${actualSeries} release, and upgrade the cluster after it is formed.`,
     );
   }
-  const [bytes, free] = [valueOf(seen.bytes), valueOf(seen.freeBytes)];
-  // The copy, the snapshot and the seed are there at the same time.
+  const [bytes, free] = [valueOf(standalone.bytes), valueOf(standalone.freeBytes)];
+  // The data directory copy, the snapshot and the restored member exist at the same time.
   if (bytes !== undefined && free !== undefined && free < 3 * bytes) {
     refuse(
       'DISK_TOO_SMALL',
@@ -246,20 +258,28 @@ function memberRefusals({ view, cluster }: FormationPlanInput): Refusal[] {
   }));
 }
 
-/** A new node's directory must be empty, as it may hold somebody's data; an interrupted learner goes on. */
+/**
+ * Requires an empty data directory on each new node, unless an interrupted run has already added the node.
+ */
 function targetRefusals({ view }: FormationPlanInput, steps: readonly PlanStep[]): Refusal[] {
   return nodesIn(steps, 'expand')
     .filter((node) => !membersOf(view).includes(node))
     .flatMap((node) => notEmptyRefusals(node, view.empty[node]));
 }
 
-function versionOnHosts({ artifacts, formation }: FormationPlanInput, steps: readonly PlanStep[]): Refusal[] {
+function softwareRefusals(
+  { artifacts, formation }: FormationPlanInput,
+  steps: readonly PlanStep[],
+): Refusal[] {
   const needed = new Set(nodesIn(steps, 'init', 'serve', 'expand'));
   const { version } = formation;
   return [...needed].flatMap((node) => artifactRefusals(artifacts, { node, version, purpose: 'upgrade' }));
 }
 
-/** Stages of nodes outside this plan are known too: the spec of a run that is started again stays valid. */
+/**
+ * Rejects approvals of unknown steps. Any stage step is allowed, so that the spec stays valid after the step
+ * is done.
+ */
 function unknownApprovals({ formation }: FormationPlanInput, steps: readonly PlanStep[]): Refusal[] {
   const known = new Set(['start', 'prepare', ...steps.map((s) => s.id), 'finish']);
   const stage = /^(init|serve|expand|transfer-leader|remove-member)\/.+$/;

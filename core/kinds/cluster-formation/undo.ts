@@ -1,7 +1,10 @@
 import type { NodeId } from '../../view.js';
 import type { FormationState } from './state.js';
 
-/** What a rollback of a formation would do from here (R-SAGA 6): the mode decides, as it does in the run itself. */
+/**
+ * Describes what a rollback of a cluster formation would do now. As in the workflow, this depends on how far
+ * the standalone node (`seed`) has been converted. See R-SAGA 6 in test/RULES.md.
+ */
 export function undoOfFormation(seed: NodeId, { mode, kept }: FormationState): string {
   switch (mode) {
     case 'standalone':

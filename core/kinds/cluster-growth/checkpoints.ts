@@ -1,6 +1,11 @@
 import type { DataMode, ModeRecord } from '../../ports/node/data.js';
 
-/** The checkpoints of a node that joins, in order, each with the mode of its data (R-FORM 2, 3). */
+/**
+ * The checkpoints of a node that is being added or rebuilt, in order, each with the mode of its data
+ * directory. Both are stored in the mode file next to that directory, so that a later run can resume. The
+ * node's old data is moved aside (`cleared`), it receives its initial data (`filled`), catches up, becomes a
+ * full member (`admitted`), and passes the final restart (`proven`). See R-FORM 2 and 3 in test/RULES.md.
+ */
 export const checkpoints = {
   clearing: 'preparing',
   cleared: 'preparing',
@@ -14,10 +19,10 @@ export type Checkpoint = keyof typeof checkpoints;
 
 const order = Object.keys(checkpoints);
 
-/** A checkpoint of a formation has reached none of these. */
+/** Whether the node has reached a checkpoint. The checkpoints of a cluster formation do not count. */
 export const hasReached = (record: ModeRecord | undefined, checkpoint: Checkpoint): boolean =>
   order.indexOf(record?.checkpoint ?? '') >= order.indexOf(checkpoint);
 
-/** Whether a growth, of whichever run, has begun with the node and not finished. */
+/** Whether any run has started to add or rebuild the node and has not admitted it yet. */
 export const isBegun = (record: ModeRecord | undefined): boolean =>
   hasReached(record, 'clearing') && !hasReached(record, 'admitted');

@@ -5,12 +5,13 @@ import type { ClusterGrowthSpec } from '../../spec.js';
 import { columnsOfAll, type RunKind } from '../kind.js';
 import { restartTable } from '../restart-table.js';
 
-/** `rebuild pg-2, add pg-4 and pg-5` */
+/** Summarizes the requested change, for example `rebuild pg-2, add pg-4 and pg-5`. */
 export const growthWords = ({ rebuild, add }: ClusterGrowthSpec): string =>
   Object.entries({ rebuild, add })
-    .flatMap(([what, ids]) => (ids.length > 0 ? [`${what} ${ids.join(' and ')}`] : []))
+    .flatMap(([action, ids]) => (ids.length > 0 ? [`${action} ${ids.join(' and ')}`] : []))
     .join(', ');
 
+/** Describes cluster growth (adding and rebuilding nodes) for plans, status output and reports. */
 export const clusterGrowth: RunKind<GrowthRunState> = {
   title: 'cluster growth',
   workflow: workflowTypes.clusterGrowth,
@@ -29,7 +30,7 @@ export const clusterGrowth: RunKind<GrowthRunState> = {
       ...columnsOfAll,
       ['role', (n) => n.role],
       ['version', (n) => n.to],
-      ['action', (n) => fates[n.joins ?? 'no']],
+      ['action', (n) => actionLabels[n.joins ?? 'no']],
     ],
     isOf: (nodes) => nodes.some((n) => n.joins !== undefined),
   },
@@ -41,13 +42,15 @@ export const clusterGrowth: RunKind<GrowthRunState> = {
       : `incomplete rollback of cluster growth (${growthWords(spec.growth)})`;
   },
   undo({ plan, nodes }) {
-    const begun = (how: string): string[] =>
+    const startedNodes = (action: string): string[] =>
       nodes
-        .filter((n) => n.startedAt !== undefined && plan?.nodes.some((p) => p.id === n.id && p.joins === how))
+        .filter(
+          (n) => n.startedAt !== undefined && plan?.nodes.some((p) => p.id === n.id && p.joins === action),
+        )
         .map((n) => n.id);
     const parts = [
-      ...begun('add').map((id) => `removes ${id} from the cluster`),
-      ...begun('rebuild').map((id) => `does not restore the previous data of ${id}`),
+      ...startedNodes('add').map((id) => `removes ${id} from the cluster`),
+      ...startedNodes('rebuild').map((id) => `does not restore the previous data of ${id}`),
     ];
     return parts.join('; ') || 'nothing to undo';
   },
@@ -60,4 +63,4 @@ export const clusterGrowth: RunKind<GrowthRunState> = {
     ),
 };
 
-const fates = { add: 'add', rebuild: 'rebuild', no: 'none' } as const;
+const actionLabels = { add: 'add', rebuild: 'rebuild', no: 'none' } as const;

@@ -16,30 +16,33 @@ import { type NodeId, type Obstacle, valueOf } from '../../view.js';
 import { growthWords } from './kind.js';
 import type { JoinersView } from './standing.js';
 
-interface SeenGrowth extends JoinersView {
-  /** Of the members alone; `installed` and `artifacts` also of the nodes that join. */
+interface GrowthPlanInput extends JoinersView {
+  /** The observed state of the existing members. `installed` and `artifacts` also cover the joining nodes. */
   readonly facts: PlanFacts;
-  /** With every node of the file. */
+  /** The whole cluster, including the joining nodes. */
   readonly cluster: ClusterSpec;
   readonly growth: ClusterGrowthSpec;
   readonly wanted: WantedGrowth;
-  /** `undefined`: the system cannot grow. */
+  /** The result of the system's preflight checks, or `undefined` if the system cannot add nodes. */
   readonly prospect: GrowthProspect | undefined;
-  /** What hosts and routers say of the nodes that join. */
+  /** The blockers that the hosts and proxies report for the joining nodes. */
   readonly around: readonly Obstacle[];
-  /** Nodes of the file that are not named, do not answer and have no data. */
+  /** The nodes that are unreachable and empty, but are not listed to be added or rebuilt. */
   readonly forgotten: readonly NodeId[];
 }
 
-/** How nodes come into a running cluster, or why not (R-FORM 5). */
-export function planGrowth(seen: SeenGrowth): Plan {
-  const { facts, cluster, growth, wanted, prospect, around, modes } = seen;
+/**
+ * Plans a cluster growth, which rebuilds replicas, adds nodes, and then restarts them to verify that they
+ * start from disk. Returns the steps or the failed checks (refusals). See R-FORM 5 in test/RULES.md.
+ */
+export function planGrowth(observed: GrowthPlanInput): Plan {
+  const { facts, cluster, growth, wanted, prospect, around: hostObstacles, modes } = observed;
   const joining = [...wanted.rebuild, ...wanted.add];
   const restartsAll = restartsEveryNode(growth);
   const input = sameSoftware(
     restartsAll ? facts : { ...facts, rehearsed: [] },
     growth,
-    [...around, ...(prospect?.obstacles ?? [])],
+    [...hostObstacles, ...(prospect?.obstacles ?? [])],
     (o) =>
       !joining.includes(o.node ?? '') &&
       prospect?.cures.includes(o.code) !== true &&
@@ -48,25 +51,27 @@ export function planGrowth(seen: SeenGrowth): Plan {
   const install = joining.filter(
     (id) => (facts.installed[id] && valueOf(facts.installed[id])) !== wanted.version,
   );
-  const nodes = nodesOf(input, seen);
+  const nodes = nodesOf(input, observed);
   const isDone =
     joining.length === 0 && Object.values(modes).every((m) => valueOf(m)?.checkpoint !== 'admitted');
-  const steps = prospect && !isDone ? stepsOf(input, seen, prospect, install) : [];
-  const wrong = documentRefusals(seen);
-  const found =
-    wrong.length > 0
-      ? wrong
+  const steps = prospect && !isDone ? buildSteps(input, observed, prospect, install) : [];
+  const invalid = documentRefusals(observed);
+  const refusals =
+    invalid.length > 0
+      ? invalid
       : isDone
         ? refusalsOfDone(input)
         : [
-            ...joinerRefusals(seen, install),
+            ...joinerRefusals(observed, install),
             ...stateRefusals(input, []),
             ...proofRefusals(input, nodes, steps, restartsAll),
           ];
-  // A primary is only seen to when all are asked that have data.
-  const cutOff = wanted.rebuild.length + wanted.begun.length === 0 ? cutOffGroups(input, found) : undefined;
+  // Recovery from an interrupted run must observe every node that has data, so skip it if a joining node has
+  // any.
+  const cutOff =
+    wanted.rebuild.length + wanted.begun.length === 0 ? cutOffGroups(input, refusals) : undefined;
   const windows = acceptedWindows(input, []);
-  const plan = decidePlan({ nodes, steps, refusals: found, windows, cutOff, isDone });
+  const plan = decidePlan({ nodes, steps, refusals, windows, cutOff, isDone });
   const notes = [
     ...(facts.notes ?? []),
     ...(prospect?.notes ?? []),
@@ -92,8 +97,8 @@ const restartsEveryNode = ({ restart, approvals }: ClusterGrowthSpec): boolean =
 
 const groupOf = ({ nodes }: ClusterSpec, id: NodeId): string => nodes.find((n) => n.id === id)?.group ?? '';
 
-/** The members, then the others in the order in which they join. */
-function nodesOf(input: PlanInput, { cluster, wanted }: SeenGrowth): PlanNode[] {
+/** Lists the existing members, followed by the joining nodes in the order in which they join. */
+function nodesOf(input: PlanInput, { cluster, wanted }: GrowthPlanInput): PlanNode[] {
   const { version } = wanted;
   return [
     ...planNodes(input).map((n): PlanNode => ({ ...n, to: n.from, joins: 'no' })),
@@ -111,8 +116,17 @@ function nodesOf(input: PlanInput, { cluster, wanted }: SeenGrowth): PlanNode[] 
   ];
 }
 
-/** What makes everything else that could be said beside the point. */
-function documentRefusals({ cluster, growth, wanted, prospect, facts, forgotten }: SeenGrowth): Refusal[] {
+/**
+ * Checks the request itself. If one of these checks fails, the other checks are meaningless and are skipped.
+ */
+function documentRefusals({
+  cluster,
+  growth,
+  wanted,
+  prospect,
+  facts,
+  forgotten,
+}: GrowthPlanInput): Refusal[] {
   if (!prospect) {
     const message = `adding nodes is not supported for ${cluster.system}`;
     return [
@@ -123,8 +137,10 @@ function documentRefusals({ cluster, growth, wanted, prospect, facts, forgotten 
       },
     ];
   }
-  const leading = facts.view.groups.flatMap((g) => g.primaries).filter((id) => !wanted.members.includes(id));
-  const unled = [...new Set(cluster.nodes.map((n) => n.group))].filter((group) =>
+  const joiningPrimaries = facts.view.groups
+    .flatMap((g) => g.primaries)
+    .filter((id) => !wanted.members.includes(id));
+  const groupsWithoutSource = [...new Set(cluster.nodes.map((n) => n.group))].filter((group) =>
     cluster.nodes.every((n) => n.group !== group || !wanted.members.includes(n.id)),
   );
   return [
@@ -135,13 +151,13 @@ function documentRefusals({ cluster, growth, wanted, prospect, facts, forgotten 
       message: `${node} is unreachable and has no data, but is not listed as a node to add or rebuild`,
       remedy: `Pass \`--add ${node}\`, or \`--rebuild ${node}\` if it was a member before. To add the node later, remove it from the cluster file for now.`,
     })),
-    ...leading.map((node) => ({
+    ...joiningPrimaries.map((node) => ({
       code: 'JOINER_LEADS',
       node,
       message: `cannot add or rebuild ${node}, because it accepts writes and may have data that exists on no other node`,
       remedy: `If ${node} is the primary, switch over to another node first. If it is an unused server, stop it.`,
     })),
-    ...(leading.length > 0 ? [] : unled).map((group) => ({
+    ...(joiningPrimaries.length > 0 ? [] : groupsWithoutSource).map((group) => ({
       code: 'NO_PRIMARY',
       message: `every node in group ${group} is listed to be added or rebuilt, so there is no node to copy data from`,
       remedy: 'Leave at least the primary out of `--add` and `--rebuild`, so that its data can be copied.',
@@ -149,7 +165,10 @@ function documentRefusals({ cluster, growth, wanted, prospect, facts, forgotten 
   ];
 }
 
-function joinerRefusals({ wanted, empty, modes, facts }: SeenGrowth, install: readonly NodeId[]): Refusal[] {
+function joinerRefusals(
+  { wanted, empty, modes, facts }: GrowthPlanInput,
+  install: readonly NodeId[],
+): Refusal[] {
   const { version } = wanted;
   return [
     ...Object.entries(modes).flatMap(([node, mode]) =>
@@ -171,26 +190,26 @@ function joinerRefusals({ wanted, empty, modes, facts }: SeenGrowth, install: re
           remedy: `${refusal.remedy} Alternatively, stop the server and use \`--rebuild ${id}\` instead of \`--add\`, which moves the existing data aside.`,
         })),
       ),
-    // Without a primary the version is not known, which is refused by itself.
+    // The version is unknown if there is no primary, which another check reports.
     ...(version === '' ? [] : install).flatMap((node) =>
       artifactRefusals(facts.artifacts, { node, version, purpose: 'upgrade' }),
     ),
   ];
 }
 
-function stepsOf(
+function buildSteps(
   input: PlanInput,
-  seen: SeenGrowth,
+  observed: GrowthPlanInput,
   prospect: GrowthProspect,
   install: readonly NodeId[],
 ): PlanStep[] {
-  const { cluster, growth, wanted } = seen;
+  const { cluster, growth, wanted } = observed;
   const routers = routersOf(cluster).join(', ');
-  const join = (how: 'add' | 'rebuild', node: NodeId): Draft => ({
-    id: `${how}/${node}`,
-    title: how === 'add' ? `Add ${node}` : `Rebuild ${node}`,
+  const join = (action: 'add' | 'rebuild', node: NodeId): Draft => ({
+    id: `${action}/${node}`,
+    title: action === 'add' ? `Add ${node}` : `Rebuild ${node}`,
     action: { kind: 'join', node },
-    reversibility: how === 'add' ? 'take-out' : 'none',
+    reversibility: action === 'add' ? 'take-out' : 'none',
     gates: gateNames(
       growthGates(
         { node, group: groupOf(cluster, node), to: wanted.version, joinsAs: prospect.joinsAs },
@@ -199,7 +218,9 @@ function stepsOf(
     ),
     effects: [
       ...(wanted.begun.includes(node) ? ['resumes where a previous run stopped'] : []),
-      ...(how === 'rebuild' ? [`stops ${node} and moves its data directory aside without deleting it`] : []),
+      ...(action === 'rebuild'
+        ? [`stops ${node} and moves its data directory aside without deleting it`]
+        : []),
       ...(install.includes(node) ? [`installs ${wanted.version} on ${node}`] : []),
       ...prospect.effects.fill,
       `starts ${node} and waits up to ${duration(growth.catchUp)} for it to catch up`,

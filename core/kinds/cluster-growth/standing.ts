@@ -4,13 +4,20 @@ import type { GrowthRunSpec } from '../../run/specs.js';
 import { type ClusterView, findNode, type NodeId, type Observed, valueOf } from '../../view.js';
 import { isBegun } from './checkpoints.js';
 
-/** What lies on the hosts of the nodes that a growth names. */
+/**
+ * The mode file (rollgate's progress record) of each node to add or rebuild, and whether its data directory
+ * is empty.
+ */
 export interface JoinersView {
   readonly modes: Readonly<Record<NodeId, Observed<ModeRecord | undefined>>>;
   readonly empty: Readonly<Record<NodeId, Observed<boolean>>>;
 }
 
-/** Who is a member already, by what is seen: the same document may be run again, after whatever has happened. */
+/**
+ * Divides the nodes into existing members and nodes that still have to be added or rebuilt. The result
+ * depends only on the observed state, so the same ClusterGrowth document can be run again after any
+ * interruption.
+ */
 export function standingOf(
   { cluster, growth }: GrowthRunSpec,
   view: ClusterView,
@@ -24,16 +31,17 @@ export function standingOf(
     return node && valueOf<unknown>(node[name]);
   };
   const groupOf = (id: NodeId): string | undefined => cluster.nodes.find((n) => n.id === id)?.group;
-  const identitiesBeside = (node: NodeId): unknown[] =>
+  const peerIdentities = (node: NodeId): unknown[] =>
     ids
       .filter((id) => !named.includes(id) && groupOf(id) === groupOf(node))
       .flatMap((id) => fact(id, 'identity') ?? []);
   const hasData = (id: NodeId): boolean => empty[id] !== undefined && valueOf(empty[id]) === false;
-  const follows = (id: NodeId): boolean =>
-    identitiesBeside(id).includes(fact(id, 'identity') ?? '') && fact(id, 'role') !== 'learner';
+  const belongsToCluster = (id: NodeId): boolean =>
+    peerIdentities(id).includes(fact(id, 'identity') ?? '') && fact(id, 'role') !== 'learner';
   const isAdded = (id: NodeId): boolean =>
-    hasData(id) && !isBegun(recordOf(id)) && (recordOf(id)?.mode === 'cluster' || follows(id));
-  // Only its restart is missing. While nobody leads it may be the one that has led last.
+    hasData(id) && !isBegun(recordOf(id)) && (recordOf(id)?.mode === 'cluster' || belongsToCluster(id));
+  // An admitted node lacks only its final restart. If the group has no primary, this node may have been the
+  // last one, so its data must be kept.
   const isRebuilt = (id: NodeId): boolean =>
     recordOf(id)?.checkpoint === 'admitted' &&
     (fact(id, 'inSync') === true ||

@@ -8,6 +8,10 @@ import { meaningOfApproval, undoOfMigration } from './undo.js';
 import { detailsOf, migrationText, sides } from './view.js';
 import { sideName } from './words.js';
 
+/**
+ * Describes major upgrades for plans, status output and reports. In stored names, the upgrade is a
+ * "migration", the target cluster is the `destination`, and `authority` is the cluster that accepts writes.
+ */
 export const storageMigration: RunKind<MigrationRunState> = {
   title: 'major upgrade',
   workflow: workflowTypes.storageMigration,
@@ -44,21 +48,21 @@ export const storageMigration: RunKind<MigrationRunState> = {
     text: migrationText(migration, spec.migration),
     data: { migration: { phase: migration.phase, authority: migration.authority } },
   }),
-  progress(state, at) {
-    const [current, text] = [underWay(state.migration), progressText(state, at)];
+  progress(state, now) {
+    const [current, text] = [underWay(state.migration), progressText(state, now)];
     if (!current || text === undefined) return undefined;
     const { done, ranges } = current.progress;
     return { part: `${current.what} ${Math.floor((10 * done) / ranges)}`, text };
   },
   acceptedLoss,
   stage: {
-    // A completed migration is the point of no return itself.
+    // A completed major upgrade has been finalized, which is irreversible.
     isUndoable: false,
     to: ({ destination }) => destination.name,
     aim: (to) => to,
     undo({ migration }) {
       if (isRetiring(migration)) return 'none';
-      // An operator takes a migration back one rung at a time.
+      // After the cutover, undoing the upgrade takes two rollback requests.
       return migration.authority === 'destination' && !isToDiscard(migration)
         ? 'the first rollback moves writes back to the source cluster, and a second rollback undoes this stage'
         : undefined;

@@ -5,22 +5,30 @@ import type { Obstacle } from '../../view.js';
 import { receiverOf } from './migration.js';
 import { lostSide } from './state.js';
 
-/** By this name a spec accepts that a cut-back may lose writes when the destination is lost. */
+/*
+ * Accounts for lost writes in a major upgrade. After the cutover, the target cluster (`destination`)
+ * replicates back to the source. If that replication is asynchronous and the target fails permanently, a
+ * rollback loses the most recent commits.
+ */
+
+/** The name under which an operator acknowledges the risk of asynchronous reverse replication. */
 export const reverseAsynchronous = 'reverse-asynchronous';
 
-/** What a destination that was declared lost has taken with it, because the spec accepted the window. */
+/** The period in which commits on a failed target cluster may not have reached the source. */
 export interface LossWindow {
   readonly window: typeof reverseAsynchronous;
-  /** The destination had the writes from then on, until it was declared lost. ISO 8601. */
+  /**
+   * The time from which the target acknowledged commits without waiting for the source, in ISO 8601 format.
+   */
   readonly from: string;
   readonly to: string;
-  /** How many of the probe's writes are lost; absent: not measured, because no ledger was written. */
+  /** The number of lost probe writes. It is omitted until the probe's writes have been verified. */
   readonly lost?: number;
 }
 
 /**
- * Whether a migration has lost its destination in the window `reverse-asynchronous`, and what that took with
- * it. `lost` is absent while the run waits for its proof.
+ * Returns the period of possible data loss. Returns `undefined` unless the run rolled back from a lost target
+ * while reverse replication was asynchronous.
  */
 export function lossWindowOf(state: RunState): LossWindow | undefined {
   if (!('migration' in state)) return undefined;
@@ -30,41 +38,40 @@ export function lossWindowOf(state: RunState): LossWindow | undefined {
   const accepted = plan?.windows.some((w) => w.name === reverseAsynchronous) === true;
   if (asynchronousSince === undefined && (spec.migration.observe.synchronousReverse || !accepted))
     return undefined;
-  const opened = migration.switches.findLast(
+  const cutover = migration.switches.findLast(
     (s) => receiverOf(s.direction) === 'destination' && s.result === 'done',
   );
-  const closed = migration.phases.findLast((p) => p.phase === 'cut-back');
-  if (opened?.openedAt === undefined || !closed) return undefined;
+  const rollback = migration.phases.findLast((p) => p.phase === 'cut-back');
+  if (cutover?.openedAt === undefined || !rollback) return undefined;
   return {
     window: reverseAsynchronous,
-    from: asynchronousSince ?? opened.openedAt,
-    to: closed.at,
+    from: asynchronousSince ?? cutover.openedAt,
+    to: rollback.at,
     ...(writes && { lost: writes.lost }),
   };
 }
 
 /**
- * The failure of a run whose acknowledged writes went with the destination, in the window that its spec
- * accepts by name: how many, when they were acknowledged, and where they were (R-PROOF 2). `undefined`: the
- * window does not explain the loss, because it was not open when they were acknowledged.
+ * Returns a failure that attributes the lost probe writes to asynchronous reverse replication, or `undefined`
+ * if any of them was acknowledged outside that period. See R-PROOF 2 in test/RULES.md.
  */
 export function acceptedLoss(state: RunState): Pick<RunFailure, 'code' | 'message' | 'remedy'> | undefined {
-  const found = lossWindowOf(state);
+  const period = lossWindowOf(state);
   const { writes } = state;
-  if (!('migration' in state) || !found || !writes?.lostBetween) return undefined;
+  if (!('migration' in state) || !period || !writes?.lostBetween) return undefined;
   const { from, to } = writes.lostBetween;
-  if (Date.parse(from) < Date.parse(found.from) || Date.parse(to) > Date.parse(found.to)) return undefined;
+  if (Date.parse(from) < Date.parse(period.from) || Date.parse(to) > Date.parse(period.to)) return undefined;
   const { source, destination } = state.spec.migration;
   return {
     code: 'WRITES_LOST',
-    message: `lost ${writes.lost} of ${writes.acknowledged} acknowledged probe writes: ${destination} committed them between ${from} and ${to}, but failed before replicating them to ${source} (risk ${found.window})`,
+    message: `lost ${writes.lost} of ${writes.acknowledged} acknowledged probe writes: ${destination} committed them between ${from} and ${to}, but failed before replicating them to ${source} (risk ${period.window})`,
     remedy: `Assume that application writes from the same period are also lost. Keep the data directories of ${destination}, because you may be able to recover the rows that are missing on ${source}. The lostKeys field of the JSON report lists the lost probe writes.`,
   };
 }
 
 /**
- * The obstacles that the spec does not accept. The name `reverse-asynchronous` accepts asynchronous reverse
- * replication only: where the spec wants a synchronous one, an obstacle to it stands.
+ * Returns the blockers that the spec does not acknowledge. Acknowledging `reverse-asynchronous` has no effect
+ * while the spec requests synchronous reverse replication.
  */
 export const withoutAccepted = (
   obstacles: readonly Obstacle[],

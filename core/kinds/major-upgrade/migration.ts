@@ -1,118 +1,124 @@
 import type { ClusterSpec } from '../../spec.js';
 import type { GroupId, NodeId, Obstacle, Position } from '../../view.js';
 
-/** The two copies of a storage migration: A is the source, B the destination, whoever takes the writes. */
+/*
+ * The data types of a major upgrade ("migration" in stored names), which copies a source cluster to a target
+ * cluster, replicates changes, compares both, and cuts over. The branded types, including the `Fence` of an
+ * ordinary switchover, make the compiler enforce the order of safety-critical operations. All times are in
+ * ISO 8601 format.
+ */
+
+/** The source or target (`destination`) cluster. The names do not change at the cutover. */
 export type Side = 'source' | 'destination';
 
-/** `forward`: A → B; `back`: B → A, once B has taken writes. */
+/** The direction of replication or of a cutover. `forward` is from the source to the target. */
 export type Direction = 'forward' | 'back';
 
-/** The side whose writes a direction carries to the other. */
+/** Returns the cluster that sends changes in this direction. */
 export const senderOf = (direction: Direction): Side => (direction === 'forward' ? 'source' : 'destination');
 export const receiverOf = (direction: Direction): Side =>
   direction === 'forward' ? 'destination' : 'source';
 export const opposite = (direction: Direction): Direction => (direction === 'forward' ? 'back' : 'forward');
 
-/** Both clusters: each migrates the database that its settings name. */
+/** The source and target clusters. The settings of each one name the database to migrate. */
 export interface Pair {
   readonly source: ClusterSpec;
   readonly destination: ClusterSpec;
 }
 
-/** One table as it is copied and compared; a partition counts as a table of its own. */
+/** The size of a table to copy and compare. Each partition counts as a separate table. */
 export interface TableSize {
-  /** Schema and name, each quoted as the system wants it, e.g. `"public"."orders"`. */
+  /** The quoted, schema-qualified name, such as `"public"."orders"`. */
   readonly table: string;
-  /** Units of storage that a range is reported in (PostgreSQL: pages of 8 KiB); at the cut. */
+  /** The number of storage pages (8 KiB in PostgreSQL) at the time of the snapshot. */
   readonly pages: number;
   readonly bytes: number;
 }
 
-/** A part of a table by its place in storage: pages in [from, below); `below` absent: to the end. */
+/** A chunk of a table, with the pages in [from, below). Without `below`, the chunk extends to the end. */
 export interface TableRange {
   readonly table: string;
   readonly from: number;
   readonly below?: number;
 }
 
-/** What both sides are seen to be before anything is made; read-only. */
+/** The result of inspecting both clusters for a plan. */
 export interface MigrationView {
   readonly versions: Readonly<Record<Side, string>>;
-  /** What forbids a migration, by name and with its remedy, on either side. */
+  /** The blockers on either cluster. */
   readonly obstacles: readonly Obstacle[];
-  /** By the code of an obstacle: the version of the source from which on it is none. */
+  /** Maps a blocker's code to the first source version to which the blocker no longer applies. */
   readonly goneFrom?: Readonly<Record<string, string>>;
   readonly tables: readonly TableSize[];
   readonly sequences: number;
-  /** The shortest time for which a fence pauses writes at the measured response times, ms. */
+  /** The minimum write pause of a cutover, estimated from the measured latency. */
   readonly shortestWritePauseMs?: number;
-  /** What a reader of the plan should know, and what forbids nothing. */
+  /** Information for the operator that does not block the run. */
   readonly notes?: readonly string[];
   /** Further notes that need no attention. Plans show them only with `--verbose`. */
   readonly routineNotes?: readonly string[];
-  /** Everything of ours that is there already, in the system's words. */
+  /** Descriptions of the objects that an earlier major upgrade left on each cluster. */
   readonly residue: Readonly<Record<Side, readonly string[]>>;
-  /** ISO 8601. */
   readonly observedAt: string;
 }
 
-/**
- * A copy as it was at one logical position, kept by the server itself: the snapshot outlives every process of
- * ours until it is released.
- */
+/** A snapshot that the server keeps open until it is released, even if every worker exits. */
 export interface HeldSnapshot {
-  /** The name by which sessions of that server read the snapshot. */
+  /** The ID with which other sessions import the snapshot. */
   readonly id: string;
 }
 
-/** From here on every change is kept for B; everything before is in the snapshot. */
+/**
+ * The starting point of the initial copy. The snapshot has all earlier changes, and the source retains all
+ * later ones.
+ */
 export interface ExportCut {
   readonly position: Position;
   readonly snapshot: HeldSnapshot;
-  /** ISO 8601. */
   readonly at: string;
 }
 
-/** Both copies at exactly the same logical position. */
+/** A pair of matching snapshots of the source and target, taken at the same logical position. */
 export interface Cut {
-  /** A plain word, unique in the run, e.g. `before-cutover`. */
+  /** A name that is unique within the run, such as `before-cutover-1`. */
   readonly name: string;
   readonly position: Position;
   readonly snapshots: Readonly<Record<Side, HeldSnapshot>>;
-  /** How long writers waited for the cut, ms; 0: nobody wrote to either side. */
+  /** How long writes were paused to take the snapshots, or 0 if no pause was needed. */
   readonly writePauseMs: number;
-  /** ISO 8601. */
   readonly at: string;
 }
 
-/** Indexes that a copy of files has brought along, and that its server may sort in another way. */
+/** The result of checking physically copied indexes whose collation may sort differently on the target. */
 export interface IndexCheck {
   readonly checked: number;
-  /** How many of them were built anew, and the first of these. */
+  /** The number of rebuilt indexes. `some` names the first few. */
   readonly rebuilt: number;
   readonly some: readonly string[];
 }
 
-/** Rows of a range of one side, and the sum of their hashes: order-independent, duplicates count. */
+/** The row count and sum of row hashes of a chunk. The sum ignores row order but reflects duplicates. */
 export interface RangeHash {
   readonly rows: number;
-  /** Decimal; sums of ranges are added up. */
+  /** A decimal integer. The sums of a table's chunks are added together. */
   readonly sum: string;
-  /** The table was emptied or rewritten since the cut, so that its snapshot cannot be read: nothing is known of it. */
+  /** Whether the result is invalid because the table was truncated or rewritten after the snapshot. */
   readonly void?: boolean;
 }
 
-/** One row that is not the same on both sides. */
+/** A row that differs between the source and the target. */
 export interface Mismatch {
   readonly table: string;
-  /** `missing`: only on the source; `extra`: only on the destination; `differs`: by key on both, with other values. */
+  /**
+   * Whether the row is only on the source (`missing`), only on the target (`extra`), or has different values.
+   */
   readonly kind: 'missing' | 'extra' | 'differs';
   /**
-   * Column → value as text, of the replica identity; without one, of the whole row if values are asked for. They are
-   * cut at 200 characters.
+   * The replica identity columns, with values truncated to 200 characters. For a table without a replica
+   * identity, the key is the whole row if `validation.values` is set.
    */
   readonly key: Readonly<Record<string, string | null>>;
-  /** The columns that differ, or all of a row that one side lacks; their values where they are asked for. */
+  /** The differing columns, or all columns of a missing or extra row. Values require `validation.values`. */
   readonly columns: readonly {
     readonly name: string;
     readonly source?: string | null;
@@ -123,7 +129,7 @@ export interface Mismatch {
 export interface TableDifference {
   readonly table: string;
   readonly rows: Readonly<Record<Side, number>>;
-  /** The first mismatches, at most as many as were asked for. */
+  /** The first mismatches, up to the `validation.mismatches` limit. */
   readonly mismatches: readonly Mismatch[];
 }
 
@@ -161,7 +167,7 @@ export interface Validation {
 
 declare const passed: unique symbol;
 
-/** A validation that found both copies equal. A cutover takes one as an argument: without it none compiles. */
+/** A validation that found no differences. A cutover requires this type, so it cannot skip validation. */
 export interface PassedValidation {
   readonly id: string;
   readonly cut: string;
@@ -169,7 +175,10 @@ export interface PassedValidation {
   readonly [passed]: true;
 }
 
-/** The only way to a {@link PassedValidation}; `undefined`: it has found a difference, or compared nothing. */
+/**
+ * Creates a {@link PassedValidation}, or returns `undefined` if the validation found a difference or had no
+ * tables.
+ */
 export function passedFrom({
   id,
   cut,
@@ -185,83 +194,85 @@ export function passedFrom({
 
 declare const closed: unique symbol;
 
-/** What must have been seen for a side to be closed. */
+/** The observations that prove that a cluster is fenced. */
 export interface SideFenceEvidence {
   readonly side: Side;
-  /** Nothing that this side has acknowledged is after this position, and the other side has applied all. */
+  /**
+   * The final position. The fenced cluster acknowledged nothing later, and the other has applied everything.
+   */
   readonly position: Position;
-  /** The roles that may log in no more, to be let in again by whoever undoes the fence. */
+  /** The roles whose login was disabled. Lifting the fence enables them again. */
   readonly closedTo: readonly string[];
-  /** No session but ours was there, seen twice. */
+  /** Two checks found no sessions other than rollgate's. */
   readonly sessionsGone: true;
-  /** The other side has applied the last write. */
+  /** The other cluster has applied the last write. */
   readonly applied: true;
-  /** When writers began to wait. ISO 8601. */
+  /** The time at which the write pause started. */
   readonly from: string;
-  /** ISO 8601. */
+  /** The time at which the fence was complete. */
   readonly at: string;
-  /** Both copies at the fence, kept for the comparison afterwards. */
+  /** Snapshots of both clusters at the fence, which are compared after the cutover. */
   readonly cut: Cut;
 }
 
-/** The proof that a side acknowledges no further write and the other one has every write of it. */
+/** Proof that a cluster can acknowledge no more writes and that the other cluster has all of its writes. */
 export interface SideFence extends SideFenceEvidence {
   readonly [closed]: true;
 }
 
-/** Called by a system's `migration.fence` alone, after it has seen every field of the evidence. */
+/**
+ * Creates a {@link SideFence}. Only `MigrationFacet.fence` may call this, after verifying all the evidence.
+ */
 export const sideFenceFrom = (evidence: SideFenceEvidence): SideFence => evidence as SideFence;
 
-/** The source takes the writes again without the destination, which is lost. */
+/** The result of enabling writes on the source again after the target was permanently lost. */
 export interface Survival {
   /** The primary of the source. */
   readonly node: NodeId;
-  /** Sequences whose next value the destination may have given already: nothing on the source tells. */
+  /** The sequences whose next value the target may already have issued. The source cannot determine this. */
   readonly uncertain: readonly string[];
-  /** ISO 8601, by the clock of the worker. */
+  /** The time according to the worker's clock. */
   readonly at: string;
 }
 
-/** The other side takes the writes from now on. */
+/** The result of enabling writes on the receiving cluster in a cutover or rollback. */
 export interface Opening {
   readonly direction: Direction;
-  /** The primary of the side that is open. */
+  /** The primary that now accepts writes. */
   readonly node: NodeId;
   readonly sequences: number;
-  /** ISO 8601, by the clock of the worker. */
+  /** The time according to the worker's clock. */
   readonly at: string;
-  /** The write gap: from the first writer that waited until the side was open, ms. */
+  /** The time from the start of the write pause until writes were enabled. */
   readonly writeGapMs: number;
 }
 
 declare const fenced: unique symbol;
 
-/** What must have been observed on the old primary's host for a fence to exist. */
+/** The observations on the old primary's host that prove that it is fenced for a switchover. */
 export interface FenceEvidence {
   readonly group: GroupId;
   /** The old primary. */
   readonly node: NodeId;
   readonly epoch: number;
-  /** The last position of the stopped primary: nothing was or will be acknowledged after it. */
+  /** The final position of the stopped primary. No later write was or will be acknowledged. */
   readonly position: Position;
-  /** The process is gone. */
+  /** The server has stopped. */
   readonly stopped: true;
-  /** The old primary shut down by itself and had shipped everything; a crash leaves no fence. */
+  /** The server shut down cleanly and sent all its changes. A crash does not count as a fence. */
   readonly clean: true;
-  /** The guard that keeps a foreign start from making it a writable primary again, in one sentence. */
+  /** A description of the guard that prevents the node from being restarted as a writable primary. */
   readonly guard: string;
-  /** ISO 8601. */
   readonly at: string;
 }
 
 /**
- * The proof that the old primary can acknowledge no further write, with the position at which it stopped.
- * Only {@link fenceFrom} makes one, and only from evidence: `promote` takes it as an argument, so that a
- * promotion without a fence does not compile.
+ * Proof that the old primary can acknowledge no more writes. Only {@link fenceFrom} creates this type and
+ * `promote` requires it, so a promotion without a fence does not compile.
  */
 export interface Fence extends FenceEvidence {
   readonly [fenced]: true;
 }
 
-/** Called by a system's `switchover.fence` alone, after it has seen every field of the evidence. */
+/** Creates a {@link Fence}. Only `FencedSwitchover.fence` may call this, after verifying all the evidence. */
 export const fenceFrom = (evidence: FenceEvidence): Fence => evidence as Fence;

@@ -9,29 +9,42 @@ import {
 } from './state.js';
 import { sideName } from './words.js';
 
-/** The phases from which each may be entered (R-MIG 1). */
-const before: Readonly<Record<MigrationPhase, readonly MigrationPhase[]>> = {
+/*
+ * The state machine of a major upgrade. The run takes a snapshot of the source (`exporting`), builds the
+ * target (`bootstrapping`), validates the copy, and replicates changes (`dual-writing`). It then validates
+ * again, waits for approval, cuts over, and monitors the target (`observing`) until it is finalized
+ * (`accepted`). A rollback after the cutover leads to `cut-back`, from which the run can cut over again or be
+ * discarded.
+ *
+ * A cut is a pair of matching snapshots of both clusters, which a validation compares. Each cutover uses new
+ * cut names, so that a validation cannot authorize two cutovers.
+ */
+
+/** The phases from which each phase can be entered. See R-MIG 1 in test/RULES.md. */
+const predecessors: Readonly<Record<MigrationPhase, readonly MigrationPhase[]>> = {
   preflight: [],
-  // The export is made again when the source has lost its snapshot.
+  // The export is repeated if the source loses its snapshot.
   exporting: ['preflight', 'bootstrapping', 'validating-export', 'dual-writing'],
   bootstrapping: ['exporting'],
   'validating-export': ['bootstrapping'],
-  // A standby is compared while the changes flow: the source would keep all of them for hours otherwise.
+  // A target built from a standby is validated after replication starts. Otherwise, the source would retain
+  // WAL for hours.
   'dual-writing': ['validating-export', 'bootstrapping'],
-  // The comparison is made again when it has gone old or something stands in the way of the cutover.
+  // The validation is repeated if it has expired or the cutover was blocked.
   'validating-cutover': ['dual-writing', 'cut-back', 'awaiting-approval', 'cutting-over'],
   'awaiting-approval': ['validating-cutover'],
   'cutting-over': ['awaiting-approval'],
   observing: ['cutting-over'],
   accepted: ['observing'],
   'cut-back': ['observing'],
-  // While the destination takes the writes it is not thrown away.
+  // The target cannot be discarded while it accepts writes.
   discarded: migrationPhases.filter((p) => !['observing', 'accepted', 'discarded'].includes(p)),
 };
 
-/** Why a phase may not be entered now; `undefined`: it may. What must come before is checked, not assumed. */
+/** Checks a transition and its preconditions. Returns why it is not allowed, or `undefined` if it is. */
 export function objectionToPhase(state: MigrationState, next: MigrationPhase): string | undefined {
-  if (!before[next].includes(state.phase)) return `cannot enter phase ${next} from phase ${state.phase}`;
+  if (!predecessors[next].includes(state.phase))
+    return `cannot enter phase ${next} from phase ${state.phase}`;
   switch (next) {
     case 'preflight':
     case 'exporting':
@@ -49,10 +62,10 @@ export function objectionToPhase(state: MigrationState, next: MigrationPhase): s
         return state.standby?.reached === 'upgraded'
           ? undefined
           : `cannot enter phase ${next} from phase ${state.phase}`;
-      return objectionToCut(state, exportCut) ?? objectionToExport(state);
+      return whyCutNotValid(state, exportCut) ?? whyExportStale(state);
     case 'awaiting-approval':
     case 'cutting-over':
-      return objectionTo(cutoverValidation(state), cutoverCut(state));
+      return whyNotPassed(cutoverValidation(state), cutoverCut(state));
     case 'observing':
       return whyNotWritable(state, 'destination');
     case 'accepted':
@@ -74,29 +87,31 @@ const whyNotWritable = ({ authority }: MigrationState, side: Side): string | und
 
 /** A lost source cannot be compared with the target, so its loss waives the validation. */
 const whyCutoverUnverified = (state: MigrationState): string | undefined =>
-  lostSide(state) === 'source' ? undefined : objectionToCut(state, fenceCut(state));
+  lostSide(state) === 'source' ? undefined : whyCutNotValid(state, fenceCut(state));
 
 function whyCannotValidate(state: MigrationState): string | undefined {
   if (state.authority !== 'source') return 'the target cluster is already accepting writes';
   if (state.standby && state.standby.reached !== 'compared')
     return 'the target cluster has not been validated';
-  return state.phase === 'cut-back' ? objectionToCut(state, cutBackCut(state)) : undefined;
+  return state.phase === 'cut-back' ? whyCutNotValid(state, cutBackCut(state)) : undefined;
 }
 
-/** Names of the cuts: each move of the writes has its own, so that no validation serves twice. */
+/** The name of the cut at which the initial copy is validated. */
 export const exportCut = 'at-export';
-/** The snapshot that the source keeps for the copy, until the copy has been compared. */
+/** The name of the source snapshot that is kept open until the initial copy has been validated. */
 export const exportHold = 'export';
 export const cutoverCut = ({ switches }: Pick<MigrationState, 'switches'>): string =>
   `before-cutover-${1 + cutovers({ switches })}`;
 export const fenceCut = ({ switches }: Pick<MigrationState, 'switches'>): string =>
   `cutover-${cutovers({ switches })}`;
 
-/** Both copies as they were when the writes came back last. */
+/** Returns the name of the cut taken at the latest rollback to the source. */
 export const cutBackCut = ({ switches }: Pick<MigrationState, 'switches'>): string =>
   `cut-back-${cutovers({ switches })}`;
 
-/** The comparison by which the next cutover is allowed: the latest since the writes moved last. */
+/**
+ * Returns the validation for the next cutover, which is the latest since writes last moved, if there is one.
+ */
 export function cutoverValidation(
   state: Pick<MigrationState, 'switches' | 'validations'>,
 ): Validation | undefined {
@@ -104,11 +119,14 @@ export function cutoverValidation(
   return state.validations.findLast((v) => cuts.includes(v.cut));
 }
 
-/** How often the writes have moved to the destination. */
+/** Counts the completed cutovers to the target. */
 export const cutovers = ({ switches }: Pick<MigrationState, 'switches'>): number =>
   switches.filter((s) => s.direction === 'forward' && s.result === 'done').length;
 
-/** The direction in which changes flow, so that a cut can be made; `undefined`: none, or writes are moving. */
+/**
+ * Returns the current replication direction, or `undefined` if no cut can be taken because replication is not
+ * ready or a cutover is in progress.
+ */
 export function flowing({
   phase,
   standby,
@@ -119,26 +137,26 @@ export function flowing({
   return forward.includes(phase) ? 'forward' : undefined;
 }
 
-/** The latest comparison of a cut. */
+/** Returns the latest validation of a cut, if any. */
 export const validationOf = (
   { validations }: Pick<MigrationState, 'validations'>,
   cut: string,
 ): Validation | undefined => validations.findLast((v) => v.cut === cut);
 
-const objectionToCut = (state: MigrationState, cut: string): string | undefined =>
-  objectionTo(validationOf(state, cut), cut);
+const whyCutNotValid = (state: MigrationState, cut: string): string | undefined =>
+  whyNotPassed(validationOf(state, cut), cut);
 
-function objectionTo(found: Validation | undefined, wanted: string): string | undefined {
-  if (!found) return `the clusters have not been compared at validation snapshot ${wanted}`;
-  return passedFrom(found)
+function whyNotPassed(validation: Validation | undefined, cut: string): string | undefined {
+  if (!validation) return `the clusters have not been compared at validation snapshot ${cut}`;
+  return passedFrom(validation)
     ? undefined
-    : `validation ${found.cut} found ${counted(found.mismatches, 'mismatched row')}`;
+    : `validation ${validation.cut} found ${counted(validation.mismatches, 'mismatched row')}`;
 }
 
-/** A comparison at one export says nothing of a later export. */
-function objectionToExport(state: MigrationState): string | undefined {
-  const found = validationOf(state, exportCut);
-  return found?.position.text === state.export?.position.text
+/** Rejects a validation that belongs to an earlier export. */
+function whyExportStale(state: MigrationState): string | undefined {
+  const validation = validationOf(state, exportCut);
+  return validation?.position.text === state.export?.position.text
     ? undefined
     : 'the last validation used a different snapshot than the current copy';
 }

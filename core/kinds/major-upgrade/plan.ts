@@ -15,26 +15,29 @@ import { comparisonStands } from './undo.js';
 export interface MigrationPlanInput {
   readonly pair: Pair;
   readonly migration: StorageMigrationSpec;
-  /** `undefined`: the system has no migration. */
+  /** The inspection of both clusters, or `undefined` if the system does not support major upgrades. */
   readonly view: MigrationView | undefined;
-  /** What forbids any run on either cluster, from an observation of it. */
+  /** The general blockers observed on either cluster, which apply to every kind of run. */
   readonly obstacles: readonly Obstacle[];
-  /** Whether a router of the source takes its clients to whichever side takes the writes. */
+  /** Whether a proxy of the source cluster redirects its clients at the cutover. */
   readonly takesClients?: boolean;
-  /** ISO 8601. */
+  /** The time of the observation, in ISO 8601 format. */
   readonly observedAt: string;
   readonly digest: (text: string) => string;
 }
 
-/** What a migration would do, in order, or why it is refused. Read-only and pure. */
+/**
+ * Plans a major upgrade, which copies the source cluster to the target (`destination`), replicates changes,
+ * validates the data, cuts over, and finalizes. Returns the steps or the failed checks (refusals).
+ */
 export function planMigration(input: MigrationPlanInput): Plan {
   const { pair, migration, view } = input;
-  const refusals = refusalsOf(input);
+  const refusals = findRefusals(input);
   const kind = refusals.length > 0 ? 'refused' : 'possible';
-  const steps = kind === 'possible' ? stepsOf(input) : [];
+  const steps = kind === 'possible' ? buildSteps(input) : [];
   const nodes = [...nodesOf(pair, 'source', view), ...nodesOf(pair, 'destination', view)];
   const decided = {
-    pair: { source: decidedOf(pair.source), destination: decidedOf(pair.destination) },
+    pair: { source: hashedFields(pair.source), destination: hashedFields(pair.destination) },
     migration,
     kind,
     versions: view?.versions,
@@ -59,20 +62,20 @@ export function planMigration(input: MigrationPlanInput): Plan {
   };
 }
 
-const decidedOf = ({ name, system, settings, nodes }: ClusterSpec): object => ({
+const hashedFields = ({ name, system, settings, nodes }: ClusterSpec): object => ({
   name,
   system,
   settings,
   nodes: byId(nodes),
 });
 
-/** Software stays where it is: the data moves. */
+/** Lists the nodes of one cluster. Each node keeps its version, because only the data moves. */
 const nodesOf = (pair: Pair, side: Side, view: MigrationView | undefined): PlanNode[] => {
-  const runs = view?.versions[side] ?? '';
-  return pair[side].nodes.map(({ id, group }) => ({ id, group, role: side, from: runs, to: runs }));
+  const version = view?.versions[side] ?? '';
+  return pair[side].nodes.map(({ id, group }) => ({ id, group, role: side, from: version, to: version }));
 };
 
-function refusalsOf({ pair, migration, view, obstacles }: MigrationPlanInput): Refusal[] {
+function findRefusals({ pair, migration, view, obstacles }: MigrationPlanInput): Refusal[] {
   const { source, destination } = pair;
   const shared = source.nodes.map((n) => n.id).filter((id) => destination.nodes.some((n) => n.id === id));
   const refusals = [source, destination].flatMap((side) =>
@@ -112,20 +115,22 @@ function refusalsOf({ pair, migration, view, obstacles }: MigrationPlanInput): R
       remedy: `Run the workers closer to both clusters, or set cutover.maxWritePause to ${Math.ceil((2 * neededMs) / 1000)}s.`,
     });
   }
-  const ofSides = (view?.obstacles ?? []).filter((o) => migration.probe.enabled || o.code !== 'PROBE_LOGIN');
-  refusals.push(...withoutAccepted([...ofSides, ...obstacles], migration));
-  const left = [...(view?.residue.source ?? []), ...(view?.residue.destination ?? [])];
-  if (left.length > 0) {
+  const upgradeObstacles = (view?.obstacles ?? []).filter(
+    (o) => migration.probe.enabled || o.code !== 'PROBE_LOGIN',
+  );
+  refusals.push(...withoutAccepted([...upgradeObstacles, ...obstacles], migration));
+  const leftovers = [...(view?.residue.source ?? []), ...(view?.residue.destination ?? [])];
+  if (leftovers.length > 0) {
     refusals.push({
       code: 'LEFT_OVER',
-      message: `found objects left by a previous major upgrade: ${listed([...new Set(left)])}`,
+      message: `found objects left by a previous major upgrade: ${listed([...new Set(leftovers)])}`,
       remedy: `Make sure that no upgrade of ${source.name} is in progress, then remove the objects with \`rollgate major discard\`.`,
     });
   }
-  return [...refusals, ...unknownStepRefusals(migration.approvals.before, approvable(migration))];
+  return [...refusals, ...unknownStepRefusals(migration.approvals.before, stepIds(migration))];
 }
 
-const approvable = ({ copy }: StorageMigrationSpec): Set<string> =>
+const stepIds = ({ copy }: StorageMigrationSpec): Set<string> =>
   new Set([
     'start',
     'prepare',
@@ -140,24 +145,24 @@ const approvable = ({ copy }: StorageMigrationSpec): Set<string> =>
     'accept',
   ]);
 
-/** The steps until B is whole and current, where rows are copied. */
-function stepsOfRows({ source, destination }: Pair, migration: StorageMigrationSpec): Draft[] {
+/** Returns the steps that build the target with `copy.from: rows`, until replication has caught up. */
+function rowCopySteps({ source, destination }: Pair, migration: StorageMigrationSpec): Draft[] {
   const { copy, validation } = migration;
-  const [a, b] = [source.name, destination.name];
+  const [from, to] = [source.name, destination.name];
   return [
     {
       id: 'export',
-      title: `Take a snapshot of ${a} and copy its schema`,
+      title: `Take a snapshot of ${from} and copy its schema`,
       reversibility: 'free',
       gates: [],
       effects: [
-        `takes a consistent snapshot of ${a}; a replication slot retains all later changes until ${b} receives them`,
-        `copies the roles and schema to ${b}, which does not accept client connections yet`,
+        `takes a consistent snapshot of ${from}; a replication slot retains all later changes until ${to} receives them`,
+        `copies the roles and schema to ${to}, which does not accept client connections yet`,
       ],
     },
     {
       id: 'bootstrap',
-      title: `Copy the data to ${b}`,
+      title: `Copy the data to ${to}`,
       reversibility: 'free',
       gates: [],
       effects: [
@@ -176,18 +181,18 @@ function stepsOfRows({ source, destination }: Pair, migration: StorageMigrationS
     },
     {
       id: 'dual-write',
-      title: `Start replication from ${a} to ${b}`,
+      title: `Start replication from ${from} to ${to}`,
       reversibility: 'free',
       gates: gateNames({ stream: streamGates('forward', migration) }),
-      effects: [`applies all changes made since the snapshot, and waits for ${b} to catch up`],
+      effects: [`applies all changes made since the snapshot, and waits for ${to} to catch up`],
     },
   ];
 }
 
-function stepsOf({ pair, migration }: MigrationPlanInput): PlanStep[] {
+function buildSteps({ pair, migration }: MigrationPlanInput): PlanStep[] {
   const { cutover, observe, approvals, probe, copy } = migration;
   const isFromStandby = copy.from === 'standby';
-  const [a, b] = [pair.source.name, pair.destination.name];
+  const [from, to] = [pair.source.name, pair.destination.name];
   const pause = duration(cutover.maxWritePause);
   const drafts: Draft[] = [
     {
@@ -199,7 +204,7 @@ function stepsOf({ pair, migration }: MigrationPlanInput): PlanStep[] {
         `creates tables that track the upgrade's progress on ${isFromStandby ? 'the source' : 'both clusters'} and blocks schema changes (DDL) on the source`,
       ],
     },
-    ...(isFromStandby ? stepsFromStandby(pair, migration) : stepsOfRows(pair, migration)),
+    ...(isFromStandby ? stepsFromStandby(pair, migration) : rowCopySteps(pair, migration)),
     {
       id: 'validate/cutover',
       title: 'Validate both clusters before cutover',
@@ -217,7 +222,7 @@ function stepsOf({ pair, migration }: MigrationPlanInput): PlanStep[] {
     },
     {
       id: 'cutover',
-      title: `Cut over to ${b}`,
+      title: `Cut over to ${to}`,
       reversibility: 'cut-back',
       gates: gateNames(nothingLeftBehind, {
         stream: streamGates('forward', migration),
@@ -225,33 +230,33 @@ function stepsOf({ pair, migration }: MigrationPlanInput): PlanStep[] {
       }),
       effects: [
         `repeats the preflight checks, and compares every row again if the last validation is older than ${duration(comparisonStands)}`,
-        `starts ${observe.synchronousReverse ? 'synchronous' : 'asynchronous'} reverse replication from ${b} to ${a}`,
+        `starts ${observe.synchronousReverse ? 'synchronous' : 'asynchronous'} reverse replication from ${to} to ${from}`,
         ...(cutover.window
           ? [`waits for the cutover window, ${cutover.window.from}–${cutover.window.to} UTC`]
           : []),
-        `fences ${a}; if that takes longer than ${pause}, the attempt is canceled and writes resume on ${a}`,
-        `copies sequence values and enables writes on ${b} in a single transaction`,
+        `fences ${from}; if that takes longer than ${pause}, the attempt is canceled and writes resume on ${from}`,
+        `copies sequence values and enables writes on ${to} in a single transaction`,
       ],
     },
     {
       id: 'observe',
-      title: `Monitor ${b} for ${duration(observe.for)} with reverse replication`,
+      title: `Monitor ${to} for ${duration(observe.for)} with reverse replication`,
       reversibility: 'cut-back',
       gates: gateNames({ copies: 'copies-equal', stream: streamGates('back', migration) }),
       effects: [
         'compares every row in snapshots of both clusters taken at the cutover',
-        `keeps ${a} up to date, so that a rollback preserves the writes made on ${b}`,
-        `reports any change on ${b} that cannot be replicated back to ${a}`,
+        `keeps ${from} up to date, so that a rollback preserves the writes made on ${to}`,
+        `reports any change on ${to} that cannot be replicated back to ${from}`,
       ],
     },
     {
       id: 'accept',
-      title: `Finalize the upgrade and retire ${a}`,
+      title: `Finalize the upgrade and retire ${from}`,
       reversibility: 'none',
       gates: gateNames({ replicas: replicaGates(migration) }),
       effects: [
         "stops reverse replication and removes rollgate's objects from both clusters",
-        `leaves ${a} fenced, with its data intact, for you to decommission`,
+        `leaves ${from} fenced, with its data intact, for you to decommission`,
       ],
     },
     {
@@ -265,7 +270,7 @@ function stepsOf({ pair, migration }: MigrationPlanInput): PlanStep[] {
       ],
     },
   ];
-  const asked = new Set([
+  const needsApproval = new Set([
     ...approvals.before,
     ...(cutover.approval ? ['cutover'] : []),
     ...(observe.acceptance ? ['accept'] : []),
@@ -273,7 +278,7 @@ function stepsOf({ pair, migration }: MigrationPlanInput): PlanStep[] {
   return drafts.map((draft, i) => ({
     ...draft,
     action: { kind: 'migrate', step: draft.id },
-    approval: asked.has(draft.id) || (i === 0 && asked.has('start')),
+    approval: needsApproval.has(draft.id) || (i === 0 && needsApproval.has('start')),
   }));
 }
 
@@ -289,8 +294,10 @@ const clientImpactOf = ({ pair, migration, takesClients }: MigrationPlanInput): 
 ];
 
 function risksOf({ migration, view, obstacles }: MigrationPlanInput): Plan['windows'] {
-  const found = [...(view?.obstacles ?? []), ...obstacles].filter((o) => o.acceptAs !== reverseAsynchronous);
-  const risks = acknowledgedRisks(found, migration.accept);
+  const blockers = [...(view?.obstacles ?? []), ...obstacles].filter(
+    (o) => o.acceptAs !== reverseAsynchronous,
+  );
+  const risks = acknowledgedRisks(blockers, migration.accept);
   if (migration.observe.synchronousReverse) return risks;
   const risk =
     'if the target cluster is permanently lost after cutover, commits that have not yet been replicated to the source are lost';
@@ -299,7 +306,7 @@ function risksOf({ migration, view, obstacles }: MigrationPlanInput): Plan['wind
 
 function notesOf(view: MigrationView): string[] {
   const bytes = view.tables.reduce((n, t) => n + t.bytes, 0);
-  // A look that has ended at an obstacle has counted nothing.
+  // If a blocker ended the inspection early, no tables were counted.
   const isUncounted = view.tables.length === 0 && view.obstacles.some((o) => o.acceptAs === undefined);
   const content = `data to migrate: ${Math.ceil(bytes / 1024 ** 2)} MiB (tables: ${view.tables.length}, sequences: ${view.sequences})`;
   return [...(isUncounted ? [] : [content]), ...(view.notes ?? []), ...(view.routineNotes ?? [])];

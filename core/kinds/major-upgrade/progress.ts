@@ -3,22 +3,24 @@ import { phaseOf } from '../../run/status.js';
 import { counted, formatBytes, formatCount } from '../../format.js';
 import type { MigrationState, Progress } from './state.js';
 
-/** How fast something goes that takes long, and how long it will still take. */
-interface Outlook {
+/* Formats the progress of a major upgrade's initial copy and validations for status output. */
+
+/** The throughput and estimated remaining time of a copy or validation. */
+interface Estimate {
   readonly rowsPerSecond: number;
-  /** Absent: it does not count bytes. */
+  /** Omitted if the operation does not count bytes. */
   readonly bytesPerSecond?: number;
   readonly leftMs: number;
 }
 
 /**
- * From the measured rate; `undefined` before the first range is done, and once all are.
- *
- * @param at now, ISO 8601
+ * Estimates the remaining time from the measured rate. Returns `undefined` before the first chunk is complete
+ * and after the last one.
+ * @param now The current time, in ISO 8601 format.
  */
-export function outlookOf(progress: Progress, at: string): Outlook | undefined {
+export function outlookOf(progress: Progress, now: string): Estimate | undefined {
   const { ranges, done, rows, bytes, startedAt, work, worked } = progress;
-  const elapsed = Date.parse(at) - Date.parse(startedAt);
+  const elapsed = Date.parse(now) - Date.parse(startedAt);
   if (progress.endedAt !== undefined || done === 0 || done >= ranges || elapsed <= 0) return undefined;
   return {
     rowsPerSecond: (rows * 1000) / elapsed,
@@ -27,17 +29,19 @@ export function outlookOf(progress: Progress, at: string): Outlook | undefined {
   };
 }
 
-/** The copy or the comparison that is in progress, in one line for people; `undefined`: neither is. */
+/**
+ * Describes the running base backup, copy or validation in one line, or returns `undefined` if there is none.
+ */
 export function progressText(
   state: Pick<MigrationRunState, 'migration' | 'status'>,
-  at: string,
+  now: string,
 ): string | undefined {
   const { backups } = state.migration;
   if (backups)
     return `Base backup: ${formatBytes(backups.bytes)} of ${formatBytes(backups.totalBytes)} copied`;
   const current = underWay(state.migration);
   if (!current) return undefined;
-  const { what, progress, then } = current;
+  const { what: label, progress, then } = current;
   const { rows, bytes, done, ranges, totalBytes } = progress;
   const amounts = [
     `${done} of ${counted(ranges, 'chunk')}`,
@@ -45,26 +49,29 @@ export function progressText(
     ...(bytes > 0 ? [formatBytes(bytes)] : []),
     `total table size ${formatBytes(totalBytes)}`,
   ];
-  if (done >= ranges) return `${what}: ${amounts.join(', ')}; ${then}`;
-  // While the run stands still, its rate tells nothing.
-  const outlook = phaseOf(state) === 'migrating' ? outlookOf(progress, at) : undefined;
-  return [`${what}: ${amounts.join(', ')}`, ...(outlook ? [rates(outlook), left(outlook)] : [])].join('; ');
+  if (done >= ranges) return `${label}: ${amounts.join(', ')}; ${then}`;
+  // The rate is meaningless while the run is paused or waiting.
+  const estimate = phaseOf(state) === 'migrating' ? outlookOf(progress, now) : undefined;
+  return [
+    `${label}: ${amounts.join(', ')}`,
+    ...(estimate ? [formatRates(estimate), formatRemaining(estimate)] : []),
+  ].join('; ');
 }
 
-/** What takes long and is in progress. */
-interface UnderWay {
+/** A running copy or validation. `what` is its display name. */
+interface ActiveOperation {
   readonly what: string;
   readonly progress: Progress;
-  /** What follows when all ranges are done. */
+  /** A description of the work that follows the last chunk. */
   readonly then: string;
 }
 
-/** The copy or the comparison that is in progress; `undefined`: neither is. */
-export function underWay(migration: MigrationState): UnderWay | undefined {
+/** Returns the running copy or validation, or `undefined` if there is none. */
+export function underWay(migration: MigrationState): ActiveOperation | undefined {
   const { phase, phases, copy, comparison } = migration;
   const entered = phases.at(-1)?.at ?? '';
   if (phase === 'bootstrapping' && copy && copy.endedAt === undefined) {
-    // A copy of a new export counts from its own beginning.
+    // If the export was repeated, measure from the start of the new copy.
     const startedAt = Date.parse(copy.startedAt) < Date.parse(entered) ? entered : copy.startedAt;
     return {
       what: 'Copy',
@@ -81,13 +88,13 @@ export function underWay(migration: MigrationState): UnderWay | undefined {
   };
 }
 
-const rates = ({ rowsPerSecond, bytesPerSecond }: Outlook): string =>
+const formatRates = ({ rowsPerSecond, bytesPerSecond }: Estimate): string =>
   [
     `${formatCount(Math.round(rowsPerSecond))} rows/s`,
     ...(bytesPerSecond === undefined ? [] : [`${formatBytes(bytesPerSecond)}/s`]),
   ].join(', ');
 
-function left({ leftMs }: Outlook): string {
+function formatRemaining({ leftMs }: Estimate): string {
   const seconds = Math.max(1, Math.round(leftMs / 1000));
   if (seconds < 90) return `about ${seconds} s left`;
   const minutes = Math.round(seconds / 60);

@@ -1,35 +1,44 @@
 import type { TableHash } from '../../run/activities.js';
 import type { Side, TableRange, TableSize } from './migration.js';
 
-/** Size of a range, in the units in which a table is measured (PostgreSQL: 32 MiB): what a crash costs. */
-const leastPages = 4096;
-/** Ranges that keep too few lanes busy are halved, down to this size (PostgreSQL: 4 MiB). */
-const fewestPages = 512;
-/** Ranges for each lane: with fewer, one lane works on alone at the end. */
-const rangesOfLane = 4;
-/** With more data the ranges grow, not their number: each is an entry in the history of the run. */
-const mostRanges = 4096;
-/** Ranges of one activity, which reports them together. */
+/*
+ * Divides tables into page ranges (chunks) that a major upgrade copies and hashes in parallel streams, groups
+ * the ranges into one batch per activity, and compares the resulting hashes. Sizes are in pages, which are 8
+ * KiB in PostgreSQL.
+ */
+
+/** The default range size (32 MiB in PostgreSQL), which is the work that a crash can lose. */
+const defaultPages = 4096;
+/**
+ * Ranges are halved down to this size (4 MiB in PostgreSQL) if there are too few to keep all streams busy.
+ */
+const minPages = 512;
+/** With fewer ranges per stream, one stream would still be working after the others have finished. */
+const rangesPerStream = 4;
+/** Above this count, ranges get larger instead, because each one adds to the workflow history. */
+const maxRanges = 4096;
+/** The maximum number of full ranges that one activity processes and reports together. */
 const batchRanges = 16;
 const batchTables = 100;
-/** An activity takes as long to begin as a few MiB to copy. */
-const leastOfBatch = 4096;
-/** However small a table is, its statement takes as long as that many pages. */
-const leastOfTable = 64;
+/** Smaller batches are inefficient, because starting an activity takes as long as copying a few MiB. */
+const minBatchPages = 4096;
+/** The fixed cost of one statement, expressed in pages. */
+const minRangeWeight = 64;
 
-function rangePages(tables: readonly TableSize[], lanes: number): number {
-  const all = tables.reduce((sum, t) => sum + t.pages, 0);
-  let pages = leastPages;
-  while (lanes > 1 && pages > fewestPages && all / pages < rangesOfLane * lanes) pages /= 2;
-  return Math.max(pages, Math.ceil(all / mostRanges));
+function rangePages(tables: readonly TableSize[], streams: number): number {
+  const total = tables.reduce((sum, t) => sum + t.pages, 0);
+  let pages = defaultPages;
+  while (streams > 1 && pages > minPages && total / pages < rangesPerStream * streams) pages /= 2;
+  return Math.max(pages, Math.ceil(total / maxRanges));
 }
 
 /**
- * Tables in parts, the last of each open-ended: what is there beyond its size at the cut is invisible or counts.
- * @param lanes how many are worked on at once
+ * Splits the tables into ranges, largest table first. The last range of each table is open-ended, so it
+ * covers any row that is visible in the snapshot beyond the measured size.
+ * @param streams The number of ranges that are processed concurrently.
  */
-export function rangesOf(tables: readonly TableSize[], lanes = 1): TableRange[] {
-  const pages = rangePages(tables, lanes);
+export function rangesOf(tables: readonly TableSize[], streams = 1): TableRange[] {
+  const pages = rangePages(tables, streams);
   return [...tables]
     .sort((a, b) => b.pages - a.pages || (a.table < b.table ? -1 : 1))
     .flatMap(({ table, pages: size }) => {
@@ -40,23 +49,23 @@ export function rangesOf(tables: readonly TableSize[], lanes = 1): TableRange[] 
     });
 }
 
-/** The work that each range is expected to be, as pages. */
+/** Estimates the work for each range, in pages. */
 const weigh = (ranges: readonly TableRange[], tables: readonly TableSize[]): number[] =>
-  pagesOf(ranges, tables).map((pages) => Math.max(leastOfTable, pages));
+  pagesOf(ranges, tables).map((pages) => Math.max(minRangeWeight, pages));
 
-/** The work that all ranges together are expected to be, as pages. */
+/** Estimates the total work for the ranges, in pages. */
 export const workOf = (ranges: readonly TableRange[], tables: readonly TableSize[]): number =>
   weigh(ranges, tables).reduce((sum, weight) => sum + weight, 0);
 
-/** The bytes of tables that lie in these ranges; all ranges of a table together have all of its bytes. */
+/** Estimates the size of the ranges in bytes. The ranges of a table add up to exactly its size. */
 export function bytesOf(ranges: readonly TableRange[], tables: readonly TableSize[]): number {
   const sizes = new Map(tables.map((t) => [t.table, t]));
   return pagesOf(ranges, tables).reduce((sum, pages, i) => {
     const { from, table } = ranges[i] ?? { from: 0, table: '' };
-    const { pages: all, bytes } = sizes.get(table) ?? { pages: 0, bytes: 0 };
-    // Rounded at the bounds and not in between, so that nothing is missing from the sum.
-    if (all === 0) return sum + bytes;
-    return sum + Math.round((bytes * (from + pages)) / all) - Math.round((bytes * from) / all);
+    const { pages: total, bytes } = sizes.get(table) ?? { pages: 0, bytes: 0 };
+    // Round the boundaries instead of the lengths, so that rounding errors do not accumulate.
+    if (total === 0) return sum + bytes;
+    return sum + Math.round((bytes * (from + pages)) / total) - Math.round((bytes * from) / total);
   }, 0);
 }
 
@@ -66,65 +75,66 @@ function pagesOf(ranges: readonly TableRange[], tables: readonly TableSize[]): n
 }
 
 /**
- * Ranges as one activity after the other takes them: many small tables are one call, a large one is several. The less
- * is left, the smaller they are, so that the lanes end at about the same time.
- * @param tables whose ranges they are
+ * Groups ranges into one batch per activity. Small tables share a batch, and a large table spans several.
+ * Batches shrink with the remaining work, so that all streams finish at about the same time.
  */
 export function batchesOf(
   ranges: readonly TableRange[],
   tables: readonly TableSize[] = [],
-  lanes = 1,
+  streams = 1,
 ): TableRange[][] {
   const weights = weigh(ranges, tables);
-  let left = weights.reduce((sum, w) => sum + w, 0);
-  const least = Math.min(leastOfBatch, Math.max(fewestPages, left / (rangesOfLane * lanes)));
+  let remaining = weights.reduce((sum, w) => sum + w, 0);
+  const minWeight = Math.min(minBatchPages, Math.max(minPages, remaining / (rangesPerStream * streams)));
   const batches: TableRange[][] = [];
   let batch: TableRange[] = [];
-  let [weight, most, whole] = [0, 0, 0];
+  let [weight, maxWeight, fullRanges] = [0, 0, 0];
   for (const [i, range] of ranges.entries()) {
-    const own = weights[i] ?? 0;
-    const full = whole >= batchRanges || batch.length >= batchTables || weight + own > most;
+    const rangeWeight = weights[i] ?? 0;
+    const full = fullRanges >= batchRanges || batch.length >= batchTables || weight + rangeWeight > maxWeight;
     if (batch.length > 0 && full) {
       batches.push(batch);
-      [batch, weight, whole] = [[], 0, 0];
+      [batch, weight, fullRanges] = [[], 0, 0];
     }
-    if (batch.length === 0) most = lanes > 1 ? Math.max(least, left / (1.5 * lanes)) : Infinity;
+    if (batch.length === 0)
+      maxWeight = streams > 1 ? Math.max(minWeight, remaining / (1.5 * streams)) : Infinity;
     batch.push(range);
-    weight += own;
-    left -= own;
-    // The open-ended range of a table does not count: it is mostly a small table itself.
-    if (range.below !== undefined) whole++;
+    weight += rangeWeight;
+    remaining -= rangeWeight;
+    // An open-ended range does not count as full, because it is usually a whole small table.
+    if (range.below !== undefined) fullRanges++;
   }
   return batch.length > 0 ? [...batches, batch] : batches;
 }
 
-/** One table, both sides added up. */
+/** The result of comparing one table. */
 interface TableSums {
   readonly table: string;
   readonly rows: Readonly<Record<Side, number>>;
   readonly equal: boolean;
-  /** The other side has no such table. */
+  /** Set if the table exists on only this cluster. */
   readonly only?: Side;
 }
 
 /**
- * Both sides of every table of a cut. A table of which a range was not read, on either side, is in `unread`: it is
- * neither equal nor different. A table that only one side has is different, also without rows.
+ * Compares the row counts and hash sums of each table. A table with an unreadable range on either cluster is
+ * listed in `unread` and is neither equal nor different. A table that exists on only one cluster differs even
+ * if it is empty.
  */
 export function compareSums(
   sizes: Readonly<Record<Side, readonly TableSize[]>>,
   hashes: readonly TableHash[],
 ): { readonly tables: readonly TableSums[]; readonly unread: readonly string[] } {
-  const here = new Set(sizes.source.map((t) => t.table));
-  const there = new Set(sizes.destination.map((t) => t.table));
-  const names = [...new Set([...here, ...there])].sort();
-  const sums = sumsOf(hashes);
+  const inSource = new Set(sizes.source.map((t) => t.table));
+  const inTarget = new Set(sizes.destination.map((t) => t.table));
+  const names = [...new Set([...inSource, ...inTarget])].sort();
+  const sums = sumByTable(hashes);
   const tables: TableSums[] = [];
   const unread: string[] = [];
   for (const table of names) {
-    const only = !here.has(table) ? 'destination' : there.has(table) ? undefined : 'source';
-    const source = only === 'destination' ? nothing : sums.source.get(table);
-    const destination = only === 'source' ? nothing : sums.destination.get(table);
+    const only = !inSource.has(table) ? 'destination' : inTarget.has(table) ? undefined : 'source';
+    const source = only === 'destination' ? emptySum : sums.source.get(table);
+    const destination = only === 'source' ? emptySum : sums.destination.get(table);
     if (!source || !destination) {
       unread.push(table);
       continue;
@@ -144,16 +154,18 @@ interface Sum {
   readonly sum: bigint;
 }
 
-const nothing: Sum = { rows: 0, sum: 0n };
+const emptySum: Sum = { rows: 0, sum: 0n };
 
-/** Sums by table, in one pass for all of them; `undefined`: a range of the table could not be read. */
-function sumsOf(hashes: readonly TableHash[]): Record<Side, Map<string, Sum | undefined>> {
+/**
+ * Adds up the range hashes by cluster and table. An entry is `undefined` if one of its ranges was unreadable.
+ */
+function sumByTable(hashes: readonly TableHash[]): Record<Side, Map<string, Sum | undefined>> {
   const sums = {
     source: new Map<string, Sum | undefined>(),
     destination: new Map<string, Sum | undefined>(),
   };
   for (const { table, side, rows, sum, void: unread } of hashes) {
-    const before = sums[side].has(table) ? sums[side].get(table) : nothing;
+    const before = sums[side].has(table) ? sums[side].get(table) : emptySum;
     const known = before !== undefined && !unread;
     sums[side].set(table, known ? { rows: before.rows + rows, sum: before.sum + BigInt(sum) } : undefined);
   }

@@ -6,46 +6,49 @@ import type { Pair } from './migration.js';
 
 export type Draft = Omit<PlanStep, 'approval' | 'action'>;
 
-/** The steps until B is whole and current, where it is made of a standby of A. */
+/**
+ * Returns the plan steps of a major upgrade that build the target cluster (`destination`) from a physical
+ * standby of the source (`copy.from: standby`). `planMigration` adds the cutover and the other steps.
+ */
 export function stepsFromStandby({ source, destination }: Pair, migration: StorageMigrationSpec): Draft[] {
-  const [a, b] = [source.name, destination.name];
-  const hasReserve = destination.nodes.filter((n) => n.promote !== 'never').length > 1;
+  const [from, to] = [source.name, destination.name];
+  const hasSpare = destination.nodes.filter((n) => n.promote !== 'never').length > 1;
   const stream = streamGates('forward', migration);
   const drafts: Omit<Draft, 'reversibility'>[] = [
     {
       id: 'export',
-      title: `Clone ${a} to the target hosts`,
+      title: `Clone ${from} to the target hosts`,
       gates: [],
       effects: [
-        `creates ${hasReserve ? 'two physical standbys' : 'a physical standby'} of ${a} on the hosts of ${b}, without client access`,
+        `creates ${hasSpare ? 'two physical standbys' : 'a physical standby'} of ${from} on the hosts of ${to}, without client access`,
         'checks that the data files can be upgraded',
       ],
     },
     {
       id: 'bootstrap',
-      title: `Upgrade a clone to become the primary of ${b}`,
+      title: `Upgrade a clone to become the primary of ${to}`,
       gates: [],
       effects: [
-        `promotes one standby at a known LSN; ${a} retains all later changes until ${b} receives them`,
+        `promotes one standby at a known LSN; ${from} retains all later changes until ${to} receives them`,
         'upgrades the data files in place and starts the service, which does not accept client connections yet',
         'if the collation libraries differ, checks the indexes that replication uses and rebuilds those whose sort order changed',
-        hasReserve
+        hasSpare
           ? 'keeps the second standby as a spare, so that a failed attempt does not need a new base backup'
-          : `takes a new base backup of ${a} if an upgrade attempt fails, because there is no spare standby`,
+          : `takes a new base backup of ${from} if an upgrade attempt fails, because there is no spare standby`,
       ],
     },
     {
       id: 'dual-write',
-      title: `Start replication from ${a} to ${b}`,
+      title: `Start replication from ${from} to ${to}`,
       gates: [],
       effects: [
-        `updates ${b} with all changes made on ${a} since the standby was promoted`,
+        `updates ${to} with all changes made on ${from} since the standby was promoted`,
         'collects planner statistics',
       ],
     },
     {
       id: 'indexes',
-      title: `Check the indexes of ${b}`,
+      title: `Check the indexes of ${to}`,
       gates: [],
       effects: [
         'if the collation libraries differ, checks the remaining indexes and rebuilds those whose sort order changed',
@@ -53,7 +56,7 @@ export function stepsFromStandby({ source, destination }: Pair, migration: Stora
     },
     {
       id: 'validate/first',
-      title: `Validate ${b} against ${a}`,
+      title: `Validate ${to} against ${from}`,
       gates: gateNames({ stream, copies: 'copies-equal' }),
       effects: [
         `pauses writes for at most ${duration(migration.cutover.maxWritePause)} to take matching snapshots of both clusters`,
@@ -62,11 +65,11 @@ export function stepsFromStandby({ source, destination }: Pair, migration: Stora
     },
     {
       id: 'replicas',
-      title: `Create the replicas of ${b}`,
+      title: `Create the replicas of ${to}`,
       gates: gateNames({ replicas: replicaGates(migration) }),
       effects: [
-        ...(hasReserve ? ['removes the spare standby'] : []),
-        `clones the new primary to the other nodes of ${b} and starts them as replicas`,
+        ...(hasSpare ? ['removes the spare standby'] : []),
+        `clones the new primary to the other nodes of ${to} and starts them as replicas`,
       ],
     },
   ];

@@ -2,6 +2,11 @@ import type { NodeId, Position } from '../../view.js';
 import type { FenceAudit } from './fence-audit.js';
 import type { Cut, Direction, ExportCut, Side, SideFence, Validation } from './migration.js';
 
+/*
+ * The stored state of a major upgrade ("migration"), in which `destination` is the target cluster.
+ * `phases.ts` explains the phases and their transitions. All times are in ISO 8601 format.
+ */
+
 export const migrationPhases = [
   'preflight',
   'exporting',
@@ -19,110 +24,114 @@ export const migrationPhases = [
 
 export type MigrationPhase = (typeof migrationPhases)[number];
 
-/** One change of the side that takes the writes. */
+/** The record of one cutover to the target or rollback to the source. */
 export interface SideSwitch {
   readonly direction: Direction;
-  /** The validation by which it was allowed. */
+  /** The ID of the validation that authorized the cutover. */
   readonly validation: string;
   readonly startedAt: string;
   position?: Position;
   openedAt?: string;
-  /** The write gap as the effects saw it: from the first writer that waited until the other side was open. */
+  /** The time from the start of the write pause until writes were enabled, as measured by the activities. */
   writeGapMs?: number;
   result: 'in-progress' | 'done' | 'undone';
 }
 
-/** How much of something that takes long is done. */
+/** The progress of a copy or validation, in which `done` of `ranges` table chunks are complete. */
 export interface Progress {
   readonly ranges: number;
   done: number;
   rows: number;
   bytes: number;
   readonly totalBytes: number;
-  /** The expected work of all ranges, and of those that are done: their pages, and a least amount for each. */
+  /** The estimated total work in pages, including a minimum per chunk. `worked` is the completed part. */
   readonly work: number;
   worked: number;
   readonly startedAt: string;
   endedAt?: string;
 }
 
-/** How far a destination is that is made of a standby of the source. */
+/** The progress of a target cluster that is built from a physical standby of the source. */
 export interface FromStandby {
-  /** Whose standby becomes the primary of B. */
+  /** The node whose standby becomes the target's primary. */
   readonly node: NodeId;
-  /** Who goes on following A until B has been compared. */
+  /** The spare standby, which replicates from the source until the target has been validated. */
   readonly untouched?: NodeId | undefined;
   reached: 'following' | 'upgraded' | 'flowing' | 'checked' | 'compared';
-  /** The upgrade of its files has failed once. */
+  /** Set if upgrading the data files has already failed once. */
   wasRefused?: true;
   readonly indexes: { checked: number; rebuilt: number };
 }
 
-/** Where a migration is going. */
+/** The goal that the upgrade is currently working toward. */
 export type Course =
-  /** To the destination. */
+  /** The upgrade proceeds to the target. */
   | { readonly kind: 'forward' }
   /**
-   * The source takes the writes again. `discard`: after that nothing of the migration stays. `silent`: the side that
-   * could not be asked when the writes were to move back.
+   * Writes return to the source. With `discard`, the upgrade's objects are then removed. `silent` is the
+   * cluster that was unreachable during the rollback.
    */
   | { readonly kind: 'back'; readonly discard: boolean; readonly silent?: Side }
-  /** An operator has declared one side lost: the other one goes on without it. */
+  /** An operator has declared one cluster lost, and the other continues without it. */
   | { readonly kind: 'alone'; readonly lost: Side; readonly discard: boolean }
-  /** The source is being retired, or has been: there is no rollback. */
+  /** Finalization has started, so a rollback is no longer possible. */
   | { readonly kind: 'retiring' };
 
-/** Where a migration stands. */
 export interface MigrationState {
   phase: MigrationPhase;
   phases: { readonly phase: MigrationPhase; readonly at: string }[];
-  /** The side that takes the writes, as the run has made it. */
+  /** The cluster on which the run last enabled writes. */
   authority: Side;
   export?: ExportCut;
   copy?: Progress;
-  /** In place of both where B is made of a standby. */
+  /** Replaces `export` and `copy` if the target is built from a standby. */
   standby?: FromStandby;
-  /** How far the copies of files are that are being taken. */
+  /** The combined progress of the running base backups. */
   backups?: { readonly bytes: number; readonly totalBytes: number } | undefined;
-  /** The comparison in progress, or the last one. */
+  /** The progress of the current or latest validation. */
   comparison?: Progress & { readonly cut: string };
   validations: Validation[];
   switches: SideSwitch[];
-  /** The fence of a move whose outcome is not known yet: the other side may have been opened with it. */
+  /** The fence of a cutover whose outcome is still unknown. The other cluster may already accept writes. */
   fence?: SideFence;
-  /** Both copies at the fence of the last move, to be compared while the destination is observed. */
+  /** The snapshots taken at the latest fence, which are compared during the observation period. */
   fenceCut?: Cut;
   /** The latest audit of the fenced cluster. */
   fenceAudit?: FenceAudit;
   /** Every table that an audit has reported, including those that an operator has repaired since. */
   foreignWrites?: Partial<Record<Side, readonly string[]>>;
-  /** How finalization verified that no write exists only on the source. Absent: it did not. */
+  /** How finalization verified that no write exists only on the source, if it did. */
   sourceVerifiedBy?: 'audit' | 'comparison';
-  /** Since when B confirms writes without A, because commits had waited too long for it. ISO 8601. */
+  /**
+   * The time at which reverse replication became asynchronous because commits waited too long for the source.
+   */
   asynchronousSince?: string;
-  /** When the time of observation began, and when it was over. ISO 8601. */
+  /** The start of the observation period after the cutover. */
   observedSince?: string;
   observedUntil?: string;
   course: Course;
 }
 
-/** Whether there is no rollback any more. With the source lost there is none either. */
+/** Whether a rollback is no longer possible, because finalization has started or the source is lost. */
 export const isRetiring = ({ course }: Pick<MigrationState, 'course'>): boolean =>
   course.kind === 'retiring' || (course.kind === 'alone' && course.lost === 'source');
 
-/** The side that an operator has declared lost. */
+/** Returns the cluster that an operator has declared lost, if any. */
 export const lostSide = ({ course }: Pick<MigrationState, 'course'>): Side | undefined =>
   course.kind === 'alone' ? course.lost : undefined;
 
-/** The side that could not be asked when the writes were to move back. */
+/** Returns the cluster that was unreachable during the rollback, if any. */
 export const silentSide = ({ course }: Pick<MigrationState, 'course'>): Side | undefined =>
   course.kind === 'back' ? course.silent : undefined;
 
-/** Whether nothing of the migration is to stay, once the source takes the writes. */
+/** Whether to remove the upgrade's objects once the source accepts writes. */
 export const isToDiscard = ({ course }: Pick<MigrationState, 'course'>): boolean =>
   (course.kind === 'back' || course.kind === 'alone') && course.discard;
 
-/** What has become of the indexes of a destination that is made of a standby; `undefined`: not all are checked yet. */
+/**
+ * Returns the index check results of a target built from a standby, or `undefined` until the check is
+ * complete.
+ */
 export const checkedIndexes = ({
   standby,
 }: Pick<MigrationState, 'standby'>): FromStandby['indexes'] | undefined =>

@@ -4,21 +4,25 @@ import { duration } from '../../format.js';
 import type { Validation } from './migration.js';
 import { isRetiring, type MigrationState } from './state.js';
 
-/** What a rollback of a migration would do from here, and what it costs (R-SAGA 6). */
+/*
+ * Describes the consequences of a rollback or approval in a major upgrade, and decides when an approved
+ * cutover can start.
+ */
+
+/** Describes what a rollback would do now and at what cost. See R-SAGA 6 in test/RULES.md. */
 export function undoOfMigration(migration: MigrationState): string {
   const { phase, authority, switches } = migration;
   if (phase === 'accepted') return 'not possible, because the upgrade has been finalized';
   if (isRetiring(migration)) return 'not possible, because the upgrade is being finalized';
   if (phase === 'discarded') return 'nothing to undo, because the upgrade has already been discarded';
   if (authority === 'destination') {
-    return `moves writes back to the source cluster with one write pause${lastTime(switches)} and keeps all acknowledged writes; point of no return: finalize`;
+    return `moves writes back to the source cluster with one write pause${lastPauseText(switches)} and keeps all acknowledged writes; point of no return: finalize`;
   }
   return "deletes the copy on the target cluster and removes rollgate's objects, without interrupting clients; point of no return: finalize";
 }
 
 /**
- * What an approval that is waited for means, and what it would cost to go back after it, in one sentence; `undefined`
- * where the step's title says enough.
+ * Explains a pending approval of the cutover or finalization (`accept`). Returns `undefined` for other steps.
  */
 export function meaningOfApproval(state: MigrationRunState): string | undefined {
   const waiting = waitsFor(state);
@@ -31,61 +35,60 @@ export function meaningOfApproval(state: MigrationRunState): string | undefined 
   const lossless = observe.synchronousReverse
     ? 'loses no acknowledged writes'
     : `loses no acknowledged writes as long as ${destination} is available`;
-  return `Approving starts the cutover, which pauses writes, fences ${source} and enables writes on ${destination}. Clients must reconnect to ${destination} unless rollgate redirects their proxy. The cutover is canceled if fencing takes longer than ${duration(cutover.maxWritePause)}. Until you finalize, a rollback needs one more write pause${lastTime(state.migration.switches)} and ${lossless}. If the last validation is more than ${duration(comparisonStands)} old, it is repeated before the cutover.`;
+  return `Approving starts the cutover, which pauses writes, fences ${source} and enables writes on ${destination}. Clients must reconnect to ${destination} unless rollgate redirects their proxy. The cutover is canceled if fencing takes longer than ${duration(cutover.maxWritePause)}. Until you finalize, a rollback needs one more write pause${lastPauseText(state.migration.switches)} and ${lossless}. If the last validation is more than ${duration(comparisonStands)} old, it is repeated before the cutover.`;
 }
 
-/** How long writers waited the last time that they moved, if they have. */
-function lastTime(switches: MigrationState['switches']): string {
+/** Formats the write pause of the last cutover or rollback, or returns an empty string if there was none. */
+function lastPauseText(switches: MigrationState['switches']): string {
   const last = switches.findLast((s) => s.result === 'done')?.writeGapMs;
   return last === undefined ? '' : ` (the last pause was ${Math.round(last)} ms)`;
 }
 
-/** How long after its end a comparison allows the cutover, ms: by then the fence must have begun. */
+/** The maximum time between the end of a validation and the start of fencing. */
 export const comparisonStands = 60 * 60_000;
 
-/** What has to be done before the fence of a cutover that is approved. */
-type Moment =
+/** The next action for an approved cutover: start now, wait, or validate again. */
+type CutoverAction =
   { readonly kind: 'now' } | { readonly kind: 'wait'; readonly ms: number } | { readonly kind: 'compare' };
 
 /**
- * When to cut over: not before the window opens. A comparison that would be too old by then is made again, so
- * long before, by what the last one took, that it ends when the window opens.
- *
- * @param compared the comparison that allows the cutover; `undefined`: none does
- * @param at now, ISO 8601
+ * Schedules the cutover within its daily window. If the validation would expire before the window opens, it
+ * is repeated at a time chosen so that it finishes as the window opens, based on its previous duration.
+ * @param validation The validation that authorizes the cutover, if there is one.
+ * @param time The current time, in ISO 8601 format.
  */
 export function momentOfCutover(
-  compared: Pick<Validation, 'startedAt' | 'endedAt'> | undefined,
+  validation: Pick<Validation, 'startedAt' | 'endedAt'> | undefined,
   window: Window | undefined,
-  at: string,
-): Moment {
-  if (!compared) return { kind: 'compare' };
-  const left = untilOpen(window, at);
-  const [began, ended] = [Date.parse(compared.startedAt), Date.parse(compared.endedAt)];
-  if (Date.parse(at) + left <= ended + comparisonStands) {
-    return left > 0 ? { kind: 'wait', ms: left } : { kind: 'now' };
+  time: string,
+): CutoverAction {
+  if (!validation) return { kind: 'compare' };
+  const waitMs = untilOpen(window, time);
+  const [started, ended] = [Date.parse(validation.startedAt), Date.parse(validation.endedAt)];
+  if (Date.parse(time) + waitMs <= ended + comparisonStands) {
+    return waitMs > 0 ? { kind: 'wait', ms: waitMs } : { kind: 'now' };
   }
-  const spare = left - (ended - began);
-  return spare > 0 ? { kind: 'wait', ms: spare } : { kind: 'compare' };
+  const slackMs = waitMs - (ended - started);
+  return slackMs > 0 ? { kind: 'wait', ms: slackMs } : { kind: 'compare' };
 }
 
-/** The hours within which a cutover may happen, `HH:MM` UTC; `to` before `from` is on the next day. */
+/** The daily cutover window, as `HH:MM` in UTC. If `to` is earlier than `from`, it refers to the next day. */
 interface Window {
   readonly from: string;
   readonly to: string;
 }
 
 const minutes = (time: string): number => Number(time.slice(0, 2)) * 60 + Number(time.slice(3));
-const day = 24 * 60;
+const minutesPerDay = 24 * 60;
 
-/** How long to wait from `at` (ISO 8601) until the window is open, ms; 0: it is. */
-export function untilOpen(window: Window | undefined, at: string): number {
+/** Returns the milliseconds from `time` (ISO 8601) until the window opens, or 0 if it is open. */
+export function untilOpen(window: Window | undefined, time: string): number {
   if (!window) return 0;
   const [start, end] = [minutes(window.from), minutes(window.to)];
-  const moment = new Date(at);
+  const moment = new Date(time);
   const now = moment.getUTCHours() * 60 + moment.getUTCMinutes();
   const inside = start <= end ? now >= start && now <= end : now >= start || now <= end;
   if (inside) return 0;
-  const left = (((start - now) % day) + day) % day;
-  return left * 60_000 - moment.getUTCSeconds() * 1000 - moment.getUTCMilliseconds();
+  const waitMinutes = (((start - now) % minutesPerDay) + minutesPerDay) % minutesPerDay;
+  return waitMinutes * 60_000 - moment.getUTCSeconds() * 1000 - moment.getUTCMilliseconds();
 }

@@ -7,28 +7,33 @@ import { progressText } from './progress.js';
 import { checkedIndexes, type FromStandby, type MigrationState, type SideSwitch } from './state.js';
 import { sideName } from './words.js';
 
+/*
+ * Renders the parts of the run status that are specific to a major upgrade. In the state, `destination` is
+ * the target cluster and `authority` is the cluster that accepts writes.
+ */
+
 type Names = Pick<StorageMigrationSpec, 'source' | 'destination'>;
 
-/** `phase observing, orders-18 takes the writes`. */
+/** Returns a summary such as `phase observing, writes go to orders-18`. */
 export const migrationText = ({ phase, authority }: MigrationState, names: Names): string =>
   `phase ${phase}, writes go to ${names[authority]}`;
 
 export const asynchronousText = (since: string): string =>
   `Reverse replication switched to asynchronous mode at ${since}, because commits waited too long for the source cluster`;
 
-/** Where a storage migration stands, what is in progress, and what was compared and moved. */
-export function detailsOf(state: MigrationRunState, at: string): ViewLine[] {
+/** Returns status lines for the phase, the current progress, and each validation and cutover. */
+export function detailsOf(state: MigrationRunState, now: string): ViewLine[] {
   const names = state.spec.migration;
   const indexes = checkedIndexes(state.migration);
   const since = state.migration.asynchronousSince;
-  const progress = state.status.kind === 'ended' ? undefined : progressText(state, at);
+  const progress = state.status.kind === 'ended' ? undefined : progressText(state, now);
   return [
     line(`Major upgrade: ${migrationText(state.migration, names)}`),
     ...(since === undefined ? [] : [line(asynchronousText(since), 'attention')]),
     ...(progress === undefined ? [] : [line(progress, 'busy')]),
     ...(indexes ? [line(`Indexes: ${indexesText(indexes)}`)] : []),
-    ...state.migration.validations.flatMap(cutLines),
-    ...state.migration.switches.map((s) => line(moveText(s, names))),
+    ...state.migration.validations.flatMap(validationLines),
+    ...state.migration.switches.map((s) => line(cutoverText(s, names))),
   ];
 }
 
@@ -37,24 +42,24 @@ export const indexesText = ({ checked, rebuilt }: FromStandby['indexes']): strin
     ? 'no index is affected by a collation library change'
     : `${checked} checked for collation changes (${checked - rebuilt} valid, ${rebuilt} rebuilt)`;
 
-/** Rows shown of a cut; the report has every one that was located. */
+/** The maximum number of mismatched rows shown per validation. The report lists all that were located. */
 const shownRows = 5;
 
-function cutLines(validation: Validation): ViewLine[] {
+function validationLines(validation: Validation): ViewLine[] {
   const { id, rows, tables, differing, mismatches, writePauseMs } = validation;
   const verdict = mismatches === 0 ? 'no mismatches' : `${mismatches} MISMATCHED`;
   const text = `Validation ${id}: ${counted(rows, 'row')} in ${counted(tables, 'table')}, ${verdict} (writes paused for ${Math.round(writePauseMs)} ms)`;
   if (mismatches === 0) return [line(text)];
   const located = differing.flatMap((t) => t.mismatches);
-  const more = mismatches - Math.min(shownRows, located.length);
+  const omitted = mismatches - Math.min(shownRows, located.length);
   return [
     line(text, 'bad'),
     ...located.slice(0, shownRows).map((m) => line(`  ${mismatchText(m)}`)),
-    ...(more > 0 ? [line(`  and ${more} more (see rollgate report)`)] : []),
+    ...(omitted > 0 ? [line(`  and ${omitted} more (see rollgate report)`)] : []),
   ];
 }
 
-const kindWords: Readonly<Record<Mismatch['kind'], string>> = {
+const mismatchLabels: Readonly<Record<Mismatch['kind'], string>> = {
   missing: 'exists only on the source',
   extra: 'exists only on the target',
   differs: 'differs',
@@ -68,16 +73,19 @@ function mismatchText({ table, kind, key, columns }: Mismatch): string {
       : `${c.name} ${cell(c.source ?? null)} / ${cell(c.destination ?? null)}`,
   );
   const shown = kind === 'differs' && values.length > 0 ? `: ${values.join(', ')}` : '';
-  return `${table} ${row.join(', ')} ${kindWords[kind]}${shown}`;
+  return `${table} ${row.join(', ')} ${mismatchLabels[kind]}${shown}`;
 }
 
-/** An empty value must not read like NULL. */
+/** Formats a column value so that an empty string and NULL can be told apart. */
 function cell(value: string | null): string {
   if (value === null) return 'NULL';
   return value === '' ? '(empty)' : value;
 }
 
-function moveText({ direction, result, startedAt, openedAt, writeGapMs }: SideSwitch, names: Names): string {
+function cutoverText(
+  { direction, result, startedAt, openedAt, writeGapMs }: SideSwitch,
+  names: Names,
+): string {
   const move = `${direction === 'forward' ? 'Cutover' : 'Rollback'} ${names[senderOf(direction)]} → ${names[receiverOf(direction)]}`;
   const gap = writeGapMs === undefined ? '' : `, writes paused for ${Math.round(writeGapMs)} ms`;
   if (result === 'undone') return `${move}: canceled (started at ${startedAt})`;
@@ -86,11 +94,11 @@ function moveText({ direction, result, startedAt, openedAt, writeGapMs }: SideSw
     : `${move}: completed at ${openedAt}${gap}`;
 }
 
-/** The nodes of both clusters: on which side, on which version, and whether clients write there. */
-export const sides = ({ nodes: all, migration: { authority } }: MigrationRunState): ViewBlock => ({
+/** Returns a table of the nodes of both clusters. `roleBefore` holds the cluster to which a node belongs. */
+export const sides = ({ nodes, migration: { authority } }: MigrationRunState): ViewBlock => ({
   kind: 'table',
   head: ['node', 'cluster', 'version', ''],
-  rows: all.map((n) => ({
+  rows: nodes.map((n) => ({
     tone: n.roleBefore === authority ? 'good' : 'plain',
     cells: [
       n.id,

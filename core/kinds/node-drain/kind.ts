@@ -2,6 +2,10 @@ import { workflowTypes } from '../../run/control.js';
 import type { DrainRunState } from '../../run/state.js';
 import { columnsOfAll, type RunKind } from '../kind.js';
 
+/**
+ * Describes a node drain, which takes one node out of service for maintenance, for plans, status output and
+ * reports.
+ */
 export const nodeDrain: RunKind<DrainRunState> = {
   title: 'node drain',
   workflow: workflowTypes.nodeDrain,

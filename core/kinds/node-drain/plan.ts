@@ -26,37 +26,38 @@ interface DrainPlanInput extends PlanFacts {
 }
 
 /**
- * How one node is taken out of service for its caller, or why not: the conditions are those under which an upgrade
- * would take it out.
+ * Plans taking one node out of service for external maintenance, with a switchover first if it is the
+ * primary. The safety checks are those of a rolling upgrade. Returns the steps or the failed checks
+ * (refusals).
  */
 export function planNodeDrain({ drain, ...facts }: DrainPlanInput): Plan {
   const { node } = drain;
   const group = facts.view.groups.find((g) => g.nodes.some((n) => n.id === node));
-  const drained: PlanInput = {
+  const baseInput: PlanInput = {
     ...facts,
-    // The successor of a primary has the version of the other nodes; nothing is installed.
+    // A drain installs nothing. The target version only selects the promotion candidates.
     change: {
       ...drain,
       to: group ? successorsOf(group, node).version : '',
       install: 'by-caller',
       switch: { approval: false, burnIn: 0 },
     },
-    // Nothing that a backup could bring back is changed.
+    // A drain changes no data, so it needs no backup or comparison.
     capabilities: { ...facts.capabilities, backup: false, compare: false },
   };
-  const input = withRehearsal(drained, group?.primaries.includes(node) === true);
+  const input = withRehearsal(baseInput, group?.primaries.includes(node) === true);
   const nodes = planNodes(input).map((n) => ({ ...n, to: n.from }));
   const changes = nodes.filter((n) => n.id === node);
-  const refusals = refusalsOf(input, changes, node);
-  const steps = refusals.length === 0 && group ? stepsOf(input, group, node) : [];
+  const refusals = findRefusals(input, changes, node);
+  const steps = refusals.length === 0 && group ? buildSteps(input, group, node) : [];
   const windows = acceptedWindows(input, changes);
   const plan = decidePlan({ nodes, steps, refusals, windows, cutOff: cutOffGroups(input, refusals) });
   return finished(input, plan, { target: node, notes: input.notes ?? [] });
 }
 
 /**
- * The successors that a drained primary may have, those in sync first. Only replicas on the lowest version
- * are among them: an older replica may not be able to read what a newer primary writes.
+ * Returns the promotion candidates for draining a primary, in-sync replicas first. Only replicas on the
+ * lowest version qualify, because an older replica may be unable to replicate from a newer primary.
  */
 export function successorsOf(
   group: GroupView,
@@ -71,13 +72,13 @@ export function successorsOf(
   return { version, candidates };
 }
 
-function refusalsOf(input: PlanInput, changes: readonly PlanNode[], node: NodeId): Refusal[] {
+function findRefusals(input: PlanInput, changes: readonly PlanNode[], node: NodeId): Refusal[] {
   const unknown = unknownNodeRefusals(input.cluster, [node]);
   if (unknown.length > 0) return unknown;
   return [
     ...membershipRefusals(input),
     ...stateRefusals(input, changes)
-      // A lag of the node itself is what the drain waits for.
+      // Lag on the drained node is allowed, because the drain waits for it to catch up.
       .filter((r) => r.code !== 'NOT_IN_SYNC' || r.node !== node)
       .map((r) => (r.code === 'SWITCHOVER_UNSUPPORTED' ? noSwitchover(input, node) : r)),
     ...installedOfPrimary(input, changes),
@@ -91,7 +92,7 @@ const noSwitchover = ({ view }: PlanInput, node: NodeId): Refusal => ({
   remedy: `Switch over to another node manually, then drain ${node}.`,
 });
 
-function stepsOf(input: PlanInput, group: GroupView, node: NodeId): PlanStep[] {
+function buildSteps(input: PlanInput, group: GroupView, node: NodeId): PlanStep[] {
   const { change, view } = input;
   const versions = group.nodes.flatMap((n) => valueOf(n.version) ?? []);
   const step = { node, group: group.id, to: change.to, versions, level: undefined, since: view.observedAt };

@@ -28,7 +28,7 @@ import { type Pair, type PairState, pairStates } from './next-replacement.js';
 import { switchBefore } from './next-step.js';
 import type { UpgradePlanInput } from './plan.js';
 
-/** The version of a node that has not joined yet. */
+/** The placeholder for the version and role of a node that has not joined yet. */
 const none = 'none';
 
 const pairsOf = (replacements: Readonly<Record<NodeId, NodeId>>): Pair[] =>
@@ -38,22 +38,23 @@ type Input = PlanInput & { readonly change: RollingUpgradeSpec };
 
 export interface MembershipPlanInput extends UpgradePlanInput {
   readonly seen: MembersView;
-  /** All nodes of the cluster file; `cluster` and `view` are of the members alone. */
+  /** All nodes in the cluster file. `cluster` and `view` contain only the current members. */
   readonly declared: readonly NodeId[];
-  /** The cluster with all of them; default: its members. */
+  /** The complete cluster file. The default is `cluster`. */
   readonly file?: ClusterSpec;
 }
 
 /**
- * A rolling upgrade in which no node is swapped: new members on the target join, and old ones are removed
- * (R-ROLL 11).
+ * Plans a rolling upgrade with `strategy: by-membership`. For each pair of nodes, a new member (`fresh`)
+ * joins on the target version and the old member is then removed. Returns the steps or the failed checks
+ * (refusals). See R-ROLL 11 in test/RULES.md.
  */
 export function planByMembership({ upgrade, file, ...facts }: MembershipPlanInput): Plan {
   const input = { ...facts, change: upgrade };
-  const { change, view, seen, declared } = input;
+  const { change, view, seen: members, declared } = input;
   const [group] = view.groups;
-  const states = pairStates(pairsOf(change.replacements), seen);
-  const open = states.filter((s) => !s.joined || !s.left);
+  const states = pairStates(pairsOf(change.replacements), members);
+  const pending = states.filter((s) => !s.joined || !s.left);
   const planNode = (id: NodeId, to: string): PlanNode => {
     const node = findNode(view, id);
     const role = (node && valueOf(node.role)) ?? none;
@@ -63,22 +64,23 @@ export function planByMembership({ upgrade, file, ...facts }: MembershipPlanInpu
     ...(left ? [] : [planNode(old, removed)]),
     { ...planNode(fresh, change.to), ...(!joined && { from: none }) },
   ]);
-  // A member that leaves is checked like one that is replaced: quorum, version path and rollback.
-  const changes = open.filter((s) => !s.left).map(({ old }) => planNode(old, removed));
-  const steps = group && open.length > 0 ? stepsOf(input, group, open) : [];
-  const unfit = severalGroupsRefusals(
+  // A member that is removed needs the same quorum, version path and rollback checks as one upgraded in
+  // place.
+  const changes = pending.filter((s) => !s.left).map(({ old }) => planNode(old, removed));
+  const steps = group && pending.length > 0 ? buildSteps(input, group, pending) : [];
+  const unsupported = severalGroupsRefusals(
     file ?? facts.cluster,
     'strategy by-membership',
     'Set spec.strategy to in-place, or use a separate cluster file for each replication group.',
   );
-  const found = [
+  const failed = [
     ...pairRefusals(input, states),
-    ...downRefusals(input, group),
+    ...downgradeRefusals(input, group),
     ...targetRefusals(input, states),
-    ...(open.length === 0 ? [] : refusalsOf(input, changes, [...steps, ...everyStep(input, states)])),
+    ...(pending.length === 0 ? [] : refusalsOf(input, changes, [...steps, ...everyStep(input, states)])),
   ];
-  const refusals = unfit.length > 0 ? unfit : found;
-  const plan = decidePlan({ nodes, steps, refusals, windows: [], isDone: open.length === 0 });
+  const refusals = unsupported.length > 0 ? unsupported : failed;
+  const plan = decidePlan({ nodes, steps, refusals, windows: [], isDone: pending.length === 0 });
   return finished(input, plan, {
     target: change.to,
     notes: [
@@ -92,38 +94,41 @@ export function planByMembership({ upgrade, file, ...facts }: MembershipPlanInpu
   });
 }
 
-/** Every step, also those already taken: the spec of a run that is started again stays valid. */
+/** Includes the completed steps, so that `approvals.before` stays valid when the run is started again. */
 const everyStep = (input: Input, states: PairState[]): PlanStep[] =>
   approved(
     input,
     states.flatMap(({ old, fresh }) => [add(input, fresh), remove(input, old)]),
   );
 
-function stepsOf(input: Input, group: GroupView, open: PairState[]): PlanStep[] {
+function buildSteps(input: Input, group: GroupView, pending: PairState[]): PlanStep[] {
   const { change, rules } = input;
   const level = series(change.to, rules);
   const active = activeLevel(group);
   const before = rules.levels && switchBefore(group, level);
   const raised = rules.levels !== undefined && compareVersions(level, active ?? level) > 0;
-  const cleared = raised || before !== undefined;
-  const newMembers = open.map((s) => s.fresh);
+  const changesLevel = raised || before !== undefined;
+  const newMembers = pending.map((s) => s.fresh);
   const drafts: Draft[] = [
     prepare(input),
     ...(before ? [switchFirst(input, group, before.how)] : []),
-    ...open.flatMap(({ old, fresh, joined, left }, i) => [
+    ...pending.flatMap(({ old, fresh, joined, left }, i) => [
       ...(joined ? [] : [add(input, fresh)]),
       ...(group.primaries.includes(old) ? [switchOver(input, group, old, newMembers)] : []),
-      ...(raised && i === open.length - 1 ? [lastSwitch(input, group, old)] : []),
-      ...(left ? [] : [remove(input, old, cleared && i === open.length - 1 ? level : undefined)]),
+      ...(raised && i === pending.length - 1 ? [lastSwitch(input, group, old)] : []),
+      ...(left ? [] : [remove(input, old, changesLevel && i === pending.length - 1 ? level : undefined)]),
     ]),
     finish(input),
   ];
   const members = new Set([...group.nodes.map((n) => n.id), ...newMembers]);
-  const staying = [...members].filter((id) => !open.some((s) => s.old === id));
+  const staying = [...members].filter((id) => !pending.some((s) => s.old === id));
   return withRestarts(input, approved(input, drafts), [withNodes(group, staying)]);
 }
 
-/** The last old member raises the feature level, as in place; a rollback needs that older ones can join. */
+/**
+ * Returns the step before the last old member is removed, which raises the feature level. The step is
+ * reversible only if members on the older version can join during a downgrade.
+ */
 function lastSwitch(input: Input, group: GroupView, old: NodeId): Draft {
   const draft = switchByLastNode(input, group, old);
   if (input.rules.levels?.joinsWhileDowngrading === true) return draft;
@@ -144,7 +149,7 @@ const add = (input: Input, node: NodeId): Draft => ({
   title: `Add ${node} with version ${input.change.to}`,
   action: { kind: 'form', stage: 'expand', node },
   reversibility: 're-roll',
-  gates: gateNames(joining(input, node), {
+  gates: gateNames(addGates(input, node), {
     fitting: fittingGates(groupOf(input), input.change.to, understoodLevels(input, [])),
   }),
   effects: [
@@ -155,10 +160,10 @@ const add = (input: Input, node: NodeId): Draft => ({
   ],
 });
 
-function joining(input: Input, node: NodeId): StepGates {
+function addGates(input: Input, node: NodeId): StepGates {
   const { to, learnerLag } = input.change;
   const levels = levelsOf(input);
-  const down = levels !== undefined && compareVersions(levels.to, levels.from) < 0;
+  const isDowngrade = levels !== undefined && compareVersions(levels.to, levels.from) < 0;
   return joinGates(
     {
       node,
@@ -167,7 +172,7 @@ function joining(input: Input, node: NodeId): StepGates {
       learnerLag,
       joined: false,
       members: nodesOf(input.view).map((n) => n.id),
-      level: down ? levels.to : undefined,
+      level: isDowngrade ? levels.to : undefined,
     },
     input.change,
   );
@@ -208,7 +213,7 @@ const switchOver = (
   ],
 });
 
-function downRefusals({ change, rules }: Input, group: GroupView | undefined): Refusal[] {
+function downgradeRefusals({ change, rules }: Input, group: GroupView | undefined): Refusal[] {
   const active = activeLevel(group);
   const to = series(change.to, rules);
   if (active === undefined || !(compareVersions(to, active) < 0)) return [];
@@ -222,7 +227,10 @@ function downRefusals({ change, rules }: Input, group: GroupView | undefined): R
   ];
 }
 
-/** Every member is replaced or on the target already, and no node is named twice. */
+/**
+ * Checks that every member has a replacement or already runs the target version, and that no node is listed
+ * twice.
+ */
 function pairRefusals(
   { change, cluster, view, capabilities, declared }: Input & { declared: readonly NodeId[] },
   states: PairState[],
@@ -237,13 +245,13 @@ function pairRefusals(
     ];
   }
   const named = states.flatMap((s) => [s.old, s.fresh]);
-  const twice = named.filter((id, i) => named.indexOf(id) !== i);
+  const duplicates = named.filter((id, i) => named.indexOf(id) !== i);
   const unknown = named.filter((id) => !declared.includes(id));
   const missing = cluster.nodes.filter(
     ({ id }) => !named.includes(id) && reportedVersion(findNode(view, id)) !== change.to,
   );
   return [
-    ...twice.map((id) => ({
+    ...duplicates.map((id) => ({
       code: 'REPLACEMENT_CLASH',
       node: id,
       message: `${id} appears more than once in spec.replacements`,
@@ -264,15 +272,17 @@ function pairRefusals(
   ];
 }
 
-/** A new node brings no data, and its host has the target. */
+/**
+ * Checks that each new node has an empty data directory and that the target version is available on its host.
+ */
 function targetRefusals(
-  { change, artifacts, seen }: Input & { seen: MembersView },
+  { change, artifacts, seen: members }: Input & { seen: MembersView },
   states: PairState[],
 ): Refusal[] {
   return states
-    .filter((s) => !membersOf(seen).includes(s.fresh))
+    .filter((s) => !membersOf(members).includes(s.fresh))
     .flatMap(({ fresh }) => [
-      ...notEmptyRefusals(fresh, seen.empty[fresh]),
+      ...notEmptyRefusals(fresh, members.empty[fresh]),
       ...artifactRefusals(artifacts, { node: fresh, version: change.to, purpose: 'upgrade' }),
     ]);
 }

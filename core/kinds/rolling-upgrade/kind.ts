@@ -3,6 +3,7 @@ import type { UpgradeRunState } from '../../run/state.js';
 import { columnsOfAll, type RunKind } from '../kind.js';
 import { undoOfUpgrade } from './undo.js';
 
+/** Describes rolling upgrades for plans, status output and reports. */
 export const rollingUpgrade: RunKind<UpgradeRunState> = {
   title: 'rolling upgrade',
   workflow: workflowTypes.rollingUpgrade,

@@ -11,8 +11,11 @@ export type NextReplacement =
   | Extract<NextStep, { kind: 'switch' | 'switchover' | 'stuck' | 'complete' }>;
 
 /**
- * The next safe step of a replacement by membership, from the member list alone: a new member joins before an old
- * one is removed, one at a time, and the one that leads goes last, after it has switched over to a new one.
+ * Selects the next step of an upgrade with `strategy: by-membership` from the observed member list. Members
+ * are replaced one at a time, and each new member joins before the old one is removed. The leader is replaced
+ * last, after a leadership transfer to a new member.
+ * @param input.level The feature level of the target version, if the system has feature levels.
+ * @param input.cleared The groups that have passed the checks and approval for raising their feature level.
  */
 export function nextReplacement(input: {
   readonly seen: MembersView;
@@ -20,12 +23,12 @@ export function nextReplacement(input: {
   readonly level?: string;
   readonly cleared?: readonly GroupId[];
 }): NextReplacement {
-  const { seen, pairs, level } = input;
-  const group = seen.view?.groups[0];
-  const members = seen.members && valueOf(seen.members);
-  if (!members || group?.primaries.length !== 1) return { kind: 'stuck', ...unreadableMemberList(seen) };
-  const before = level === undefined ? undefined : switchBefore(group, level);
-  if (before?.how === 'lower') {
+  const { seen: observed, pairs, level } = input;
+  const group = observed.view?.groups[0];
+  const members = observed.members && valueOf(observed.members);
+  if (!members || group?.primaries.length !== 1) return { kind: 'stuck', ...unreadableMemberList(observed) };
+  const levelChange = level === undefined ? undefined : switchBefore(group, level);
+  if (levelChange?.how === 'lower') {
     return {
       kind: 'stuck',
       message: `the feature level is already higher than ${level ?? ''}, and members that run the older version cannot join during a downgrade`,
@@ -33,52 +36,52 @@ export function nextReplacement(input: {
         'Abort this run, which leaves the members unchanged. To downgrade, start a new run with strategy in-place.',
     };
   }
-  if (before) return before;
-  const states = pairStates(pairs, seen);
-  const open = states.find((s) => !s.joined || !s.left);
-  if (!open) return { kind: 'complete' };
-  if (!open.joined) return { kind: 'add', node: open.fresh };
+  if (levelChange) return levelChange;
+  const states = pairStates(pairs, observed);
+  const pending = states.find((s) => !s.joined || !s.left);
+  if (!pending) return { kind: 'complete' };
+  if (!pending.joined) return { kind: 'add', node: pending.fresh };
 
-  if (group.primaries.includes(open.old)) {
+  if (group.primaries.includes(pending.old)) {
     const candidates = states.filter((s) => s.joined).map((s) => s.fresh);
-    return { kind: 'switchover', group: group.id, from: open.old, candidates };
+    return { kind: 'switchover', group: group.id, from: pending.old, candidates };
   }
   const lastOld = states.filter((s) => !s.left).length === 1;
-  const raises = level !== undefined && lastOld && holdsDown(group, open.old, level);
+  const raises = level !== undefined && lastOld && limitsLevel(group, pending.old, level);
   if (raises && input.cleared?.includes(group.id) !== true) {
-    return { kind: 'switch', group: group.id, how: 'by-last-node', to: level, last: open.old };
+    return { kind: 'switch', group: group.id, how: 'by-last-node', to: level, last: pending.old };
   }
-  return { kind: 'remove', node: open.old };
+  return { kind: 'remove', node: pending.old };
 }
 
-/** A member whose version is not known may be the one that keeps the feature level down. */
-function holdsDown(group: GroupView, id: NodeId, level: string): boolean {
+/** Whether a member keeps the feature level below `level`. A member with an unknown version is assumed to. */
+function limitsLevel(group: GroupView, id: NodeId, level: string): boolean {
   const version = reportedVersion(group.nodes.find((n) => n.id === id));
   return group.featureLevel !== undefined && (version === undefined || compareVersions(version, level) < 0);
 }
 
-/** One member that goes, and the node that takes its place. */
+/** An old member and the new node (`fresh`) that replaces it. */
 export interface Pair {
   readonly old: NodeId;
   readonly fresh: NodeId;
 }
 
-/** Where each pair stands, by the member list alone. */
+/** The progress of one replacement, according to the member list. */
 export interface PairState extends Pair {
-  /** The new node has its vote. */
+  /** Whether the new node is a voting member. */
   readonly joined: boolean;
-  /** The old one is no member any more. */
+  /** Whether the old member has been removed. */
   readonly left: boolean;
 }
 
-/** Pairs in the order of their names. The pair whose old member leads comes last (R-ROLL 11). */
-export function pairStates(pairs: readonly Pair[], seen: MembersView): PairState[] {
-  const leads = seen.view?.groups[0]?.primaries[0];
+/** Returns the progress of each pair, sorted by name with the leader last. See R-ROLL 11 in test/RULES.md. */
+export function pairStates(pairs: readonly Pair[], observed: MembersView): PairState[] {
+  const leader = observed.view?.groups[0]?.primaries[0];
   return [...pairs]
-    .sort((a, b) => Number(a.old === leads) - Number(b.old === leads) || (a.old < b.old ? -1 : 1))
+    .sort((a, b) => Number(a.old === leader) - Number(b.old === leader) || (a.old < b.old ? -1 : 1))
     .map((pair) => ({
       ...pair,
-      joined: votersOf(seen).includes(pair.fresh),
-      left: !membersOf(seen).includes(pair.old),
+      joined: votersOf(observed).includes(pair.fresh),
+      left: !membersOf(observed).includes(pair.old),
     }));
 }

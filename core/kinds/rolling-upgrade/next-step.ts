@@ -5,22 +5,29 @@ import type { NodeProgress } from '../../run/state.js';
 import type { ClusterView, GroupId, GroupView, NodeId, NodeView } from '../../view.js';
 import { valueOf } from '../../view.js';
 
+/*
+ * Selects the next step of an in-place rolling upgrade or its rollback. A node that the run has already taken
+ * out of service is finished first. Then, group by group, the replicas are upgraded (`replace`), followed by
+ * a switchover and the old primary. A `switch` step changes the feature level, such as etcd's cluster
+ * version. It comes before the first node of a downgrade and before the last node of an upgrade.
+ */
+
 export type NextStep =
-  /** Every node that is to change is on its target. */
+  /** Every node that was not skipped runs its target version. */
   | { readonly kind: 'complete' }
   | {
       readonly kind: 'replace';
       readonly node: NodeId;
       readonly group: GroupId;
       readonly to: string;
-      /** The node is already out of service by our own doing: only the way forward heals it. */
+      /** Whether this run has already taken the node out of service, so that the step must be resumed. */
       readonly resume: boolean;
     }
   | {
       readonly kind: 'switchover';
       readonly group: GroupId;
       readonly from: NodeId;
-      /** Replicas on the version the old primary is to get, the preferred first. */
+      /** The replicas that run their target version, in order of preference. */
       readonly candidates: readonly NodeId[];
     }
   | {
@@ -28,14 +35,14 @@ export type NextStep =
       readonly group: GroupId;
       readonly how: SwitchKind;
       readonly to: string;
-      /** by-last-node: the node whose replacement raises the feature level. */
+      /** For `by-last-node`, the node whose upgrade raises the feature level. */
       readonly last?: NodeId;
     }
   | { readonly kind: 'stuck'; readonly message: string; readonly remedy: string };
 
 type Switch = Extract<NextStep, { kind: 'switch' }>;
 
-/** States of a node that a step has taken out: only going on, or back, brings it to its version. */
+/** The statuses of a node that stays out of service until its step is completed or rolled back. */
 export const outOfService: readonly NodeProgress['status'][] = [
   'drained',
   'upgrading',
@@ -45,43 +52,45 @@ export const outOfService: readonly NodeProgress['status'][] = [
 ];
 
 /**
- * The next safe step from *here*: decided from a fresh observation and from which nodes the run itself has
- * taken out of service, never from a script. A primary that moved by itself is thereby just another start.
+ * Returns the next safe step. The decision uses a fresh observation instead of the plan, so an unplanned
+ * failover needs no special handling.
  */
 export function nextStep(input: {
   readonly view: ClusterView;
-  /** Node → the version it shall run; forward the target, back the version it came from. */
+  /** The version that each node should run. In a rollback, this is its original version. */
   readonly targets: Readonly<Record<NodeId, string>>;
   readonly progress: readonly NodeProgress[];
-  /** Nodes the operator has told us to leave alone. */
+  /** The nodes that the operator has skipped. */
   readonly skipped: readonly NodeId[];
-  /** The preferred primaries, where there is a choice: when rolling back, those of before. */
+  /** The preferred promotion candidates. In a rollback, these are the original primaries. */
   readonly preferredPrimaries: readonly NodeId[];
-  /** The feature level that the targets bring, where the system has feature levels. */
+  /** The feature level of the target versions, if the system has feature levels. */
   readonly level?: string;
-  /** Groups whose feature level has been cleared to rise with their last node. */
+  /** The groups that have passed the checks and approval for raising their feature level. */
   readonly cleared?: readonly GroupId[];
 }): NextStep {
   const { view, targets, progress, skipped } = input;
-  const mine = progress.find((p) => outOfService.includes(p.status) && !skipped.includes(p.id));
-  const target = mine && targets[mine.id];
-  if (mine && target !== undefined) {
-    // A node that was handed to its caller stays the caller's, also when it has become a primary.
-    const primary = mine.withCaller === undefined && view.groups.some((g) => g.primaries.includes(mine.id));
-    const group = view.groups.find((g) => g.id === mine.group);
-    const down = group && input.level !== undefined ? switchBefore(group, input.level) : undefined;
-    // The last node may have raised the feature level: no program that does not know that level is started.
-    if (down?.how === 'lower') return down;
-    // A node of ours that somebody has promoted meanwhile is no longer ours to stop: it goes the way of a primary.
-    if (!primary) return { kind: 'replace', node: mine.id, group: mine.group, to: target, resume: true };
+  const active = progress.find((p) => outOfService.includes(p.status) && !skipped.includes(p.id));
+  const target = active && targets[active.id];
+  if (active && target !== undefined) {
+    // A node that was handed to an external updater resumes its step even if it has become the primary.
+    const primary =
+      active.withCaller === undefined && view.groups.some((g) => g.primaries.includes(active.id));
+    const group = view.groups.find((g) => g.id === active.group);
+    const change = group && input.level !== undefined ? switchBefore(group, input.level) : undefined;
+    // The last node may have raised the feature level. Lower it before starting a binary that does not
+    // support it.
+    if (change?.how === 'lower') return change;
+    // If the node was promoted in the meantime, it needs a switchover before it can be stopped.
+    if (!primary) return { kind: 'replace', node: active.id, group: active.group, to: target, resume: true };
   }
   for (const group of view.groups) {
-    const down = input.level === undefined ? undefined : switchBefore(group, input.level);
-    if (down) return down;
+    const change = input.level === undefined ? undefined : switchBefore(group, input.level);
+    if (change) return change;
     const step = nextInGroup(group, targets, skipped, input.preferredPrimaries);
     if (step?.kind === 'replace' && input.level !== undefined && !input.cleared?.includes(group.id)) {
-      const up = switchByLast(group, step.node, targets, input.level);
-      if (up) return up;
+      const raise = switchByLast(group, step.node, targets, input.level);
+      if (raise) return raise;
     }
     if (step) return step;
   }
@@ -89,9 +98,9 @@ export function nextStep(input: {
 }
 
 /**
- * The change of the feature level that must come before any node changes: lower it, or withdraw a downgrade.
- * A feature level that is not known asks for nothing here, unless every node allows a higher one: then it may
- * rise at any moment, and the step waits until it has.
+ * Returns the feature level change that must precede any node change, if there is one: lowering the level or
+ * canceling a downgrade. If every node supports a higher level, the level can rise at any moment, so it must
+ * be lowered even if it is currently unknown or still low. That step waits for the rise first.
  */
 export function switchBefore(group: GroupView, level: string): Switch | undefined {
   if (!group.featureLevel) return undefined;
@@ -105,24 +114,27 @@ export function switchBefore(group: GroupView, level: string): Switch | undefine
   return above || everyNodeAbove(group, level) ? { ...step, how: 'lower' } : undefined;
 }
 
-/** Whether no node is left whose version keeps the group down on this feature level. */
+/** Whether every node runs a version whose feature level is higher than `level`. */
 const everyNodeAbove = (group: GroupView, level: string): boolean =>
   group.nodes.every((n) => {
     const version = valueOf(n.version);
-    return version !== undefined && compareVersions(levelLike(version, level), level) > 0;
+    return version !== undefined && compareVersions(truncateToLevel(version, level), level) > 0;
   });
 
-/** The feature level that a version brings, with as many components as another feature level has. */
-const levelLike = (version: string, level: string): string =>
+/** Truncates a version to as many components as `level` has, for example `3.6.1` to `3.6`. */
+const truncateToLevel = (version: string, level: string): string =>
   version.split('.').slice(0, level.split('.').length).join('.');
 
-/** A withdrawn downgrade has a step of its own: approving it does not approve that the level rises later. */
+/**
+ * Returns the step ID. Canceling a downgrade has its own ID, so that its approval does not cover a later
+ * level rise.
+ */
 export const switchStepId = (how: SwitchKind, group: GroupId): string =>
   how === 'cancel' ? `cancel/${group}` : `switch/${group}`;
 
 /**
- * Whether replacing this node, the last that is not on its target, raises the feature level of the group. The
- * level that the group reports does not matter here: where it reports none, the approval must not be skipped.
+ * Returns a `switch` step if this node is the last to be upgraded and therefore raises the feature level. The
+ * group's reported level is ignored, so that a missing value cannot bypass the approval.
  */
 export function switchByLast(
   group: GroupView,
@@ -134,7 +146,7 @@ export function switchByLast(
   const [last] = old;
   if (old.length !== 1 || last?.id !== node) return undefined;
   const version = valueOf(last.version);
-  // A version that is not known may be the one that keeps the feature level down.
+  // Assume that a node with an unknown version is the one that keeps the feature level down.
   if (version !== undefined && !(compareVersions(version, level) < 0)) return undefined;
   return { kind: 'switch', group: group.id, how: 'by-last-node', to: level, last: node };
 }
@@ -174,28 +186,28 @@ function nextInGroup(
   if (ready.length === 0) {
     return {
       kind: 'stuck',
-      message: `cannot switch over from ${first}, because no eligible replica in group ${group.id} runs the target version${exceptAside(group)}`,
+      message: `cannot switch over from ${first}, because no eligible replica in group ${group.id} runs the target version${describeIneligible(group)}`,
       remedy: 'Upgrade a replica to the target version and retry, or roll back.',
     };
   }
   return { kind: 'switchover', group: group.id, from: first, candidates: ready };
 }
 
-/** For messages: the nodes that cannot take over, each with the reason. */
-const exceptAside = ({ nodes, primaries }: GroupView): string =>
+/** Lists the replicas that cannot be promoted, with their reasons, for an error message. */
+const describeIneligible = ({ nodes, primaries }: GroupView): string =>
   nodes
     .flatMap(({ id, aside }) => (aside && !primaries.includes(id) ? `; ${id} ${aside.reason}` : []))
     .join('');
 
 const rank = (preferred: readonly NodeId[], id: NodeId): number => {
-  const at = preferred.indexOf(id);
-  return at < 0 ? preferred.length : at;
+  const index = preferred.indexOf(id);
+  return index < 0 ? preferred.length : index;
 };
 
 /**
- * The order in which the nodes of a group are replaced (R-ROLL 1): replicas that are in sync first, then the
- * others, then those that stand aside, each by lag and then by id, the primary last. Nodes that report their target are left out; a node
- * whose version is unknown is not.
+ * Returns the nodes to upgrade in order: in-sync replicas, other replicas, special-purpose replicas
+ * (`aside`), and the primary. Ties are broken by lag and then by ID. A node is omitted only if it is known to
+ * run its target version. See R-ROLL 1 in test/RULES.md.
  */
 export function replacementOrder(
   group: GroupView,
@@ -205,21 +217,21 @@ export function replacementOrder(
     .filter((n) => targets[n.id] !== undefined && valueOf(n.version) !== targets[n.id])
     .sort(
       (a, b) =>
-        replacedRank(group, a) - replacedRank(group, b) || compare(lag(a), lag(b)) || compare(a.id, b.id),
+        upgradeRank(group, a) - upgradeRank(group, b) || compare(lag(a), lag(b)) || compare(a.id, b.id),
     )
     .map((n) => n.id);
 }
 
-function replacedRank(group: GroupView, node: NodeView): number {
+function upgradeRank(group: GroupView, node: NodeView): number {
   if (group.primaries.includes(node.id) || valueOf(node.role) === 'primary') return 3;
   if (node.aside) return 2;
   return valueOf(node.inSync) === true ? 0 : 1;
 }
 
 function lag(node: NodeView): number {
-  const seen = valueOf(node.lag);
-  return seen !== undefined && isDistance(seen) ? seen : Number.POSITIVE_INFINITY;
+  const value = valueOf(node.lag);
+  return value !== undefined && isDistance(value) ? value : Number.POSITIVE_INFINITY;
 }
 
-/** The order does not depend on the locale: replayed code must sort alike on every worker. */
+/** Compares independently of the locale, because workflow code must sort identically on every worker. */
 const compare = <T extends string | number>(a: T, b: T): number => (a < b ? -1 : a > b ? 1 : 0);

@@ -25,11 +25,12 @@ export interface UpgradePlanInput extends PlanFacts {
 }
 
 /**
- * What a run would do, in order, or why it is refused (R-PLAN). Read-only and pure: the same observation gives
- * the same plan, and the same decisions give the same hash.
+ * Plans an in-place rolling upgrade and returns its steps or failed checks (refusals), with notes for the
+ * operator. The function is pure, and plans with the same decisions have the same hash. See R-PLAN in
+ * test/RULES.md.
  */
-export function planRollingUpgrade({ upgrade, ...seen }: UpgradePlanInput): Plan {
-  const facts: PlanInput = { ...seen, change: upgrade };
+export function planRollingUpgrade({ upgrade, ...observed }: UpgradePlanInput): Plan {
+  const facts: PlanInput = { ...observed, change: upgrade };
   const nodes = planNodes(facts);
   const changes = nodes.filter((n) => n.from !== n.to);
   const onTarget = changes.length === 0;
@@ -43,7 +44,7 @@ export function planRollingUpgrade({ upgrade, ...seen }: UpgradePlanInput): Plan
   const refusals = onTarget
     ? refusalsOfDone(input)
     : [
-        ...risingRefusals(input),
+        ...autoLevelRefusals(input),
         ...irreversibleRefusals(input, changes),
         ...refusalsOf(input, changes, steps),
       ];
@@ -52,11 +53,11 @@ export function planRollingUpgrade({ upgrade, ...seen }: UpgradePlanInput): Plan
   const plan = decidePlan({ nodes, steps, refusals, windows, cutOff, isDone: onTarget });
   return finished(input, plan, {
     target: upgrade.to,
-    notes: onTarget ? notesOfDone(input) : notesOf(input, changes, plan.steps),
+    notes: onTarget ? upToDateNotes(input) : notesOf(input, changes, plan.steps),
     routineNotes: [
       ...fetchNotes(input),
       ...ageNotes(input, changes),
-      ...windowNotes(input, plan.steps),
+      ...riskNotes(input, plan.steps),
       // The acknowledged risk already gives this information.
       ...(plan.windows.some((w) => w.name === 'asynchronous-replication') ? durabilityNotes(input) : []),
     ],
@@ -66,8 +67,11 @@ export function planRollingUpgrade({ upgrade, ...seen }: UpgradePlanInput): Plan
   });
 }
 
-/** Each group would raise its feature level at another time, and the way down is one command for all. */
-const risingRefusals = (input: PlanInput): Refusal[] =>
+/**
+ * Rejects an automatic feature level change in several groups. Each group would rise at a different time, but
+ * the downgrade command applies to all of them.
+ */
+const autoLevelRefusals = (input: PlanInput): Refusal[] =>
   levelsOf(input)
     ? severalGroupsRefusals(
         input.cluster,
@@ -76,7 +80,7 @@ const risingRefusals = (input: PlanInput): Refusal[] =>
       )
     : [];
 
-/** Notes for the reader of a plan, which forbid nothing. */
+/** Returns the information and warnings that do not block the run. */
 export function notesOf(
   input: PlanInput,
   changes: readonly PlanNode[],
@@ -87,9 +91,9 @@ export function notesOf(
     ...badVersionNotes(input, changes),
     ...fetchNotes(input),
     ...ageNotes(input, changes),
-    ...windowNotes(input, steps),
+    ...riskNotes(input, steps),
     ...transactionNotes(input, changes),
-    ...asideNotes(input),
+    ...specialReplicaNotes(input),
     ...slowNotes(input),
     ...durabilityNotes(input),
     ...startNotes(input),
@@ -97,7 +101,7 @@ export function notesOf(
   ];
 }
 
-/** A release that is known to be bad today may have been found so after the table was made. */
+/** States the age of the list of known bad releases, because problems may have been discovered since. */
 function ageNotes({ rules, view }: PlanInput, changes: readonly PlanNode[]): string[] {
   if (rules.asOf === undefined || changes.length === 0) return [];
   const { day, notes } = rules.asOf;
@@ -107,20 +111,20 @@ function ageNotes({ rules, view }: PlanInput, changes: readonly PlanNode[]): str
   ];
 }
 
-/** A transaction that is older than a drain waits may be a forgotten one, which somebody has to end. */
+/** Warns about transactions older than the drain timeout, which an operator may have to terminate. */
 const transactionNotes = ({ view, change }: PlanInput, changes: readonly PlanNode[]): string[] =>
   changes.flatMap(({ id }) => {
     const inFlight = findNode(view, id)?.inFlight;
     const oldestMs = (inFlight && valueOf(inFlight)?.oldestMs) ?? 0;
     if (oldestMs <= change.timeouts.drain) return [];
-    const [since, most] = [oldestMs, change.timeouts.drain].map((ms) => Math.round(ms / 1000));
+    const [ageSeconds, limitSeconds] = [oldestMs, change.timeouts.drain].map((ms) => Math.round(ms / 1000));
     return [
-      `a transaction on ${id} has been open for ${since} s; the step fails if the transaction is still open after the drain timeout (${most} s)`,
+      `a transaction on ${id} has been open for ${ageSeconds} s; the step fails if the transaction is still open after the drain timeout (${limitSeconds} s)`,
     ];
   });
 
-/** A cluster that is on the target and not well: nothing to do for a run, but not to be passed over. */
-const notesOfDone = (input: PlanInput): readonly string[] => [
+/** Reports health problems of a cluster that already runs the target version. */
+const upToDateNotes = (input: PlanInput): readonly string[] => [
   ...stateRefusals(input, []).map(
     (r) => `all nodes run ${input.change.to}, but a health check failed: ${r.message}`,
   ),
@@ -128,17 +132,17 @@ const notesOfDone = (input: PlanInput): readonly string[] => [
   ...runningBadNotes(input),
 ];
 
-/** Groups whose feature level is not that of their nodes, although no node is left to change. */
+/** Reports groups whose feature level does not match the version that all their nodes run. */
 const levelNotes = ({ change, rules, view }: PlanInput): string[] =>
   rules.levels === undefined
     ? []
     : view.groups.flatMap(({ id, featureLevel: level }) => {
         const [active, downgrade] = [level && valueOf(level.active), level && valueOf(level.downgrade)];
-        const but = `all nodes run ${change.to}, but group ${id}`;
-        if (downgrade !== undefined) return [`${but} is being downgraded to feature level ${downgrade}`];
+        const prefix = `all nodes run ${change.to}, but group ${id}`;
+        if (downgrade !== undefined) return [`${prefix} is being downgraded to feature level ${downgrade}`];
         return active === undefined || active === series(change.to, rules)
           ? []
-          : [`${but} is at feature level ${active}`];
+          : [`${prefix} is at feature level ${active}`];
       });
 
 function badVersionNotes(input: PlanInput, changes: readonly PlanNode[]): string[] {
@@ -148,7 +152,7 @@ function badVersionNotes(input: PlanInput, changes: readonly PlanNode[]): string
   });
 }
 
-/** What is to be fetched changes machines before any node is touched, and may take its time. */
+/** Announces downloads, which change the hosts before any node is stopped and can be slow. */
 function fetchNotes({ artifacts, cluster }: PlanInput): string[] {
   const fetched = artifacts.flatMap(({ version, state }) =>
     state.kind === 'ok' && state.fetch
@@ -156,10 +160,10 @@ function fetchNotes({ artifacts, cluster }: PlanInput): string[] {
       : [],
   );
   if (fetched.length === 0) return [];
-  const remade =
+  const repackaging =
     '; if an installed package is no longer in any repository, rollgate installs a repackaging tool on the host and rebuilds the package from its installed files';
   return [
-    `before any node is stopped, the installation files for ${[...new Set(fetched.map((f) => f.version))].join(' and ')} are cached on the hosts${fetched.some((f) => f.isPackage) ? remade : ''}`,
+    `before any node is stopped, the installation files for ${[...new Set(fetched.map((f) => f.version))].join(' and ')} are cached on the hosts${fetched.some((f) => f.isPackage) ? repackaging : ''}`,
   ];
 }
 
@@ -170,14 +174,15 @@ function runningBadNotes({ change, rules }: PlanInput): string[] {
     : [];
 }
 
-function windowNotes(input: PlanInput, steps: readonly PlanStep[]): string[] {
-  const open = new Map<string, string[]>();
+/** Lists the steps during which each acknowledged risk applies. */
+function riskNotes(input: PlanInput, steps: readonly PlanStep[]): string[] {
+  const stepsByRisk = new Map<string, string[]>();
   for (const { id, action } of steps) {
     const stopped = action.kind === 'switchover' ? action.from : action.kind === 'replace' ? action.node : '';
-    const window = acceptedStop(input, stopped);
-    if (window) open.set(window.name, [...(open.get(window.name) ?? []), id]);
+    const risk = acceptedStop(input, stopped);
+    if (risk) stepsByRisk.set(risk.name, [...(stepsByRisk.get(risk.name) ?? []), id]);
   }
-  return [...open].map(([name, ids]) => `risk ${name} applies during these steps: ${ids.join(', ')}`);
+  return [...stepsByRisk].map(([name, ids]) => `risk ${name} applies during these steps: ${ids.join(', ')}`);
 }
 
 const slowNotes = ({ view }: PlanInput): string[] =>
@@ -185,7 +190,7 @@ const slowNotes = ({ view }: PlanInput): string[] =>
     slow === undefined ? [] : [`${slow}; a call that exceeds this limit can block the run`],
   );
 
-const asideNotes = ({ view }: PlanInput): string[] =>
+const specialReplicaNotes = ({ view }: PlanInput): string[] =>
   view.groups.flatMap(({ nodes, primaries }) =>
     nodes.flatMap(({ id, aside }) => {
       if (!aside || primaries.includes(id)) return [];
@@ -203,7 +208,10 @@ function durabilityNotes({ view, capabilities }: PlanInput): string[] {
     .map((g) => `group ${g.id} replicates asynchronously, so a primary crash can lose recent writes${safe}`);
 }
 
-/** Where nobody votes and rollgate cannot make a node a replica before its start, nothing keeps it from leading itself. */
+/**
+ * Warns that a node may restart as a second primary if the system has no quorum and rollgate cannot configure
+ * the node as a replica before it starts.
+ */
 function startNotes({ view, capabilities: { switchover, attaches } }: PlanInput): string[] {
   if (switchover !== 'transfer' || !view.groups.some((g) => valueOf(g.durability) === 'asynchronous'))
     return [];
@@ -218,9 +226,9 @@ function startNotes({ view, capabilities: { switchover, attaches } }: PlanInput)
 function acceptNotes(input: PlanInput, changes: readonly PlanNode[]): string[] {
   const offered = acceptableNames(input);
   const used = new Set(changes.flatMap((n) => acceptedStop(input, n.id)?.name ?? []));
-  const passedOver = input.view.obstacles.map((o) => o.acceptAs);
+  const obstacleRisks = input.view.obstacles.map((o) => o.acceptAs);
   return [...new Set(input.change.accept)]
-    .filter((name) => !used.has(name) && !passedOver.includes(name))
+    .filter((name) => !used.has(name) && !obstacleRisks.includes(name))
     .map((name) =>
       offered.has(name)
         ? `risk ${name} is acknowledged but does not apply to this plan`

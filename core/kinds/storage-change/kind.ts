@@ -7,7 +7,7 @@ import { columnsOfAll, type RunKind } from '../kind.js';
 import { restartTable } from '../restart-table.js';
 import type { OtherStorage } from './run.js';
 
-/** `storage in /srv/fast with checksums` */
+/** Summarizes the target storage, for example `storage in /srv/fast with checksums`. */
 export const storageWords = ({ engine, directory, checksums }: WantedStorage): string =>
   [
     engine === undefined ? 'storage' : `storage ${engine}`,
@@ -15,12 +15,17 @@ export const storageWords = ({ engine, directory, checksums }: WantedStorage): s
     ...(checksums === undefined ? [] : [checksums ? 'with checksums' : 'without checksums']),
   ].join(' ');
 
-/** The last comparison of each node. */
+/** Returns the result of the latest comparison of each node's old and new storage. */
 export const comparisonsIn = (
   gates: readonly { name: string; node?: string; observed: string }[],
 ): string[] =>
   gates.flatMap(({ name, node = '', observed }) => (name === 'storage-equal' ? [`${node} ${observed}`] : []));
 
+/**
+ * Describes storage changes, which move each node's data to new storage, for plans, status output and
+ * reports. The run tracks each node's old storage among its temporary changes (`borrowed`) until finalization
+ * (`accept`).
+ */
 export const storageChange: RunKind<StorageRunState> = {
   title: 'storage change',
   workflow: workflowTypes.storageChange,
@@ -49,18 +54,18 @@ export const storageChange: RunKind<StorageRunState> = {
       : 'rollback to the old storage',
   undo({ acceptedAt, borrowed }) {
     if (acceptedAt !== undefined) return 'not possible, because the old storage is being deleted';
-    const having = (value: OtherStorage): string =>
+    const nodesWith = (value: OtherStorage): string =>
       borrowed.flatMap((b) => (b.kind === 'storage' && b.value === value ? (b.node ?? []) : [])).join(', ');
-    const [whole, partial] = [having('kept'), having('half removed')];
-    if (whole === '' && partial === '')
+    const [intact, partial] = [nodesWith('kept'), nodesWith('half removed')];
+    if (intact === '' && partial === '')
       return 'deletes any new storage created so far; all nodes still use their old storage';
     return [
       ...(partial === ''
         ? []
         : [`not possible for ${partial}, because the old storage is partially deleted`]),
-      ...(whole === ''
+      ...(intact === ''
         ? []
-        : [`moves ${whole} back to the old storage, one node at a time; point of no return: finalize`]),
+        : [`moves ${intact} back to the old storage, one node at a time; point of no return: finalize`]),
     ].join('; ');
   },
   nodes: ({ nodes }) => restartTable(nodes, 'storage', (n) => n.storage),

@@ -3,17 +3,18 @@ import type { StorageView } from '../../ports/storage.js';
 import { type ClusterView, type NodeId, nodesOf, type NodeView, valueOf } from '../../view.js';
 import type { StorageViews } from './run.js';
 
-/** A node that has not the storage of this direction yet, or not that alone. */
+/** A node on which a storage change, or its rollback, still has work to do. */
 export interface OpenNode {
   readonly node: NodeView;
   readonly storage: StorageView;
-  /** Whether it has to be cut over, which no primary is. */
+  /** Whether the node has to switch to its other storage. A primary needs a switchover first. */
   readonly cutsOver: boolean;
 }
 
 /**
- * The nodes that are left, in order: one that is down, one that was begun, replicas, those that stand aside, the primary.
- * @param changed nodes whose old storage is known to be fed
+ * Returns the remaining nodes in processing order: unreachable nodes, nodes with unfinished new storage,
+ * nodes that need no cutover, ordinary replicas, special-purpose replicas (`aside`), and the primary.
+ * @param changed The nodes that are known to use the new storage and keep the old storage up to date.
  */
 export function openNodes(
   view: ClusterView,
@@ -21,17 +22,17 @@ export function openNodes(
   direction: 'forward' | 'back',
   changed: readonly NodeId[],
 ): OpenNode[] {
-  const open = nodesOf(view).flatMap((node): OpenNode[] => {
-    const seen = storages[node.id];
-    const storage = seen && valueOf(seen);
+  const pending = nodesOf(view).flatMap((node): OpenNode[] => {
+    const observed = storages[node.id];
+    const storage = observed && valueOf(observed);
     if (!storage) return [];
     const { serves, hasOther } = storage;
     const cutsOver = serves !== (direction === 'forward' ? 'new' : 'old');
-    const isOpen =
+    const isPending =
       direction === 'forward'
         ? cutsOver || (hasOther && !changed.includes(node.id))
         : (hasOther && !storage.isOldPartial) || serves === 'neither';
-    return isOpen ? [{ node, storage, cutsOver }] : [];
+    return isPending ? [{ node, storage, cutsOver }] : [];
   });
   const rank = ({ node, storage, cutsOver }: OpenNode): number =>
     [
@@ -42,5 +43,5 @@ export function openNodes(
       valueOf(node.role) !== 'primary',
       true,
     ].indexOf(true);
-  return open.sort((a, b) => rank(a) - rank(b));
+  return pending.sort((a, b) => rank(a) - rank(b));
 }

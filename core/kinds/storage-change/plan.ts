@@ -16,17 +16,20 @@ import { storageWords } from './kind.js';
 import { type OpenNode, openNodes } from './next-node.js';
 import { changingNode, type StorageViews } from './run.js';
 
-interface SeenStorage {
+interface StoragePlanInput {
   readonly facts: PlanFacts;
   readonly storageChange: StorageChangeSpec;
-  /** `undefined`: the system cannot change its storage. */
+  /** The result of the system's preflight checks, or `undefined` if it does not support storage changes. */
   readonly prospect: StorageProspect | undefined;
   readonly storages: StorageViews;
 }
 
-/** How nodes change their storage one by one, or why not (R-MIG 6). */
-export function planStorageChange(seen: SeenStorage): Plan {
-  const { facts, storageChange, prospect, storages } = seen;
+/**
+ * Plans a storage change, which moves one node at a time to new storage, restarts every node, and finally
+ * deletes the old storage. Returns the steps or the failed checks (refusals). See R-MIG 6 in test/RULES.md.
+ */
+export function planStorageChange(observed: StoragePlanInput): Plan {
+  const { facts, storageChange, prospect, storages } = observed;
   const input = sameSoftware(
     facts,
     storageChange,
@@ -37,36 +40,36 @@ export function planStorageChange(seen: SeenStorage): Plan {
     const storage = storages[n.id];
     return { ...n, to: n.from, storage: storage ? (valueOf(storage)?.name ?? notLearned) : 'not affected' };
   });
-  const open = openNodes(input.view, storages, 'forward', []);
-  const isDone = open.length === 0 && Object.values(storages).every((s) => s.kind === 'known');
-  const steps = stepsOf(input, seen, open);
-  const begun = open.filter((o) => o.cutsOver && o.storage.hasOther).map((o) => o.node.id);
-  const ofCluster = isDone
-    ? // What the system cannot be asked for is not done already.
+  const pending = openNodes(input.view, storages, 'forward', []);
+  const isDone = pending.length === 0 && Object.values(storages).every((s) => s.kind === 'known');
+  const steps = buildSteps(input, observed, pending);
+  const started = pending.filter((o) => o.cutsOver && o.storage.hasOther).map((o) => o.node.id);
+  const clusterRefusals = isDone
+    ? // A request that the system rejects must not be reported as already done.
       [...obstacleRefusals(prospect?.obstacles ?? [], storageChange.accept), ...refusalsOfDone(input)]
     : [
         ...stateRefusals(input, nodes)
           .filter((r) => r.code !== 'SWITCHOVER_UNSUPPORTED')
-          // A run that was cut off may have held it at a position.
-          .filter((r) => r.code !== 'NOT_IN_SYNC' || !begun.includes(r.node ?? '')),
+          // An interrupted run may have left replay paused on this node.
+          .filter((r) => r.code !== 'NOT_IN_SYNC' || !started.includes(r.node ?? '')),
         ...proofRefusals(input, nodes, steps),
       ];
-  const found = prospect
+  const refusals = prospect
     ? [
         ...unknownNodeRefusals(facts.cluster, storageChange.nodes ?? []),
-        // Whatever else is refused says better why a node could not be asked.
-        ...(ofCluster.length > 0 ? ofCluster : unknownRefusals(storages)),
+        // Prefer the other failed checks, because they explain why a node could not be inspected.
+        ...(clusterRefusals.length > 0 ? clusterRefusals : unknownRefusals(storages)),
       ]
     : [unsupported(facts.cluster.system)];
-  const halfway = open.filter((o) => o.storage.serves === 'neither').map((o) => o.node);
-  const isOurs = halfway.length > 0 && !found.some((r) => r.code === 'DATA_HELD');
-  const cutOff = isOurs ? halfway.map((n) => n.group) : cutOffGroups(input, found);
+  const halfway = pending.filter((o) => o.storage.serves === 'neither').map((o) => o.node);
+  const canRecover = halfway.length > 0 && !refusals.some((r) => r.code === 'DATA_HELD');
+  const cutOff = canRecover ? halfway.map((n) => n.group) : cutOffGroups(input, refusals);
   const windows = acceptedWindows(input, nodes);
-  const plan = decidePlan({ nodes, steps, refusals: found, windows, cutOff, isDone });
+  const plan = decidePlan({ nodes, steps, refusals, windows, cutOff, isDone });
   const notes = [...(facts.notes ?? []), ...(prospect?.notes ?? []), ...clientNotes(input)];
   const summary = { target: storageWords(storageChange.to), notes: plan.kind === 'possible' ? notes : [] };
   const changes = Object.fromEntries(
-    open.map(({ node, cutsOver, storage }) => [node.id, { cutsOver, hasOther: storage.hasOther }]),
+    pending.map(({ node, cutsOver, storage }) => [node.id, { cutsOver, hasOther: storage.hasOther }]),
   );
   return {
     ...finished(input, plan, summary, {
@@ -85,23 +88,23 @@ const unsupported = (system: string): Refusal => ({
 });
 
 const unknownRefusals = (storages: StorageViews): Refusal[] =>
-  Object.entries(storages).flatMap(([node, seen]) =>
-    seen.kind === 'known'
+  Object.entries(storages).flatMap(([node, storage]) =>
+    storage.kind === 'known'
       ? []
       : {
           code: 'NODE_STATE_UNKNOWN',
           node,
-          message: `could not inspect the storage of ${node}: ${seen.reason}`,
+          message: `could not inspect the storage of ${node}: ${storage.reason}`,
           remedy: 'Fix the reported error, then run the plan again.',
         },
   );
 
-function stepsOf(input: PlanInput, seen: SeenStorage, open: readonly OpenNode[]): PlanStep[] {
+function buildSteps(input: PlanInput, observed: StoragePlanInput, pending: readonly OpenNode[]): PlanStep[] {
   const { groups } = input.view;
-  const moves = (group: GroupView, { node, cutsOver }: OpenNode): boolean =>
+  const needsSwitchover = (group: GroupView, { node, cutsOver }: OpenNode): boolean =>
     cutsOver && group.primaries.includes(node.id);
-  const isMoved = (group: GroupView): boolean => open.some((one) => moves(group, one));
-  const changed = open.map((o) => o.node.id).sort();
+  const hasSwitchover = (group: GroupView): boolean => pending.some((entry) => needsSwitchover(group, entry));
+  const changed = pending.map((o) => o.node.id).sort();
   const accept: Draft = {
     id: 'accept',
     title: 'Delete the old storage',
@@ -112,23 +115,27 @@ function stepsOf(input: PlanInput, seen: SeenStorage, open: readonly OpenNode[])
   };
   return approved(input, [
     prepare(input),
-    ...open.flatMap((one) => [
+    ...pending.flatMap((entry) => [
       ...groups
-        .filter((g) => moves(g, one))
-        .map((g): Draft => ({ ...switchOver(input, g, one.node.id), reversibility: 'free' })),
-      change(input, seen, one),
+        .filter((g) => needsSwitchover(g, entry))
+        .map((g): Draft => ({ ...switchOver(input, g, entry.node.id), reversibility: 'free' })),
+      changeStep(input, observed, entry),
     ]),
-    ...groups.flatMap((g) => restartSteps(input, g, isMoved(g))),
+    ...groups.flatMap((g) => restartSteps(input, g, hasSwitchover(g))),
     accept,
     finish(input),
-  ]).map((s) => (s.id === 'accept' && seen.storageChange.acceptance ? { ...s, approval: true } : s));
+  ]).map((s) => (s.id === 'accept' && observed.storageChange.acceptance ? { ...s, approval: true } : s));
 }
 
-function change(input: PlanInput, { storageChange, prospect }: SeenStorage, open: OpenNode): Draft {
-  const { id, group } = open.node;
+function changeStep(
+  input: PlanInput,
+  { storageChange, prospect }: StoragePlanInput,
+  pending: OpenNode,
+): Draft {
+  const { id, group } = pending.node;
   const { to } = changingNode({ cluster: input.cluster, storageChange }, id);
-  const whole = [
-    ...(open.storage.hasOther ? ['deletes the incomplete new storage left by a previous run'] : []),
+  const copyEffects = [
+    ...(pending.storage.hasOther ? ['deletes the incomplete new storage left by a previous run'] : []),
     ...windowEffects(input, id),
     `drains ${id}, which continues to replicate from the primary`,
     `copies a consistent snapshot of ${id} to the new ${storageWords(to)}`,
@@ -143,11 +150,11 @@ function change(input: PlanInput, { storageChange, prospect }: SeenStorage, open
     id: `change/${id}`,
     title: `Change the storage of ${id}`,
     action: { kind: 'change', node: id },
-    reversibility: open.storage.isOldPartial ? 'free' : 'cut-back',
+    reversibility: pending.storage.isOldPartial ? 'free' : 'cut-back',
     gates: gateNames(storageGates(id, group, storageChange)),
     effects: [
-      ...(open.cutsOver ? whole : [`skips the copy, because ${id} already uses the new storage`]),
-      open.storage.isOldPartial
+      ...(pending.cutsOver ? copyEffects : [`skips the copy, because ${id} already uses the new storage`]),
+      pending.storage.isOldPartial
         ? 'leaves the old storage, which is partially deleted and cannot be used for a rollback, for the finalize step to remove'
         : 'keeps the old storage up to date for a rollback',
     ],

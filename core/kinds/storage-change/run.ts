@@ -2,12 +2,17 @@ import type { ChangingNode, StorageView } from '../../ports/storage.js';
 import type { StorageRunSpec } from '../../run/specs.js';
 import type { NodeId, Observed } from '../../view.js';
 
-/** What the ledger says of the second storage of a node. */
+/* Types and helpers that the planner, workflow and activities of a storage change share. */
+
+/**
+ * The state of a node's inactive storage, as recorded in the run's temporary changes (`RunState.borrowed`).
+ */
 export type OtherStorage = 'kept' | 'half removed';
 
-/** Of the nodes that are to change. */
+/** The observed storage of each node that the run changes. */
 export type StorageViews = Readonly<Record<NodeId, Observed<StorageView>>>;
 
+/** Returns a node with its target storage, expanding `{node}` in the directory. */
 export const changingNode = ({ storageChange: { to } }: StorageRunSpec, node: NodeId): ChangingNode => ({
   node,
   to: { ...to, ...(to.directory !== undefined && { directory: to.directory.replaceAll('{node}', node) }) },

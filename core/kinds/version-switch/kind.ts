@@ -3,17 +3,21 @@ import type { SwitchRunState } from '../../run/state.js';
 import { columnsOfAll, type RunKind } from '../kind.js';
 import { undoOfSwitch } from './undo.js';
 
-const levelWords = (level: string): string => `feature level ${level}`;
+const levelText = (level: string): string => `feature level ${level}`;
 
+/**
+ * Describes a version switch, which changes the cluster's feature level with a command, for plans, status
+ * output and reports.
+ */
 export const versionSwitch: RunKind<SwitchRunState> = {
   title: 'version switch',
   workflow: workflowTypes.versionSwitch,
   document: 'versionSwitch',
-  target: ({ versionSwitch: { to } }) => levelWords(to),
-  targetWords: (target, levels) => (levels ? levelWords(`${levels.from} → ${levels.to}`) : target),
+  target: ({ versionSwitch: { to } }) => levelText(to),
+  targetWords: (target, levels) => (levels ? levelText(`${levels.from} → ${levels.to}`) : target),
   start: ({ versionSwitch: { name, to } }) => ({
-    target: levelWords(to),
-    aim: `switch to ${levelWords(to)}`,
+    target: levelText(to),
+    aim: `switch to ${levelText(to)}`,
     memo: { versionSwitch: name, to },
   }),
   plan: {
@@ -29,10 +33,10 @@ export const versionSwitch: RunKind<SwitchRunState> = {
   },
   aim: ({ direction, spec, plan }) =>
     direction === 'forward'
-      ? `switch to ${levelWords(spec.versionSwitch.to)}`
-      : `rollback to ${levelWords(plan?.levels?.from ?? '')}`,
+      ? `switch to ${levelText(spec.versionSwitch.to)}`
+      : `rollback to ${levelText(plan?.levels?.from ?? '')}`,
   undo: undoOfSwitch,
-  // No node is taken out: what matters is on which feature level each is.
+  // A version switch stops no node, so the table shows feature levels instead of upgrade progress.
   nodes: ({ nodes }) => ({
     kind: 'table',
     head: ['node', 'role', 'version', 'feature level', 'lag'],
@@ -47,5 +51,5 @@ export const versionSwitch: RunKind<SwitchRunState> = {
       ],
     })),
   }),
-  stage: { isUndoable: true, to: ({ versionSwitch: { to } }) => to, aim: levelWords },
+  stage: { isUndoable: true, to: ({ versionSwitch: { to } }) => to, aim: levelText },
 };

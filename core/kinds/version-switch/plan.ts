@@ -15,28 +15,32 @@ import { duration } from '../../format.js';
 import { findNode, type GroupView, nodesOf, valueOf } from '../../view.js';
 import { notesOf } from '../rolling-upgrade/plan.js';
 
-/** The step of a version switch that is one command for the whole cluster. */
+/** The ID of the step that changes the feature level. */
 export const commandStep = 'switch';
 
 export interface SwitchPlanInput extends PlanFacts {
   readonly versionSwitch: VersionSwitchSpec;
 }
 
-/** What a version switch by command would do, or why it is refused. Read-only and pure. */
-export function planVersionSwitch({ versionSwitch, ...seen }: SwitchPlanInput): Plan {
+/**
+ * Plans a version switch, which changes the feature level (the cluster-wide version of behavior and formats)
+ * with one command and restarts no node. Returns the steps or the failed checks (refusals).
+ */
+export function planVersionSwitch({ versionSwitch, ...facts }: SwitchPlanInput): Plan {
   const { approval, burnIn } = versionSwitch;
-  // Each node keeps its release.
-  const input: PlanInput = { ...seen, change: { ...versionSwitch, switch: { approval, burnIn } } };
+  // Here `change.to` is a feature level. Every node keeps its software version.
+  const input: PlanInput = { ...facts, change: { ...versionSwitch, switch: { approval, burnIn } } };
   const { view } = input;
   const { to } = versionSwitch;
-  const from = levelOf(view.groups, to);
+  const from = currentLevel(view.groups, to);
   const steps = approved(input, [prepare(input, false), command(input, from), finish(input)]);
-  const unfit = unfitRefusals(input);
-  const isDone = unfit.length === 0 && view.groups.every((g) => checkLevelActive(g, to).verdict === 'pass');
-  const found = isDone
+  const unsupported = unsupportedRefusals(input);
+  const isDone =
+    unsupported.length === 0 && view.groups.every((g) => checkLevelActive(g, to).verdict === 'pass');
+  const failed = isDone
     ? refusalsOfDone(input)
     : [...refusalsOf(input, [], steps), ...levelRefusals(input, from)];
-  const refusals = unfit.length > 0 ? unfit : found;
+  const refusals = unsupported.length > 0 ? unsupported : failed;
   const nodes = planNodes(input).map((n) => {
     const level = findNode(view, n.id)?.featureLevel;
     return { ...n, to: n.from, level: (level && valueOf(level)) ?? notLearned };
@@ -49,8 +53,10 @@ export function planVersionSwitch({ versionSwitch, ...seen }: SwitchPlanInput): 
   });
 }
 
-/** The feature level that the cluster is on. Some groups may be on the target already: a run has ended between two of them. */
-function levelOf(groups: readonly GroupView[], to: string): string {
+/**
+ * Returns the level to switch from. After an interrupted run, some groups may already be at the target level.
+ */
+function currentLevel(groups: readonly GroupView[], to: string): string {
   const levels = groups.flatMap((g) => activeLevel(g) ?? []);
   return levels.find((level) => level !== to) ?? levels[0] ?? '';
 }
@@ -59,14 +65,14 @@ function command(input: PlanInput, from: string): Draft {
   const { change, view, capabilities } = input;
   const { burnIn } = change.switch;
   const { to } = change;
-  const goesDown = compareVersions(to, from) < 0;
+  const isDowngrade = compareVersions(to, from) < 0;
   const pending = view.groups.filter((g) => activeLevel(g) !== to).map((g) => g.id);
-  const back = goesDown || capabilities.versionSwitch?.lowers === true;
+  const isReversible = isDowngrade || capabilities.versionSwitch?.lowers === true;
   return {
     id: commandStep,
     title: `Change the feature level from ${from} to ${to}`,
     action: { kind: 'switch', how: 'by-command', from, to },
-    reversibility: back ? 're-roll' : 'none',
+    reversibility: isReversible ? 're-roll' : 'none',
     gates: gateNames(
       ...view.groups.map((g) =>
         commandGates(
@@ -78,14 +84,14 @@ function command(input: PlanInput, from: string): Draft {
     effects: [
       ...(burnIn > 0 ? [`requires all nodes to stay healthy for ${duration(burnIn)} (burn-in)`] : []),
       ...savingEffects(capabilities),
-      `${goesDown ? 'lowers' : 'raises'} the feature level with one replicated command, without restarting any node`,
+      `${isDowngrade ? 'lowers' : 'raises'} the feature level with one replicated command, without restarting any node`,
       ...(view.groups.length > 1
         ? [
             `checks all replication groups first, then changes them one at a time (${pending.join(', ')}), so their feature levels differ briefly`,
           ]
         : []),
       `waits up to ${duration(change.timeouts.gate)} for every node to report feature level ${to}`,
-      back
+      isReversible
         ? `can be rolled back to feature level ${from} until the run finishes`
         : `cannot be rolled back to ${from}, because ${view.system} does not support lowering the feature level`,
     ],
@@ -105,8 +111,10 @@ const finish = (input: PlanInput): Draft => ({
   ],
 });
 
-/** Refusals of a system whose feature level no command changes: nothing else that is wrong matters then. */
-function unfitRefusals({ capabilities, rules, view }: PlanInput): Refusal[] {
+/**
+ * Rejects a system whose feature level cannot be changed by a command. This replaces all other failed checks.
+ */
+function unsupportedRefusals({ capabilities, rules, view }: PlanInput): Refusal[] {
   const { versionSwitch } = capabilities;
   if (versionSwitch?.kind === 'by-command') return [];
   return [
@@ -156,7 +164,7 @@ function levelRefusals(input: PlanInput, from: string): Refusal[] {
   return refusals;
 }
 
-/** Nodes that have not come to the feature level of their group need somebody to look, not another change. */
+/** Rejects a group whose nodes disagree on the feature level, which an operator must investigate first. */
 function differingRefusals(group: GroupView, from: string): Refusal[] {
   if (activeLevel(group) === undefined || group.nodes.some(whyUnreachable)) return [];
   const { verdict, observed } = checkLevelActive(group, from);
