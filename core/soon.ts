@@ -1,6 +1,7 @@
 /**
- * The pause before the next look at something that began `waitedMs` ago, ms. What is over at once is seen at once, and what takes
- * long is looked at no more often than every `pollMs`.
+ * Returns the delay in milliseconds before the next poll. The delay is a quarter of the time already waited,
+ * at least 5 ms and at most `pollMs`, so that fast operations are detected quickly without polling slow ones
+ * too often.
  */
 export const pauseAfter = (waitedMs: number, pollMs: number): number =>
   Math.min(pollMs, Math.max(5, Math.round(waitedMs / 4)));

@@ -10,7 +10,10 @@ import {
 } from './spec.js';
 import { ReleaseTrainSpec } from './train/spec.js';
 
-/** The documents that users write, by their `kind`. */
+/**
+ * Maps the `kind` of a configuration document to its schema. `StorageMigration` is the stored name of
+ * `MajorUpgrade`.
+ */
 export const kinds = {
   Cluster: ClusterSpec,
   RollingUpgrade: RollingUpgradeSpec,

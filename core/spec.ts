@@ -1,21 +1,21 @@
 import { z, type ZodType } from 'zod';
 
 /**
- * What the user writes, as zod schemas and the types read from them. Strict throughout: an unknown key is an
- * error. Settings of one system, host kind or router are `unknown` here and are parsed by their own folder;
- * client/spec joins them all for validation of a file.
+ * The Zod schemas of the configuration documents, and the types inferred from them. An unknown key is an
+ * error. The settings of a specific system, host kind or proxy are opaque here. Their own modules define
+ * them, and `client/spec` combines all schemas to validate a file.
  */
 
-/** What the user may write for one adapter, in its own folder or in a plugin. */
+/** The schema for the settings of one system, host kind or proxy, whether built in or from a plugin. */
 export type SettingsSchema = ZodType;
 
 const unitMs = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 const unitBytes = { B: 1, KiB: 1024, MiB: 1024 ** 2, GiB: 1024 ** 3 } as const;
 
-/** What a bare number lacks here is its unit, not quotes. */
-const withUnit = (pattern: RegExp, need: string) => z.string(need).regex(pattern, need);
+/** Uses the same message for a non-string value, because a bare number needs a unit rather than quotes. */
+const withUnit = (pattern: RegExp, expected: string) => z.string(expected).regex(pattern, expected);
 
-/** `500ms`, `30s`, `5m`, `2h`, `1d` → milliseconds. */
+/** Parses a duration such as `500ms`, `30s`, `5m`, `2h` or `1d` to milliseconds. */
 export const Duration = withUnit(/^\d+(\.\d+)?(ms|s|m|h|d)$/, 'a duration such as 500ms, 30s, 5m, 2h or 1d')
   .transform((text) => {
     const match = /^([\d.]+)(ms|s|m|h|d)$/.exec(text);
@@ -24,7 +24,7 @@ export const Duration = withUnit(/^\d+(\.\d+)?(ms|s|m|h|d)$/, 'a duration such a
   })
   .refine((ms) => ms <= 366 * unitMs.d, 'a duration of at most 366d');
 
-/** `0B`, `64KiB`, `16MiB`, `1GiB` → the number of bytes. */
+/** Parses a size such as `0B`, `64KiB`, `16MiB` or `1GiB` to bytes. */
 export const Size = withUnit(
   /^\d+(\.\d+)?(B|KiB|MiB|GiB)$/,
   'a size such as 0B, 64KiB, 16MiB or 1GiB',
@@ -42,7 +42,10 @@ export const Name = z
     'a name of up to 63 lowercase letters, digits, "-" and "." that starts and ends with a letter or digit',
   );
 
-/** A node has the name that its own system gives it: a member of Patroni, for instance, cannot be called otherwise. */
+/**
+ * Node names allow more characters than {@link Name}, because they must match existing names, such as
+ * Patroni's.
+ */
 export const NodeName = z
   .string()
   .regex(
@@ -62,7 +65,7 @@ export type SecretRef = z.infer<typeof SecretRef>;
 export const VersionText = z.string().regex(/^\d+(\.\d+){0,3}$/, 'a version in quotes, such as "17.10"');
 export const Sha256 = z.string().regex(/^[0-9a-f]{64}$/, '64 hexadecimal digits');
 
-/** `host:port`, with an IPv6 host in brackets. */
+/** `host:port`, with an IPv6 host in brackets and a port from 1 to 65535. */
 export const Address = z
   .string()
   .regex(
@@ -92,14 +95,14 @@ export const NodeSpec = z.strictObject({
 });
 export type NodeSpec = z.infer<typeof NodeSpec>;
 
-/** A directory that holds a version. */
+/** The installation directory of a version. */
 export interface DirectoryArtifact {
   readonly path: string;
-  /** Absent: the plan takes what it finds, and the run holds to it. */
+  /** The digest of the directory. If omitted, the run uses the digest found during planning. */
   readonly sha256?: string;
   readonly packages?: undefined;
 }
-/** Packages of a node's operating system, each with its version. */
+/** The operating system packages of a version, as a map from name to package version. */
 export interface PackageArtifact {
   readonly packages: Readonly<Record<string, string>>;
   readonly path?: undefined;
@@ -107,7 +110,10 @@ export interface PackageArtifact {
 }
 export type ArtifactSpec = DirectoryArtifact | PackageArtifact;
 
-/** https://www.debian.org/doc/debian-policy/ch-controlfields.html (Package, Version), and those of rpm, which have also `_` and `^` */
+/**
+ * Package names and versions follow https://www.debian.org/doc/debian-policy/ch-controlfields.html, extended
+ * with the `_` and `^` that RPM allows.
+ */
 const packageName = /^[A-Za-z0-9][A-Za-z0-9_+.-]+$/;
 const packageVersion = /^(\d+:)?[A-Za-z0-9._+~^-]+$/;
 
@@ -154,10 +160,11 @@ export const ArtifactSpec = z
   });
 
 function isTimeZone(timeZone: string): boolean {
-  // Node takes some abbreviations, and not for what people mean: BST is Dhaka, AST is Alaska, EST has no summer time.
+  // Node.js accepts some abbreviations with unexpected meanings: BST is Dhaka, AST is Alaska, and EST has no
+  // daylight saving time.
   if (/^(?!UTC|GMT)[a-z]{3}$/i.test(timeZone)) return false;
   try {
-    // An offset, which newer releases of Node take too, is an hour wrong for half of the year.
+    // Reject fixed offsets, which newer Node.js releases accept, because they ignore daylight saving time.
     return /^[A-Za-z]/.test(new Intl.DateTimeFormat('en', { timeZone }).resolvedOptions().timeZone);
   } catch {
     return false;
@@ -177,7 +184,7 @@ const isDay = (day: string): boolean => {
   return !Number.isNaN(time) && new Date(time).toISOString().startsWith(day);
 };
 
-/** `2026-12-18`, or `2026-12-18 17:00`, as a calendar on the wall has it. */
+/** A local date with an optional time, such as `2026-12-18` or `2026-12-18 17:00`. */
 export const WallDate = z
   .string()
   .regex(/^\d{4}-\d\d-\d\d( ([01]\d|2[0-3]):[0-5]\d(:[0-5]\d)?)?$/, {
@@ -241,7 +248,7 @@ export const FreezeSpec = z
   });
 export type FreezeSpec = z.infer<typeof FreezeSpec>;
 
-/** When clients may be disturbed. */
+/** The settings that restrict when steps may affect clients. */
 export const calendarFields = {
   windows: z
     .array(WindowSpec)
@@ -296,7 +303,7 @@ export type ClusterSpec = z.infer<typeof ClusterSpec>;
 
 const learnerLag = z.int().min(0).default(100);
 
-/** What every kind of run is told about how to go about it. */
+/** The settings that all kinds of run share. */
 const runFields = {
   accept: z
     .array(z.string().describe('The name of a risk to acknowledge.'))
@@ -754,7 +761,7 @@ export const StorageMigrationSpec = z.strictObject({
  */
 export type StorageMigrationSpec = z.infer<typeof StorageMigrationSpec>;
 
-/** How one node is taken out for its caller. It is no document: a command says it, and the rest has a default. */
+/** The settings of a node drain. They come from command-line options and defaults instead of a document. */
 export const NodeDrainSpec = z.strictObject({
   name: z.string().min(1),
   cluster: Name,
@@ -763,7 +770,7 @@ export const NodeDrainSpec = z.strictObject({
 });
 export type NodeDrainSpec = z.infer<typeof NodeDrainSpec>;
 
-/** What every kind of run has. */
+/** The parsed settings that all kinds of run share. */
 export type RunSettings = Pick<RollingUpgradeSpec, 'name' | keyof typeof runFields>;
 
 export const apiVersion = 'rollgate/v1';

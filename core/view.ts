@@ -1,6 +1,11 @@
+/*
+ * The system-independent model of an observed cluster. `DataSystem.observe` produces it, and gates and
+ * planners read it. Observations are stored in workflow histories, so their properties cannot be renamed.
+ */
+
 /**
- * A fact that an observation tried to learn. What could not be learned is `unknown` with the reason;
- * it is never replaced by a default, and no gate passes on it.
+ * An observed value, or the reason that it could not be determined. An unknown value is never replaced with a
+ * default, and never passes a gate.
  */
 export type Observed<T> =
   { readonly kind: 'known'; readonly value: T } | { readonly kind: 'unknown'; readonly reason: string };
@@ -8,7 +13,10 @@ export type Observed<T> =
 export const known = <T>(value: T): Observed<T> => ({ kind: 'known', value });
 export const unknown = (reason: string): { kind: 'unknown'; reason: string } => ({ kind: 'unknown', reason });
 
-/** The value where it is known, otherwise `undefined`: for display and for comparisons that fail closed. */
+/**
+ * Returns the value, or `undefined` if it is unknown. Use this only for display and for comparisons that fail
+ * closed.
+ */
 export function valueOf<T>(observed: Observed<T>): T | undefined {
   return observed.kind === 'known' ? observed.value : undefined;
 }
@@ -17,34 +25,44 @@ export type NodeId = string;
 export type GroupId = string;
 export type Role = 'primary' | 'replica' | 'learner';
 
-/** A place in the replication log. `offset` is in the log's own unit (PostgreSQL: bytes of WAL). */
+/**
+ * A position in the replication log, such as an LSN or Raft index. `offset` is in the system's
+ * `positionUnit`.
+ */
 export interface Position {
   readonly offset: number;
   /** The system's own notation, e.g. `0/3000148`. */
   readonly text: string;
 }
 
-/** A setting that must change for a while so that a node can be stopped, see {@link StopSafety}. */
+/** A request to override a server setting temporarily, for example so that a node can be stopped. */
 export interface BorrowRequest {
   readonly node: NodeId;
   readonly setting: string;
-  /** The value while it is borrowed. */
+  /** The temporary value. */
   readonly value: string;
-  /** What `acceptAs` of an obstacle says that comes with that value, so that it holds no gate meanwhile. */
+  /**
+   * The risk name (`acceptAs`) of a blocker that the override causes. Gates ignore that blocker during the
+   * override.
+   */
   readonly opens?: string;
-  /** How an operator restores the setting, if that takes a command of its own. */
+  /** The command that restores the setting manually, if it needs a special one. */
   readonly restoreBy?: string;
 }
 
 /**
- * What the system itself says about stopping one node now. A `window` names the risk under which the stop
- * would still be possible: only a spec that accepts this name may open it.
+ * The system's assessment of whether a node can be stopped now. `window` describes a risk that allows the
+ * stop if the operator acknowledges it by name, and the temporary overrides (`borrow`) that the stop then
+ * requires.
  */
 export interface StopSafety {
   readonly verdict: 'pass' | 'hold' | 'unknown';
-  /** What was seen, in one sentence. */
+  /** A one-sentence description of the observed state. */
   readonly evidence: string;
-  /** The primary reports that commits depend on the node now, whether or not the node answers the worker. */
+  /**
+   * Set if the primary reports that commits currently depend on the node, even if the worker cannot reach the
+   * node.
+   */
   readonly acknowledgesWrites?: true;
   readonly window?: {
     readonly name: string;
@@ -53,13 +71,16 @@ export interface StopSafety {
   };
 }
 
-/** A replica that is replaced after the others and never promoted; nobody waits for it to be in sync. */
+/**
+ * Describes a special-purpose replica, such as a delayed or cascading one. It is upgraded after the other
+ * replicas, is never promoted, and does not have to be in sync.
+ */
 export interface Aside {
-  /** Why, in words that go on from the name of the node: `applies with a delay of 1 h`. */
+  /** The reason, as a phrase that follows the node's name, such as `applies with a delay of 1 h`. */
   readonly reason: string;
-  /** The node that it goes on following, whoever the primary is; absent: it follows the primary. */
+  /** The upstream node of a cascading replica, which a switchover does not change. */
   readonly follows?: NodeId;
-  /** It applies, or even receives, what the primary writes only some time later. Absent: at once. */
+  /** Set if the replica receives or applies changes with a delay. */
   readonly late?: true;
 }
 
@@ -67,69 +88,82 @@ export interface NodeView {
   readonly id: NodeId;
   readonly group: GroupId;
   readonly address: string;
-  /** Whether the node answered this observation. */
+  /** Whether the node responded to this observation. */
   readonly reachable: Observed<boolean>;
   readonly role: Observed<Role>;
-  /** The version the running node itself reports. */
+  /** The version that the running server reports. */
   readonly version: Observed<string>;
-  /** Whether it serves clients: accepts sessions and, for a primary, writes. */
+  /** Whether the node accepts sessions and, if it is the primary, writes. */
   readonly serving: Observed<boolean>;
   readonly position: Observed<Position>;
   /**
-   * Distance to the primary's position as read directly before this node's own: 0 means that the node has
-   * applied everything the primary had when the observation began. In the log's own unit.
+   * The replication lag, in the system's `positionUnit`. The primary's position is read first, so 0 means
+   * that the node has applied everything that the primary had when the observation started.
    */
   readonly lag: Observed<number>;
   readonly inSync: Observed<boolean>;
-  /** The node it replicates from, by id; `undefined` for a primary. */
+  /** The node from which this node replicates, or `undefined` for a primary. */
   readonly upstream: Observed<NodeId | undefined>;
+  /** The PostgreSQL timeline or Raft term, which increases with each new primary. */
   readonly epoch: Observed<number>;
-  /** Which cluster the node's data belongs to (PostgreSQL: system identifier). */
+  /** The identifier of the cluster to which the data belongs, such as PostgreSQL's system identifier. */
   readonly identity: Observed<string>;
-  /** Client transactions in progress: how many, and the age of the oldest in ms. */
+  /** The number of open client transactions and the age of the oldest. */
   readonly inFlight: Observed<{
     readonly count: number;
     readonly oldestMs: number;
-    /** Nobody counts them: a stop is said to let them end. */
+    /** `false` if the system does not count transactions and relies on a clean shutdown to finish them. */
     readonly counted?: false;
   }>;
-  /** When the running server process started, ISO 8601. */
+  /** The start time of the server process, in ISO 8601 format. */
   readonly startedAt: Observed<string>;
   readonly stop: StopSafety;
-  /** How many groups it leads beside its own, which it has to hand over before it stops; absent: there is nothing to hand over. */
+  /**
+   * The number of additional consensus groups that the node leads and must transfer before it stops, if the
+   * system has any.
+   */
   readonly leads?: Observed<number>;
-  /** That its answer took nearly as long as is allowed, in words; absent: it came in good time. */
+  /** A warning that is set if the node's response nearly timed out. */
   readonly slow?: string;
-  /** Absent: it is a replica like others, or the primary. */
+  /** Set for a special-purpose replica. */
   readonly aside?: Aside;
-  /** The feature level of behaviour that this node itself is on (etcd: cluster and storage version); absent: it has none. */
+  /** The node's feature level, if the system has one. In etcd, this is the cluster and storage version. */
   readonly featureLevel?: Observed<string>;
-  /** The feature levels that its running release understands; absent: the system does not say. */
+  /** The feature levels that the running version supports, if the system reports them. */
   readonly understands?: Observed<readonly string[]>;
-  /** The entry of the log at which the feature level became this one, the same on every node; absent: the system does not say. */
+  /**
+   * The log position at which the current feature level took effect, if the system reports it. It is the same
+   * on every node.
+   */
   readonly levelSince?: Observed<Position>;
 }
 
-/** What all nodes of a group have agreed to behave as; it changes by one committed entry (R-SWITCH). */
+/**
+ * The feature level of a group, which is the version of behavior and formats that all its nodes agree on. One
+ * committed log entry changes it. See R-SWITCH in test/RULES.md.
+ */
 export interface FeatureLevelView {
   readonly active: Observed<string>;
-  /** The lower level that the group has been told to go to, as long as it is under way. */
+  /** The target level of a downgrade in progress, or `undefined` if there is none. */
   readonly downgrade: Observed<string | undefined>;
 }
 
 export interface GroupView {
   readonly id: GroupId;
-  /** Nodes that say they are primary and take writes; more than one is a split brain. */
+  /** The nodes that report the primary role and accept writes. More than one indicates a split brain. */
   readonly primaries: readonly NodeId[];
   readonly epoch: Observed<number>;
-  /** `quorum`: a write is acknowledged only when others have it; `asynchronous`: the primary alone decides. */
+  /** Whether a write is acknowledged only after other nodes have it (`quorum`), or by the primary alone. */
   readonly durability: Observed<'quorum' | 'asynchronous'>;
-  /** Absent: the system has no feature levels. */
+  /** Omitted if the system has no feature levels. */
   readonly featureLevel?: FeatureLevelView;
   readonly nodes: readonly NodeView[];
 }
 
-/** Something in the cluster that forbids a run, by name. `acceptAs` is the name a spec may accept it under. */
+/**
+ * A blocker, which is a condition that prevents a run. If `acceptAs` is set, an operator can acknowledge the
+ * risk under that name.
+ */
 export interface Obstacle {
   readonly code: string;
   readonly node?: NodeId;
@@ -140,7 +174,7 @@ export interface Obstacle {
   readonly cause?: string;
   /** The name of the replication slot, setting or other object concerned. */
   readonly subject?: string;
-  /** It does not apply to a growth that leaves the primary in place. */
+  /** Set if the blocker does not apply to a cluster growth without a switchover. */
   readonly switchoverOnly?: true;
   /** Unless acknowledged, this risk also blocks a switchover if it appears after the plan. */
   readonly blocksSwitchover?: true;
@@ -148,37 +182,48 @@ export interface Obstacle {
   readonly usesAlterSystem?: true;
 }
 
-const untried = 'NOT_TRIED';
+const notTriedCode = 'NOT_TRIED';
 
-/** What a run will need of a node could not be tried, because the node did not answer then. */
-export const notTried = (node: NodeId, why: string): Obstacle => ({
-  code: untried,
+/** Returns the blocker for preflight checks that could not run because the node did not respond. */
+export const notTried = (node: NodeId, reason: string): Obstacle => ({
+  code: notTriedCode,
   node,
-  message: `could not run the preflight checks on ${node}: ${why}`,
+  message: `could not run the preflight checks on ${node}: ${reason}`,
   remedy: 'Run the plan again. If the host is overloaded, wait until its load is lower.',
 });
 
 /** The phrase with which a host reports that it could not run a script. */
 export const machineUnasked = 'could not run commands on the host';
 
-export const isNotTried = ({ code }: Obstacle): boolean => code === untried;
+export const isNotTried = ({ code }: Obstacle): boolean => code === notTriedCode;
 
-/** Somebody who writes, and does not go on at this moment. */
+/** A client whose write is currently blocked. */
 export interface WaitingWriter {
-  /** Of this one wait: whoever writes again after it has another. What no write can pass has one key for all. */
+  /**
+   * Identifies this wait. A later write by the same client has a new key. A condition that blocks all writes
+   * has one key.
+   */
   readonly key: string;
-  /** Who waits for what, e.g. `commits on pg-2 wait for ANY 1 (pg-1, pg-3)`. */
+  /** A description of the wait, such as `commits on pg-2 wait for ANY 1 (pg-1, pg-3)`. */
   readonly what: string;
-  /** The node that takes these writes; absent: none does, or it is not known. */
+  /** The node that receives these writes, if there is one and it is known. */
   readonly node?: NodeId;
-  /** By which settings writes would pass without it, at the price that `price` names. Absent: by none. */
+  /**
+   * The temporary overrides (`borrow`) that would unblock the writes, and a description of their cost
+   * (`price`).
+   */
   readonly relief?: { readonly borrow: readonly BorrowRequest[]; readonly price: string };
 }
 
-/** The obstacle of every system: what answers at the address of a node is not what its host would stop. */
+/**
+ * The blocker code for a node whose address reaches a different server than the one that its host would stop.
+ */
 export const otherServer = 'OTHER_SERVER';
 
-/** The obstacle of a cluster file whose groups are not those of the nodes: whatever else is seen of them follows from that. */
+/**
+ * The blocker code for a cluster file that assigns nodes to the wrong groups, which invalidates the other
+ * checks.
+ */
 export const wrongGroup = 'WRONG_GROUP';
 
 export const otherServerAt = (node: NodeId, message: string): Obstacle => ({

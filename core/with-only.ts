@@ -1,12 +1,14 @@
 import type { ClusterSpec } from './spec.js';
 
-/** The cluster with these of its nodes. It stands apart from the schemas, which replayed code must not load. */
+/* Helpers for cluster specs. They are separate from `spec.ts`, because workflow code must not load Zod. */
+
+/** Returns a copy of the cluster that contains only the given nodes. */
 export const withOnly = (cluster: ClusterSpec, ids: readonly string[]): ClusterSpec => ({
   ...cluster,
   nodes: cluster.nodes.filter((n) => ids.includes(n.id)),
 });
 
-/** The replication groups of a cluster, in the order of its file. */
+/** Returns the replication groups of a cluster, in cluster file order. */
 export const groupsIn = ({ nodes }: Pick<ClusterSpec, 'nodes'>): string[] => [
   ...new Set(nodes.map((n) => n.group)),
 ];

@@ -14,7 +14,8 @@ export function evaluateGates(
 ): GateVerdict[] {
   const freshness = checkFreshness(view, ctx);
   return gates.map((gate) => {
-    const finding = freshness.kind === 'fresh' ? judge(gate, freshness.view, ctx) : notKnown(freshness.why);
+    const finding =
+      freshness.kind === 'fresh' ? judge(gate, freshness.view, ctx) : notKnown(freshness.reason);
     return {
       name: gate.gate,
       node: 'node' in gate ? gate.node : undefined,
@@ -39,24 +40,25 @@ export const sameVerdicts = (a: readonly GateVerdict[], b: readonly GateVerdict[
   });
 
 type Freshness =
-  { readonly kind: 'fresh'; readonly view: Observation } | { readonly kind: 'blind'; readonly why: string };
+  | { readonly kind: 'fresh'; readonly view: Observation }
+  | { readonly kind: 'unusable'; readonly reason: string };
 
 function checkFreshness(view: Observation | undefined, ctx: GateContext): Freshness {
   if (!view) {
     return {
-      kind: 'blind',
-      why: `could not read the cluster status: ${ctx.failure ?? 'unknown error'}`,
+      kind: 'unusable',
+      reason: `could not read the cluster status: ${ctx.failure ?? 'unknown error'}`,
     };
   }
   const age = Date.parse(ctx.now) - Date.parse(view.observedAt);
   // An invalid timestamp yields NaN, which fails this comparison and is therefore never fresh.
   if (Math.abs(age) <= ctx.maxAgeMs) return { kind: 'fresh', view };
   if (Number.isNaN(age))
-    return { kind: 'blind', why: `the cluster status has an invalid timestamp (${view.observedAt})` };
+    return { kind: 'unusable', reason: `the cluster status has an invalid timestamp (${view.observedAt})` };
   const limit = `limit: ${ctx.maxAgeMs} ms`;
   return {
-    kind: 'blind',
-    why:
+    kind: 'unusable',
+    reason:
       age > 0
         ? `the cluster status is ${age} ms old (${limit})`
         : `the cluster status is timestamped ${-age} ms in the future (${limit}), which indicates clock skew`,

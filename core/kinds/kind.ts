@@ -66,7 +66,7 @@ export interface PlanWords {
    * Recognizes a plan of this kind by its nodes. A plan that no kind recognizes is shown as a rolling
    * upgrade.
    */
-  isOf?(nodes: readonly PlanNode[]): boolean;
+  matches?(nodes: readonly PlanNode[]): boolean;
 }
 
 interface StageDescriptor<S extends RunState> {

@@ -1,5 +1,3 @@
-import type { VersionSwitchFacet } from '../ports/data-system.js';
-
 /** The optional features of a database or service, which determine the steps of a plan. */
 export interface Capabilities {
   /**
@@ -18,7 +16,7 @@ export interface Capabilities {
    * omitted, it is compared only beforehand, and only if `backup` is `true`.
    */
   readonly compare?: boolean;
-  readonly versionSwitch?: { readonly kind: VersionSwitchFacet['kind']; readonly lowers: boolean };
+  readonly versionSwitch?: { readonly kind: 'by-last-node' | 'by-command'; readonly lowers: boolean };
   readonly probe?: boolean;
   /**
    * The number of groups with their own probe writers. It is omitted if the probe does not distinguish

@@ -60,7 +60,7 @@ const verboseHint = (kind: Plan['kind'], verbose: boolean): string[] =>
     : [];
 
 const inferLayout = ({ nodes }: Plan): PlanWords =>
-  Object.values(runKinds).find(({ plan }) => plan.isOf?.(nodes))?.plan ?? runKinds.RollingUpgrade.plan;
+  Object.values(runKinds).find(({ plan }) => plan.matches?.(nodes))?.plan ?? runKinds.RollingUpgrade.plan;
 
 const verdicts: Record<Plan['kind'], string> = {
   possible: 'ready to start',

@@ -26,14 +26,14 @@ export function artifactRefusals(
 ): Refusal[] {
   const state = artifacts.find((a) => a.node === node && a.version === version)?.state;
   if (state?.kind === 'ok') return [];
-  const { code, seen, remedy } = describeProblem(state, node, version);
+  const { code, problem, remedy } = describeProblem(state, node, version);
   const blocksRollback =
     purpose === 'rollback' && ['absent', 'missing', 'undeclared'].includes(state?.kind ?? '');
   return [
     {
       code: blocksRollback ? 'NO_WAY_BACK' : code,
       node,
-      message: `cannot use version ${version} on ${node}: ${seen}`,
+      message: `cannot use version ${version} on ${node}: ${problem}`,
       remedy: `${remedy}${purpose === 'rollback' ? ` Version ${version} is required for a rollback.` : ''}`,
     },
   ];
@@ -43,38 +43,38 @@ function describeProblem(
   state: Exclude<ArtifactReport['state'], { kind: 'ok' }> | undefined,
   node: NodeId,
   version: string,
-): { code: string; seen: string; remedy: string } {
+): { code: string; problem: string; remedy: string } {
   switch (state?.kind) {
     case 'absent':
       return {
         code: 'ARTIFACT_ABSENT',
-        seen: `${state.path} does not exist`,
+        problem: `${state.path} does not exist`,
         remedy: `Install ${version} in ${state.path} on the host of ${node}.`,
       };
     case 'missing':
-      return { code: 'ARTIFACT_ABSENT', seen: state.seen, remedy: `${state.remedy}.` };
+      return { code: 'ARTIFACT_ABSENT', problem: state.seen, remedy: `${state.remedy}.` };
     case 'differs':
       return {
         code: 'ARTIFACT_MISMATCH',
-        seen: `the files have SHA-256 digest ${state.actual}, but the cluster file specifies ${state.expected}`,
+        problem: `the files have SHA-256 digest ${state.actual}, but the cluster file specifies ${state.expected}`,
         remedy: `Install the expected build of ${version} on the host of ${node}. If you trust the existing files, update the digest in the cluster file instead (\`rollgate digest <directory>\`).`,
       };
     case 'undeclared':
       return {
         code: 'ARTIFACT_UNDECLARED',
-        seen: 'the cluster file has no entry for this version under artifacts',
+        problem: 'the cluster file has no entry for this version under artifacts',
         remedy: `${state.remedy ?? `Add artifacts."${version}" (path and sha256, or packages) to the cluster file`}.`,
       };
     case 'unknown':
       return {
         code: 'ARTIFACT_UNKNOWN',
-        seen: `verification failed: ${state.reason}`,
+        problem: `verification failed: ${state.reason}`,
         remedy: `Check that the worker can read the installation files on the host of ${node}.`,
       };
     case undefined:
       return {
         code: 'ARTIFACT_UNKNOWN',
-        seen: 'the installation files were not verified',
+        problem: 'the installation files were not verified',
         remedy: 'Run the plan again.',
       };
   }

@@ -2,12 +2,12 @@ import type { ClusterSpec } from '../spec.js';
 import type { NodeId } from '../view.js';
 import type { EffectContext } from './context.js';
 
-/** Something other than a replica that depends on the primary, and must continue after a switchover. */
+/** A component other than a replica that depends on the primary and must keep working after a switchover. */
 export type Consumer =
   | { readonly kind: 'archive' }
   | { readonly kind: 'subscriber'; readonly slot: string }
   | { readonly kind: 'virtual-ip' }
-  /** `daemons`: the nodes on which its daemon runs. */
+  /** `daemons` lists the nodes on which the manager's daemon runs. */
   | { readonly kind: 'failover-manager'; readonly daemons: readonly NodeId[] };
 
 /** A task that remains for the operator after a run. It does not affect the outcome. */
@@ -16,19 +16,20 @@ export interface FollowUp {
   readonly command: string;
 }
 
+/** The part of a `DataSystem` that verifies that consumers survive a switchover. */
 export interface ConsumersFacet {
-  /** What consumers have left on the previous primaries `nodes`. Changes nothing. */
+  /** Returns cleanup tasks for objects that consumers left on the previous primaries (`nodes`). Read-only. */
   findAbandoned?(
     cluster: ClusterSpec,
     options: { readonly nodes: readonly NodeId[]; readonly accept: readonly string[] },
     ctx: EffectContext,
   ): Promise<readonly FollowUp[]>;
-  /** The consumers that work on `primary` now. Changes nothing. */
+  /** Returns the consumers that are currently active on `primary`. Read-only. */
   list(cluster: ClusterSpec, primary: NodeId, ctx: EffectContext): Promise<readonly Consumer[]>;
   /**
-   * Wait until each consumer makes progress on the current primary.
-   * @param options.accept the acknowledged risks; a consumer whose loss is among them is skipped
-   * @returns the state of each consumer that has not made progress within the time limit
+   * Waits until each consumer makes progress on the current primary.
+   * @param options.accept The acknowledged risks. A consumer whose loss was acknowledged is skipped.
+   * @returns The state of each consumer that has not made progress within the time limit.
    */
   findStalled(
     cluster: ClusterSpec,

@@ -1,38 +1,44 @@
 import type { Identities } from '../identity.js';
 import type { SecretRef } from '../spec.js';
 
-/** What every effect is given by the activity that runs it. */
+/** The context that a Temporal activity passes to every operation on a system, host or proxy. */
 export interface EffectContext {
-  /** Aborted when the activity is cancelled or the worker shuts down. */
+  /** Aborted when the activity is canceled or the worker shuts down. */
   readonly signal: AbortSignal;
-  /** Tell Temporal that the effect is alive, with what it sees; cheap, may be called at every poll. */
+  /** Sends a Temporal heartbeat with optional progress details. It is cheap enough to call on every poll. */
   heartbeat(details?: unknown): void;
-  /** What the attempt before this one told last, when that one died. */
+  /** The last heartbeat details of the previous attempt, if this attempt is a retry. */
   readonly resumed?: unknown;
-  /** How long earlier attempts of this effect have taken, ms, by one clock, whatever those of the workers say. */
+  /**
+   * The time spent in earlier attempts. It is measured on one clock, so worker clock skew does not affect it.
+   */
   readonly spentMs?: number;
   /**
-   * How far the clock of this worker is ahead of Temporal's, ms: times that a workflow has noted are later by this here.
-   * It counts the time until a worker took the effect as well, so that nothing seems longer ago than it is.
+   * How far this worker's clock is ahead of Temporal's. Add it to a workflow timestamp to get the local time.
+   * The value includes the dispatch delay, so elapsed times are never overestimated.
    */
   readonly clockAheadMs?: number;
   /**
-   * Of an effect that changes something: when this attempt was handed out, ms by Temporal's clock. It only grows, so that
-   * a node can refuse one that comes late. Absent: nothing is compared.
+   * The fencing token of an activity that makes changes, which is the time at which Temporal dispatched this
+   * attempt, in milliseconds. Nodes reject tokens older than the latest one. If it is omitted, no check is
+   * made.
    */
   readonly token?: number;
   /** The identities that the run has pinned. Absent while planning, and in runs that 0.1.0 has prepared. */
   readonly identities?: Identities | undefined;
-  /** Write an error that does not fail the activity to the worker log. */
+  /** Writes an error that does not fail the activity to the worker log. */
   warn?(message: string): void;
-  /** Unique for a run; names scratch objects, journals and canaries. */
+  /** The unique ID of the run, which is used to name its test tables or keys, journals and canary writes. */
   readonly runId: string;
 }
 
-/** Resolves references inside activities and the probe; nothing else ever sees a value. */
+/** Resolves secret references. Only activities and the write probe have access to secret values. */
 export interface SecretResolver {
-  /** @throws SECRET_UNRESOLVED naming the reference, never a value */
+  /**
+   * Returns the secret's value.
+   * @throws `SECRET_UNRESOLVED`, with the reference but never a value.
+   */
   resolve(ref: SecretRef): Promise<string>;
-  /** Replace every value resolved so far by `[secret]`: for error messages and logs. */
+  /** Replaces every value resolved so far with `[secret]`, for error messages and logs. */
   redact(text: string): string;
 }

@@ -115,7 +115,7 @@ export interface DataSystem {
    * @returns The blockers found. A blocker that can be acknowledged with `--accept` does not stop a run that
    * has already started.
    */
-  rehearse?(cluster: ClusterSpec, of: Rehearsed, ctx: EffectContext): Promise<readonly Obstacle[]>;
+  rehearse?(cluster: ClusterSpec, scope: Rehearsed, ctx: EffectContext): Promise<readonly Obstacle[]>;
   /**
    * Returns the client sessions whose writes are currently blocked. rollgate calls this method several times
    * per second throughout a run, so it must be inexpensive. It must be read-only and must not throw if a node
@@ -150,48 +150,58 @@ export interface DataSystem {
   readonly storage?: StorageFacet;
 }
 
-/** Of nodes that lead further groups than their own, such as the raft groups of streams or ranges (`NodeView.leads`). */
+/**
+ * Manages the additional consensus groups that a node leads, such as per-stream Raft groups
+ * (`NodeView.leads`).
+ */
 export interface LeadershipFacet {
   /**
-   * Let a node hand over all of them, and see that it leads none. One that does not answer is left alone. Idempotent.
-   * @throws GATE_HELD when it leads some still after `timeoutMs`
+   * Transfers the leadership of all such groups away from a node and verifies the result. An unreachable node
+   * is skipped. Idempotent.
+   * @throws `GATE_HELD` if the node still leads a group after `timeoutMs`.
    */
   handOver(cluster: ClusterSpec, node: NodeId, timeoutMs: number, ctx: EffectContext): Promise<void>;
-  /** Let it lead again. Idempotent. @throws SYSTEM_REFUSED, SYSTEM_UNREACHABLE */
+  /**
+   * Makes the node eligible for leadership again. Idempotent.
+   * @throws `SYSTEM_REFUSED` or `SYSTEM_UNREACHABLE`.
+   */
   allow(cluster: ClusterSpec, node: NodeId, ctx: EffectContext): Promise<void>;
 }
 
-/** What a run is going to do, for a rehearsal of it. */
+/** The nodes and versions that the preflight checks cover. */
 export interface Rehearsed {
-  /** The nodes that it takes down and starts again. */
+  /** The nodes that the run will restart. */
   readonly nodes: readonly NodeId[];
-  /** The versions that they are to run. What is on their machines of these is tried with their data and settings. */
+  /**
+   * The versions that the nodes will run. Those already on a host are tested with the node's data and
+   * settings.
+   */
   readonly versions: readonly string[];
 }
 
-/** Of those whose work depends on a cluster: what whoever changes it should know, and what forbids that. */
+/** Plan notes and blockers that concern the services that depend on a cluster. */
 export interface Dependents {
   readonly notes: readonly string[];
   readonly obstacles: readonly Obstacle[];
 }
 
-/** What there is for a plan. */
+/** The capabilities and version rules that apply to one cluster. */
 export interface OfferedCapabilities extends Capabilities {
   readonly versionRules: VersionRules;
 }
 
-/** Objects of ours inside the system: where canaries and the write ledger live. */
+/** Manages rollgate's temporary tables or keys, which store canary writes and the writes of the probe. */
 export interface ScratchFacet {
-  /** On the primary; returns when it is on every replica that is in sync. Idempotent. */
+  /** Creates the objects on the primary and waits until every in-sync replica has them. Idempotent. */
   create(cluster: ClusterSpec, ctx: EffectContext): Promise<void>;
-  /** Removes it all, idempotent. */
+  /** Removes the objects. Idempotent. */
   drop(cluster: ClusterSpec, ctx: EffectContext): Promise<void>;
-  /** What `drop` cannot remove, in words; absent, or `undefined`: nothing. */
+  /** Describes any data that `drop` cannot remove, or returns `undefined` if there is none. */
   kept?(cluster: ClusterSpec, ctx: EffectContext): Promise<string | undefined>;
   /**
-   * Write `token` on `from` and read it on each of `on`.
-   * @returns the nodes that showed it within `timeoutMs`, and how long it took on the slowest; `why`: what was said last
-   * of those that could not be read.
+   * Verifies replication with a canary by writing `token` on node `from` and reading it on each node in `on`.
+   * @returns The nodes that returned the token within `timeoutMs`, the time that the slowest one took, and
+   * the last read error (`why`).
    */
   prove(
     cluster: ClusterSpec,
@@ -201,9 +211,14 @@ export interface ScratchFacet {
 }
 
 export interface SettingsFacet {
-  /** The value as set now (not merely in effect); `undefined` when it is not set. */
+  /**
+   * Returns the configured value, as opposed to the effective one, or `undefined` if the setting is not set.
+   */
   read(cluster: ClusterSpec, node: NodeId, setting: string, ctx: EffectContext): Promise<string | undefined>;
-  /** Set it (or unset it with `undefined`) and verify that it is in effect. Idempotent. */
+  /**
+   * Sets the value, or resets it if `value` is `undefined`, and verifies that it has taken effect.
+   * Idempotent.
+   */
   write(
     cluster: ClusterSpec,
     node: NodeId,
@@ -222,10 +237,10 @@ export interface Promotion {
   readonly warning?: string;
 }
 
-/** By a fence, or by a committed operation of the system that is a fence itself. */
+/** The method by which a system changes its primary. */
 export type Switchover = FencedSwitchover | TransferSwitchover;
 
-/** Also the failure of a step, and so of the error catalogue. */
+/** A failed preflight check. It has an `ErrorCode`, because it can also fail a step. */
 export interface RehearsalObstacle extends Obstacle {
   readonly code: ErrorCode;
 }
@@ -241,23 +256,29 @@ export interface Done {
   readonly at?: string;
 }
 
-/** How long an effect on a node's process may take, and how often it is looked at, ms. */
+/** The timeout and polling interval for an operation on a node's process. */
 export interface Limits {
   readonly timeoutMs: number;
   readonly pollMs: number;
 }
 
 /**
- * The old primary is stopped and guarded before another node is promoted. Which of these comes next is decided by
- * `selectStep` from how the nodes stand; each is idempotent and looks again directly before it acts.
+ * The operations of a switchover that fences the old primary before it promotes a replica. Fencing stops the
+ * primary and writes a guard, which is a record on its host that prevents a restart as a writable primary.
+ * `selectStep` chooses the next operation from the observed nodes. Each operation is idempotent and checks
+ * the state again immediately before it acts.
+ *
+ * In all methods, `staying` lists the cascading replicas, which keep their current upstream node.
  */
 export interface FencedSwitchover {
   readonly kind: 'fence';
   /**
-   * How every node of the group stands now. Never throws for a node: what cannot be learned is `unknown`.
-   * @param options.quick nobody takes writes: a server that does not answer at once is judged by its host
-   * @param options.known seen a moment ago: the host of a replica is not asked while it answers as one, and a primary
-   * that was closed just now is not asked at all
+   * Observes every node in the group. A node that cannot be observed is reported as `unknown` and causes no
+   * error.
+   * @param options.quick Set while writes are blocked. If a server does not respond immediately, its state is
+   * determined from its host.
+   * @param options.known The previous observation. With it, the method skips the hosts of replicas that still
+   * respond as replicas, and skips a primary that was just fenced.
    */
   look(
     cluster: ClusterSpec,
@@ -266,9 +287,8 @@ export interface FencedSwitchover {
     ctx: EffectContext,
   ): Promise<readonly NodeState[]>;
   /**
-   * Everything that can be done while the primary still serves, so that the fence is short: flush, make what
-   * the other replicas will need on each candidate.
-   * @param staying here and below: replicas that go on following whom they follow, whoever the primary is
+   * Does as much as possible while the primary still accepts writes, to shorten the write pause. This
+   * includes flushing data and creating the objects that the other replicas will need on each candidate.
    */
   prepare(
     cluster: ClusterSpec,
@@ -278,30 +298,40 @@ export interface FencedSwitchover {
     staying?: readonly NodeId[],
   ): Promise<void>;
   /**
-   * Try what a switchover will need and an observation cannot see, while the primary serves, and change nothing. Asked when
-   * a plan is made, and again directly before each switchover; never by gates.
-   * @param heirs the nodes that may become the primary
-   * @returns what would fail. One that can be accepted by name is no reason to end a run that has begun: it was accepted,
-   * or only keeps something from being tried
+   * Runs read-only preflight checks for requirements that `observe` cannot verify. rollgate calls this method
+   * during planning and immediately before each switchover, but never from gates.
+   * @param candidates The nodes that may be promoted.
+   * @returns The blockers found. A blocker with `acceptAs` does not stop a run that has started, unless it is
+   * unacknowledged and sets `blocksSwitchover`.
    */
   rehearse?(
     cluster: ClusterSpec,
-    heirs: readonly NodeId[],
+    candidates: readonly NodeId[],
     ctx: EffectContext,
     staying?: readonly NodeId[],
   ): Promise<readonly Obstacle[]>;
-  /** What a fence needs, and may take long: done before clients wait for it. Idempotent. */
-  makeReady?(cluster: ClusterSpec, primary: NodeId, heir: NodeId, ctx: EffectContext): Promise<void>;
-  /** What only makes the switchover shorter, and ends by itself: done before `makeReady`. It does not fail. */
+  /** Performs the slow prerequisites of fencing before clients are paused. Idempotent. */
+  makeReady?(cluster: ClusterSpec, primary: NodeId, candidate: NodeId, ctx: EffectContext): Promise<void>;
+  /**
+   * Applies optional tuning that shortens the switchover and expires automatically, such as TCP `quickack`.
+   * This method is called before `makeReady` and must not throw.
+   */
   quicken?(cluster: ClusterSpec, ctx: EffectContext): Promise<readonly Done[]>;
-  /** `fence` calls its `beforeStop`, so that clients need not wait for its checks. Absent: they wait from before it. */
+  /**
+   * Set if `fence` calls `beforeStop`, so that clients are not paused during its checks. If omitted, clients
+   * are paused before `fence` is called.
+   */
   readonly callsBeforeStop?: true;
   /**
-   * Re-read role and identity, guard the primary against a foreign start, stop it cleanly, read its final position.
-   * Returns when it can acknowledge nothing more, whether or not its process has gone.
-   * @param options.heir noted in the guard, because clients wait when it is asked to take over
-   * @param options.beforeStop the last thing before the primary is stopped; where it throws, the primary is left as it was
-   * @throws NOT_PRIMARY, PRIMARY_MOVED, IDENTITY_CHANGED, FENCE_UNCLEAN, HOST_STOP_TIMED_OUT, HOST_UNKNOWN
+   * Verifies the primary's role and identity, writes the guard, stops the primary cleanly, and reads its
+   * final position. Returns as soon as the primary can acknowledge no more writes, even if its process is
+   * still exiting.
+   * @param options.heir The promotion candidate. Recording it in the guard now saves a write while clients
+   * are paused.
+   * @param options.beforeStop Called immediately before the stop. If it throws, the primary is left
+   * unchanged.
+   * @throws `NOT_PRIMARY`, `PRIMARY_MOVED`, `IDENTITY_CHANGED`, `FENCE_UNCLEAN`, `HOST_STOP_TIMED_OUT` or
+   * `HOST_UNKNOWN`.
    */
   fence(
     cluster: ClusterSpec,
@@ -310,10 +340,11 @@ export interface FencedSwitchover {
     ctx: EffectContext,
   ): Promise<Fence>;
   /**
-   * Verify the fence on the old primary's host and the candidate's exact position, note the candidate in the guard,
-   * promote by the system's own operation, wait until it takes writes, re-point the other replicas.
-   * @param options.begun its promotion was cut short: the beginning of its epoch may lie behind the fence
-   * @throws FENCE_VOID, CANDIDATE_BEHIND, PRIMARY_MOVED, PROMOTION_UNVERIFIED
+   * Verifies the fence on the old primary's host and the candidate's exact position, records the candidate in
+   * the guard, and promotes it. Then waits until it accepts writes and points the other replicas at it.
+   * @param options.begun Whether an earlier promotion of this candidate was interrupted, so that its new
+   * epoch may already have started after the fence position.
+   * @throws `FENCE_VOID`, `CANDIDATE_BEHIND`, `PRIMARY_MOVED` or `PROMOTION_UNVERIFIED`.
    */
   promote(
     cluster: ClusterSpec,
@@ -322,25 +353,31 @@ export interface FencedSwitchover {
     options: Limits & { readonly begun: boolean; readonly staying?: readonly NodeId[] },
     ctx: EffectContext,
   ): Promise<Promotion>;
-  /** Where the cluster's own manager is to move the primary; absent, or `undefined`: by fence and promotion. */
+  /**
+   * Returns a function that delegates the switchover to the cluster manager, or `undefined` to fence and
+   * promote.
+   */
   handover?(cluster: ClusterSpec): Handover | undefined;
-  /** End a guarded primary whose shutdown does not end within its time, however: it recovers when it starts. */
+  /**
+   * Forcibly stops a guarded primary whose clean shutdown timed out. The node runs crash recovery at its next
+   * start.
+   */
   abandon(cluster: ClusterSpec, node: NodeId, options: Limits, ctx: EffectContext): Promise<void>;
-  /** Start a candidate whose promotion was cut short again, as a replica that can be promoted. */
+  /** Restarts a candidate whose promotion was interrupted, as a replica that can be promoted. */
   revive(cluster: ClusterSpec, node: NodeId, options: Limits, ctx: EffectContext): Promise<void>;
   /**
-   * Let a node that was the primary take writes again, without its guard.
-   * @throws PRIMARY_MOVED, HOST_UNKNOWN when another node is, or may be, a primary
+   * Removes the guard from the old primary and lets it accept writes again.
+   * @throws `PRIMARY_MOVED` or `HOST_UNKNOWN` if another node is or may be a primary.
    */
   resume(cluster: ClusterSpec, node: NodeId, options: Limits, ctx: EffectContext): Promise<void>;
   /**
-   * The last primary has died, or others have stopped it. Where a switchover keeps the cluster's own manager from caring for
-   * that, do it in its place, or let it. Idempotent.
+   * Handles a primary that crashed or was stopped externally while the switchover had suspended the cluster
+   * manager. The method either performs the recovery or lets the manager perform it. Idempotent.
    */
   recover?(cluster: ClusterSpec, node: NodeId, options: Limits, ctx: EffectContext): Promise<void>;
-  /** Stop a replica, under a guard: a promotion that it was asked for cannot come any more. */
+  /** Guards and stops a replica, so that a pending promotion request cannot take effect later. */
   restrain(cluster: ClusterSpec, node: NodeId, options: Limits, ctx: EffectContext): Promise<void>;
-  /** Make a node a running replica of `upstream`, without a guard. */
+  /** Makes a node a running replica of `upstream` and removes its guard. */
   rejoin(
     cluster: ClusterSpec,
     node: NodeId,
@@ -349,21 +386,25 @@ export interface FencedSwitchover {
     ctx: EffectContext,
   ): Promise<void>;
   /**
-   * Remove what a former role, or a switchover that was prepared, has left on a replica and would do harm there
-   * (PostgreSQL: slots that nobody uses keep WAL for ever). Idempotent.
+   * Removes harmful leftovers of a previous role or a prepared switchover from a replica, such as unused
+   * replication slots, which retain WAL indefinitely. Idempotent.
    */
   tidy(cluster: ClusterSpec, node: NodeId, ctx: EffectContext, staying?: readonly NodeId[]): Promise<void>;
-  /** Update what else refers to the primary, such as a failover manager's metadata, once all replicas follow it. Idempotent. */
+  /**
+   * Updates other references to the primary, such as a failover manager's metadata, after all replicas
+   * replicate from it. Idempotent.
+   */
   reconcile?(cluster: ClusterSpec, primary: NodeId, ctx: EffectContext): Promise<readonly Done[]>;
-  /** The settings to override from before the fence until the switchover is verified. Changes nothing. */
+  /** Returns the settings to override from before fencing until the switchover is verified. Read-only. */
   overrides?(cluster: ClusterSpec, primary: NodeId, ctx: EffectContext): Promise<readonly BorrowRequest[]>;
 }
 
 /**
- * Ask the manager of the cluster once to move the primary from `from` to `heir`, and return when that one takes writes.
- * Whatever is answered, what has become of it is for the next `look` to say.
- * @param options.epoch in which `from` was seen as the primary: in a later one it is not asked again
- * @throws CANDIDATE_BEHIND, PRIMARY_MOVED when it was not asked; PROMOTION_UNVERIFIED
+ * Sends one request to the cluster manager to switch over from `from` to the candidate (`options.heir`), and
+ * waits until the candidate accepts writes. Regardless of the response, the next observation determines the
+ * outcome.
+ * @param options.epoch The epoch in which `from` was the primary. No request is sent in a later epoch.
+ * @throws `CANDIDATE_BEHIND` or `PRIMARY_MOVED` if no request was sent, and `PROMOTION_UNVERIFIED` otherwise.
  */
 export type Handover = (
   from: NodeId,
@@ -372,16 +413,17 @@ export type Handover = (
 ) => Promise<void>;
 
 /**
- * For systems that move their primary by one committed operation (raft): the epoch that it begins keeps the old
- * primary from acknowledging anything, so the old primary goes on as a replica and is not stopped.
+ * A switchover by one committed operation, such as a Raft leadership transfer. The new epoch prevents the old
+ * primary from acknowledging writes, so it continues as a replica without being stopped.
  */
 export interface TransferSwitchover {
   readonly kind: 'transfer';
   /**
-   * Move the primary from `from` to the first of `candidates` that has every entry, and verify it by asking every
-   * node. Called again after a crash it finds the transfer done.
-   * @param options.epoch the epoch in which `from` was seen as the primary
-   * @throws CANDIDATE_BEHIND, PRIMARY_MOVED when a node that is no candidate leads, PROMOTION_UNVERIFIED, SYSTEM_UNREACHABLE
+   * Transfers leadership to the first candidate that has every log entry, and verifies the result on every
+   * node. Idempotent.
+   * @param options.epoch The epoch in which `from` was observed as the primary.
+   * @throws `PRIMARY_MOVED` if a node other than a candidate has become the leader, `CANDIDATE_BEHIND`,
+   * `PROMOTION_UNVERIFIED` or `SYSTEM_UNREACHABLE`.
    */
   transfer(
     cluster: ClusterSpec,
@@ -397,41 +439,47 @@ export interface TransferSwitchover {
   ): Promise<Promotion>;
 }
 
-/** How the nodes change their behaviour by one committed entry (R-SWITCH). */
+/**
+ * Changes the feature level, which is the cluster-wide version of behavior and formats, with one committed
+ * log entry. See R-SWITCH in test/RULES.md.
+ */
 export type VersionSwitchFacet = SelfRaisingSwitch | CommandedSwitch;
 
-/** The system raises its feature level by itself when its last node changes. */
+/** A feature level that rises automatically when the last node is upgraded, as in etcd. */
 export interface SelfRaisingSwitch {
   readonly kind: 'by-last-node';
   /**
-   * Tell the group to go to the feature level before its own, which the nodes can be downgraded to then. Validated by the
-   * system first; returns when it is under way. Idempotent.
-   * @throws SYSTEM_REFUSED with what the system said
+   * Validates and starts a downgrade to the previous feature level, after which the nodes can be downgraded.
+   * Returns once the downgrade is in progress. Idempotent.
+   * @throws `SYSTEM_REFUSED`, with the system's error message.
    */
   lower(cluster: ClusterSpec, to: string, ctx: EffectContext): Promise<void>;
-  /** Withdraw a downgrade under way; the system then raises its feature level again when all nodes allow it. Idempotent. */
+  /** Cancels a downgrade. The feature level rises again when all nodes support it. Idempotent. */
   cancel(cluster: ClusterSpec, ctx: EffectContext): Promise<void>;
 }
 
-/** The feature level is what a command has made it. What came of one is seen by `observe`, whatever it answers. */
+/**
+ * A feature level that is set by a command. rollgate verifies the result with `observe`, regardless of the
+ * response.
+ */
 export interface CommandedSwitch {
   readonly kind: 'by-command';
   /**
-   * Commit the entry by which all nodes go to a feature level that each of them understands. Idempotent: a level that
-   * holds is not committed again.
-   * @throws SYSTEM_REFUSED with what the system said, SYSTEM_UNREACHABLE when the outcome is unknown
+   * Raises the feature level to one that all nodes support. Does nothing if that level is already active.
+   * @throws `SYSTEM_REFUSED`, with the system's error message, or `SYSTEM_UNREACHABLE` if the outcome is
+   * unknown.
    */
   raise(cluster: ClusterSpec, to: string, ctx: EffectContext): Promise<void>;
-  /** The same for the way back; absent: there is none, and the switch is the point of no return. */
+  /** Lowers the feature level in the same way. If omitted, raising the level is the point of no return. */
   lower?(cluster: ClusterSpec, to: string, ctx: EffectContext): Promise<void>;
 }
 
 export interface Backup {
-  /** On the worker's host. */
+  /** The path of the backup file on the worker's host. */
   readonly path: string;
   readonly sha256: string;
   readonly bytes: number;
-  /** What it holds, in the system's words, e.g. `revision 1042`. */
+  /** A system-specific description of the contents, such as `revision 1042`. */
   readonly content: string;
 }
 
@@ -439,29 +487,29 @@ export interface Comparison {
   readonly verdict: Verdict;
   readonly observed: string;
   readonly required: string;
-  /** Of what all copies held, where they are equal: another one after each write. Absent: the system does not say it. */
+  /**
+   * A digest of the data if all nodes are identical and the system provides one. It changes with every write.
+   */
   readonly digest?: string;
 }
 
 export interface BackupFacet {
   /**
-   * Save everything to `path` (absent before, or by an earlier call of the same). Where the system offers it, restore it
-   * into a scratch directory and compare what came of it. Idempotent.
-   * @throws BACKUP_UNVERIFIED
+   * Writes a full backup to `path`, which exists only if an earlier attempt created it. If the system
+   * supports it, the backup is verified by a restore into a temporary directory. Idempotent.
+   * @throws `BACKUP_UNVERIFIED`.
    */
   save(cluster: ClusterSpec, path: string, ctx: EffectContext): Promise<Backup>;
-  /**
-   * What `save` would fail for, now and with these versions, as far as that is told without saving. Asked when a plan is made.
-   * Changes nothing in the cluster. Absent: nothing is looked for.
-   */
+  /** Runs read-only preflight checks for `save` with these versions during planning. */
   rehearse?(
     cluster: ClusterSpec,
     versions: readonly string[],
     ctx: EffectContext,
   ): Promise<readonly Obstacle[]>;
   /**
-   * Compare the copies of all nodes at one cut. An error or a difference in what was compared is `unknown`.
-   * @param without nodes that are made anew: they are not in `cluster`, and may still be in the system's own list
+   * Compares the data of all nodes at the same position. The verdict is `unknown` after an error, or if the
+   * nodes' results do not cover the same data.
+   * @param without The nodes being rebuilt. They are not in `cluster` but may still be in the member list.
    */
   compare(cluster: ClusterSpec, ctx: EffectContext, without?: readonly NodeSpec[]): Promise<Comparison>;
 }
@@ -477,25 +525,35 @@ export interface Member {
   readonly started: boolean;
 }
 
-/** The member list, and the ways to change it (R-ROLL 11, R-FORM 4). */
+/** Lists and changes the members of a consensus cluster. See R-ROLL 11 and R-FORM 4. */
 export interface MembershipFacet {
-  /** Why one of these nodes could not join as a new member, for the plan of an upgrade. Changes nothing. */
+  /** Returns the blockers that prevent these nodes from joining as new members in an upgrade. Read-only. */
   obstacles?(cluster: ClusterSpec, nodes: readonly NodeId[]): readonly Obstacle[];
-  /** As the primary has it. @throws SYSTEM_UNREACHABLE */
+  /**
+   * Returns the member list according to the primary.
+   * @throws `SYSTEM_UNREACHABLE`.
+   */
   members(cluster: ClusterSpec, ctx: EffectContext): Promise<readonly Member[]>;
-  /** Enter `node` as a learner unless it is a member; verified. Idempotent. @throws SYSTEM_REFUSED */
+  /**
+   * Adds the node as a learner unless it is already a member, and verifies the result.
+   * @throws `SYSTEM_REFUSED`.
+   */
   addLearner(cluster: ClusterSpec, node: NodeId, ctx: EffectContext): Promise<void>;
   /**
-   * Start an added node on an empty data directory; one that has joined already is only started. What lies in the
-   * directory from an earlier membership is moved aside first, never removed.
-   * @throws SYSTEM_REFUSED when `node` is no member, HOST_START_FAILED, HOST_UNKNOWN
+   * Starts a newly added member with an empty data directory. Data from an earlier membership is moved aside,
+   * never deleted. A member that has already joined is started with its existing data.
+   * @throws `SYSTEM_REFUSED` if the node is not a member, `HOST_START_FAILED` or `HOST_UNKNOWN`.
    */
   startMember(cluster: ClusterSpec, node: NodeId, ctx: EffectContext): Promise<void>;
-  /** Give a learner its vote; verified in the list and on the node itself. Idempotent. @throws SYSTEM_REFUSED */
+  /**
+   * Promotes a learner to a voting member, and verifies this in the member list and on the node. Idempotent.
+   * @throws `SYSTEM_REFUSED`.
+   */
   promoteLearner(cluster: ClusterSpec, node: NodeId, ctx: EffectContext): Promise<void>;
   /**
-   * Take `node` out of the list; verified in the primary's list, and that its process serves nobody any more. Its data
-   * stays; that of one that never had a vote is moved aside, so that it can be added again. Idempotent. @throws NOT_PRIMARY when it leads, SYSTEM_REFUSED
+   * Removes a member, and verifies that the primary no longer lists it and that it serves no clients. Its
+   * data is retained. A learner's data is moved aside, so that the node can be added again. Idempotent.
+   * @throws `NOT_PRIMARY` if the node is the leader, or `SYSTEM_REFUSED`.
    */
   removeMember(
     cluster: ClusterSpec,
@@ -505,58 +563,60 @@ export interface MembershipFacet {
   ): Promise<void>;
 }
 
-/** What a standalone's data directory holds, read without changing it. */
+/** The result of a read-only inspection of a standalone node's data directory. */
 export interface StandaloneView {
   readonly mode: DataMode;
   readonly running: Observed<boolean>;
-  /** The version that its data was last written by, as far as the data says: a series. */
+  /** The release series that last wrote the data, such as `3.6`. */
   readonly series: Observed<string>;
-  /** Members that its data names, itself included. */
+  /** The members recorded in the data, including the node itself. */
   readonly members: Observed<readonly string[]>;
-  /** Whether its data could be read whole: `known(true)`, or why not. */
+  /** Whether the data is complete and readable. */
   readonly coherent: Observed<boolean>;
   readonly bytes: Observed<number>;
-  /** Free on the disk of the data directory. */
+  /** The free disk space on the volume of the data directory. */
   readonly freeBytes: Observed<number>;
-  /** What it holds, in the system's words. */
+  /** A system-specific description of the contents. */
   readonly content: Observed<string>;
 }
 
 export interface SeedSnapshot extends Backup {
-  /** A hash over everything it holds that a restored copy must have as well. */
+  /** A hash of the data, which a restored copy must match. */
   readonly hash: string;
 }
 
 /**
- * From a standalone to the first member of a cluster (R-FORM). All work is done on copies in a directory of ours
- * beside the data; the standalone's own data is untouched until `finalize`.
+ * Converts a standalone node (the seed) to the first member of a cluster. The methods work on copies in a
+ * directory next to the data directory, so the original data is unchanged until `finalize`. See R-FORM.
  */
 export interface FormationFacet {
   inspect(cluster: ClusterSpec, seed: NodeId, ctx: EffectContext): Promise<StandaloneView>;
-  /** The standalone must be stopped. Every write that it has acknowledged is in the snapshot. Idempotent. */
+  /** Takes a snapshot that contains every acknowledged write. The node must be stopped. Idempotent. */
   snapshot(cluster: ClusterSpec, seed: NodeId, version: string, ctx: EffectContext): Promise<SeedSnapshot>;
-  /** Restore the snapshot as the data of a new one-member cluster with the token `token`. Idempotent. */
+  /** Restores the snapshot as a new single-member cluster with the given bootstrap token. Idempotent. */
   restore(
     cluster: ClusterSpec,
     seed: NodeId,
     options: { version: string; snapshot: SeedSnapshot; token: string },
     ctx: EffectContext,
   ): Promise<void>;
-  /** Start the restored seed where no client reaches it, compare it with the snapshot, stop it. */
+  /** Starts the restored member on a private address, compares it with the snapshot, and stops it. */
   verify(
     cluster: ClusterSpec,
     seed: NodeId,
     options: { version: string; snapshot: SeedSnapshot },
     ctx: EffectContext,
   ): Promise<{ verdict: Verdict; observed: string; required: string }>;
-  /** Put the seed in the standalone's place; the standalone's data is kept beside it. Idempotent. */
+  /**
+   * Swaps the restored data into place, and returns the path at which the original is retained. Idempotent.
+   */
   finalize(
     cluster: ClusterSpec,
     seed: NodeId,
     version: string,
     ctx: EffectContext,
   ): Promise<{ readonly kept: string }>;
-  /** Remove what the above made, as long as it has not been finalized. Idempotent. */
+  /** Removes the working copies of a formation that has not been finalized. Idempotent. */
   discard(cluster: ClusterSpec, seed: NodeId, ctx: EffectContext): Promise<void>;
 }
 
@@ -572,5 +632,5 @@ export interface SystemDependencies {
    */
   readonly effect?: () => EffectContext | undefined;
   /** Receives a description of any call that nearly exceeded its timeout. */
-  readonly onSlow?: (what: string) => void;
+  readonly onSlow?: (description: string) => void;
 }

@@ -1,6 +1,6 @@
 import type { NodeId } from '../view.js';
 
-/** A running cluster by the word of its own nodes: what a cluster file is written from. */
+/** A running cluster as its nodes report it. `rollgate discover` generates a cluster file from this data. */
 export interface FoundCluster {
   readonly name: string;
   readonly system: string;
@@ -13,31 +13,32 @@ export interface FoundNode {
   readonly address: string;
   readonly version?: string;
   readonly process: FoundProcess;
-  /** Hosts that clients are connected from, where the system tells them. */
+  /** The hosts from which clients are connected, if the system reports them. */
   readonly clients?: readonly string[];
-  /** What somebody has to look at before the file is used. */
+  /** Open questions that the operator must resolve before using the cluster file. */
   readonly decide: readonly string[];
 }
 
-/** The process of a node, for whoever looks at its machine. */
+/** Information that identifies a node's server process when its host is inspected. */
 export interface FoundProcess {
-  /** The name of its program. */
+  /** The name of the executable. */
   readonly program: string;
-  /** Where the system tells them. */
+  /** The process ID, if the system reports it. */
   readonly pid?: number;
   readonly dataDir?: string;
-  /** Its service runs another program, which has started it. */
+  /** Set if the service runs a supervisor, such as Patroni, that starts the server. */
   readonly supervised?: true;
-  /** Below the data directory; open as long as the process runs. */
+  /** A file that the running process keeps open, relative to the data directory. */
   readonly file: string;
-  /** What names the data directory, on its command line or in a file of settings, and in its environment. */
+  /** The command-line or configuration option and the environment variable that set the data directory. */
   readonly dataDirBy?: readonly [option: string, variable: string];
-  /** Where its makers have their releases, each an archive; `{version}` and `{arch}` stand for what belongs there. */
+  /** The URL of the upstream release archives, with the placeholders `{version}` and `{arch}`. */
   readonly releases?: string;
 }
 
 /**
- * Check on the host at `via` whether `address` is a virtual IP. Both are `host:port`.
- * @returns the host's own address with the same port, or `undefined` if `address` is not known to float
+ * Checks on the host at `via` whether `address` is a virtual IP. Both are `host:port`.
+ * @returns The host's fixed address with the same port, or `undefined` if `address` is not known to be
+ * virtual.
  */
 export type FindOwnAddress = (address: string, via: string) => Promise<string | undefined>;

@@ -2,34 +2,43 @@ import type { ClusterGrowthSpec, ClusterSpec } from '../spec.js';
 import type { NodeId, Obstacle } from '../view.js';
 import type { EffectContext } from './context.js';
 
-/** What the document of a growth says to the system. */
+/* The interface through which a system adds nodes to a running cluster and rebuilds replicas. */
+
+/** The settings of a ClusterGrowth document that the system applies. */
 export type GrowthOptions = Pick<ClusterGrowthSpec, 'synchronous' | 'maxRate'>;
 
-/** Each node of the cluster file is in one of the three lists. */
+/**
+ * The requested change. Every node in the cluster file is in exactly one of `members`, `rebuild` and `add`.
+ */
 export interface WantedGrowth extends GrowthOptions {
-  /** They serve, and keep their data. */
+  /** The existing members, which keep their data. */
   readonly members: readonly NodeId[];
-  /** They are made anew, before any node is added. They may be down, or serve. */
+  /** The nodes to rebuild before any node is added. They may be running or stopped. */
   readonly rebuild: readonly NodeId[];
   readonly add: readonly NodeId[];
-  /** Those of the last two lists that a run has begun with: what lies and runs there is ours. */
+  /** The joining nodes that a run has already started to work on. rollgate owns their data and processes. */
   readonly begun: readonly NodeId[];
-  /** What the primary runs. A node that has another version gets this one before it is filled. */
+  /** The primary's version, which is installed on a joining node before it receives data. */
   readonly version: string;
 }
 
-/** What a system says of a growth, for its plan. */
+/** The result of the preflight checks for a cluster growth. */
 export interface GrowthProspect {
-  /** Also what would keep the grown cluster from restarting each node, and from moving its primary there and back. */
+  /** The blockers, including any that would prevent restarts and switchovers in the enlarged cluster. */
   readonly obstacles: readonly Obstacle[];
-  /** Codes of obstacles of an observation that the growth itself ends. Those that name a joining node are passed over anyway. */
+  /**
+   * The codes of observed blockers that the growth resolves. Blockers on joining nodes are always ignored.
+   */
   readonly cures: readonly string[];
   readonly notes: readonly string[];
   /** The role of a node between `start` and `admit`. */
   readonly joinsAs: 'learner' | 'replica';
-  /** What these effects do to a node, called "it". They are in the hash of the plan: no figures of the moment. */
+  /** Descriptions of `fill` and `admit` for the plan. */
   readonly effects: Readonly<Record<'fill' | 'admit', readonly string[]>>;
-  /** Whatever `retire` needs to leave the cluster as it was. It is kept in the history of the run: no secrets. */
+  /**
+   * The original state that `retire` needs for a rollback. It is stored in the workflow history, so it must
+   * not contain secrets.
+   */
   readonly before: Readonly<Record<string, string>>;
 }
 
@@ -38,22 +47,25 @@ export interface Joining extends GrowthOptions, Pick<GrowthProspect, 'before'> {
 }
 
 /**
- * How a node comes into a running cluster (R-FORM 5). Effects get a `cluster` of the members and the one node that joins. Each is
- * idempotent, may take as long as there is data, and ends soon after it is cancelled. The mode beside the data is the caller's:
- * `preparing` during `retire` and `fill`, `seeded` during `start` and `admit`.
+ * Adds one node by calling `retire`, `fill`, `start` and `admit` in order. These methods receive a `cluster`
+ * that contains the members and the one joining node. Each is idempotent, may take time proportional to the
+ * data size, and must stop promptly when canceled. The caller maintains the node's `DataMode`, which is
+ * `preparing` during `retire` and `fill`, and `seeded` during `start` and `admit`. See R-FORM 5 in
+ * test/RULES.md.
  */
 export interface GrowthFacet {
   /**
-   * Try what the effects will need, up to where something would change. Asked for the plan, and again before each node. That a node
-   * to be added is stopped and has no data is the caller's to ask.
+   * Runs read-only preflight checks during planning and again before each node. The caller checks that a new
+   * node is stopped and empty.
    */
-  inspect(cluster: ClusterSpec, wanted: WantedGrowth, ctx: EffectContext): Promise<GrowthProspect>;
+  inspect(cluster: ClusterSpec, request: WantedGrowth, ctx: EffectContext): Promise<GrowthProspect>;
   /**
-   * Leave the node stopped, without data, and so that the cluster neither waits nor keeps anything for it, whatever state it is in.
-   * Data is set aside under a name that ends in `suffix`; only a copy that `fill` has not finished is removed.
-   * @param options.forGood it does not come back: what `admit` has changed on the members is taken back as well
-   * @returns where its data is kept; absent: it had none
-   * @throws PRIMARY_MOVED when it takes writes, GATE_HELD when writes could not go on without it
+   * Stops the node in any state, moves its data to a name that ends in `suffix`, and ensures that the cluster
+   * neither waits for the node nor retains anything for it. Only an incomplete copy from `fill` is deleted.
+   * @param options.forGood Whether the removal is permanent, which also reverts the changes that `admit`
+   * made.
+   * @returns The new location of the data, if the node had any.
+   * @throws `PRIMARY_MOVED` if the node accepts writes, or `GATE_HELD` if removing it would block writes.
    */
   retire(
     cluster: ClusterSpec,
@@ -61,10 +73,16 @@ export interface GrowthFacet {
     options: { readonly suffix: string; readonly forGood: boolean; readonly stopMs: number },
     ctx: EffectContext,
   ): Promise<{ readonly kept?: string }>;
-  /** Make the node known to the cluster, and give it what it starts from. Nobody can start what is half made, nor can its service. */
+  /**
+   * Registers the node with the cluster and provides its initial data. An incomplete copy must not be
+   * startable, even by the node's service.
+   */
   fill(cluster: ClusterSpec, joining: Joining, ctx: EffectContext): Promise<void>;
-  /** Start it by its service. Where the node fetches its data by itself, this returns when it has. @throws HOST_START_FAILED */
+  /**
+   * Starts the node's service. If the node fetches its own data, the method waits for that to finish.
+   * @throws `HOST_START_FAILED`.
+   */
   start(cluster: ClusterSpec, joining: Joining, ctx: EffectContext): Promise<void>;
-  /** It has caught up: let it count, with a vote or as one that confirms commits. */
+  /** Makes a node that has caught up a full member, such as a voter or a synchronous standby. */
   admit(cluster: ClusterSpec, joining: Joining, ctx: EffectContext): Promise<void>;
 }

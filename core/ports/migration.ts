@@ -19,48 +19,56 @@ import type { BorrowRequest, NodeId, Observed, Obstacle } from '../view.js';
 import type { FollowUp } from './consumers.js';
 import type { EffectContext } from './context.js';
 
-/** How far the copy that receives is behind the one that sends. */
+/** The status of replication in one direction between the clusters of a major upgrade. */
 export interface StreamView {
   /** Whether the stream exists and its receiver is connected. */
   readonly flowing: Observed<boolean>;
-  /** In the log's own unit. */
+  /** The replication lag, in the system's `positionUnit`. */
   readonly lag: Observed<number>;
-  /** What the receiver reported last when it could not apply, if anything. */
+  /** The last apply error that the receiver reported, if any. */
   readonly error?: string;
   /**
-   * Age of the oldest statement on the sender whose commit waits until other servers have it, ms; 0: none waits;
-   * absent: the sender does not answer.
+   * The age of the oldest statement on the sender that waits for synchronous replication, or 0 if none does.
+   * It is omitted if the sender is unreachable.
    */
   readonly commitWaitMs?: number;
 }
 
 /**
- * A live copy A becomes B on other storage while it is written to (R-MIG). Every method works for one pair, observes
- * first and may be called again after a crash. What it makes on either side is named by us and listed by `residue`.
+ * The operations of a major upgrade, which copies a live source cluster to a target cluster (`destination`),
+ * replicates changes, compares both, and cuts over. A cut is a pair of matching snapshots of the two
+ * clusters.
+ *
+ * Every method checks the current state first and can be repeated after a crash. All objects that the methods
+ * create are listed in `MigrationView.residue`. See R-MIG in test/RULES.md.
  */
 export interface MigrationFacet {
-  /** Read-only. @throws SYSTEM_UNREACHABLE */
+  /**
+   * Inspects both clusters for a plan. Read-only.
+   * @throws `SYSTEM_UNREACHABLE`.
+   */
   inspect(pair: Pair, ctx: EffectContext): Promise<MigrationView>;
 
   /**
-   * What has come up since, while the stream flows: what would stay behind when the writes move in this direction, or
-   * keep them from moving. Changes no user data. @throws SYSTEM_UNREACHABLE
+   * Returns the blockers for a cutover in this direction, including objects that appeared after planning and
+   * would not be migrated. Changes no user data.
+   * @throws `SYSTEM_UNREACHABLE`.
    */
   obstacles(pair: Pair, direction: Direction, ctx: EffectContext): Promise<readonly Obstacle[]>;
 
-  /** Our own objects on both sides, and the guard that refuses what replication does not carry (DDL). Idempotent. */
+  /** Creates rollgate's bookkeeping objects on both clusters and blocks DDL, which is not replicated. */
   prepare(pair: Pair, ctx: EffectContext): Promise<void>;
 
   /**
-   * From here on A keeps every change for B, and holds a snapshot of everything before. Called again it returns the
-   * same export; when A has lost the snapshot, B is emptied and a new export is made.
+   * Takes a snapshot of the source and retains all later changes for the target. A repeated call returns the
+   * same export. If the source has lost the snapshot, the method empties the target and exports again.
    */
   exportAt(pair: Pair, ctx: EffectContext): Promise<ExportCut>;
   /**
-   * The tables that are copied and compared, with their sizes on one side.
-   * @param direction in which changes flow; `undefined`: in none yet. Then the source returns the sizes at the export, so
-   * that a copy is resumed in the ranges that it was begun with
-   * @throws MIGRATION_RESTART when there is no export, CUT_REFUSED when the stream carries no table
+   * Returns the tables to copy and compare, with their sizes on one cluster.
+   * @param direction The replication direction, or `undefined` before replication starts. In that case, the
+   * source returns the sizes at the export, so that a resumed copy uses the same ranges.
+   * @throws `MIGRATION_RESTART` if there is no export, or `CUT_REFUSED` if no table is replicated.
    */
   tables(
     pair: Pair,
@@ -68,11 +76,12 @@ export interface MigrationFacet {
     direction: Direction | undefined,
     ctx: EffectContext,
   ): Promise<readonly TableSize[]>;
-  /** Everything without rows, roles included, whose log-in stays closed on B. Idempotent. */
+  /** Copies the schema and roles to the target, with logins disabled. */
   createSchema(pair: Pair, ctx: EffectContext): Promise<void>;
   /**
-   * Copy one range as it is at the export; a range that has been copied is not copied again.
-   * @throws MIGRATION_RESTART when A has lost the snapshot: `exportAt` begins anew
+   * Copies one range from the exported snapshot, unless it has already been copied.
+   * @throws `MIGRATION_RESTART` if the source has lost the snapshot. The caller then starts over with
+   * `exportAt`.
    */
   copyRange(
     pair: Pair,
@@ -80,12 +89,15 @@ export interface MigrationFacet {
     range: TableRange,
     ctx: EffectContext,
   ): Promise<{ readonly rows: number; readonly bytes: number }>;
-  /** Keys, indexes, constraints, triggers and statistics. Idempotent, resumes at the statement where it stopped. */
+  /**
+   * Creates keys, indexes, constraints, triggers and statistics, resuming at the statement that was
+   * interrupted.
+   */
   finishSchema(pair: Pair, ctx: EffectContext): Promise<void>;
 
   /**
-   * Let the changes of one side flow to the other. Idempotent.
-   * @throws MIGRATION_RESTART when a sender that takes writes has kept none from where the receiver stands
+   * Starts replication in one direction.
+   * @throws `MIGRATION_RESTART` if a writable sender no longer retains the changes that the receiver needs.
    */
   startStream(
     pair: Pair,
@@ -95,17 +107,19 @@ export interface MigrationFacet {
   ): Promise<void>;
   stream(pair: Pair, direction: Direction, ctx: EffectContext): Promise<StreamView>;
   /**
-   * The setting under which the sender confirms a write only when the receiver of this direction has it too, besides
-   * what its configuration asks for already. The caller borrows it. @throws SYSTEM_REFUSED when none can say so
+   * Returns the setting that makes replication in this direction synchronous, in addition to the sender's
+   * existing synchronous standbys. The caller applies it as a temporary override.
+   * @throws `SYSTEM_REFUSED` if no setting can express that requirement.
    */
   synchronousRequest(pair: Pair, direction: Direction, ctx: EffectContext): Promise<BorrowRequest>;
-  /** End it on both sides, as far as they answer; also one that was half made. Idempotent. */
+  /** Stops replication on each reachable cluster, even if it was only partially set up. */
   stopStream(pair: Pair, direction: Direction, ctx: EffectContext): Promise<void>;
 
   /**
-   * Both copies at the same position, while writers go on: they wait at most `maxWritePauseMs`, or the cut is given
-   * up and tried again until `timeoutMs`. Before the stream flows (`direction` absent) nobody waits: B stands still.
-   * @throws CUT_REFUSED
+   * Takes matching snapshots of both clusters. If writes would pause for longer than `maxWritePauseMs`, the
+   * attempt is canceled and repeated until `timeoutMs`. Before replication starts (`direction` omitted), the
+   * target does not change, so no pause is needed.
+   * @throws `CUT_REFUSED`.
    */
   cut(
     pair: Pair,
@@ -118,9 +132,15 @@ export interface MigrationFacet {
     },
     ctx: EffectContext,
   ): Promise<Cut>;
-  /** @throws CUT_LOST when that side holds the snapshot no more */
+  /**
+   * Hashes the rows of one range in a cut.
+   * @throws `CUT_LOST` if the cluster no longer has the snapshot.
+   */
   hashRange(pair: Pair, cut: Cut, side: Side, range: TableRange, ctx: EffectContext): Promise<RangeHash>;
-  /** The rows of a table that differ, at most `limit`. @throws CUT_LOST */
+  /**
+   * Returns up to `limit` rows of a table that differ between the clusters.
+   * @throws `CUT_LOST`.
+   */
   locate(
     pair: Pair,
     cut: Cut,
@@ -128,17 +148,18 @@ export interface MigrationFacet {
     options: { limit: number; values: boolean },
     ctx: EffectContext,
   ): Promise<readonly Mismatch[]>;
-  /** What replication does not carry, compared at its present state: definitions of both sides. Empty: they are equal. */
+  /** Compares the current schemas, which are not replicated, and returns the differences. */
   compareDefinitions(pair: Pair, ctx: EffectContext): Promise<readonly string[]>;
-  /** Let go of both snapshots; by the name `export`, which no cut has, of that of the export. Idempotent. */
+  /** Releases both snapshots of a cut. The reserved name `export` releases the exported snapshot. */
   releaseCut(pair: Pair, cut: Pick<Cut, 'name'>, ctx: EffectContext): Promise<void>;
 
   /**
-   * Close the sending side for everybody but us: first by locks, so that writers wait, then for good. Called again
-   * after a crash it goes on with what is closed already.
-   * @param options.hold lets clients wait somewhere else, of a side that is open with this primary. Called when nothing but
-   * writers is waited for any more; where it throws nothing is closed
-   * @throws FENCE_LATE when writers would wait longer than `maxWritePauseMs`; the side is open again then
+   * Fences the sending cluster against all clients except rollgate, first with locks that pause writers and
+   * then persistently. A repeated call continues an incomplete fence.
+   * @param options.hold Pauses clients at the proxy. It is called with the primary of a cluster that still
+   * accepts writes, once only active writers remain to be waited for. If it throws, the cluster is not
+   * fenced.
+   * @throws `FENCE_LATE` if writes would pause for longer than `maxWritePauseMs`. The fence is then lifted.
    */
   fence(
     pair: Pair,
@@ -151,14 +172,14 @@ export interface MigrationFacet {
     ctx: EffectContext,
   ): Promise<SideFence>;
   /**
-   * Open the sending side again, unless the other one is open. Idempotent.
-   * @returns its primary
-   * @throws PRIMARY_MOVED
+   * Lifts the fence from the sending cluster and returns its primary.
+   * @throws `PRIMARY_MOVED` if the other cluster already accepts writes.
    */
   unfence(pair: Pair, direction: Direction, ctx: EffectContext): Promise<NodeId>;
   /**
-   * Carry over what replication does not (sequences), then open the receiving side in one commit. Called again after
-   * a crash it finds it open. @throws FENCE_VOID
+   * Copies the sequence values, which are not replicated, and enables writes on the receiving cluster in one
+   * commit.
+   * @throws `FENCE_VOID`.
    */
   cutOver(
     pair: Pair,
@@ -168,31 +189,37 @@ export interface MigrationFacet {
     ctx: EffectContext,
   ): Promise<Opening>;
   /**
-   * The destination is lost for good: open the source without it, and remove everything of ours there. What the
-   * destination had confirmed while its commits waited for the source is there. Idempotent, verified.
-   * @throws SYSTEM_REFUSED while any node of the destination answers
+   * Enables writes on the source after the target is permanently lost, removes rollgate's objects from the
+   * source, and verifies the result. The source has every commit acknowledged while reverse replication was
+   * synchronous.
+   * @throws `SYSTEM_REFUSED` if any target node is still reachable.
    */
   openSurvivor(pair: Pair, ctx: EffectContext): Promise<Survival>;
   /**
-   * Checks the server's own log for writes that a fenced cluster has committed, and that the fence is still active. Changes no user data.
-   * @returns `undefined` if replication to this cluster has not started, or a cutover is in progress
+   * Checks the WAL of a fenced cluster for writes that it has committed, and checks that the fence is still
+   * active. Changes no user data.
+   * @returns `undefined` if replication to this cluster has not started, or a cutover is in progress.
    */
   auditFence?(pair: Pair, side: Side, ctx: EffectContext): Promise<FenceAudit | undefined>;
-  /** After finalization: the protection that the source had and the destination still lacks. Changes nothing. */
+  /**
+   * Returns tasks for the protections that the source had and the finalized target still lacks. Read-only.
+   */
   followUps?(pair: Pair, ctx: EffectContext): Promise<readonly FollowUp[]>;
-  /** Which side lets clients in now. */
+  /** Returns whether each cluster currently accepts clients. Read-only. */
   open(pair: Pair, ctx: EffectContext): Promise<Readonly<Record<Side, Observed<boolean>>>>;
 
   /**
-   * Finalizes the migration: removes rollgate's objects from both clusters and leaves the source fenced. Idempotent, verified.
-   * @throws FENCE_BYPASSED if the source has accepted writes since the fence; FENCE_UNVERIFIED if that cannot be determined, unless
-   *   `options.compared` states that both clusters were just found equal. Nothing is removed in either case.
+   * Finalizes the upgrade by removing rollgate's objects from both clusters, and verifies the result. The
+   * source stays fenced.
+   * @throws `FENCE_BYPASSED` if the source has accepted writes since the fence, or `FENCE_UNVERIFIED` if that
+   * cannot be determined, unless `options.compared` states that both clusters were just found equal. Nothing
+   * is removed in either case.
    */
   accept(
     pair: Pair,
     options: { without?: 'source' | undefined; compared?: boolean | undefined },
     ctx: EffectContext,
   ): Promise<void>;
-  /** Remove everything of ours from A, and what was made on B, so that both are as they were. Idempotent, verified. */
+  /** Removes rollgate's objects from the source and the copy from the target, and verifies the result. */
   discard(pair: Pair, ctx: EffectContext): Promise<void>;
 }

@@ -3,20 +3,29 @@ import type { ClusterSpec } from '../spec.js';
 import type { GroupId } from '../view.js';
 import type { EffectContext } from './context.js';
 
+/*
+ * The interfaces of the write probe, a separate process that sends test writes throughout a run to measure
+ * downtime and detect lost writes. Each system implements `ProbeFacet`, and activities control the process
+ * through `ProbeRunner`.
+ */
+
 export type WriteOutcome =
   | { readonly kind: 'acknowledged' }
-  /** The server said no, or it was never reached: the write is not there. */
+  /** The server rejected the write or never received it, so the write was not applied. */
   | { readonly kind: 'refused'; readonly reason: string }
-  /** Sent without an answer: may or may not be there. */
+  /** The write was sent but received no response, so it may or may not have been applied. */
   | { readonly kind: 'unknown'; readonly reason: string };
 
-/** One client of the probe, with a connection of its own. It finds the primary by itself, as an application does. */
+/**
+ * A probe client with its own connection. Like an application, it locates the primary without help from the
+ * run.
+ */
 export interface ProbeClient {
-  /** Write one key once; does not retry. */
+  /** Writes one key, without retrying. */
   write(key: ProbeKey, timeoutMs: number): Promise<WriteOutcome>;
   /**
-   * One small read; throws when it failed. Of a system with registers: a linearizable read of this one, and the
-   * write that it saw last, if any.
+   * Performs one small read and throws if it fails. If the system has registers, this is a linearizable read
+   * that returns the last key written to `register`, if any.
    */
   read(timeoutMs: number, register: number): Promise<ProbeKey | undefined>;
   close(): Promise<void>;
@@ -28,43 +37,48 @@ export interface ProbeKey {
   readonly seq: number;
 }
 
-/** How the write ledger writes to a system and reads back. The table is part of the scratch objects. */
+/** Writes to and reads from the temporary table or keys that `ScratchFacet` creates. */
 export interface ProbeFacet {
   /**
-   * How many registers there are for a cluster; absent: none. A write of `writer` also sets the register `writer % registers` to
-   * its key, in one atomic operation, so that the history of writes and reads can be checked for linearizability.
+   * Returns the number of registers for the linearizability check, or `undefined` if there are none. Each
+   * write atomically sets register `writer % registers` to its key.
    */
   registers?(cluster: ClusterSpec): Promise<number | undefined>;
   /**
-   * Whether a client can keep to one replication group. Where there are several, each has writers, a reader, registers and gaps of
-   * its own then. Absent: all clients are one crowd.
+   * Set if a client can address a single replication group. Each group then has its own writers, reader,
+   * registers and gap measurements.
    */
   readonly byGroup?: true;
   /**
-   * @param options.also the writes may move to this cluster; the client is an ordinary one then, which a fence shuts out
-   * @param options.group with `byGroup`: the client writes to this group alone, and reads from it; absent: the first one
+   * Creates a client.
+   * @param options.also The other cluster of a major upgrade, to which writes may move. The client must then
+   * be an ordinary one that the fence locks out.
+   * @param options.group With `byGroup`, the only group that the client uses. The default is the first group.
    */
   connect(cluster: ClusterSpec, options: { name: string; also?: ClusterSpec; group?: GroupId }): ProbeClient;
-  /** Every key of the run that is in the cluster now, read from the primary of each group. */
+  /** Reads all of the run's keys from the primary of each group. */
   readBack(cluster: ClusterSpec, runId: string): AsyncIterable<ProbeKey>;
 }
 
 export interface ProbeOptions {
   readonly writers: number;
-  /** Pause between two writes of one writer, ms. */
+  /** The delay between two writes of one writer, in milliseconds. */
   readonly interval: number;
-  /** A write not answered by then is unknown, ms. */
+  /** The time in milliseconds after which the outcome of a write is recorded as unknown. */
   readonly timeout: number;
-  /** A second cluster, to which the writes may move. */
+  /** The other cluster of a major upgrade, to which writes may move. */
   readonly also?: ClusterSpec;
-  /** Where the probe of the run was started before. */
+  /** The location of the probe, if the run has started it before. */
   readonly place?: ProbePlace;
 }
 
-/** Where the probe of a run works: any worker of the same host goes on with it there, whatever its own directory is. */
+/**
+ * The location of a run's probe. Any worker on that host can take over the probe, regardless of its own
+ * directory.
+ */
 export interface ProbePlace {
   readonly host: string;
-  /** Absolute. */
+  /** The absolute path of the probe's directory. */
   readonly directory: string;
 }
 
@@ -72,31 +86,41 @@ export interface ProbePlace {
 export interface UnwritableGroup {
   /** Absent if the probe does not distinguish groups. */
   readonly group?: GroupId;
-  /** ISO 8601. The stall may have started earlier. */
+  /** The time at which the stall was first observed, in ISO 8601 format. It may have started earlier. */
   readonly since: string;
   /** The error of the last attempt, if it is known. */
   readonly reason?: string;
 }
 
 /**
- * Runs the probe as a process of its own, so that it measures on while a worker is dead. Its journal is on the
- * disk of the host that started it; every acknowledged write is in it before the next one is sent.
+ * Runs the probe as a separate process, so that measurement continues if the worker crashes. The probe
+ * records each acknowledged write in a journal on its host before it sends the next one.
  */
 export interface ProbeRunner {
-  /** Start it, or adopt the one that runs for this run. */
+  /** Starts the probe, or adopts the one that is already running for this run. */
   start(cluster: ClusterSpec, runId: string, options: ProbeOptions, ctx: EffectContext): Promise<ProbePlace>;
-  /** Stop it and wait until its journal is complete. Idempotent; fine when none runs. */
-  stop(runId: string, ctx: EffectContext, place?: ProbePlace): Promise<void>;
+  /** Stops the probe, if it is running, and waits until its journal is complete. */
+  stop(runId: string, ctx: EffectContext, location?: ProbePlace): Promise<void>;
   /**
-   * Compare the journal with what the cluster holds now.
-   * @throws PROBE_FAILED when the journal is absent or unreadable: nothing is then claimed
+   * Compares the journal with the data in the cluster.
+   * @throws `PROBE_FAILED` if the journal is missing or unreadable.
    */
-  ledger(cluster: ClusterSpec, runId: string, ctx: EffectContext, place?: ProbePlace): Promise<WriteLedger>;
+  ledger(
+    cluster: ClusterSpec,
+    runId: string,
+    ctx: EffectContext,
+    location?: ProbePlace,
+  ): Promise<WriteLedger>;
   /**
-   * The groups in which no writer has had an acknowledgement for `forMs`, or `undefined` if the probe is not running.
-   * @throws PROBE_FAILED if the probe runs on another host
+   * Returns the groups that have acknowledged no write for `forMs`, or `undefined` if the probe is not
+   * running.
+   * @throws `PROBE_FAILED` if the probe runs on another host.
    */
-  stalled?(runId: string, place: ProbePlace, forMs: number): Promise<readonly UnwritableGroup[] | undefined>;
+  stalled?(
+    runId: string,
+    location: ProbePlace,
+    forMs: number,
+  ): Promise<readonly UnwritableGroup[] | undefined>;
   /**
    * Writes to each group until it acknowledges, and returns the groups that did not within `timeoutMs`. The scratch
    * objects must exist. The probe must not be running, because these writes would invalidate its history.

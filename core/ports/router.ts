@@ -2,7 +2,10 @@ import type { ClusterSpec, NodeSpec } from '../spec.js';
 import type { Obstacle, WaitingWriter } from '../view.js';
 import type { EffectContext } from './context.js';
 
-/** `not-managed`: no router takes this node out of client traffic; clients find their way themselves. */
+/**
+ * Whether a proxy sends clients to a node. `not-managed` means that no configured proxy controls the node's
+ * traffic.
+ */
 export type RoutingState = 'routed' | 'drained' | 'not-managed' | 'unknown';
 
 /**
@@ -57,9 +60,13 @@ export interface Router {
    * Prepares the proxy for a switchover by doing as much of `Router.release` as possible before clients are
    * paused. This method must not redirect any client.
    *
-   * @param heir The replica that is expected to become the primary.
+   * @param candidate The replica that is expected to become the primary.
    * @returns A function that redirects and resumes clients once the new primary accepts writes. rollgate
    * either calls this function within two seconds of `prepareRelease` or discards it.
    */
-  prepareRelease?(cluster: ClusterSpec, heir: NodeSpec, ctx: EffectContext): Promise<() => Promise<void>>;
+  prepareRelease?(
+    cluster: ClusterSpec,
+    candidate: NodeSpec,
+    ctx: EffectContext,
+  ): Promise<() => Promise<void>>;
 }

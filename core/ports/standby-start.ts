@@ -3,19 +3,20 @@ import type { NodeId, Position } from '../view.js';
 import type { EffectContext } from './context.js';
 import type { MigrationFacet } from './migration.js';
 
-/** What a migration does in another way when it has made its destination itself. */
-type Replaced = Pick<MigrationFacet, 'inspect' | 'obstacles' | 'prepare' | 'accept' | 'discard'>;
+/** The methods of `MigrationFacet` that behave differently if rollgate creates the target cluster. */
+type MigrationOverrides = Pick<MigrationFacet, 'inspect' | 'obstacles' | 'prepare' | 'accept' | 'discard'>;
 
 /**
- * B is made of a physical standby of A, on machines without data (`copy.from: standby`). Each effect may be called again, may take
- * as long as there is data, and goes on without the worker. Nothing is removed from a machine but what was made and marked there.
+ * Builds the target cluster of a major upgrade from a physical standby of the source, on hosts without data
+ * (`copy.from: standby`). Each operation can be repeated, may take time proportional to the data size, and
+ * continues if the worker fails. Only files that rollgate created and marked are ever removed.
  */
-export interface StandbyStart extends Replaced {
+export interface StandbyStart extends MigrationOverrides {
   /**
-   * Let nodes of B follow A as standbys of its version, and try whether they can be upgraded. What an attempt before has spent is
-   * removed; where a standby is left of it, no other is made.
-   * @param options.maxRate bytes a second
-   * @returns these nodes: the first is to become B's primary, a second one stays untouched
+   * Creates standbys of the source on the target hosts and checks that they can be upgraded. A standby that
+   * an earlier attempt used up is removed. If a usable one remains, no new one is created.
+   * @param options.maxRate The copy rate limit, in bytes per second.
+   * @returns The standby nodes. The first becomes the target's primary, and the second, if any, is a spare.
    */
   follow(
     pair: Pair,
@@ -23,13 +24,14 @@ export interface StandbyStart extends Replaced {
     ctx: EffectContext,
   ): Promise<readonly NodeId[]>;
   /**
-   * From here on A keeps every change for B. The standby has exactly what was committed before, and follows no more.
-   * @throws MIGRATION_RESTART when A keeps them no more, or the standby is of no use
+   * Promotes the standby at a known position, from which the source retains all changes for the target.
+   * @throws `MIGRATION_RESTART` if the source no longer retains those changes or the standby is unusable.
    */
   promote(pair: Pair, node: NodeId, ctx: EffectContext): Promise<Position>;
   /**
-   * Make the data of the node of that copy: of the new version, and closed to clients.
-   * @returns what a person should know of it
+   * Upgrades the promoted copy to the new version and makes it the node's data directory, fenced against
+   * clients.
+   * @returns Notes for the operator.
    */
   upgrade(
     pair: Pair,
@@ -37,19 +39,25 @@ export interface StandbyStart extends Replaced {
     options: { jobs: number },
     ctx: EffectContext,
   ): Promise<readonly string[]>;
-  /** Start the node by its service, unless it runs: B is ready for the stream then. @throws HOST_START_FAILED */
+  /**
+   * Starts the node's service unless it is running. The target is then ready for replication.
+   * @throws `HOST_START_FAILED`.
+   */
   start(pair: Pair, node: NodeId, ctx: EffectContext): Promise<void>;
   /**
-   * Check the indexes that B may sort in another way than A, and build those anew that it does.
-   * @param of `keys`: those by which the stream finds rows, before it flows; `others`: all else
+   * Checks the indexes whose collation may differ on the target, and rebuilds those whose sort order changed.
+   * @param scope `keys` selects the indexes that replication uses to find rows, which must be checked before
+   * it starts. `others` selects the rest.
    */
-  checkIndexes(pair: Pair, of: 'keys' | 'others', ctx: EffectContext): Promise<IndexCheck>;
+  checkIndexes(pair: Pair, scope: 'keys' | 'others', ctx: EffectContext): Promise<IndexCheck>;
   gatherStatistics(pair: Pair, ctx: EffectContext): Promise<void>;
   /**
-   * Remove the standby that was left untouched, and make each other node a replica of B.
-   * @returns what a person has to do before the cutover
+   * Removes the spare standby and makes the other nodes replicas of the target's primary.
+   * @returns The tasks that the operator must complete before the cutover.
    */
   addReplicas(pair: Pair, options: { maxRate?: number | undefined }, ctx: EffectContext): Promise<string[]>;
-  /** Of the copies that are being taken of either side, together; `undefined`: none is. Read-only. */
+  /**
+   * Returns the combined progress of the running base backups, or `undefined` if there are none. Read-only.
+   */
   copied(pair: Pair, ctx: EffectContext): Promise<{ bytes: number; totalBytes: number } | undefined>;
 }

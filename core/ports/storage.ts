@@ -3,31 +3,42 @@ import type { ClusterSpec, WantedStorage } from '../spec.js';
 import type { NodeId, Obstacle, Position } from '../view.js';
 import type { EffectContext } from './context.js';
 
-/** One of the two storages that a node has during its change. */
+/*
+ * The interface through which a system moves a node to new storage, such as another directory or storage
+ * engine.
+ */
+
+/** One of the two copies of a node's data during a storage change. */
 export type WhichStorage = 'old' | 'new';
 
-/** A node, and the storage that it is to have; `{node}` in its directory has been replaced. */
+/** A node and its target storage, with `{node}` in the directory already expanded. */
 export interface ChangingNode {
   readonly node: NodeId;
   readonly to: WantedStorage;
 }
 
-/** What lies on the disks of a node. */
+/** The observed storage of a node. */
 export interface StorageView {
-  /** What it serves from, or would start on. `new`: what is wanted, whoever has made it so. `neither`: a cutover was cut off. */
+  /**
+   * The storage that the node uses, or would use at its next start. `new` is any storage that matches the
+   * target, even if rollgate did not create it. `neither` indicates an interrupted cutover.
+   */
   readonly serves: WhichStorage | 'neither';
-  /** That storage in a few words, for people. It is in the hash of the plan: no figures of the moment. */
+  /** A short description of the active storage, for display. */
   readonly name: string;
-  /** Whether there is anything of the other storage. */
+  /** Whether any part of the inactive storage exists. */
   readonly hasOther: boolean;
-  /** It serves from the new storage, and the removal of the old one was cut off: that is not fed, and no way back. */
+  /**
+   * Whether deleting the old storage was interrupted. It then receives no changes and cannot be used for a
+   * rollback.
+   */
   readonly isOldPartial?: boolean;
 }
 
-/** What a system says of a change of storage, for its plan. */
+/** The result of the preflight checks for a storage change. */
 export interface StorageProspect {
   readonly obstacles: readonly Obstacle[];
-  /** Codes of obstacles of an observation that a change which was cut off has caused, and which `drop` ends. */
+  /** The codes of observed blockers that an interrupted storage change caused and that `drop` resolves. */
   readonly cures: readonly string[];
   readonly notes: readonly string[];
   /** Whether a node must be stopped for `cutOver`. */
@@ -35,52 +46,67 @@ export interface StorageProspect {
 }
 
 export interface StorageComparison {
-  /** `hold`: they differ. */
+  /** `hold` means that the two copies differ. */
   readonly verdict: Verdict;
-  /** How much was equal, where they differ, or why that is not known. Never the values of a user's data. */
+  /** A description of the matching data, the difference or the error. It must not contain user data. */
   readonly observed: string;
-  /** Of both, where they are equal and the system has one. */
+  /** The digest of both copies, if they are equal and the system provides one. */
   readonly digest?: string;
-  /** Where both stood. */
+  /** The replication position at which the copies were compared. */
   readonly position: Position;
 }
 
 /**
- * How one node changes its storage while its cluster runs (R-MIG 6): export → make → compare → feed → compare → cutOver → feed, and
- * `drop` of the old one when all nodes are accepted. The way back is feed → cutOver → drop. Until its cutover the node is a replica
- * without clients; afterwards it may be restarted and lead. Each effect is idempotent, may take as long as there is data, and ends
- * soon after it is cancelled.
+ * Moves one node to new storage while the cluster runs. The sequence is `export`, `make`, `compare`, `feed`,
+ * `compare`, `cutOver` and `feed`, followed by `drop` of the old storage at finalization. A rollback calls
+ * `feed`, `cutOver` and `drop`. See R-MIG 6 in test/RULES.md.
+ *
+ * Until its cutover, the node is a drained replica. Afterward, it may be restarted or promoted. Each method
+ * is idempotent, may take time proportional to the data size, and must stop promptly when canceled.
  */
 export interface StorageFacet {
-  /** Try what the effects will need, up to where something would change. Asked for the plan, and again before each node. */
+  /** Runs read-only preflight checks during planning and again before each node. */
   inspect(cluster: ClusterSpec, nodes: readonly ChangingNode[], ctx: EffectContext): Promise<StorageProspect>;
-  /** A storage that the node has not and could be given, for `rollgate adapter test`. Absent, or `undefined`: none is offered. */
+  /** Suggests a different storage for `rollgate adapter test` to move the node to, or returns `undefined`. */
   another?(cluster: ClusterSpec, node: NodeId, ctx: EffectContext): Promise<WantedStorage | undefined>;
-  /** Where `stopsNode` holds, also of a node that is down. Changes nothing. */
-  look(cluster: ClusterSpec, of: ChangingNode, ctx: EffectContext): Promise<StorageView>;
-  /** What the running node says to its peers, whatever its role: who it is, protocols, formats. Changes nothing. */
-  wire(cluster: ClusterSpec, node: NodeId, ctx: EffectContext): Promise<string>;
-  /** Export its durable state. @returns the position of that state */
-  export(cluster: ClusterSpec, of: ChangingNode, ctx: EffectContext): Promise<Position>;
-  /** Make the new storage of the export. Nobody can start the node on it yet. */
-  make(cluster: ClusterSpec, of: ChangingNode, at: Position, ctx: EffectContext): Promise<void>;
   /**
-   * Read both storages whole, at exactly one position.
-   * @param at that of the export; `undefined`: one of now, while both are fed, which they are afterwards too
+   * Observes the node's storage. If `stopsNode` is set, this must also work while the node is stopped.
+   * Read-only.
+   */
+  look(cluster: ClusterSpec, target: ChangingNode, ctx: EffectContext): Promise<StorageView>;
+  /**
+   * Returns the identity, protocols and formats that the running node presents to its peers. The result must
+   * not depend on the node's role. Read-only.
+   */
+  wire(cluster: ClusterSpec, node: NodeId, ctx: EffectContext): Promise<string>;
+  /** Exports the node's durable state and returns its replication position. */
+  export(cluster: ClusterSpec, target: ChangingNode, ctx: EffectContext): Promise<Position>;
+  /** Creates the new storage from the export. The node must not be startable on it yet. */
+  make(cluster: ClusterSpec, target: ChangingNode, position: Position, ctx: EffectContext): Promise<void>;
+  /**
+   * Compares both copies in full at the same replication position.
+   * @param position The position of the export, or `undefined` to choose a current one while both copies
+   * receive changes. They continue to receive changes afterward.
    */
   compare(
     cluster: ClusterSpec,
-    of: ChangingNode,
-    at: Position | undefined,
+    target: ChangingNode,
+    position: Position | undefined,
     ctx: EffectContext,
   ): Promise<StorageComparison>;
-  /** From now on the storage that does not serve gets all that the node gets, also after a restart. Returns when it has caught up. */
-  feed(cluster: ClusterSpec, of: ChangingNode, ctx: EffectContext): Promise<void>;
-  /** The node serves from `use`, whoever starts it, and has there everything that it has ever confirmed to its peers. */
-  cutOver(cluster: ClusterSpec, of: ChangingNode, use: WhichStorage, ctx: EffectContext): Promise<void>;
   /**
-   * Remove this storage, however far it was made, and all that the change has left on the node.
-   * @throws SYSTEM_REFUSED when the node serves from it
+   * Starts applying all changes to the inactive storage too, including after restarts, and waits for it to
+   * catch up.
    */
-  drop(cluster: ClusterSpec, of: ChangingNode, which: WhichStorage, ctx: EffectContext): Promise<void>;
+  feed(cluster: ClusterSpec, target: ChangingNode, ctx: EffectContext): Promise<void>;
+  /**
+   * Persistently switches the node to the storage `use`, which must contain everything that the node has
+   * acknowledged to its peers.
+   */
+  cutOver(cluster: ClusterSpec, target: ChangingNode, use: WhichStorage, ctx: EffectContext): Promise<void>;
+  /**
+   * Removes one copy, even an incomplete one, and everything else that the change left on the node.
+   * @throws `SYSTEM_REFUSED` if the node is using that copy.
+   */
+  drop(cluster: ClusterSpec, target: ChangingNode, which: WhichStorage, ctx: EffectContext): Promise<void>;
 }

@@ -14,13 +14,24 @@ import type {
   TrainMessage,
 } from '../train/state.js';
 
-/** The runs of clusters, as Temporal has them. They are no children of the train, which they outlive. */
+/*
+ * The interfaces of a release train, which upgrades a fleet of clusters in waves by starting an ordinary run
+ * for each.
+ */
+
+/**
+ * Accesses the runs of a train in Temporal. They are not child workflows, because they must outlive the
+ * train.
+ */
 export interface TrainRuns {
-  /** @throws where Temporal does not say it */
-  look(ask: RunAsk, mark: RunMark): Promise<SeenRun>;
-  /** @returns the id of the run; `undefined`: the cluster has one in progress */
+  /** Returns the state of a cluster's run. Throws if Temporal cannot be queried. */
+  look(query: RunAsk, mark: RunMark): Promise<SeenRun>;
+  /** Starts a run and returns its ID, or `undefined` if the cluster already has an active run. */
   start(input: RunInput, mark: RunMark, notAfter: number): Promise<string | undefined>;
-  /** Reaches this run and no later one. A run that is over, or ends, needs nothing. @throws where it is not known to have arrived */
+  /**
+   * Sends a control request to exactly this run, never to a later one. A finished or finishing run is
+   * ignored. Throws if delivery is not confirmed.
+   */
   steer(
     cluster: string,
     runId: string,
@@ -29,24 +40,33 @@ export interface TrainRuns {
   ): Promise<void>;
 }
 
-/** What a train acts through. */
+/** The external services that the activities of a train use. */
 export interface TrainPorts {
   readonly runs: TrainRuns;
-  /** Never throws: what cannot be learned is `unknown`. */
+  /** Evaluates a metric check. Errors produce an `unknown` verdict and are never thrown. */
   metric(check: MetricCheck, signal: AbortSignal): Promise<MetricVerdict>;
-  /** One try. @throws where it is not known to have arrived */
+  /** Sends a notification without retrying. Throws if delivery is not confirmed. */
   notify(to: NotifyTarget, message: TrainMessage, signal: AbortSignal): Promise<void>;
+  /** Decodes a batch of cluster specs from the packed form in which the train stores them. */
   unpack(pack: string): readonly ClusterSpec[];
 }
 
-/** Their names and their number stand in histories that live for weeks; what they decide and do does not. */
+/**
+ * The activities of a train. Workflow histories that last for weeks record these calls, so their names and
+ * number must not change. Their logic can change.
+ */
 export interface TrainActivities {
-  /** Look and decide, again and again, until there is news. `undefined`: there was none for a day. Changes nothing. */
+  /**
+   * Polls the runs until there is a new decision, or returns `undefined` after a day without one. Read-only.
+   */
   watchTrain(input: {
     readonly runId: string;
     readonly train: Omit<Train, 'requests'>;
   }): Promise<TrainDecision | undefined>;
-  /** Idempotent. @param input.pack has the document of the action's cluster */
+  /**
+   * Performs one action of a decision. Idempotent.
+   * @param input.pack The packed batch of specs that contains the action's cluster.
+   */
   actForTrain(input: {
     readonly runId: string;
     readonly action: TrainAction;

@@ -41,20 +41,32 @@ import type { NodeChangingActivities, NodeReadingActivities } from './node-activ
 import type { RunState, StageSpec, Stall, Takeover } from './state.js';
 import type { Consumer, FollowUp } from '../ports/consumers.js';
 
-/** Every activity gets the cluster and the run it works for; nothing else is shared. */
+/*
+ * The signatures of the Temporal activities, which `workflows/` calls and `activities/` implements. Activity
+ * names and the properties of their arguments and results are stored in workflow histories, so they cannot be
+ * renamed.
+ */
+
+/** The arguments that all activities on one cluster share. */
 export interface Target {
   readonly cluster: ClusterSpec;
   readonly runId: string;
   readonly identities?: Identities | undefined;
 }
 
-/** Of the first change of a step that disturbs clients. */
+/** The deadline for the first change of a step that affects clients. */
 export interface NotAfter {
-  /** When its window closes, ms since 1970: from then on it refuses with `WINDOW_CLOSED`. Absent: it is never late. */
+  /**
+   * The end of the maintenance window, in Unix milliseconds. After that, the activity fails with
+   * `WINDOW_CLOSED`.
+   */
   readonly notAfter?: number;
 }
 
-/** Whether a step may begin now. `opens` absent: not within a year; `at` is ms since 1970, `text` for people. */
+/**
+ * Whether maintenance windows and change freezes allow a step to start now. `opens` gives the next
+ * opportunity in Unix milliseconds and as display text, and is omitted if there is none within a year.
+ */
 export type CalendarLook =
   | ({ readonly kind: 'open' } & NotAfter)
   | {
@@ -63,77 +75,92 @@ export type CalendarLook =
       readonly opens?: { readonly at: number; readonly text: string };
     };
 
-/** `unnoticed`: no router has the node, and it hands nothing over, so its clients are where they were. */
+/**
+ * `unnoticed` means that the drain affected no clients, because no proxy manages the node and no leadership
+ * moved.
+ */
 export type Drained = 'unnoticed' | undefined;
 
 export type GateWait = {
   readonly verdicts: readonly GateVerdict[];
   readonly view?: ClusterView;
-  /** The soak until now, for the next wait for the same gates: without it every soak begins anew. */
+  /** The soak state. Pass it to the next call for the same gates, or the soak periods restart. */
   readonly held?: Soak;
-  /** `ask-again`: a verdict differs from what was reported last, or this attempt has waited long enough. */
+  /**
+   * `ask-again` means that a verdict changed or this attempt reached its time limit, so the caller must call
+   * again.
+   */
   readonly result: 'passed' | 'ask-again' | 'timed-out';
 };
 
-/** How long to look again while the members say nothing, or no single one leads; default: one look. */
+/** How long to retry while the members are unreachable or have no single leader. The default is no retry. */
 export interface Patience {
   readonly patienceMs?: number;
 }
 
-/** A replication group, and the switchover that is wanted. */
+/** The input of `settlePrimary`, which reconciles a replication group and optionally switches over. */
 export interface Settling extends Target {
   group: GroupId;
-  /** `epoch`: in which `from` was seen as the primary. */
+  /** The requested switchover. `epoch` is the epoch in which `from` was observed as the primary. */
   move?: Move & { readonly epoch: number; readonly timeoutMs: number };
-  /** Nodes that another step brings back. */
+  /** The nodes to ignore, because another step restarts them. */
   leave?: readonly NodeId[];
-  /** Nodes that never take over; absent: none. */
+  /** The special-purpose replicas, which are never promoted. */
   asides?: Asides;
   stopMs: number;
   startMs: number;
   pollMs: number;
-  /** `waiting` of the call before this one. */
+  /** The `waiting` result of the previous call. */
   reported?: string;
-  /** `refused` of an earlier call: the switchover has failed, and this call only continues to revert it. */
+  /**
+   * The `refused` result of an earlier call. The switchover has failed, and this call only continues to
+   * revert it.
+   */
   refused?: SettledPrimary['refused'];
-  /** After so long without a primary a call returns, also with no news; default: as late as an attempt may. */
+  /**
+   * How long to wait for a primary before returning even if nothing changed. The default is the limit of one
+   * attempt.
+   */
   waitMs?: number;
 }
 
-/** What has become of a replication group and of the switchover that was wanted. */
+/** The state of a replication group after `settlePrimary`, and the outcome of the requested switchover. */
 export interface SettledPrimary {
-  /** The node that takes writes; absent: none yet, `waiting` says why. */
+  /** The node that accepts writes. If there is none yet, `waiting` gives the reason. */
   readonly primary?: NodeId;
   readonly epoch?: number;
-  /** Why the group is not settled yet: the activity is to be called again. */
+  /** The reason that the group is not reconciled yet. If it is set, the workflow calls the activity again. */
   readonly waiting?: string;
   /** Why the switchover failed. It has been reverted completely, unless `waiting` is set. */
   readonly refused?: { readonly code: string; readonly message: string; readonly remedy: string };
-  /** When the former primary took no more writes, and where its log ends. */
+  /** The time at which the old primary stopped accepting writes, and its final position. */
   readonly fenced?: { readonly at: string; readonly position: Position };
-  /** When the new primary was first seen to take writes, ISO 8601. */
+  /** The time at which the new primary was first observed to accept writes, in ISO 8601 format. */
   readonly promotedAt?: string;
-  /** How long the clients of a router that holds them have waited at most. */
+  /** The upper bound on how long the proxy paused clients. */
   readonly clientsWaitedMs?: number;
   readonly takeover?: Takeover;
-  /** What was done to settle the group, in order. */
+  /** The changes made, in order. */
   readonly did: readonly Done[];
 }
 
-/** What a worker has done in place of one that fell silent. */
+/** The result of a switchover that a backup worker took over from an unresponsive worker. */
 export type StoodIn = SettledPrimary & Takeover;
 
-/** Each worker serves these on a task queue of its own. */
+/** The activities of a backup worker. Each worker serves them on its own task queue. */
 export interface StandByActivities {
   /**
-   * Wait beside the `settlePrimary` that was called just before, and finish its switchover if its worker falls silent.
-   * @returns what was done in its place; `undefined`: nothing
+   * Monitors the `settlePrimary` activity that was just scheduled, and finishes its switchover if its worker
+   * stops responding. Returns `undefined` if no takeover was needed.
    */
   standBy(input: Settling): Promise<StoodIn | undefined>;
 }
 
 export interface LockScope {
-  /** For a run that needs no host access: skip the hosts that are not accessible, and leave update timers running. */
+  /**
+   * Skips inaccessible hosts and leaves package update timers running. It is set by runs that need no host
+   * access.
+   */
   readonly accessibleOnly?: true;
 }
 
@@ -143,7 +170,9 @@ export interface SkippedNode {
   readonly reason: string;
 }
 
-/** `unwatched`: neither the system nor its router says who waits. */
+/**
+ * Whether writes are blocked. `unwatched` means that neither the system nor a proxy reports blocked writers.
+ */
 export type WatchedWriters =
   | { readonly kind: 'stalled'; readonly stall: Stall }
   | { readonly kind: 'pass' }
@@ -151,31 +180,43 @@ export type WatchedWriters =
 
 /** Activities that change nothing. */
 export interface ReadingActivities extends NodeReadingActivities {
-  /** `hosts`: with what the hosts of the nodes, its router and those who depend on it say against a run. */
+  /**
+   * Observes the cluster. With `hosts`, the result includes blockers from hosts, proxies and dependent
+   * services.
+   */
   observeCluster(input: Target & { readonly hosts?: true }): Promise<ClusterView>;
   makePlan(input: Target & { upgrade: RollingUpgradeSpec }): Promise<Plan>;
   makeDrainPlan(input: Target & { drain: NodeDrainSpec }): Promise<Plan>;
   makeSwitchPlan(input: Target & { versionSwitch: VersionSwitchSpec }): Promise<Plan>;
   makePipelinePlan(input: Target & { stages: readonly StageSpec[] }): Promise<PipelinePlan>;
-  /** Poll until every gate passes, a verdict changes, or `timeoutMs` are over. The only waiter for gates. */
+  /**
+   * Polls until every gate passes, a verdict changes, or `timeoutMs` elapses. All waits for gates use this
+   * activity.
+   */
   awaitGates(
     input: Target & {
       gates: readonly Gate[];
-      /** The clusters of a migration, for gates about its streams. */
+      /** The clusters of a major upgrade, for gates on the replication between them. */
       pair?: Pair;
-      /** Nodes that the run itself keeps out of routing. */
+      /** The nodes that this run has removed from client routing. */
       drained: readonly NodeId[];
       timeoutMs: number;
       pollMs: number;
       maxAgeMs: number;
       reported: readonly GateVerdict[];
-      /** `held` of the wait before this one. */
+      /** The soak state that the previous call returned. */
       held?: Soak;
     },
   ): Promise<GateWait>;
-  /** Returns when writers have waited too long, when more is known of why, and when they go on. */
+  /**
+   * Returns when writers have been blocked for too long, when more is known about the cause, or when they
+   * resume.
+   */
   watchWriters(input: Target & { known?: Stall }): Promise<WatchedWriters>;
-  /** Returns when the probe's writes stall, or when the `known` stall changes. `unwatched`: the probe is not running. */
+  /**
+   * Returns when the probe's writes stall or the `known` stall changes. The result is `unwatched` if no probe
+   * is running.
+   */
   watchProbe(input: {
     runId: string;
     place: ProbePlace;
@@ -184,13 +225,16 @@ export interface ReadingActivities extends NodeReadingActivities {
   }): Promise<WatchedWriters>;
   /** Writes to the scratch objects of each group. Returns a stall if a group does not acknowledge in time. */
   tryWrites(input: Target & { timeoutMs: number }): Promise<{ readonly stall?: Stall }>;
-  /** The task queues of some workers that could stand by, the likeliest first; none where a worker is alone. */
+  /**
+   * Returns the task queues of possible backup workers, best first. The list is empty if there is only one
+   * worker.
+   */
   findStandBys(input: { runId: string }): Promise<readonly string[]>;
-  /** By the clock of the worker, and its rules of time zones. */
+  /** Evaluates maintenance windows and change freezes with the worker's clock and time zone data. */
   lookAtCalendars(input: { runId: string; calendars: readonly Calendar[] }): Promise<CalendarLook>;
-  /** Returns who leads and who follows whom, in words, as soon as that is not what is `known`. */
+  /** Returns a description of the replication topology as soon as it differs from `known`. */
   watchPrimaries(input: Target & { known?: string; pollMs: number }): Promise<string>;
-  /** @returns `identities`, completed by those of the cluster's nodes that are not pinned yet */
+  /** Returns `identities`, extended with the nodes whose identity has not been recorded yet. */
   identifyNodes(input: Target & { accessibleOnly: boolean }): Promise<Identities>;
   /** See `ConsumersFacet.findStalled`. It may complete and archive WAL segments, and changes no data. */
   findStalledConsumers(
@@ -201,59 +245,76 @@ export interface ReadingActivities extends NodeReadingActivities {
     input: Target & { nodes: readonly NodeId[]; accept: readonly string[] },
   ): Promise<readonly FollowUp[]>;
   verifyArtifact(input: Target & { node: NodeId; version: string }): Promise<GateVerdict>;
-  /** What the router says of the node now. */
+  /** Queries the proxy for the node's routing state. */
   readRouting(input: Target & { node: NodeId }): Promise<RoutingState>;
   readSetting(input: Target & { request: BorrowRequest }): Promise<{ formerValue: string | undefined }>;
   readWriteLedger(input: Target & { place?: ProbePlace }): Promise<WriteLedger>;
-  /** One look at everything that a formation is decided from; `planFormation` and `nextStage` read it. */
+  /** Observes the state from which a cluster formation is planned and its next stage is selected. */
   inspectFormation(input: Target & { formation: ClusterFormationSpec } & Patience): Promise<FormationView>;
-  /** `joining`: nodes that are to become members. */
+  /** Observes the members, and the data directories of the `joining` nodes. */
   observeMembers(input: Target & { joining: readonly NodeId[] } & Patience): Promise<MembersView>;
   makeFormationPlan(
     input: Target & { formation: ClusterFormationSpec; stages: readonly FormationStage[] },
   ): Promise<Plan>;
-  /** The copies of all nodes at one cut. */
+  /** Compares the data of all nodes at the same position. */
   compareCopies(input: Target & { readonly without?: ClusterSpec['nodes'] }): Promise<GateVerdict>;
 }
 
 /**
- * Activities that change something: each observes first, acts only if needed and verifies after.
- * A test looks whether every one of {@link changingActivities} is in a crash scenario.
+ * Activities that make changes. Each checks the state, acts only if necessary, and verifies the result. A
+ * test ensures that a crash scenario covers every entry of {@link changingActivities}.
  */
 export interface ChangingActivities extends NodeChangingActivities {
-  /** No run of another cluster name works on the same data from here on. */
+  /** Locks the nodes against other runs, including runs that use a different cluster name. */
   holdData(input: Target & LockScope): Promise<readonly SkippedNode[] | undefined>;
-  /** `timersOnly`: the data stays the run's, and only the machines' own updates may run again. */
+  /**
+   * Releases the node locks. With `timersOnly`, it keeps them and only restarts the hosts' package update
+   * timers.
+   */
   releaseData(input: Target & LockScope & { timersOnly?: true }): Promise<readonly SkippedNode[] | undefined>;
   createScratch(input: Target): Promise<void>;
   dropScratch(input: Target): Promise<void>;
-  /** `also`: a second cluster to which the writes may move; the probe follows them as an ordinary client. */
+  /**
+   * Starts the write probe. `also` is the other cluster of a major upgrade, to which the probe fails over.
+   */
   startProbe(
     input: Target & { probe: RollingUpgradeSpec['probe']; also?: ClusterSpec; place?: ProbePlace },
   ): Promise<ProbePlace>;
   stopProbe(input: Target & { place?: ProbePlace }): Promise<void>;
-  /** Writes a canary on `from`, reads it on each of `on`. */
+  /** Writes a canary on node `from` and reads it on each node in `on`. */
   proveReplication(
     input: Target & { token: string; from: NodeId; on: readonly NodeId[]; timeoutMs: number; pollMs: number },
   ): Promise<GateVerdict>;
-  /** @param input.timeoutMs for the node to hand over the further groups that it leads */
+  /**
+   * Removes a node from client routing. `timeoutMs` limits the leadership transfer of its additional
+   * consensus groups.
+   */
   drainNode(input: Target & { node: NodeId; timeoutMs?: number }): Promise<Drained>;
-  /** @param input.staysOut it may lead again, and gets no clients */
+  /**
+   * Reverts `drainNode`. With `staysOut`, the node becomes eligible for leadership but receives no client
+   * traffic.
+   */
   restoreNode(input: Target & { node: NodeId; staysOut?: true }): Promise<void>;
+  /** Overrides a server setting temporarily. `giveBackSetting` restores it. */
   borrowSetting(input: Target & { borrowed: BorrowedSetting }): Promise<void>;
   giveBackSetting(input: Target & { borrowed: BorrowedSetting }): Promise<void>;
-  /** `accept`: windows that may open while the node is down. */
+  /** Stops a node if that is safe. `accept` lists the acknowledged risks. */
   stopNode(
     input: Target & { node: NodeId; accept: readonly string[]; timeoutMs: number; pollMs: number },
   ): Promise<void>;
-  /** Node → the versions that it runs and is to run: both must be there before any node is touched. */
+  /** Downloads the current and target versions for each node, before any node is changed. */
   fetchArtifacts(input: Target & { versions: Readonly<Record<NodeId, readonly string[]>> }): Promise<void>;
   installArtifact(input: Target & { node: NodeId; version: string }): Promise<void>;
   /**
-   * `replica`: it starts as a replica of whoever is the primary then, or of `upstream` as long as that one is there.
+   * Starts a node. With `replica`, it replicates from `upstream` if that node is available, or else from the
+   * current primary.
    */
   startNode(input: Target & { node: NodeId; replica?: boolean; upstream?: NodeId }): Promise<void>;
-  /** @returns the consumers that work on `from`, and the settings to override; workers of 0.1.0 return nothing */
+  /**
+   * Prepares a switchover.
+   * @returns The active consumers on `from` and the settings to override. Workers of 0.1.0 return
+   * `undefined`.
+   */
   prepareSwitchover(
     input: Target & {
       from: NodeId;
@@ -266,11 +327,14 @@ export interface ChangingActivities extends NodeChangingActivities {
     { readonly consumers?: readonly Consumer[]; readonly overrides?: readonly BorrowRequest[] } | undefined
   >;
   /**
-   * Bring a group to one primary that is followed by everything that was stopped for a switchover; with
-   * `move` to another primary, if a candidate can take over in time. Each call goes on from how things are.
+   * Reconciles a group so that it has one primary, from which all nodes stopped for a switchover replicate.
+   * With `move`, it switches over if a candidate can be promoted in time. Each call resumes from the observed
+   * state.
    */
   settlePrimary(input: Settling): Promise<SettledPrimary>;
-  /** Write the mode file of a node's data; refused unless its mode is one of `from` or `to` already. */
+  /**
+   * Writes a node's mode file (see `DataMode`). Fails unless the current mode is `to` or is listed in `from`.
+   */
   writeMode(
     input: Target & {
       node: NodeId;
@@ -288,8 +352,8 @@ export interface ChangingActivities extends NodeChangingActivities {
   verifySeed(input: Target & { seed: NodeId; version: string; snapshot: SeedSnapshot }): Promise<GateVerdict>;
   finalizeSeed(input: Target & { seed: NodeId; version: string }): Promise<{ readonly kept: string }>;
   /**
-   * Remove what a formation that was not finalized has made, and let the standalone be one again; with `start` it
-   * returns when it answers.
+   * Reverts a formation that was not finalized. With `start`, it starts the standalone node and waits for it
+   * to respond.
    */
   restoreStandalone(
     input: Target & { seed: NodeId; start: boolean; timeoutMs: number; pollMs: number },
@@ -300,14 +364,14 @@ export interface ChangingActivities extends NodeChangingActivities {
   removeMember(input: Target & { node: NodeId; timeoutMs: number; pollMs: number }): Promise<void>;
   startDowngrade(input: Target & { to: string }): Promise<void>;
   cancelDowngrade(input: Target): Promise<void>;
-  /** Commit the one entry that changes the feature level, up or down, unless the level is there already. */
+  /** Raises or lowers the feature level by command, unless the level is already active. */
   changeLevel(input: Target & { to: string }): Promise<void>;
-  /** `name` is a plain word, unique in the run. */
+  /** Takes a backup. `name` must be a single word that is unique within the run. */
   saveBackup(input: Target & { name: string }): Promise<Backup>;
   writeReport(input: Target & { state: RunState }): Promise<{ directory: string }>;
 }
 
-/** Who is a member, and what the members say; a node that is none yet, or not any more, has nothing to say. */
+/** The member list and the observed state of the members. Nodes that are not members are not queried. */
 export interface MembersView {
   /** The member list according to the primary. It is omitted if the cluster does not exist yet. */
   readonly members?: Observed<readonly Member[]>;
@@ -386,36 +450,37 @@ export const changingActivities = Object.keys({
   dropStorage: true,
 } satisfies Record<keyof ChangingActivities, true>) as (keyof ChangingActivities)[];
 
+/** The arguments that all activities of a major upgrade share. */
 export interface PairTarget {
   readonly pair: Pair;
   readonly runId: string;
   readonly identities?: Identities | undefined;
-  /** Absent: the rows are copied. */
+  /** Set if the target cluster is built from a standby. Otherwise, rows are copied. */
   readonly start?: 'standby';
 }
 
-/** The hash of a part of a table: sums of the same table and side are added up. */
+/** The hash of part of a table. The sums for the same table and cluster are added together. */
 export interface TableHash {
   readonly table: string;
   readonly side: Side;
   readonly rows: number;
-  /** Decimal. */
+  /** A decimal integer. */
   readonly sum: string;
-  /** The snapshot cannot be read any more: nothing is known of the table. */
+  /** Whether the result is invalid because the table can no longer be read in the snapshot. */
   readonly void: boolean;
 }
 
-/** Activities of a migration that change nothing. */
+/** The read-only activities of a major upgrade. See `MigrationFacet`. */
 export interface MigrationReadingActivities {
   makeMigrationPlan(input: PairTarget & { migration: StorageMigrationSpec }): Promise<Plan>;
   /**
-   * The tables from `from` on, as many as a message of Temporal may have. See `MigrationFacet.tables`.
-   * @returns `next`: where the remaining tables begin, if there are any
+   * Returns as many tables as fit in a Temporal payload, starting at index `from`. `next` is the index of the
+   * first remaining table, if any.
    */
   listTables(
     input: PairTarget & { side: Side; direction?: Direction; from: number },
   ): Promise<{ readonly tables: readonly TableSize[]; readonly next?: number }>;
-  /** Goes on, after a crash, at the range where it stopped. */
+  /** Hashes table ranges. A retry resumes at the range that was interrupted. */
   hashRanges(
     input: PairTarget & { cut: Cut; side: Side; ranges: readonly TableRange[] },
   ): Promise<readonly TableHash[]>;
@@ -423,13 +488,16 @@ export interface MigrationReadingActivities {
     input: PairTarget & { cut: Cut; table: string; limit: number; values: boolean },
   ): Promise<readonly Mismatch[]>;
   compareDefinitions(input: PairTarget): Promise<GateVerdict>;
-  /** What forbids that the writes move in this direction as things are now, without what the spec accepts. */
+  /** Returns the unacknowledged blockers for a cutover in this direction. */
   findObstacles(
     input: PairTarget & { direction: Direction; migration: StorageMigrationSpec },
   ): Promise<readonly Obstacle[]>;
-  /** Returns once a commit on the sender has waited for so long, with the reason as far as it is known. */
+  /**
+   * Waits until a commit on the sender has been blocked for `forMs`, and returns the reason as far as it is
+   * known.
+   */
   awaitStall(input: PairTarget & { direction: Direction; forMs: number }): Promise<string>;
-  /** `null`: there is nothing to audit. */
+  /** Checks a fenced cluster for writes. Returns `null` if there is nothing to audit. */
   auditFence(input: PairTarget & { side: Side }): Promise<FenceAudit | null>;
   /** Returns the first audit whose `auditKey` differs from `known`, or `null` if the system has no audit. */
   watchFence(input: PairTarget & { side: Side; known: string }): Promise<FenceAudit | null>;
@@ -438,13 +506,19 @@ export interface MigrationReadingActivities {
   observeSides(input: PairTarget): Promise<Readonly<Record<Side, Observed<boolean>>>>;
 }
 
-/** Whether the clients of a router are sent to the side that opens. `clients` absent: no router can send them. */
+/**
+ * The result of redirecting proxies to the writable cluster. `clients` is omitted if no proxy can be
+ * redirected.
+ */
 export interface SentClients {
-  /** `error`: why they are not sent there. */
+  /** `error` is set if the redirect failed. */
   readonly clients?: { readonly error?: string };
 }
 
-/** Activities of a migration that change something: each observes first, acts only if needed and verifies after. */
+/**
+ * The activities of a major upgrade that make changes. Each checks the state, acts only if necessary, and
+ * verifies the result.
+ */
 export interface MigrationChangingActivities {
   prepareMigration(input: PairTarget): Promise<void>;
   exportSource(input: PairTarget): Promise<ExportCut>;
@@ -476,7 +550,7 @@ export interface MigrationChangingActivities {
   acceptMigration(
     input: PairTarget & { without?: 'source'; compared?: boolean },
   ): Promise<readonly FollowUp[] | undefined>;
-  /** `patienceMs`: after so long a side that does not answer is waited for no more. */
+  /** Removes the upgrade's objects. `patienceMs` limits the wait for an unreachable cluster. */
   discardMigration(input: PairTarget & { patienceMs: number }): Promise<void>;
 
   // See `StandbyStart`.
@@ -489,7 +563,9 @@ export interface MigrationChangingActivities {
   addReplicas(input: PairTarget & { maxRate?: number | undefined }): Promise<string[]>;
 }
 
-/** The names of all changing activities of a migration; the compiler checks them against the interface. */
+/**
+ * The names of all changing activities of a major upgrade; the compiler checks them against the interface.
+ */
 export const changingMigrationActivities = Object.keys({
   prepareMigration: true,
   exportSource: true,

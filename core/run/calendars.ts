@@ -3,16 +3,23 @@ import { type Calendar, calendarOf, isAlwaysOpen, type RunCalendars } from '../s
 import { documentOf } from './documents.js';
 import type { RunState } from './state.js';
 
-/** The windows and freezes that hold now. A later stage of a pipeline may be of another cluster, which keeps its own. */
+/**
+ * Returns the current calendars (maintenance windows and change freezes) of a run and its cluster. A
+ * `reschedule` request overrides the spec, except for the cluster calendar of a pipeline stage that runs on a
+ * different cluster.
+ */
 export function ownCalendars(state: RunState): RunCalendars {
-  const { calendars: told, spec, run } = state;
+  const { calendars: overrides, spec, run } = state;
   return {
-    run: told?.run ?? calendarOf(documentOf(spec)),
-    cluster: told && run.cluster === clusterOfRun(state) ? told.cluster : calendarOf(spec.cluster),
+    run: overrides?.run ?? calendarOf(documentOf(spec)),
+    cluster: overrides && run.cluster === clusterOfRun(state) ? overrides.cluster : calendarOf(spec.cluster),
   };
 }
 
-/** Those that are not always open; all must be. A migration disturbs the clients of two clusters. */
+/**
+ * Returns the calendars that restrict the run, all of which must be open for a step to start. A major upgrade
+ * affects the clients of both clusters, so the target's calendar applies too.
+ */
 export function calendarsOf(state: RunState): Calendar[] {
   const { run, cluster } = ownCalendars(state);
   const others = 'destination' in state.spec ? [calendarOf(state.spec.destination)] : [];

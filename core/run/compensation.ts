@@ -2,27 +2,36 @@ import type { Direction } from '../kinds/major-upgrade/migration.js';
 import type { GroupId, NodeId } from '../view.js';
 import type { BorrowedSetting } from './ledger.js';
 
-/** What only a migration has to take back. */
+/*
+ * A compensation is an undo action. A run records it before making a change, and runs the recorded actions in
+ * reverse order to clean up or roll back. `workflows/engine/saga.ts` executes them.
+ */
+
+/** The undo actions of a major upgrade. `release-cut` releases the snapshots of a validation. */
 export type MigrationCompensation =
-  /** Remove everything that the migration has made, as long as the source takes the writes. */
+  /** Removes everything that the upgrade created, provided that the source accepts writes. */
   | { readonly id: string; readonly kind: 'discard-migration' }
   | { readonly id: string; readonly kind: 'stop-stream'; readonly direction: Direction }
   | { readonly id: string; readonly kind: 'unfence-side'; readonly direction: Direction }
   | { readonly id: string; readonly kind: 'unlock-clusters' }
   | { readonly id: string; readonly kind: 'release-cut'; readonly name: string };
 
-/** What the kind of run takes back that has recorded it. */
+/** The undo actions that the workflow of a specific kind of run executes, instead of the engine. */
 export type KindCompensation =
   | MigrationCompensation
-  /** A node that has begun to join; a new storage that has not served. */
+  /** Removes a partially joined node, or new storage that has not been used yet. */
   | { readonly id: string; readonly kind: 'withdraw-node' | 'drop-storage'; readonly node: NodeId };
 
-/** One entry of the compensation stack: data, so that it survives continue-as-new. */
+/**
+ * An entry of the undo stack. It is plain data so that it survives continue-as-new. `give-back` restores an
+ * overridden setting, `drop-scratch` removes the test tables or keys, and `release-data` releases the node
+ * locks.
+ */
 export type Compensation =
-  /** A learner that has no vote yet is taken out of the member list again. */
+  /** Removes a learner that has not been promoted. */
   | { readonly id: string; readonly kind: 'remove-learner'; readonly node: NodeId }
   | { readonly id: string; readonly kind: 'cancel-downgrade'; readonly group: GroupId }
-  /** The feature level that a command has changed is set back, unless it is back already. */
+  /** Restores the feature level that a command changed, unless it is already active. */
   | { readonly id: string; readonly kind: 'restore-level'; readonly level: string }
   | { readonly id: string; readonly kind: 'restore-routing'; readonly node: NodeId; readonly staysOut?: true }
   | { readonly id: string; readonly kind: 'give-back'; readonly borrowed: BorrowedSetting }

@@ -3,7 +3,12 @@ import type { NodeId } from '../view.js';
 import type { ControlAction } from './state.js';
 import { ambiguityOf } from './unknown-keys.js';
 
-/** Names of updates and signals (each control exists as both), and of the queries. */
+/*
+ * The Temporal protocol between clients and runs: control requests, workflow types and IDs, and search
+ * attributes.
+ */
+
+/** The control requests. Each is available both as a Temporal Update and as a Signal. */
 export const controlActions = [
   'pause',
   'resume',
@@ -80,7 +85,10 @@ const narrowingKeys: Partial<Record<ControlAction, readonly (keyof ControlInput)
   resume: ['owner'],
 };
 
-/** See {@link ambiguityOf}. */
+/**
+ * Returns the reason that a control request's payload is too ambiguous to act on, or `undefined` if it is
+ * not.
+ */
 export const ambiguityOfControl = (action: ControlAction, data: unknown): string | undefined =>
   ambiguityOf(data, (key) => controlKeys.includes(key), narrowingKeys[action]);
 
@@ -111,7 +119,6 @@ export const statusQuery = 'status';
 
 export const workflowIdOf = (cluster: string): string => `rollgate/${cluster}`;
 
-/** Workflow types. */
 export const workflowTypes = {
   rollingUpgrade: 'rollingUpgrade',
   versionSwitch: 'versionSwitch',
@@ -136,7 +143,7 @@ export const workflowTypes = {
 
 export const defaultTaskQueue = 'rollgate';
 
-/** Search attributes of every run; the worker registers them at its start, where it may. All of type Keyword. */
+/** The Keyword search attributes of every run. The worker registers them at startup if it has permission. */
 export const searchAttributes = {
   cluster: 'RollgateCluster',
   system: 'RollgateSystem',
@@ -145,7 +152,7 @@ export const searchAttributes = {
 } as const;
 
 /**
- * In the memo of a run that was started where its namespace lacks the search attributes: what they would say. Such a run
- * never changes them, because Temporal would hold it there.
+ * The memo key that holds the search attribute values if the namespace lacked the attributes when the run
+ * started. Such a run never updates search attributes, because Temporal would block the workflow.
  */
 export const withoutSearchAttributes = 'withoutSearchAttributes';

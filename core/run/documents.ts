@@ -2,9 +2,9 @@ import { kindOfSpec } from '../kinds/registry.js';
 import type { RunSettings } from '../spec.js';
 import type { RunState } from './state.js';
 
-/** What was written for a run, by kind. `cluster` is the one that the run is of. */
+/** The parsed configuration documents of a run of any kind, including the `cluster` that it operates on. */
 export type RunSpec = RunState['spec'];
 
-/** The document that says how a run goes about it. */
+/** Returns the document that holds the run's settings, such as `spec.upgrade` for a rolling upgrade. */
 export const documentOf = (spec: RunSpec): RunSettings =>
   (spec as unknown as Readonly<Record<string, RunSettings>>)[kindOfSpec(spec).document] as RunSettings;

@@ -22,12 +22,15 @@ import type {
   UpgradeRunState,
 } from './state.js';
 
-/** What the workflow of a run is given, beside what only its kind has. */
+/** The workflow arguments that all kinds of run share. The types below add each kind's documents. */
 export interface InputOfEvery<S extends RunState = RunState> {
   readonly cluster: ClusterSpec;
-  /** The hash of the plan the caller has seen; a run whose own plan differs stops before it changes anything. */
+  /**
+   * The hash of the plan that the caller reviewed. If the run's plan differs, the run stops before any
+   * change.
+   */
   readonly expectPlan?: string;
-  /** The state with which a run goes on after continue-as-new. */
+  /** The state from which the run resumes after continue-as-new. */
   readonly state?: S;
 }
 
@@ -36,16 +39,16 @@ export type RunInput = UpgradeRunSpec & InputOfEvery<UpgradeRunState>;
 export type SwitchInput = SwitchRunSpec & InputOfEvery<SwitchRunState>;
 
 export interface FormationInput extends FormationRunSpec, InputOfEvery<FormationRunState> {
-  /** Make a formation that was not finalized a standalone again, instead of going on with it. */
+  /** Whether to revert an unfinished formation to a standalone node instead of resuming it. */
   readonly rollback?: boolean;
 }
 
 export type MigrationInput = MigrationRunSpec & InputOfEvery<MigrationRunState>;
 
-/** One comparison of both copies of a migration whose changes flow in this direction. */
+/** The input for an on-demand validation of a major upgrade that is replicating in `direction`. */
 export interface ValidationInput extends MigrationInput {
   readonly direction: Direction;
-  /** The name of the cut: a plain word that no other cut has. */
+  /** A unique single-word name for the snapshots to compare. */
   readonly name: string;
 }
 
@@ -57,6 +60,6 @@ export type StorageInput = StorageRunSpec & InputOfEvery<StorageRunState>;
 
 export interface PipelineInput extends InputOfEvery<StageRunState> {
   readonly pipeline: PipelineSpec;
-  /** What its stages name, in their order. */
+  /** The resolved documents of the stages, in order. */
   readonly stages: readonly StageSpec[];
 }

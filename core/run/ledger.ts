@@ -1,64 +1,77 @@
 import type { GroupId, NodeId } from '../view.js';
 
+/*
+ * Two records in the run state: the temporary changes that the run must revert, and the results of the write
+ * probe, which sends test writes throughout the run.
+ */
+
 /**
- * Anything of the user's that a run changes for a while. It enters the run's ledger with its former value
- * before it is taken, and leaves it when it has been given back.
+ * A temporary change, such as a setting override or a drained node. The run records it with the previous
+ * value before making the change, and removes the record after reverting it.
  */
 export interface BorrowedSetting {
-  /** Unique in the run, e.g. `setting/pg-1/synchronous_standby_names`. */
+  /** An ID that is unique within the run, such as `setting/pg-1/synchronous_standby_names`. */
   readonly id: string;
   readonly kind: 'setting' | 'routing' | 'scratch' | 'probe' | 'fence' | 'migration' | 'storage';
   readonly node?: NodeId;
   readonly name: string;
-  /** `undefined`: it did not exist before. */
+  /** The previous value. It is omitted if there was none. */
   readonly formerValue?: string;
   readonly value: string;
-  /** The obstacle that the change brings, by the name that accepts it. */
+  /**
+   * The risk name of a blocker that this change causes. Gates ignore that blocker while the change is active.
+   */
   readonly opens?: string;
-  /** ISO 8601. */
+  /** The time of the change, in ISO 8601 format. */
   readonly borrowedAt: string;
-  /** The way in which an operator gives it back by hand. */
+  /** Instructions for reverting the change manually. */
   readonly giveBack: string;
 }
 
-/** One pause in the stream of acknowledged operations. Times are ISO 8601. */
+/** An interval without an acknowledged operation. Times are in ISO 8601 format. */
 export interface Gap {
   readonly ms: number;
   readonly from: string;
   readonly to: string;
-  /** Whose clients saw it, where each group has its own. */
+  /** The affected group, if each group has its own probe clients. */
   readonly group?: GroupId;
 }
 
-/** One second of the probe's record, for the report's timeline. */
+/** One second of probe activity, for the report's timeline. */
 export interface ProbeBucket {
   readonly at: string;
   readonly acknowledged: number;
   readonly failed: number;
-  /** Longest pause between two acknowledgements that ended in this second, ms; with groups, of any one of them. */
+  /** The longest write gap, in any group, that ended in this second. */
   readonly longestGapMs: number;
 }
 
-/** Whether some order of all operations, each between its call and its reply, explains everything that was read. */
+/**
+ * Whether all reads are consistent with some sequential order in which each operation occurs between its call
+ * and its response.
+ */
 export interface Linearizability {
-  /** `unchecked` says why in `reason`: it is no claim. */
+  /** `unchecked` means that no conclusion was reached. `reason` explains why. */
   readonly verdict: 'linearizable' | 'violated' | 'unchecked';
-  /** Writes and reads in the history; unknown outcomes are open-ended, failed reads are not in it. */
+  /**
+   * The number of writes and successful reads checked. A write with an unknown outcome may take effect at any
+   * later time.
+   */
   readonly operations: number;
   readonly registers: number;
   readonly reason?: string;
 }
 
-/** What the clients of one replication group saw. Its gaps do not name it again. */
+/** The probe results of one replication group. Its gaps omit the `group` field. */
 export interface GroupLedger {
   readonly id: GroupId;
   readonly writers: number;
   readonly acknowledged: number;
   readonly lost: number;
   readonly unknown: number;
-  /** The longest, longest first: 3 to 20, the fewer the more groups there are. */
+  /** The longest write gaps, longest first. The limit is between 3 and 20, and is lower with more groups. */
   readonly writeGaps: readonly Gap[];
-  /** The longest one. */
+  /** Only the longest read gap. */
   readonly readGaps: readonly Gap[];
   readonly longestWait?: Gap & { readonly client: string };
 }
@@ -120,6 +133,6 @@ export interface WriteLedger {
   readonly buckets: readonly ProbeBucket[];
 }
 
-/** `14 in shard b, 2 in shard c`; empty when none is lost, or there are no groups. */
+/** Formats lost writes as `14 in shard b, 2 in shard c`. The result is empty if no group lost any. */
 export const lostByGroup = (groups: readonly Pick<GroupLedger, 'id' | 'lost'>[] = []): string =>
   groups.flatMap(({ id, lost }) => (lost > 0 ? [`${lost} in shard ${id}`] : [])).join(', ');

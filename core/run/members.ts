@@ -3,6 +3,8 @@ import { type GroupId, type NodeId, valueOf } from '../view.js';
 import type { MembersView } from './activities.js';
 import type { RunState } from './state.js';
 
+/* Helpers for the member list that a consensus system, such as etcd, reports. */
+
 /** Returns the member list, which is empty if it could not be read or the cluster does not exist yet. */
 export const knownMembers = ({ members }: MembersView): readonly Member[] =>
   (members && valueOf(members)) ?? [];

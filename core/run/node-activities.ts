@@ -5,14 +5,21 @@ import type { ChangingNode, StorageComparison, WhichStorage } from '../ports/sto
 import type { ClusterGrowthSpec, ClusterSpec, StorageChangeSpec } from '../spec.js';
 import type { NodeId, Position } from '../view.js';
 
-/* The activities of a growth and of a change of storage; the ports say what each means. */
+/*
+ * The signatures of the Temporal activities for cluster growth and storage changes. `GrowthFacet` and
+ * `StorageFacet` document the underlying operations. The names are stored in workflow histories and cannot
+ * change.
+ */
 
 export interface OfRun {
   readonly cluster: ClusterSpec;
   readonly runId: string;
 }
 
-/** `resumeHint` is written beside the data. */
+/**
+ * A node to add or rebuild. `resumeHint` is the command that resumes the run, and is saved in the node's mode
+ * file.
+ */
 export interface JoiningNode {
   readonly joining: Joining;
   readonly how: 'add' | 'rebuild';
@@ -20,38 +27,47 @@ export interface JoiningNode {
   readonly resumeHint: string;
 }
 
-type OfJoiner = OfRun & JoiningNode;
-type OfStorage = OfRun & { readonly of: ChangingNode };
+type JoinTarget = OfRun & JoiningNode;
+type StorageTarget = OfRun & { readonly of: ChangingNode };
 
 export interface NodeReadingActivities {
   makeGrowthPlan(input: OfRun & { growth: ClusterGrowthSpec }): Promise<Plan>;
   makeStoragePlan(input: OfRun & { storageChange: StorageChangeSpec }): Promise<Plan>;
-  /** These three try again, directly before a step, what its plan has tried, and throw what would fail. */
+  /**
+   * The three `rehearse…` activities repeat the preflight checks immediately before a step, and throw on a
+   * blocker.
+   */
   rehearseRestart(input: OfRun & { node: NodeId; version: string }): Promise<void>;
   rehearseGrowth(input: OfRun & { wanted: Omit<WantedGrowth, 'begun'> }): Promise<void>;
-  rehearseStorage(input: OfStorage): Promise<void>;
+  rehearseStorage(input: StorageTarget): Promise<void>;
   observeStorage(input: OfRun & { nodes: readonly ChangingNode[] }): Promise<StorageViews>;
+  /** Returns the identity and protocol settings that the node presents to its peers. */
   readWire(input: OfRun & { node: NodeId }): Promise<string>;
 }
 
-/** Those of a growth go on from the checkpoint beside the node's data, and leave the next one. */
+/**
+ * Each growth activity resumes from the checkpoint in the mode file next to the node's data, and writes the
+ * next one.
+ */
 export interface NodeChangingActivities {
-  /** Leave the node stopped and without data. `kept`: where that is now. */
-  clearNode(input: OfJoiner): Promise<{ readonly kept?: string }>;
-  fillNode(input: OfJoiner): Promise<void>;
-  /** `hasCaughtUp`: that was seen before, and it may have its vote already. */
-  startJoiner(input: OfJoiner): Promise<{ readonly hasCaughtUp: boolean }>;
-  admitNode(input: OfJoiner): Promise<void>;
-  /** Take out a node that was added, or is half made. `isOut`: it is no member afterwards. */
-  withdrawNode(input: OfJoiner): Promise<{ readonly isOut: boolean; readonly kept?: string }>;
-  /** Every node has been restarted since these have joined. */
+  /** Stops the node and moves its data aside. `kept` is the new location of the data. */
+  clearNode(input: JoinTarget): Promise<{ readonly kept?: string }>;
+  fillNode(input: JoinTarget): Promise<void>;
+  /**
+   * Starts the node. `hasCaughtUp` means that it caught up in an earlier attempt and may already be a voter.
+   */
+  startJoiner(input: JoinTarget): Promise<{ readonly hasCaughtUp: boolean }>;
+  admitNode(input: JoinTarget): Promise<void>;
+  /** Removes a node that was fully or partially added. `isOut` means that it is no longer a member. */
+  withdrawNode(input: JoinTarget): Promise<{ readonly isOut: boolean; readonly kept?: string }>;
+  /** Records that the final restarts succeeded after these nodes joined. */
   noteProven(input: OfRun & { nodes: readonly NodeId[] }): Promise<void>;
 
-  exportStorage(input: OfStorage): Promise<Position>;
-  makeStorage(input: OfStorage & { at: Position }): Promise<void>;
-  /** It may hold the node at a position meanwhile. */
-  compareStorage(input: OfStorage & { at?: Position }): Promise<StorageComparison>;
-  feedStorage(input: OfStorage): Promise<void>;
-  cutOverStorage(input: OfStorage & { use: WhichStorage }): Promise<void>;
-  dropStorage(input: OfStorage & { which: WhichStorage }): Promise<void>;
+  exportStorage(input: StorageTarget): Promise<Position>;
+  makeStorage(input: StorageTarget & { at: Position }): Promise<void>;
+  /** Compares the old and new storage, which may pause replay on the node. */
+  compareStorage(input: StorageTarget & { at?: Position }): Promise<StorageComparison>;
+  feedStorage(input: StorageTarget): Promise<void>;
+  cutOverStorage(input: StorageTarget & { use: WhichStorage }): Promise<void>;
+  dropStorage(input: StorageTarget & { which: WhichStorage }): Promise<void>;
 }

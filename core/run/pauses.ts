@@ -1,20 +1,25 @@
 import type { Pause, RunState } from './state.js';
 import { isToPause } from './status.js';
 
-/** Who has paused the run, oldest first. */
+/* A run can be paused independently by an operator and by applications (owners), such as a release train. */
+
+/**
+ * Returns the active pauses, oldest first. State from earlier releases has only a flag, which counts as an
+ * operator's pause.
+ */
 export function pausesOf(state: Pick<RunState, 'status' | 'pauses'>): readonly Pause[] {
   const { pauses = [] } = state;
   return pauses.length === 0 && isToPause(state) ? [{ by: 'an operator', reason: '' }] : pauses;
 }
 
-/** @param owner `undefined`: a person */
+/** Whether the given application, or an operator if `owner` is `undefined`, has paused the run. */
 export const isPausedBy = (state: RunState, owner: string | undefined): boolean =>
   pausesOf(state).some((pause) => pause.owner === owner);
 
-/** `ann (lunch)`; of a pause that has an owner, its name. */
+/** Formats the requester and reason of a pause, such as `ann (lunch)`. */
 export const whosePause = ({ owner, by, reason }: Pause): string =>
   `${owner ?? by}${reason === '' ? '' : ` (${reason})`}`;
 
-/** Whether the run takes back what it, or a stage before it, has done. */
+/** Whether the run or its pipeline is rolling back. */
 export const isGoingBack = ({ direction, pipeline }: RunState): boolean =>
   direction === 'back' || pipeline?.direction === 'back';

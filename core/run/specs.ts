@@ -12,7 +12,6 @@ import type {
 
 // The parsed documents that define each kind of run.
 
-/** What was written for a rolling upgrade. */
 export interface UpgradeRunSpec {
   readonly cluster: ClusterSpec;
   readonly upgrade: RollingUpgradeSpec;

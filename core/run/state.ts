@@ -22,9 +22,15 @@ import type {
 import type { Ending, RunFailure, RunStatus } from './status.js';
 import type { Consumer, FollowUp } from '../ports/consumers.js';
 
+/*
+ * The state of a run, which the workflow updates and the status query returns. It is stored in workflow
+ * histories, so its properties cannot be renamed. All times are in ISO 8601 format.
+ */
+
 /**
- * In place of `upgrading`, where the version stays: `joining`, it gets its data; `copying`, it runs while its new storage is made;
- * `restarting`, it is down.
+ * The statuses of a node. Runs that keep the version use three others in place of `upgrading`: `joining`
+ * while the node receives its data, `copying` while its new storage is built, and `restarting` while it is
+ * down.
  */
 export const nodeStatuses = [
   'pending',
@@ -76,7 +82,10 @@ export interface NodeProgress {
   storage?: string;
 }
 
-/** A worker fell silent in a switchover, and one that stood by went on; both are named `pid@host`. */
+/**
+ * A backup worker (`by`) took over a switchover from an unresponsive worker (`silent`). Both are named
+ * `pid@host`.
+ */
 export interface Takeover {
   readonly silent: string;
   readonly by: string;
@@ -161,9 +170,8 @@ export interface SwitchRecord {
 
 export interface SavedBackup extends Backup {
   readonly name: string;
-  /** ISO 8601. */
   readonly at: string;
-  /** `false`: nobody has tried to restore it. Absent: it was restored, and compared. */
+  /** `false` if the backup was not verified by a restore. If omitted, it was restored and compared. */
   readonly restored?: false;
 }
 
@@ -227,6 +235,7 @@ export interface LagSample {
   readonly lag: number;
 }
 
+/** A fault that was injected for a test or demo. */
 export interface Fault {
   readonly kind: string;
   readonly during: string;
@@ -238,28 +247,31 @@ export interface StepProgress {
   readonly title: string;
   readonly startedAt: string;
   endedAt?: string;
-  /** `interrupted`: by the operator's rollback or abort; `skipped`: overtaken by what others did. */
+  /**
+   * A step is `interrupted` by an operator's rollback or abort, and `skipped` if an external change made it
+   * obsolete.
+   */
   result?: 'done' | 'failed' | 'skipped' | 'interrupted';
 }
 
-/** Writers have waited for longer than they should have to, and wait still. */
+/** An ongoing period in which writes are blocked for longer than expected. */
 export interface Stall {
-  /** Since when they are known to wait, ISO 8601. */
+  /** The earliest time at which writes are known to have been blocked. */
   readonly since: string;
-  /** The writers, and what they wait for. */
+  /** A description of the blocked writers and what they wait for. */
   readonly what: string;
-  /** Why they wait, as far as it was found out, each cause with its remedy. */
+  /** The known causes, each with its remedy. */
   readonly causes: readonly Pick<Obstacle, 'code' | 'message' | 'remedy'>[];
   readonly relief?: WaitingWriter['relief'];
 }
 
-/** A time for which windows or freezes have held a step. Times are ISO 8601. */
+/** A period in which a step waited for a maintenance window or the end of a change freeze. */
 export interface WindowWait {
   readonly step: StepId;
   readonly why: string;
   readonly from: string;
   to?: string;
-  /** Probe and update timers were given back for it. */
+  /** Set if the run stopped the probe and restarted the hosts' package update timers during the wait. */
   rested?: true;
 }
 
@@ -295,19 +307,21 @@ export interface RunRecord {
     readonly startedAt: string;
   };
   status: RunStatus;
-  /** Who has paused it; read by `pausesOf`. */
+  /** The active pauses. Use `pausesOf`, which also handles state from earlier releases. */
   pauses?: readonly Pause[];
   /** The highest `ControlInput.token` of each owner. */
   tokens?: readonly { readonly owner: string; readonly token: number }[];
-  /** What `reschedule` has put in the place of the windows and freezes of `spec`. */
+  /**
+   * The maintenance windows and change freezes from a `reschedule` request, which override those in `spec`.
+   */
   calendars?: RunCalendars;
-  /** The step that a person has told not to wait for its window. */
+  /** The step that an operator has allowed to start outside the maintenance window. */
   proceeding?: StepId;
-  /** The latest hundred. */
+  /** The last 100 waits for a maintenance window. */
   waits?: readonly WindowWait[];
-  /** Since when the probe is stopped, and the machines' update timers run, because the run waits. ISO 8601. */
+  /** The start of a long wait, during which the probe is stopped and the hosts' package update timers run. */
   restingSince?: string;
-  /** The step whose burn-in was over when it began to wait for its window. */
+  /** The step that completed its burn-in period before it started to wait for a maintenance window. */
   burntIn?: StepId;
   plan?: Plan;
   direction: 'forward' | 'back';
@@ -315,39 +329,42 @@ export interface RunRecord {
   step?: StepId;
   steps: StepProgress[];
   nodes: NodeProgress[];
-  /** The latest verdict of each gate and node, in the order in which they were first asked. */
+  /** The latest verdict for each gate and node, in order of first evaluation. */
   gates: GateVerdict[];
   switchovers: SwitchoverRecord[];
   identities?: Identities | undefined;
-  /** What worked before the first switchover, and is verified at the end. */
+  /** The consumers that were active before the first switchover. They are verified at the end. */
   consumers?: readonly Consumer[] | undefined;
   followUps?: readonly FollowUp[];
   /** The pipeline that the run is a stage of. */
   pipeline?: PipelineState;
-  /** Runs of the pipeline before this one, oldest first, each as it ended, with a thinner record. */
+  /** The compacted final states of the pipeline's earlier stages and stage rollbacks, oldest first. */
   chapters?: readonly RunState[];
+  /** The feature level changes. */
   switches: SwitchRecord[];
   backups: SavedBackup[];
+  /** The temporary changes that have not been reverted yet. */
   borrowed: BorrowedSetting[];
+  /** The pending undo actions, which run in reverse order. */
   compensations: Compensation[];
   decisions: Decision[];
   timeline: TimelineEvent[];
   samples: LagSample[];
   approved: StepId[];
-  /** Nodes that the operator has told the run to leave as they are. */
+  /** The nodes that the operator has skipped. */
   skipped: NodeId[];
-  /** The failure for which the run has turned back by itself; it stays when the rollback has ended well. */
+  /** The failure that triggered an automatic rollback. It remains set after the rollback succeeds. */
   cause?: RunFailure;
   writes?: WriteLedger;
-  /** Writers that wait. Absent: writes pass, as far as somebody looks. */
+  /** Set while the system or a proxy reports blocked writers. */
   stall?: Stall;
   /** The cluster does not acknowledge test writes. Reported unless `stall` gives a more specific explanation. */
   probeStall?: Stall;
   probePlace?: ProbePlace;
-  /** What compensation could not undo, each with the command that does. */
+  /** The undo actions that failed, each with the equivalent manual command. */
   leftUndone: { what: string; command: string; error: string }[];
   faults: Fault[];
-  /** The command that goes on from here; empty when the run is over. */
+  /** The command that follows or resumes the run, or an empty string if there is nothing to resume. */
   resumeHint: string;
 }
 
@@ -373,37 +390,37 @@ export interface MigrationRunState extends RunRecord {
   readonly migration: MigrationState;
 }
 
-/** A drain: one node is taken out for its caller, and comes back when the caller says so. */
+/** The state of a drain, which keeps one node out of service until a `rejoin` request. */
 export interface DrainRunState extends RunRecord {
   readonly kind: 'NodeDrain';
   readonly spec: DrainRunSpec;
 }
 
-/** A growth: nodes join a running cluster, or are made anew there. */
+/** The state of a run that adds or rebuilds nodes. */
 export interface GrowthRunState extends RunRecord {
   readonly kind: 'ClusterGrowth';
   readonly spec: GrowthRunSpec;
-  /** The nodes that count in the cluster. Gates ask about these. */
+  /** The current full members, to which gates apply. */
   members: NodeId[];
-  /** The nodes that have still to join, in order; on the way back, those that have still to leave. */
+  /** The nodes that still have to join, in order. In a rollback, these nodes still have to be removed. */
   open: NodeId[];
-  /** The nodes that an earlier run has left half joined, but for those that this one has taken out. */
+  /** The nodes that an earlier run left partially joined and that this run has not removed. */
   inherited?: readonly NodeId[];
 }
 
-/** A change of storage: one node after the other gets another one, while the cluster runs. */
+/** The state of a run that moves nodes to new storage. */
 export interface StorageRunState extends RunRecord {
   readonly kind: 'StorageChange';
   readonly spec: StorageRunSpec;
-  /** What nodes have said to their peers before their change. */
+  /** The identity and protocol settings that each node presented to its peers before its change. */
   readonly wires: Record<NodeId, string>;
-  /** Nodes that this run has seen serve from the new storage and feed the old one. */
+  /** The nodes that are known to use the new storage and keep the old storage up to date. */
   readonly changed: NodeId[];
-  /** From then on old storage is removed, ISO 8601. */
+  /** The time at which finalization started to delete the old storage. */
   acceptedAt?: string;
 }
 
-/** The whole state of a run: one plain serialisable object, carried through continue-as-new. */
+/** The complete state of a run, as one serializable object that is passed through continue-as-new. */
 export type RunState =
   | UpgradeRunState
   | SwitchRunState
@@ -416,16 +433,16 @@ export type RunState =
 /** The state of a run that a pipeline can have as a stage. */
 export type StageRunState = UpgradeRunState | SwitchRunState | MigrationRunState;
 
-/** Of a stage that can be undone after it has completed. */
+/** The state of a stage that can be rolled back after it has completed. */
 export type UndoableRunState = UpgradeRunState | SwitchRunState;
 
-/** One stage of a pipeline: a run of its own, with a plan and a proof of its own. */
+/** The documents of one pipeline stage. Each stage is a run with its own plan and write verification. */
 export type StageSpec = StageRunState['spec'];
 
-/** Where a migration stands; `undefined`: the run is of another kind. */
+/** Returns the major upgrade state, or `undefined` for other kinds of run. */
 export const migrationIn = (state: RunState): MigrationState | undefined =>
   'migration' in state ? state.migration : undefined;
 
-/** Where a formation stands; `undefined`: the run is of another kind. */
+/** Returns the cluster formation state, or `undefined` for other kinds of run. */
 export const formationIn = (state: RunState): FormationState | undefined =>
   'formation' in state ? state.formation : undefined;

@@ -1,6 +1,8 @@
 import type { StepId } from '../plan/plan.js';
 import type { NodeId } from '../view.js';
 
+/* The lifecycle status of a run (running, waiting, paused, blocked or ended), and accessors for it. */
+
 /** An error that occurred during a run. */
 export interface RunFailure {
   /** The stable error code. Run `rollgate explain CODE` for a description. */
@@ -14,7 +16,7 @@ export interface RunFailure {
   readonly at: string;
 }
 
-/** How a run has ended. */
+/** The outcome of a finished run. */
 export type Ending = 'completed' | 'rolled-back' | 'aborted' | 'failed';
 
 /**
@@ -23,7 +25,7 @@ export type Ending = 'completed' | 'rolled-back' | 'aborted' | 'failed';
  */
 export type Outcome = Ending | 'running';
 
-/** What a run does while it is neither paused nor blocked. */
+/** The work that an active run is performing. */
 export type Work =
   | 'planning'
   | 'rolling'
@@ -37,12 +39,12 @@ export type Work =
   | 'rolling-back'
   | 'finishing';
 
-/** A step that begins when an operator approves it. Times are ISO 8601. */
+/** A step that is waiting for an operator's approval. Times are in ISO 8601 format. */
 export interface AwaitedApproval {
   readonly step: StepId;
   readonly title: string;
   readonly since: string;
-  /** No answer until then is a rejection. */
+  /** The time at which the request counts as rejected if there is no response. */
   readonly expiresAt: string;
 }
 
@@ -64,33 +66,32 @@ export interface AwaitedWindow {
   readonly text: string;
 }
 
-/** A run that is not over. */
-interface Open {
-  /** What the run does now, or will go on with. */
+/** The fields that all unfinished statuses share. */
+interface Active {
+  /** The current work, or the work that the run will resume. */
   readonly work: Work;
-  /** The failure of a step that is tried again or undone; it goes when a step is done. */
+  /** The failure of a step that is being retried or rolled back. It is cleared when a step completes. */
   readonly failure?: RunFailure;
 }
 
-interface Pausable extends Open {
-  /** Somebody wants it to stop before its next step; `pauses` of the state says who. */
+interface Pausable extends Active {
+  /** Whether the run will pause before its next step. `RunState.pauses` lists the requesters. */
   readonly pauseRequested: boolean;
 }
 
-/** Where a run stands: exactly one of these. */
 export type RunStatus =
   | (Pausable & { readonly kind: 'running' })
   | (Pausable & { readonly kind: 'waiting-for-approval'; readonly approval: AwaitedApproval })
   | (Pausable & { readonly kind: 'waiting-for-window'; readonly window: AwaitedWindow })
-  /** A node is out of service for its caller, who says when it is back. */
+  /** A node is out of service for external maintenance until a `rejoin` request arrives. */
   | (Pausable & { readonly kind: 'waiting-for-caller'; readonly node: NodeId; readonly since: string })
   /** A step has failed, and an operator decides what comes next. */
   | (Pausable & { readonly kind: 'blocked'; readonly failure: RunFailure })
-  | (Open & { readonly kind: 'paused' })
+  | (Active & { readonly kind: 'paused' })
   | {
       readonly kind: 'ended';
       readonly outcome: Ending;
-      /** ISO 8601. */
+      /** The end time, in ISO 8601 format. */
       readonly at: string;
       readonly failure?: RunFailure;
     };
@@ -99,30 +100,29 @@ interface WithStatus {
   readonly status: RunStatus;
 }
 
-/** How the run has ended, or that it has not. */
 export const outcomeOf = ({ status }: WithStatus): Outcome =>
   status.kind === 'ended' ? status.outcome : 'running';
 
-/** When the run ended, ISO 8601; `undefined`: it has not. */
+/** Returns the end time in ISO 8601 format, or `undefined` if the run is active. */
 export const endedAtOf = ({ status }: WithStatus): string | undefined =>
   status.kind === 'ended' ? status.at : undefined;
 
-/** The approval that the run waits for. */
+/** Returns the pending approval, if any. */
 export const waitsFor = ({ status }: WithStatus): AwaitedApproval | undefined =>
   status.kind === 'waiting-for-approval' ? status.approval : undefined;
 
-/** The step that waits for a window, or for the end of a freeze. */
+/** Returns the step that is waiting for a maintenance window or the end of a change freeze, if any. */
 export const windowAwaited = ({ status }: WithStatus): AwaitedWindow | undefined =>
   status.kind === 'waiting-for-window' ? status.window : undefined;
 
-/** The node that is out of service for its caller, who may take it down now. */
+/** Returns the node that is drained and can be stopped for external maintenance, if any. */
 export const drainedIn = ({ status }: WithStatus): NodeId | undefined =>
   status.kind === 'waiting-for-caller' ? status.node : undefined;
 
-/** Why the run is blocked or has failed, or what it tries again. */
+/** Returns the failure that blocked or ended the run, or that is being retried. */
 export const failedWith = ({ status }: WithStatus): RunFailure | undefined => status.failure;
 
-/** Whether the run is to stop before its next step, or has done so. */
+/** Whether the run is paused or will pause before its next step. */
 export const isToPause = ({ status }: WithStatus): boolean =>
   status.kind === 'paused' || (status.kind !== 'ended' && status.pauseRequested);
 
@@ -138,7 +138,7 @@ export function phaseOf({ status }: WithStatus): Phase {
   return status.kind === 'ended' ? status.outcome : status.kind;
 }
 
-/** The phases of a run in progress that does not go on by itself now. */
+/** The phases in which an active run is waiting for an external event. */
 export const waitingPhases: readonly Phase[] = [
   'blocked',
   'paused',

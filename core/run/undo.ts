@@ -1,7 +1,10 @@
 import { kindOf } from '../kinds/registry.js';
 import type { RunState } from './state.js';
 
-/** One line for people: what `rollback` would do now. */
+/**
+ * Returns the status line that describes what `rollgate rollback` would do now. Returns `undefined` if the
+ * run has ended, is already rolling back, has no plan yet, or is of a kind without such a description.
+ */
 export function describeUndo(state: RunState): string | undefined {
   if (state.status.kind === 'ended' || state.direction === 'back' || state.nodes.length === 0)
     return undefined;

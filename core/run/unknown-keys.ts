@@ -2,13 +2,14 @@ import { listed } from '../format.js';
 import { clipped } from '../train/words.js';
 
 /**
- * Why the data of a signal or update is too ambiguous to act on, or `undefined`.
+ * Returns the reason that the payload of a Temporal Signal or Update is too ambiguous to act on, or
+ * `undefined`.
  *
- * An absent key has a default, such as "the step that is waiting". An unknown key may be a misspelling of such a key,
- * so data that contains one must name every key in `narrowing`. The caller checks their values.
- *
- * @param data as received; absent or empty data is not ambiguous
- * @param narrowing the keys that restrict what this request applies to
+ * An omitted key has a default, such as "the step that is waiting". An unknown key may be a misspelling of
+ * such a key, so a payload that contains one must specify every key in `narrowing`. The caller checks their
+ * values.
+ * @param data The payload as received. A missing or empty payload is not ambiguous.
+ * @param narrowing The keys that restrict what this request applies to.
  */
 export function ambiguityOf(
   data: unknown,

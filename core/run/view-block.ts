@@ -1,4 +1,8 @@
-/** How much a line matters; each place shows it in its own way. */
+/*
+ * The format-independent building blocks of status output, which the command line and the Temporal UI render.
+ */
+
+/** The emphasis of a line. Each renderer chooses its own style for it. */
 export type Tone = 'title' | 'plain' | 'quiet' | 'good' | 'busy' | 'attention' | 'bad';
 
 export interface ViewLine {
@@ -6,7 +10,7 @@ export interface ViewLine {
   readonly tone: Tone;
 }
 
-/** Lines that belong together, or a table. */
+/** A paragraph or a table. */
 export type ViewBlock =
   | { readonly kind: 'lines'; readonly lines: readonly ViewLine[] }
   | {

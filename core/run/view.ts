@@ -15,39 +15,39 @@ import { line, type Tone, toneOfNode, type ViewBlock, type ViewLine } from './vi
 import { describeChange, describeLeftUndone, verdictTexts } from './wording.js';
 
 /**
- * A run as people see it: in the Temporal UI, and from `status` and `watch`. What matters most comes first.
- *
- * @param at now, ISO 8601: what takes long is shown with its rate
+ * Builds the status display of a run for `rollgate status`, `rollgate watch` and the Temporal UI, with the
+ * most important information first.
+ * @param now The current time in ISO 8601 format, for computing the rates of long operations.
  */
-export function viewOf(state: RunState, at: string): ViewBlock[] {
+export function viewOf(state: RunState, now: string): ViewBlock[] {
   const blocks: (ViewBlock | readonly ViewLine[])[] = [
-    head(state),
-    stall(state),
+    headerLines(state),
+    stallLines(state),
     pauseTexts(state).map((text, i) => line(text, i === 0 ? 'attention' : 'plain')),
     windowTexts(state).map((text, i) => line(text, i === 0 ? 'attention' : 'plain')),
-    // The proof comes early: the Temporal UI leaves out what is far down.
+    // The probe results come early, because the Temporal UI truncates long output.
     [
       ...(state.writes
         ? [line(capitalized(writesText(state.writes)), state.writes.lost > 0 ? 'bad' : 'plain')]
         : []),
       ...state.faults.map((f) => line(`Injected fault: ${f.kind} during ${f.during} at ${f.at}`)),
     ],
-    stages(state),
-    kindOf(state).details?.(state, at) ?? [],
-    withShards(nodes(state), state),
-    approval(state),
-    caller(state),
-    failure(state),
-    gates(state),
+    stageLines(state),
+    kindOf(state).details?.(state, now) ?? [],
+    withShards(nodeTable(state), state),
+    approvalLines(state),
+    rejoinLines(state),
+    failureLines(state),
+    gateLines(state),
     [
       ...state.switchovers.map((h) => line(switchoverText(h, groupsOf(state).length > 1))),
       ...state.switches.map((s) => line(switchText(s))),
     ],
-    leftOver(state),
+    cleanupLines(state),
     [describeUndo(state), undoAcrossStages(state)].flatMap((text) =>
       text === undefined ? [] : [line(text)],
     ),
-    goOn(state),
+    resumeLines(state),
   ];
   return blocks
     .map((block): ViewBlock => ('kind' in block ? block : { kind: 'lines', lines: block }))
@@ -55,7 +55,7 @@ export function viewOf(state: RunState, at: string): ViewBlock[] {
     .filter((block) => (block.kind === 'lines' ? block.lines : block.rows).length > 0);
 }
 
-function head(state: RunState): ViewLine[] {
+function headerLines(state: RunState): ViewLine[] {
   const { run, step } = state;
   const endedAt = endedAtOf(state);
   return [
@@ -71,22 +71,22 @@ function head(state: RunState): ViewLine[] {
   ];
 }
 
-/** Who has paused the run and why, and how it goes on. */
+/** Describes who paused the run and why, and how to resume it. */
 export function pauseTexts(state: RunState): string[] {
   const pauses = pausesOf(state);
   if (pauses.length === 0 || state.status.kind === 'ended') return [];
-  const whose = pauses.map(whosePause).join(' and ');
+  const requesters = pauses.map(whosePause).join(' and ');
   if (state.status.kind === 'paused')
     return [
-      `Paused by ${whose}. ${isPausedBy(state, undefined) ? 'To resume' : 'The run continues when that pause is lifted. To resume only this run now'}:`,
+      `Paused by ${requesters}. ${isPausedBy(state, undefined) ? 'To resume' : 'The run continues when that pause is lifted. To resume only this run now'}:`,
       `  rollgate resume ${clusterOfRun(state)}`,
     ];
   return isGoingBack(state) && !isPausedBy(state, undefined)
-    ? [`The pause requested by ${whose} does not apply during a rollback.`]
-    : [`Pause requested by ${whose}. The run will pause before its next step.`];
+    ? [`The pause requested by ${requesters} does not apply during a rollback.`]
+    : [`Pause requested by ${requesters}. The run will pause before its next step.`];
 }
 
-/** Until when a step waits, and how it begins at once. */
+/** Describes the wait for a maintenance window and how to override it. */
 export function windowTexts(state: RunState): string[] {
   const awaited = windowAwaited(state);
   if (!awaited) return [];
@@ -97,8 +97,8 @@ export function windowTexts(state: RunState): string[] {
   ];
 }
 
-/** Nothing matters more: who waits for what, why, and the way out. */
-function stall(state: RunState): ViewLine[] {
+/** Describes blocked writes, their causes, and how to unblock them. */
+function stallLines(state: RunState): ViewLine[] {
   const stalled = state.stall ?? state.probeStall;
   if (!stalled) return [];
   const { since, what, causes, relief } = stalled;
@@ -108,19 +108,19 @@ function stall(state: RunState): ViewLine[] {
       line(`  ${code}: ${message}`, 'bad'),
       line(`  Fix: ${remedy}`),
     ]),
-    ...(state.status.kind === 'ended' || !state.stall ? [] : waysOut(state, relief)),
+    ...(state.status.kind === 'ended' || !state.stall ? [] : unblockLines(state, relief)),
   ];
 }
 
-function waysOut(state: RunState, relief: Stall['relief']): ViewLine[] {
-  const how = relief
+function unblockLines(state: RunState, relief: Stall['relief']): ViewLine[] {
+  const intro = relief
     ? `To unblock writes immediately (${relief.price})`
     : 'To interrupt the current step and revert it if possible';
   const command = state.direction === 'back' || isPastNoReturn(state) ? 'abort' : 'rollback';
-  return [line(`  ${how}:`), line(`  rollgate ${command} ${clusterOfRun(state)} --reason "..."`)];
+  return [line(`  ${intro}:`), line(`  rollgate ${command} ${clusterOfRun(state)} --reason "..."`)];
 }
 
-/** A stage that has ended need not be the end of its pipeline. */
+/** Distinguishes the outcome of a stage from that of its whole pipeline. */
 function phaseLabel(state: RunState): string {
   if (state.status.kind !== 'ended') return 'Phase';
   return isOver(state) ? 'Outcome' : 'Stage outcome';
@@ -133,8 +133,8 @@ function toneOf(state: RunState): Tone {
   return state.status.kind === 'running' || state.status.kind === 'paused' ? 'busy' : 'attention';
 }
 
-/** Which stage of a pipeline runs, and what clients saw in the ones before it. */
-function stages(state: RunState): ViewLine[] {
+/** Describes the current pipeline stage, and the failures and probe results of earlier stages. */
+function stageLines(state: RunState): ViewLine[] {
   const { pipeline, chapters = [] } = state;
   const text = stageText(state);
   if (!pipeline || text === undefined) return [];
@@ -153,8 +153,8 @@ function stages(state: RunState): ViewLine[] {
   ];
 }
 
-/** How far a node is, in five steps. */
-const progressOf: Readonly<Record<NodeStatus, number>> = {
+/** The number of filled cells in a node's five-cell progress bar. */
+const progressCells: Readonly<Record<NodeStatus, number>> = {
   pending: 0,
   draining: 1,
   drained: 2,
@@ -167,9 +167,9 @@ const progressOf: Readonly<Record<NodeStatus, number>> = {
   failed: 0,
 };
 
-function nodes(state: RunState): ViewBlock {
-  const own = kindOf(state).nodes?.(state);
-  if (own) return own;
+function nodeTable(state: RunState): ViewBlock {
+  const custom = kindOf(state).nodes?.(state);
+  if (custom) return custom;
   const back = state.direction === 'back';
   return {
     kind: 'table',
@@ -185,13 +185,13 @@ function nodes(state: RunState): ViewBlock {
         n.lag === undefined ? '' : String(n.lag),
         n.status === 'failed'
           ? `✗ ${n.reason?.replace(/\n[^]*/, ' …') ?? ''}`.trim()
-          : '■'.repeat(progressOf[n.status]).padEnd(5, '□'),
+          : '■'.repeat(progressCells[n.status]).padEnd(5, '□'),
       ],
     })),
   };
 }
 
-/** Where there are several groups, a table of nodes names that of each, and those of one stand together. */
+/** Adds a shard column to the node table and sorts by it, if there are several replication groups. */
 function withShards(block: ViewBlock, state: RunState): ViewBlock {
   const groups = groupsOf(state);
   if (block.kind !== 'table' || groups.length < 2) return block;
@@ -205,7 +205,7 @@ function withShards(block: ViewBlock, state: RunState): ViewBlock {
   };
 }
 
-/** The command that lets the step that waits begin. */
+/** Returns the command that approves the pending step, or `undefined` if no approval is pending. */
 export function approveCommand(state: RunState): string | undefined {
   const waiting = waitsFor(state);
   if (!waiting) return undefined;
@@ -213,7 +213,7 @@ export function approveCommand(state: RunState): string | undefined {
   return `rollgate approve ${clusterOfRun(state)} --step ${stepName(waiting.step)} --plan-hash ${hash} --reason "..."`;
 }
 
-function approval(state: RunState): ViewLine[] {
+function approvalLines(state: RunState): ViewLine[] {
   const command = approveCommand(state);
   const waiting = waitsFor(state);
   if (!waiting || command === undefined) return [];
@@ -230,17 +230,20 @@ function approval(state: RunState): ViewLine[] {
   ];
 }
 
-/** The command by which the caller of a drained node gives it back. */
+/**
+ * Returns the command that puts the drained node back in service, or `undefined` if the run is not waiting
+ * for one.
+ */
 export function rejoinCommand(state: RunState): string | undefined {
   const node = drainedIn(state);
   return node === undefined ? undefined : `rollgate rejoin ${clusterOfRun(state)} ${node}`;
 }
 
-function caller(state: RunState): ViewLine[] {
+function rejoinLines(state: RunState): ViewLine[] {
   const command = rejoinCommand(state);
   const { status } = state;
   if (status.kind !== 'waiting-for-caller' || command === undefined) return [];
-  const work = workOf(state, status.node);
+  const work = maintenanceText(state, status.node);
   return [
     line(
       `${status.node} has been out of service since ${status.since}. ${work}. When the node is back up, run:`,
@@ -251,23 +254,23 @@ function caller(state: RunState): ViewLine[] {
   ];
 }
 
-/** What its caller is to do with a node that is out of service. */
-function workOf({ nodes: all, direction }: RunState, id: string): string {
-  const node = all.find((n) => n.id === id);
+/** Tells the operator what to do with a node that is out of service. */
+function maintenanceText({ nodes, direction }: RunState, id: string): string {
+  const node = nodes.find((n) => n.id === id);
   if (!node || node.from === node.to) return 'You can now stop the node for maintenance';
   return `Install version ${direction === 'forward' ? node.to : node.from} on the node`;
 }
 
-/** What may be done about a step that has failed, while the run waits for that. */
+/** Lists the operator's options after a failed step, or returns `undefined` if the run needs no decision. */
 export function decisionText(state: RunState): string | undefined {
-  // Where no step has failed the run looks again by itself: a primary is waited for.
+  // A run that is blocked without a failed step is waiting for a primary and retries automatically.
   if (state.status.kind !== 'blocked' || state.status.failure.step === undefined) return undefined;
   const others = state.direction === 'back' || isPastNoReturn(state) ? 'skip|abort' : 'skip|rollback|abort';
   const cluster = clusterOfRun(state);
   return `Waiting for an operator. Run rollgate retry ${cluster} or rollgate ${others} ${cluster}`;
 }
 
-function failure(state: RunState): ViewLine[] {
+function failureLines(state: RunState): ViewLine[] {
   const failed = failedWith(state);
   const { cause } = state;
   const decision = decisionText(state);
@@ -288,15 +291,15 @@ function failure(state: RunState): ViewLine[] {
 
 const shownGates = 6;
 
-/** The gates that do not pass, and beside them the newest that do. */
-function gates(state: RunState): ViewLine[] {
+/** Lists the gates that have not passed, followed by the most recently passed ones. */
+function gateLines(state: RunState): ViewLine[] {
   if (state.status.kind === 'ended') return [];
-  const held = state.gates.filter((g) => g.verdict !== 'pass');
+  const unmet = state.gates.filter((g) => g.verdict !== 'pass');
   const passed = state.gates
     .filter((g) => g.verdict === 'pass')
     .sort((a, b) => Date.parse(a.at) - Date.parse(b.at))
-    .slice(-Math.max(0, shownGates - held.length));
-  return [...held, ...(held.length >= shownGates ? [] : passed)].map((g) =>
+    .slice(-Math.max(0, shownGates - unmet.length));
+  return [...unmet, ...(unmet.length >= shownGates ? [] : passed)].map((g) =>
     line(gateText(g), g.verdict === 'pass' ? 'quiet' : 'attention'),
   );
 }
@@ -314,9 +317,9 @@ const switchoverResults: Readonly<Record<SwitchoverRecord['result'], string>> = 
   failed: 'failed',
 };
 
-function switchoverText(h: SwitchoverRecord, named: boolean): string {
+function switchoverText(h: SwitchoverRecord, showShard: boolean): string {
   const parts = [
-    `Switchover ${h.from} → ${h.to ?? '?'}${named ? ` in shard ${h.group}` : ''}: ${switchoverResults[h.result]}`,
+    `Switchover ${h.from} → ${h.to ?? '?'}${showShard ? ` in shard ${h.group}` : ''}: ${switchoverResults[h.result]}`,
   ];
   if (h.epochBefore !== undefined) parts.push(`epoch ${h.epochBefore} → ${h.epochAfter ?? '?'}`);
   if (h.fencePosition) parts.push(`fenced at ${h.fencePosition.text}`);
@@ -337,15 +340,15 @@ const switchMethods: Readonly<Record<SwitchRecord['how'], string>> = {
   cancel: 'canceling a downgrade',
 };
 
-function switchText({ from, to, how, predicates, clearedAt, at, ...seen }: SwitchRecord): string {
-  const { nodesAtLevel, position } = seen;
-  const stands =
+function switchText({ from, to, how, predicates, clearedAt, at, ...record }: SwitchRecord): string {
+  const { nodesAtLevel, position } = record;
+  const status =
     at !== undefined
       ? `active on all nodes since ${at}${position ? ` (log position ${position.text})` : ''}`
       : clearedAt !== undefined
         ? `preconditions met at ${clearedAt}${nodesAtLevel.length > 0 ? `, active on ${nodesAtLevel.join(', ')}` : ''}`
         : `pending${predicates.length > 0 ? ` (gates passed so far: ${predicates.map((p) => p.name).join(', ')})` : ''}`;
-  return `Version switch ${from} → ${to} (${switchMethods[how]}): ${stands}`;
+  return `Version switch ${from} → ${to} (${switchMethods[how]}): ${status}`;
 }
 
 export function writesText(writes: NonNullable<RunState['writes']>): string {
@@ -354,22 +357,23 @@ export function writesText(writes: NonNullable<RunState['writes']>): string {
     ? `longest write gap ${gap.ms} ms${gap.group === undefined ? '' : ` (shard ${gap.group})`}`
     : 'no write gap';
   const where = lostByGroup(writes.groups);
-  const dark = (writes.unobserved ?? []).reduce((sum, g) => sum + g.ms, 0);
-  return `probe writes: ${writes.acknowledged} acknowledged, ${writes.lost} lost${where === '' ? '' : ` (${where})`}, ${writes.unknown} with unknown outcome, ${longest}${dark > 0 ? `, NOT OBSERVED for ${dark} ms` : ''}`;
+  const unobservedMs = (writes.unobserved ?? []).reduce((sum, g) => sum + g.ms, 0);
+  return `probe writes: ${writes.acknowledged} acknowledged, ${writes.lost} lost${where === '' ? '' : ` (${where})`}, ${writes.unknown} with unknown outcome, ${longest}${unobservedMs > 0 ? `, NOT OBSERVED for ${unobservedMs} ms` : ''}`;
 }
 
-function leftOver(state: RunState): ViewLine[] {
-  const over = state.status.kind === 'ended';
-  const rests = !over && state.restingSince !== undefined;
+/** Lists the active temporary changes (`borrowed`) and the undo actions that failed. */
+function cleanupLines(state: RunState): ViewLine[] {
+  const ended = state.status.kind === 'ended';
+  const isIdle = !ended && state.restingSince !== undefined;
   return [
-    ...(rests
+    ...(isIdle
       ? [
           line(
             `Idle since ${state.restingSince ?? ''}. Until the run continues, the probe is stopped and the hosts' automatic package updates are no longer suspended.`,
           ),
         ]
       : []),
-    ...(!over && state.borrowed.length > 0
+    ...(!ended && state.borrowed.length > 0
       ? [
           line(
             'The run will undo these temporary changes. Undo them manually, as shown in parentheses, only if the run cannot finish.',
@@ -377,13 +381,13 @@ function leftOver(state: RunState): ViewLine[] {
         ]
       : []),
     ...state.borrowed
-      .filter((b) => !rests || b.kind !== 'probe')
+      .filter((b) => !isIdle || b.kind !== 'probe')
       .map((b) =>
         line(
-          over
+          ended
             ? `NOT CLEANED UP: ${describeChange(b.id) ?? b.name}. Manual cleanup: ${b.giveBack}`
             : `- ${describeChange(b.id) ?? b.name} (${b.giveBack})`,
-          over ? 'bad' : 'plain',
+          ended ? 'bad' : 'plain',
         ),
       ),
     ...chaptersOf(state)
@@ -397,8 +401,11 @@ function leftOver(state: RunState): ViewLine[] {
   ];
 }
 
-/** The line is there after the end of a run only if another run goes on from there. */
-function goOn({ status, resumeHint }: RunState): ViewLine[] {
+/**
+ * Shows the command to follow or continue the run. A finished run has one only if a new run can continue its
+ * work.
+ */
+function resumeLines({ status, resumeHint }: RunState): ViewLine[] {
   const isWatch = resumeHint.startsWith('rollgate watch ');
   if (resumeHint === '' || (status.kind === 'ended' && isWatch)) return [];
   return [line(`${isWatch ? 'To follow the run' : 'To continue'}: ${resumeHint}`)];

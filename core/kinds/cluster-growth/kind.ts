@@ -32,7 +32,7 @@ export const clusterGrowth: RunKind<GrowthRunState> = {
       ['version', (n) => n.to],
       ['action', (n) => actionLabels[n.joins ?? 'no']],
     ],
-    isOf: (nodes) => nodes.some((n) => n.joins !== undefined),
+    matches: (nodes) => nodes.some((n) => n.joins !== undefined),
   },
   aim({ direction, spec, status, leftUndone }) {
     if (direction === 'forward') return `cluster growth: ${growthWords(spec.growth)}`;

@@ -31,7 +31,7 @@ export const storageMigration: RunKind<MigrationRunState> = {
       ['cluster', (n) => sideName(n.role)],
       ['version', (n) => (n.from === '' ? 'unknown' : n.from)],
     ],
-    isOf: (nodes) => nodes.some((n) => n.role === 'destination'),
+    matches: (nodes) => nodes.some((n) => n.role === 'destination'),
   },
   aim({ direction, spec, migration }) {
     const { source, destination } = spec.migration;
@@ -52,7 +52,7 @@ export const storageMigration: RunKind<MigrationRunState> = {
     const [current, text] = [underWay(state.migration), progressText(state, now)];
     if (!current || text === undefined) return undefined;
     const { done, ranges } = current.progress;
-    return { part: `${current.what} ${Math.floor((10 * done) / ranges)}`, text };
+    return { part: `${current.label} ${Math.floor((10 * done) / ranges)}`, text };
   },
   acceptedLoss,
   stage: {

@@ -41,7 +41,7 @@ export function progressText(
     return `Base backup: ${formatBytes(backups.bytes)} of ${formatBytes(backups.totalBytes)} copied`;
   const current = underWay(state.migration);
   if (!current) return undefined;
-  const { what: label, progress, then } = current;
+  const { label, progress, nextWork: then } = current;
   const { rows, bytes, done, ranges, totalBytes } = progress;
   const amounts = [
     `${done} of ${counted(ranges, 'chunk')}`,
@@ -58,12 +58,12 @@ export function progressText(
   ].join('; ');
 }
 
-/** A running copy or validation. `what` is its display name. */
+/** A running copy or validation. */
 interface ActiveOperation {
-  readonly what: string;
+  readonly label: string;
   readonly progress: Progress;
   /** A description of the work that follows the last chunk. */
-  readonly then: string;
+  readonly nextWork: string;
 }
 
 /** Returns the running copy or validation, or `undefined` if there is none. */
@@ -74,17 +74,17 @@ export function underWay(migration: MigrationState): ActiveOperation | undefined
     // If the export was repeated, measure from the start of the new copy.
     const startedAt = Date.parse(copy.startedAt) < Date.parse(entered) ? entered : copy.startedAt;
     return {
-      what: 'Copy',
+      label: 'Copy',
       progress: { ...copy, startedAt },
-      then: 'building indexes and constraints',
+      nextWork: 'building indexes and constraints',
     };
   }
   const current = comparison && Date.parse(comparison.startedAt) >= Date.parse(entered);
   if (!current || comparison.endedAt !== undefined) return undefined;
   return {
-    what: `Validation ${comparison.cut}`,
+    label: `Validation ${comparison.cut}`,
     progress: comparison,
-    then: 'checking for mismatched rows',
+    nextWork: 'checking for mismatched rows',
   };
 }
 

@@ -46,7 +46,7 @@ export const storageChange: RunKind<StorageRunState> = {
       ['version', (n) => n.from],
       ['current storage', (n) => n.storage ?? ''],
     ],
-    isOf: (nodes) => nodes.some((n) => n.storage !== undefined),
+    matches: (nodes) => nodes.some((n) => n.storage !== undefined),
   },
   aim: ({ direction, spec }) =>
     direction === 'forward'

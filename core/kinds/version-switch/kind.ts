@@ -29,7 +29,7 @@ export const versionSwitch: RunKind<SwitchRunState> = {
       ['version', (n) => n.from],
       ['feature level', (n) => n.level ?? 'unknown'],
     ],
-    isOf: (nodes) => nodes.some((n) => n.level !== undefined),
+    matches: (nodes) => nodes.some((n) => n.level !== undefined),
   },
   aim: ({ direction, spec, plan }) =>
     direction === 'forward'

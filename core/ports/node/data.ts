@@ -46,23 +46,29 @@ export interface DataDirectoryFacts {
 }
 
 /**
- * What a data directory is on the way from a standalone to a member (R-FORM 2). `standalone`: no mode file lies
- * beside it. One that is `preparing` must not be started as a standalone.
+ * The progress of a data directory toward cluster membership. It is `standalone` if there is no mode file,
+ * `preparing` while its data is being built, `seeded` when the data is in place, and `cluster` once the node
+ * is a member. A node must not be started as a standalone server while it is `preparing`. See R-FORM 2 in
+ * test/RULES.md.
  */
 export type DataMode = 'standalone' | 'preparing' | 'seeded' | 'cluster';
 
+/** The contents of the mode file, `<data directory>.rollgate-mode.json`. */
 export interface ModeRecord {
   readonly mode: DataMode;
   /** The last milestone reached, e.g. `snapshot-saved`. */
   readonly checkpoint: string;
-  /** The run that wrote it. */
+  /** The run that wrote the record. */
   readonly runId: string;
-  /** ISO 8601. */
+  /** The time of the write, in ISO 8601 format. */
   readonly at: string;
-  /** The command that goes on from here. */
+  /** The command that resumes the operation. */
   readonly resumeHint: string;
-  /** Whether the standalone ran when it became `preparing`: a rollback, of whichever run, leaves it so. */
+  /**
+   * Whether the standalone node was running before it entered `preparing`. A rollback by any run restores
+   * that state.
+   */
   readonly wasRunning?: boolean;
-  /** Of a node that is made anew: where its former data is. */
+  /** The location of a rebuilt node's previous data. */
   readonly kept?: string;
 }

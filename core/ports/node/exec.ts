@@ -17,16 +17,16 @@ export interface ToolResult {
   readonly stderr: string;
 }
 
-/** One program that runs to its end on the node's host. Argument vectors only, never a shell. */
+/** A command to run on the node's host. The arguments are not interpreted by a shell. */
 export interface ToolRun {
-  /** Directory of an artifact; empty: `executable` is a path of the host itself. */
+  /** The installation directory, or an empty string if `executable` is a path on the host. */
   readonly artifact: string;
-  /** Relative to it, e.g. `etcdutl`. */
+  /** The path of the binary relative to `artifact`, such as `etcdutl`. */
   readonly executable: string;
   readonly args: readonly string[];
   readonly timeoutMs: number;
-  /** On its standard input; default: nothing. */
+  /** The data for standard input. The default is none. */
   readonly input?: string;
-  /** Beside the usual environment of the user. */
+  /** Variables to add to the user's environment. */
   readonly env?: Readonly<Record<string, string>>;
 }

@@ -15,7 +15,7 @@ export interface NodeFiles {
    * if no file matches.
    */
   readHead(
-    of: { readonly directory: string; readonly suffix: string; readonly bytes: number },
+    query: { readonly directory: string; readonly suffix: string; readonly bytes: number },
     ctx: EffectContext,
   ): Promise<Buffer | undefined>;
   /**

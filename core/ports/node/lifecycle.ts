@@ -58,28 +58,32 @@ export interface NodeLifecycle {
   ): Promise<readonly Obstacle[]>;
 }
 
-/** How the process of a node is run: pure data from the system. Argument vectors only, never a shell. */
+/** Describes how to run a node's server process. The arguments are not interpreted by a shell. */
 export interface LaunchSpec {
-  /** Relative to the installed artifact, e.g. `bin/postgres`. */
+  /** The path of the binary relative to the installation directory, such as `bin/postgres`. */
   readonly executable: string;
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string>>;
-  /** With these it prints its version and ends, so that it can be tried. Absent: there are none. */
+  /** The arguments that make the binary print its version and exit, which is used to test that it runs. */
   readonly versionArgs?: readonly string[];
-  /** Signal that stops the process cleanly. */
+  /** The signal that requests a clean shutdown. */
   readonly stopSignal: 'SIGINT' | 'SIGTERM' | 'SIGQUIT';
   /**
-   * A file below the data directory whose first line is the pid, written by the program itself
-   * (PostgreSQL: `postmaster.pid`). Lets a process that others started be adopted.
+   * A file in the data directory whose first line is the server's process ID, such as `postmaster.pid`. It
+   * lets rollgate manage a process that it did not start.
    */
   readonly pidFile?: string;
-  /** Text that `pidFile` has once the program takes clients: its start is not watched any longer then. */
+  /**
+   * Text that appears in `pidFile` once the server accepts clients. The host stops monitoring the startup at
+   * that point.
+   */
   readonly readyMark?: string;
-  /** A file below the data directory that the program writes anew whenever it is started, by whomever. */
+  /** A file in the data directory that the server rewrites at every start, which reveals external starts. */
   readonly startFile?: string;
   /**
-   * The service runs a program that starts and stops this one as it sees fit, such as Patroni. `active`: the node is stopped
-   * and started by it. `idle`: it leaves the node alone now, and goes on; a signal to the process is all there is.
+   * Set if the service runs a supervisor, such as Patroni. If it is `active`, the node is started and stopped
+   * through the supervisor. If it is `idle`, the supervisor keeps running without intervening, and the host
+   * only signals the server process.
    */
   readonly supervisor?: 'active' | 'idle';
 }
@@ -89,24 +93,24 @@ export type HostStatus =
       readonly kind: 'running';
       readonly pid: number;
       readonly startedAt: string;
-      /** As installed, where the host can tell it at no cost. */
+      /** The installed version, if the host can report it without additional work. */
       readonly version?: string | undefined;
     }
   | {
       readonly kind: 'stopped';
       readonly version?: string | undefined;
-      /** Rollgate has stopped it, and not started it since. */
+      /** Whether rollgate stopped the node and it has not been started since. */
       readonly ours: boolean;
     }
   | { readonly kind: 'unknown'; readonly reason: string };
 
-/** What the service of a node gives its program when it starts it again. */
+/** The command and environment that a node's service will use at its next start. */
 export interface NextStart {
-  /** The program and its arguments; a word that holds spaces is not told from several. */
+  /** The executable and its arguments. An argument that contains spaces may appear as several arguments. */
   readonly command: readonly string[];
   readonly env: Readonly<Record<string, string>>;
-  /** Files with more of its environment, which may not be read; without `changedAt` it is not seen when they were changed. */
+  /** Environment files that rollgate has no permission to read, with their modification times if known. */
   readonly unread: readonly { readonly path: string; readonly changedAt?: string }[];
-  /** It is started whenever its machine is. */
+  /** Set if the service starts at boot. */
   readonly isAtBoot?: true;
 }

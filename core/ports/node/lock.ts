@@ -23,7 +23,7 @@ export interface NodeLock {
    * @param options.lockOnly If `true`, the method takes the lock without stopping the host's timers for
    * automatic package updates.
    * @throws `DATA_HELD` if another run holds the lock and this run is not allowed to take it over. Use the
-   * `isAnothers` function to test for this conflict.
+   * `isLockConflict` function to test for this conflict.
    */
   acquire(holder: Holder, ctx: EffectContext, options?: { readonly lockOnly?: true }): Promise<void>;
   /** Releases the run's lock on the node's data directory. This method is idempotent. */
@@ -35,46 +35,52 @@ export interface NodeLock {
   releaseTimers?(runId: string, ctx: EffectContext): Promise<void>;
 }
 
-/** The run that works on the data of a node, whatever name its cluster file gives to the cluster. */
+/**
+ * The run that holds the lock on a node's data directory. The lock also excludes runs that use another
+ * cluster name for the same data.
+ */
 export interface Holder {
   readonly cluster: string;
-  /** Which Temporal runs it: another one does not know whether it goes on. */
+  /**
+   * Identifies the Temporal server and namespace. Only that server can tell whether the run is still active.
+   */
   readonly temporal: string;
   readonly runId: string;
   /** The Temporal workflow ID of the run. Absent in locks of 0.1.0 and of `rollgate adapter test`. */
   readonly workflowId?: string | undefined;
   /** The run whose lock this one takes over, after it was found to have ended. */
   readonly replaces?: string | undefined;
-  /** ISO 8601. */
+  /** The time at which the lock was acquired, in ISO 8601 format. */
   readonly since: string;
 }
 
 /**
- * Whether `wanted` must leave the lock `found` in place. A run with a workflow ID takes over only the lock that it
- * names in `replaces`, because another run may have locked the node since that lock was checked.
+ * Whether the `current` lock prevents the `requested` one. A run with a workflow ID takes over only the lock
+ * that it names in `replaces`, because another run may have locked the node since that lock was checked.
  */
 export const isAnothers = (
-  found: Holder,
-  wanted: Omit<Holder, 'runId' | 'since'> & { readonly runId?: string },
+  current: Holder,
+  requested: Omit<Holder, 'runId' | 'since'> & { readonly runId?: string },
 ): boolean =>
-  found.cluster !== wanted.cluster ||
-  found.temporal !== wanted.temporal ||
-  (wanted.workflowId !== undefined && ![wanted.runId, wanted.replaces].includes(found.runId));
+  current.cluster !== requested.cluster ||
+  current.temporal !== requested.temporal ||
+  (requested.workflowId !== undefined && ![requested.runId, requested.replaces].includes(current.runId));
 
+/** Returns the error message and remedy for a lock conflict. */
 export const describeHolder = (
   node: NodeId,
   { cluster, temporal, runId, workflowId, since }: Holder,
-  own: Pick<Holder, 'cluster'> & { readonly temporal?: string },
+  requester: Pick<Holder, 'cluster'> & { readonly temporal?: string },
 ): { readonly message: string; readonly remedy: string } => {
   const message = `the data directory of ${node} has been locked since ${since} by run ${runId} of cluster ${cluster}`;
-  if (cluster === own.cluster && temporal === own.temporal) {
+  if (cluster === requester.cluster && temporal === requester.temporal) {
     return {
       message: workflowId === undefined ? message : `${message} (workflow ${workflowId})`,
       remedy:
         'Only one run can be active on a cluster. Wait for the other workflow to finish or cancel it, then start a new run.',
     };
   }
-  return cluster === own.cluster
+  return cluster === requester.cluster
     ? {
         message: `${message}, which uses a different Temporal server or namespace`,
         remedy:

@@ -8,18 +8,21 @@ export interface NodeNetwork {
    * @throws An `Error` if it is unknown whether the network routes were changed. Even then, any change to the
    * routes is reverted automatically.
    */
-  enableQuickack(wanted: Quickening, ctx: EffectContext): Promise<Quickened>;
+  enableQuickack(request: Quickening, ctx: EffectContext): Promise<Quickened>;
 }
 
-/** That a machine acknowledges at once what it receives from others, for a while. */
+/** A request to disable delayed TCP acknowledgments temporarily. */
 export interface Quickening {
-  /** Only where a program of this name runs. */
+  /** The routes are changed only if a process with this executable name runs on the host. */
   readonly program: string;
-  /** Names or addresses. */
+  /** The host names or IP addresses of the peers. */
   readonly peers: readonly string[];
-  /** After so long the machine by itself is as before. */
+  /** The time after which the host restores the routes automatically. */
   readonly forMs: number;
 }
 
-/** `not-needed`: the program does not run there, the routes are so already, or they are none that we change. */
+/**
+ * `borrowed` means that the routes were changed temporarily. `not-needed` means that the process is not
+ * running, the routes already use `quickack`, or they are of a type that rollgate does not change.
+ */
 export type Quickened = 'borrowed' | 'not-needed' | 'not-permitted';

@@ -43,14 +43,15 @@ export interface NodeSoftware {
   ): Promise<void>;
 }
 
-/** What a host found where an artifact should be. */
+/** Whether the installation files (the artifact) of a version are available on a node's host. */
 export interface ArtifactReport {
   readonly node: NodeId;
   readonly version: string;
   readonly state:
     /**
-     * `packages`: what the machine offers where the cluster file declares none; `path`: where it has the version, or is to keep it.
-     * `fetch`: the run fetches it there first.
+     * The version is available. `packages` lists the packages that the host offers if the cluster file
+     * declares none, `path` is the existing or future installation directory, and `fetch` means that the run
+     * must download it first.
      */
     | {
         readonly kind: 'ok';
@@ -60,10 +61,16 @@ export interface ArtifactReport {
         readonly fetch?: true;
       }
     | { readonly kind: 'absent'; readonly path: string }
-    /** There is no directory, and what installs one cannot do it now. `remedy` has no full stop. */
+    /**
+     * The version is not on the host and cannot currently be installed. `seen` is the reason, and `remedy`
+     * has no final period.
+     */
     | { readonly kind: 'missing'; readonly seen: string; readonly remedy: string }
     | { readonly kind: 'differs'; readonly expected: string; readonly actual: string }
-    /** `remedy`, which has no full stop: what the machine offers, where it was asked. */
+    /**
+     * The cluster file does not list the version. `remedy`, without a final period, suggests what the host
+     * offers.
+     */
     | { readonly kind: 'undeclared'; readonly remedy?: string }
     | { readonly kind: 'unknown'; readonly reason: string };
 }

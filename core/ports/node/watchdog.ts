@@ -9,7 +9,7 @@ export interface NodeWatchdog {
    * @returns `false` if the watchdog's action is currently running.
    * @throws `HOST_UNKNOWN`.
    */
-  arm(errand: Errand, ctx: EffectContext): Promise<boolean>;
+  arm(watchdog: Errand, ctx: EffectContext): Promise<boolean>;
   /**
    * Cancels a watchdog if it has not fired yet. This method is idempotent.
    *
@@ -19,15 +19,18 @@ export interface NodeWatchdog {
 }
 
 /**
- * What a machine does by itself when nobody has called it off in time: our processes, their host and the network between
- * may all be gone by then.
+ * A script that the host runs unless it is canceled in time. It runs even if all workers or the network have
+ * failed.
  */
 export interface Errand {
-  /** Letters, digits, dots and dashes; there is one errand of a name for each user of a machine. */
+  /** A name of letters, digits, dots and hyphens that is unique per host and operating system user. */
   readonly name: string;
-  /** From now on, by the machine's own clock. */
+  /** The delay until the script runs, measured on the host. */
   readonly afterMs: number;
-  /** For a POSIX shell; `$1`, `$2` ... are `args`. It runs once, and may take its time. */
+  /**
+   * A POSIX shell script that receives `args` as its positional parameters. It runs once and may take a long
+   * time.
+   */
   readonly script: string;
   readonly args: readonly string[];
 }
