@@ -47,11 +47,11 @@ export interface Joining extends GrowthOptions, Pick<GrowthProspect, 'before'> {
 }
 
 /**
- * Adds one node by calling `retire`, `fill`, `start` and `admit` in order. These methods receive a `cluster`
- * that contains the members and the one joining node. Each is idempotent, may take time proportional to the
- * data size, and must stop promptly when canceled. The caller maintains the node's `DataMode`, which is
- * `preparing` during `retire` and `fill`, and `seeded` during `start` and `admit`. See R-FORM 5 in
- * test/RULES.md.
+ * Adds one node by calling `fill`, `start` and `admit` in order. A rebuild or rollback also calls `retire`.
+ * These methods receive a `cluster` that contains the members and the one joining node. Each is idempotent,
+ * may take time proportional to the data size, and must stop promptly when canceled. The caller maintains the
+ * node's `DataMode`, which is `preparing` during `retire` and `fill`, and `seeded` during `start` and
+ * `admit`. See R-FORM 5 in test/RULES.md.
  */
 export interface GrowthFacet {
   /**
