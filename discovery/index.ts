@@ -8,6 +8,11 @@ import type { Reach } from '../shell/settings.js';
 import { discoverMajor, discoverSystem, type NewMachine, passwordIn } from './systems.js';
 import { createSecretResolver } from '../registry/secrets.js';
 
+/*
+ * Implements `rollgate discover`. The system's adapter reports the nodes of a running cluster. Each node's
+ * host is then inspected for its service, packages and proxies, and the results form a cluster configuration.
+ */
+
 /** Options for {@link discoverCluster} and {@link discoverUpgrade}. */
 export interface DiscoverOptions {
   /** The address of any node: a PostgreSQL URI or libpq connection string, a Patroni REST URL, or an etcd client URL. */
@@ -66,7 +71,7 @@ const hostPart = (address: string): string => address.slice(0, address.lastIndex
  * ```
  */
 export async function discoverCluster(options: DiscoverOptions): Promise<Discovered> {
-  return onItsMachines(await findCluster(options), options);
+  return inspectHosts(await findCluster(options), options);
 }
 
 /** The configuration of a PostgreSQL major upgrade, as returned by {@link discoverUpgrade}. */
@@ -91,58 +96,59 @@ export async function discoverUpgrade(
   options: Omit<DiscoverOptions, 'to'> & { readonly major: number; readonly machines: readonly NewMachine[] },
 ): Promise<DiscoveredUpgrade> {
   const { url, major } = options;
-  const found = await discoverMajor(await findCluster(options), options, secretsOf(url));
-  const source = await onItsMachines(found.source, options);
-  // A name has at most 63 characters.
-  const named = (end: string): string => `${source.name.slice(0, 63 - end.length)}${end}`;
-  const [name, second] = [named(`-to-${major}`), named(`-${major}`)];
-  const sides = { source: source.name, destination: second };
-  if (found.from === 'rows') {
-    const destination = await onItsMachines(
-      { ...found.destination, name: second },
-      { ...options, name: second },
+  const upgrade = await discoverMajor(await findCluster(options), options, secretsOf(url));
+  const source = await inspectHosts(upgrade.source, options);
+  // Document names are limited to 63 characters.
+  const withSuffix = (suffix: string): string => `${source.name.slice(0, 63 - suffix.length)}${suffix}`;
+  const [name, targetName] = [withSuffix(`-to-${major}`), withSuffix(`-${major}`)];
+  const clusters = { source: source.name, destination: targetName };
+  if (upgrade.from === 'rows') {
+    const destination = await inspectHosts(
+      { ...upgrade.destination, name: targetName },
+      { ...options, name: targetName },
     );
     return {
       name,
       source,
-      destination: withTwinsNamed(destination, source),
-      spec: sides,
-      decide: found.decide,
+      destination: flagDuplicateIds(destination, source),
+      spec: clusters,
+      decide: upgrade.decide,
     };
   }
-  const like = Math.max(
+  const templateIndex = Math.max(
     0,
-    found.source.nodes.findIndex((node) => node.version !== undefined),
+    upgrade.source.nodes.findIndex((node) => node.version !== undefined),
   );
-  const model = source.spec.nodes[like];
-  const from = parseInt(found.source.nodes[like]?.version ?? '', 10);
-  const { system, settings, nodes } = found.destination;
-  const hostAt = (address: string) => hostForMajor(model?.host ?? {}, reachOf(address, options), from, major);
+  const template = source.spec.nodes[templateIndex];
+  const sourceMajor = parseInt(upgrade.source.nodes[templateIndex]?.version ?? '', 10);
+  const { system, settings, nodes } = upgrade.destination;
+  const targetHost = (address: string) =>
+    hostForMajor(template?.host ?? {}, connectionTo(address, options), sourceMajor, major);
   return {
     name,
     source,
     destination: {
-      name: second,
+      name: targetName,
       spec: {
         system,
         settings,
-        nodes: nodes.map(({ id, address }) => ({ id, address, host: hostAt(address) })),
+        nodes: nodes.map(({ id, address }) => ({ id, address, host: targetHost(address) })),
         artifacts: {},
       },
       decide: nodes.map((node) => node.decide),
       between: { clients: [], routers: [] },
     },
-    // A replica of terabytes does not catch up within the usual minutes.
-    spec: { ...sides, copy: { from: 'standby' }, timeouts: { gate: '2h' } },
+    // A replica with terabytes of data cannot catch up within the default gate timeout.
+    spec: { ...clusters, copy: { from: 'standby' }, timeouts: { gate: '2h' } },
     decide: [
-      `No PostgreSQL ${major} server responded on the target hosts, so rollgate will create cluster ${second} there. The service, package and dataDir settings were copied from ${model?.id ?? source.name}, with ${from} replaced by ${major}. Correct them if necessary. On each target host, both PostgreSQL versions must be installed, the service must be stopped, and there must be no existing data.`,
-      ...found.decide,
+      `No PostgreSQL ${major} server responded on the target hosts, so rollgate will create cluster ${targetName} there. The service, package and dataDir settings were copied from ${template?.id ?? source.name}, with ${sourceMajor} replaced by ${major}. Correct them if necessary. On each target host, both PostgreSQL versions must be installed, the service must be stopped, and there must be no existing data.`,
+      ...upgrade.decide,
     ],
   };
 }
 
-/** Two clusters that were set up in the same way may well call their nodes the same. */
-function withTwinsNamed(destination: Discovered, source: Discovered): Discovered {
+/** Adds a review item for each target node that has the same ID as a source node. */
+function flagDuplicateIds(destination: Discovered, source: Discovered): Discovered {
   const decide = destination.spec.nodes.map(({ id }, i) => [
     ...(destination.decide[i] ?? []),
     ...(source.spec.nodes.some((node) => node.id === id)
@@ -154,7 +160,7 @@ function withTwinsNamed(destination: Discovered, source: Discovered): Discovered
   return { ...destination, decide };
 }
 
-function reachOf(address: string, { login, sshConfig: config }: DiscoverOptions): Reach {
+function connectionTo(address: string, { login, sshConfig: config }: DiscoverOptions): Reach {
   const host = hostPart(address);
   if (loopback.includes(host)) return { kind: 'local' };
   const destination = login === undefined ? host : `${login}@${host}`;
@@ -170,10 +176,11 @@ const contextOf = ({ signal }: DiscoverOptions): EffectContext => ({
 function findCluster(options: DiscoverOptions): Promise<FoundCluster> {
   const { url, tls } = options;
   const findOwnAddress: FindOwnAddress = (address, via) =>
-    ownAddressOn(reachOf(via, options), address, contextOf(options));
+    ownAddressOn(connectionTo(via, options), address, contextOf(options));
   return discoverSystem({ url, tls, secrets: secretsOf(url), findOwnAddress });
 }
 
+/** Returns a resolver in which the password from the URL, if any, overrides the environment. */
 function secretsOf(url: URL | string): SecretResolver {
   const password = passwordIn(url);
   return createSecretResolver({
@@ -182,34 +189,35 @@ function secretsOf(url: URL | string): SecretResolver {
   });
 }
 
-async function onItsMachines(found: FoundCluster, options: DiscoverOptions): Promise<Discovered> {
+/** Completes the configuration with each node's host settings. A failed inspection becomes a review item. */
+async function inspectHosts(cluster: FoundCluster, options: DiscoverOptions): Promise<Discovered> {
   const { signal } = options;
   const ctx = contextOf(options);
   const artifacts: Record<string, ArtifactSpec> = {};
   const nodes = [];
   const decide: string[][] = [];
-  const beside: Awaited<ReturnType<typeof routersBeside>>[number][] = [];
-  for (const node of found.nodes) {
-    const at = reachOf(node.address, options);
-    const look = async (): Promise<FoundHost> => {
-      const seen = await lookAtMachine(at, { ...node, to: options.to }, ctx);
-      beside.push(...(await routersBeside(at, node.id, ctx)));
-      return seen;
+  const proxies: Awaited<ReturnType<typeof routersBeside>>[number][] = [];
+  for (const node of cluster.nodes) {
+    const connection = connectionTo(node.address, options);
+    const inspect = async (): Promise<FoundHost> => {
+      const inspection = await lookAtMachine(connection, { ...node, to: options.to }, ctx);
+      proxies.push(...(await routersBeside(connection, node.id, ctx)));
+      return inspection;
     };
-    const seen = await look().catch((error: unknown): FoundHost => {
+    const inspection = await inspect().catch((error: unknown): FoundHost => {
       signal.throwIfAborted();
 
       return {
-        host: { kind: 'installed', machine: at, dataDir: node.process.dataDir },
+        host: { kind: 'installed', machine: connection, dataDir: node.process.dataDir },
         artifacts: {},
         decide: [`Could not inspect the host of this node: ${messageOf(error)}`],
       };
     });
-    nodes.push({ id: node.id, address: node.address, host: seen.host });
-    decide.push([...node.decide, ...seen.decide]);
-    for (const [version, artifact] of Object.entries(seen.artifacts)) {
-      const former = artifacts[version];
-      if (former !== undefined && JSON.stringify(former) !== JSON.stringify(artifact)) {
+    nodes.push({ id: node.id, address: node.address, host: inspection.host });
+    decide.push([...node.decide, ...inspection.decide]);
+    for (const [version, artifact] of Object.entries(inspection.artifacts)) {
+      const previous = artifacts[version];
+      if (previous !== undefined && JSON.stringify(previous) !== JSON.stringify(artifact)) {
         decide
           .at(-1)
           ?.push(
@@ -219,16 +227,16 @@ async function onItsMachines(found: FoundCluster, options: DiscoverOptions): Pro
       artifacts[version] ??= artifact;
     }
   }
-  const hosts = [...loopback, ...found.nodes.map(({ address }) => hostPart(address))];
-  const clients = new Set(found.nodes.flatMap((node) => node.clients ?? []));
+  const hosts = [...loopback, ...cluster.nodes.map(({ address }) => hostPart(address))];
+  const clients = new Set(cluster.nodes.flatMap((node) => node.clients ?? []));
   return {
-    name: options.name ?? found.name,
-    spec: { system: found.system, settings: found.settings, nodes, artifacts },
+    name: options.name ?? cluster.name,
+    spec: { system: cluster.system, settings: cluster.settings, nodes, artifacts },
     decide,
     between: {
       clients: [...clients].filter((client) => !hosts.includes(client)),
-      routers: beside.map(({ router }) => router),
-      ...(beside.some(({ isRead }) => !isRead) && { isGuess: true as const }),
+      routers: proxies.map(({ router }) => router),
+      ...(proxies.some(({ isRead }) => !isRead) && { isGuess: true as const }),
     },
   };
 }

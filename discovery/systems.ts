@@ -7,21 +7,25 @@ import { connectionIn, discoverPostgres } from '../systems/postgres/discover.js'
 export { discoverMajor, type NewMachine } from '../systems/postgres/discover-major.js';
 
 interface DiscoverOptions {
-  /** For PostgreSQL also a connection string as libpq takes it. */
+  /** The address of any node. A string is a libpq connection string. */
   readonly url: URL | string;
-  /** Files on this host. */
+  /** Paths on the local host. */
   readonly tls: { readonly ca?: string; readonly cert?: string; readonly key?: string };
   readonly secrets: SecretResolver;
   readonly findOwnAddress?: FindOwnAddress;
 }
 
-/** Of whoever asks, where the address has it. */
+/** Returns the password in a URL or connection string, or an empty string if it has none. */
 export const passwordIn = (address: URL | string): string =>
   typeof address === 'string'
     ? (connectionIn(address).get('password') ?? '')
     : decodeURIComponent(address.password);
 
-/** Ask one node for its cluster. Changes nothing. @throws USAGE for an address of no system that can tell it */
+/**
+ * Detects the system from the address of one node, and queries that node for the cluster's members and
+ * settings. This function is read-only.
+ * @throws USAGE if the URL scheme is not supported.
+ */
 export async function discoverSystem({
   url,
   tls,

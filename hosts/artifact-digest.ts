@@ -5,44 +5,46 @@ import { join } from 'node:path';
 import { ifExists } from '../util/errors.js';
 import { isWithin } from './paths.js';
 
+/*
+ * Computes the digest of an installation directory (an artifact). `rollgate digest` prints it, and hosts
+ * compare it with `sha256` in the cluster file before they install a version.
+ */
+
 type EntryKind = 'directory' | 'file' | 'executable' | 'link';
 
 interface Entry {
-  /** Relative to the artifact, with `/`. */
+  /** The path relative to the installation directory, separated by `/`. */
   readonly path: string;
   readonly kind: EntryKind;
 }
 
-/** With what counts of it: the SHA-256 of a file, the target of a link. */
+/** An entry whose `content` is the SHA-256 of a file, the target of a link, or empty for a directory. */
 export interface DigestedEntry extends Entry {
   readonly content: string;
 }
 
-/** Enough to hide the latency of small files without opening hundreds at once. */
-const filesAtOnce = 8;
-const largestRead = 512 * 1024;
+/** This concurrency hides the latency of small files without opening hundreds of them. */
+const concurrency = 8;
+const maxReadBytes = 512 * 1024;
 
 /**
- * SHA-256 of a directory as 64 hexadecimal digits: over every entry below it, sorted by the bytes of its relative
- * path, with its type, whether it can be executed, the content of files and the target of symbolic links. Owner,
- * other permission bits and times do not count, so that a copy has the digest of the original.
- *
- * A link that leaves the directory counts with the content of the file it leads to, because that file would be
- * executed as well.
- *
- * @param onProgress called after each file, e.g. to heartbeat
- * @throws Error (`ENOENT`, `ENOTDIR`) when there is no such directory; TypeError for what cannot be digested: a
- *   device, a socket, a link to a directory outside
+ * Returns the hexadecimal SHA-256 of a directory tree. It covers each entry's relative path, type, executable
+ * bit, and content or link target. Owners, other permissions and timestamps are excluded, so a copy has the
+ * same digest. For a link that leaves the directory, the target's content is included, because it could be
+ * executed.
+ * @param onProgress Called after each entry, for example to send a heartbeat.
+ * @throws Error (`ENOENT`, `ENOTDIR`) if the directory does not exist.
+ * @throws TypeError for a device, a socket or a link to an outside directory.
  */
 export async function digestDirectory(path: string, onProgress?: () => void): Promise<string> {
   const root = await realpath(path);
-  const entries = await list(root, '');
+  const entries = await listTree(root, '');
   const contents = new Array<string>(entries.length);
   const queue = entries.entries();
   await Promise.all(
-    Array.from({ length: filesAtOnce }, async () => {
+    Array.from({ length: concurrency }, async () => {
       for (const [index, entry] of queue) {
-        contents[index] = await contentOf(root, entry);
+        contents[index] = await digestContent(root, entry);
         onProgress?.();
       }
     }),
@@ -54,29 +56,29 @@ export async function digestDirectory(path: string, onProgress?: () => void): Pr
 export const sha256Hex = (content: string | Buffer): string =>
   createHash('sha256').update(content).digest('hex');
 
-/** The same from what was read elsewhere. */
+/** Computes the digest from a listing, which may come from a remote host. Paths are sorted bytewise. */
 export function digestOf(entries: readonly DigestedEntry[]): string {
   const hash = createHash('sha256');
   const sorted = [...entries].sort((a, b) => Buffer.compare(Buffer.from(a.path), Buffer.from(b.path)));
-  // NUL cannot occur in a path, so no two listings can read the same.
+  // Paths cannot contain NUL, so the encoding is unambiguous.
   for (const { kind, path, content } of sorted) hash.update(`${kind}\0${path}\0${content}\0`);
   return hash.digest('hex');
 }
 
 /**
- * Of everything below a directory: which file it is, its size, and when it was changed last. Equal fingerprints
- * mean that nothing was changed in between, as far as the file system shows: the time of a change cannot be set.
+ * Hashes the inode, mode, size and timestamps of every entry, to detect changes without reading any content.
+ * The hash includes `ctime`, which cannot be set back.
  */
 export async function fingerprintDirectory(path: string): Promise<string> {
   const root = await realpath(path);
-  const entries = await list(root, '');
+  const entries = await listTree(root, '');
   const facts = await Promise.all(
-    entries.map(async ({ path: at, kind, stats }) => {
-      const own = identityOf(stats);
-      if (kind !== 'link') return `${at}\0${own}`;
-      const leadsTo = await ifExists(realpath(join(root, at)));
-      const target = leadsTo === undefined ? '' : identityOf(await stat(leadsTo, { bigint: true }));
-      return `${at}\0${own}\0${target}`;
+    entries.map(async ({ path: entryPath, kind, stats }) => {
+      const identity = identityOf(stats);
+      if (kind !== 'link') return `${entryPath}\0${identity}`;
+      const resolved = await ifExists(realpath(join(root, entryPath)));
+      const target = resolved === undefined ? '' : identityOf(await stat(resolved, { bigint: true }));
+      return `${entryPath}\0${identity}\0${target}`;
     }),
   );
   return sha256Hex(facts.sort().join('\0'));
@@ -84,25 +86,25 @@ export async function fingerprintDirectory(path: string): Promise<string> {
 
 const identityOf = (s: BigIntStats): string => [s.dev, s.ino, s.mode, s.size, s.mtimeNs, s.ctimeNs].join(':');
 
-interface Found extends Entry {
-  /** Of a link its own. */
+interface StatEntry extends Entry {
+  /** The result of `lstat`, which does not follow links. */
   readonly stats: BigIntStats;
 }
 
-/** Side by side: one after the other, a thousand files wait longer for their turns than for the disk. */
-async function list(root: string, below: string): Promise<Found[]> {
-  const found = (await readdir(join(root, below))).map(async (name): Promise<Found[]> => {
-    const path = below === '' ? name : `${below}/${name}`;
+/** Lists a tree concurrently, because sequential calls would spend more time on scheduling than on I/O. */
+async function listTree(root: string, subdirectory: string): Promise<StatEntry[]> {
+  const entries = (await readdir(join(root, subdirectory))).map(async (name): Promise<StatEntry[]> => {
+    const path = subdirectory === '' ? name : `${subdirectory}/${name}`;
     const stats = await lstat(join(root, path), { bigint: true });
-    if (stats.isDirectory()) return [{ path, kind: 'directory', stats }, ...(await list(root, path))];
+    if (stats.isDirectory()) return [{ path, kind: 'directory', stats }, ...(await listTree(root, path))];
     if (stats.isSymbolicLink()) return [{ path, kind: 'link', stats }];
     if (stats.isFile()) return [{ path, kind: (stats.mode & 0o111n) === 0n ? 'file' : 'executable', stats }];
     throw new TypeError(`${join(root, path)} is not a regular file, directory or symbolic link`);
   });
-  return (await Promise.all(found)).flat();
+  return (await Promise.all(entries)).flat();
 }
 
-async function contentOf(root: string, entry: Entry): Promise<string> {
+async function digestContent(root: string, entry: Entry): Promise<string> {
   const path = join(root, entry.path);
   switch (entry.kind) {
     case 'directory':
@@ -117,23 +119,23 @@ async function contentOf(root: string, entry: Entry): Promise<string> {
 
 async function linkContent(root: string, path: string): Promise<string> {
   const target = await readlink(path);
-  const leadsTo = await ifExists(realpath(path));
-  if (leadsTo === undefined || isWithin(leadsTo, root)) return target;
-  if (!(await stat(leadsTo)).isFile()) {
+  const resolved = await ifExists(realpath(path));
+  if (resolved === undefined || isWithin(resolved, root)) return target;
+  if (!(await stat(resolved)).isFile()) {
     throw new TypeError(
-      `symbolic link ${path} points to ${leadsTo}, which is outside the installation directory and is not a regular file`,
+      `symbolic link ${path} points to ${resolved}, which is outside the installation directory and is not a regular file`,
     );
   }
-  return `${target}\0${await hashFile(leadsTo)}`;
+  return `${target}\0${await hashFile(resolved)}`;
 }
 
-/** One buffer a file, read again and again: a stream for each of a thousand small files costs more than the hash. */
+/** Hashes a file through one reused buffer. For small files, a stream would cost more than the hash. */
 async function hashFile(path: string): Promise<string> {
   const hash = createHash('sha256');
   const file = await open(path, 'r');
   try {
     const { size } = await file.stat();
-    const buffer = Buffer.allocUnsafe(Math.min(size + 1, largestRead));
+    const buffer = Buffer.allocUnsafe(Math.min(size + 1, maxReadBytes));
     for (;;) {
       const { bytesRead } = await file.read(buffer, 0, buffer.length, null);
       if (bytesRead === 0) return hash.digest('hex');

@@ -1,7 +1,10 @@
 import type { z } from 'zod';
 import { type NodeSpec, RollgateError } from '../core/index.js';
 
-/** @throws SPEC_INVALID */
+/**
+ * Validates a node's `host` settings against the schema of its host kind.
+ * @throws SPEC_INVALID
+ */
 export function parseHostSettings<T>(schema: z.ZodType<T>, node: NodeSpec): T {
   const parsed = schema.safeParse(node.host);
   if (parsed.success) return parsed.data;

@@ -1,9 +1,11 @@
 import { sep } from 'node:path';
 import { RollgateError } from '../core/index.js';
 
-/** The error for a place that rollgate will not touch, or not in this way. */
-export function pathRefused(node: string, seen: string, remedy: string): RollgateError {
-  return new RollgateError('HOST_PATH_REFUSED', `node ${node}: ${seen}`, remedy);
+/* Path checks and errors that the local and installed hosts share. */
+
+/** Creates the error for a path that rollgate cannot safely use. */
+export function pathRefused(node: string, problem: string, remedy: string): RollgateError {
+  return new RollgateError('HOST_PATH_REFUSED', `node ${node}: ${problem}`, remedy);
 }
 
 /** Returns true if `path` is relative and has no empty, `.` or `..` component. Symbolic links are not checked. */
@@ -19,9 +21,12 @@ export interface DataDirectory {
   readonly dataDir: string;
 }
 
-/** @throws HOST_PATH_REFUSED */
+/**
+ * Validates the suffix with which a data directory is moved aside.
+ * @throws HOST_PATH_REFUSED
+ */
 export function requireSuffix({ node, dataDir }: DataDirectory, suffix: string): void {
-  // Names that begin with `rollgate-` are those of copies that are not complete, which are removed.
+  // The prefix `rollgate-` is reserved for incomplete copies, which rollgate deletes.
   if (!/^[A-Za-z0-9][A-Za-z0-9.-]{0,99}$/.test(suffix) || suffix.startsWith('rollgate-')) {
     throw pathRefused(
       node,

@@ -1,5 +1,7 @@
 import { RollgateError } from '../core/index.js';
 
+/* Process identification and shutdown errors that the local and installed hosts share. */
+
 /** Identifies a running process, even if its process ID is reused later. */
 export interface ProcessIdentity {
   readonly pid: number;
@@ -33,6 +35,7 @@ export function parseProcStat(
 export interface StopOptions {
   readonly timeoutMs: number;
   readonly pollMs: number;
+  /** Polled during the shutdown. A result of true ends the wait before the process exits. */
   readonly enough?: () => Promise<boolean>;
 }
 

@@ -7,12 +7,14 @@ import {
   type ToolRun,
 } from '../core/index.js';
 
+/* Checks on artifacts that all hosts share. An artifact is the directory or package set of one version. */
+
 export type ArtifactState = ArtifactReport['state'];
 
 /** The state of a version that cannot be installed. The remedy has no final period. */
-export const unavailable = (seen: string, remedy: string): ArtifactState => ({
+export const unavailable = (problem: string, remedy: string): ArtifactState => ({
   kind: 'missing',
-  seen,
+  seen: problem,
   remedy,
 });
 
@@ -41,7 +43,10 @@ export async function checkRunnable(
   );
 }
 
-/** @throws ARTIFACT_ABSENT */
+/**
+ * Returns the artifact if it specifies an installation directory.
+ * @throws ARTIFACT_ABSENT
+ */
 export function requireDirectory(
   node: string,
   version: string,
@@ -55,7 +60,10 @@ export function requireDirectory(
   );
 }
 
-/** @throws ARTIFACT_ABSENT, ARTIFACT_MISMATCH, HOST_UNKNOWN */
+/**
+ * Throws unless the installation directory was verified successfully.
+ * @throws ARTIFACT_ABSENT, ARTIFACT_MISMATCH, HOST_UNKNOWN
+ */
 export function requireUnchanged(
   node: string,
   version: string,

@@ -4,6 +4,11 @@ import { callOffErrand, setErrand } from '../shell/watchdog.js';
 import type { RunScript } from '../shell/scripts.js';
 import type { Answer } from '../shell/shell.js';
 
+/*
+ * Script execution, watchdogs and errors that all routers share. A router controls a proxy, which is a
+ * connection pooler or a load balancer.
+ */
+
 /** The host of a proxy. Every method throws ROUTER_UNREACHABLE if the host returns no result. */
 interface RouterHost {
   readonly run: RunScript;
@@ -25,7 +30,7 @@ export function routerHost(router: string, runScript: RunScript): RouterHost {
     orUnreachable(runScript(script, args, ctx, timeoutMs), ctx.signal);
   return {
     run,
-    query: async (...script) => must(router, await run(...script)),
+    query: async (...script) => requireOutput(router, await run(...script)),
     armWatchdog: (watchdog, ctx) => orUnreachable(setErrand(runScript, watchdog, ctx), ctx.signal),
     cancelWatchdog: (name, ctx) => orUnreachable(callOffErrand(runScript, name, ctx), ctx.signal),
   };
@@ -46,31 +51,37 @@ export const refused = (router: string, message: string): RollgateError =>
     'Check that the routing section of the cluster file matches the proxy configuration, then retry.',
   );
 
-export const notHeld = (router: string, why: string, remedy: string): RollgateError =>
+export const notHeld = (router: string, reason: string, remedy: string): RollgateError =>
   new RollgateError(
     'CLIENTS_NOT_HELD',
-    `could not pause clients through ${router}: ${why}`,
+    `could not pause clients through ${router}: ${reason}`,
     `No clients are paused, and the primary has not changed. ${remedy}`,
   );
 
-/** What it wrote. @throws ROUTER_REFUSED with what it said */
-function must(router: string, { code, stdout, stderr }: Answer): string {
-  const said = stdout.toString('utf8').trim();
-  if (code === 0) return said;
-  const why = stderr || said || `exit code ${code}`;
-  if (!/permission denied/i.test(why)) throw refused(router, why);
+/**
+ * Returns the trimmed output of a script.
+ * @throws ROUTER_REFUSED if the script failed.
+ */
+function requireOutput(router: string, { code, stdout, stderr }: Answer): string {
+  const output = stdout.toString('utf8').trim();
+  if (code === 0) return output;
+  const reason = stderr || output || `exit code ${code}`;
+  if (!/permission denied/i.test(reason)) throw refused(router, reason);
   throw new RollgateError(
     'ROUTER_REFUSED',
-    `${router}: ${why}`,
+    `${router}: ${reason}`,
     'Give the SSH user access to the proxy. For HAProxy, add `mode 660 group haproxy` to the stats socket line, reload HAProxy, run `usermod -aG haproxy USER`, and restart the workers. Alternatively, set routing.user to the owner of the socket and reinstall the sudoers rules from `rollgate host-access`.',
   );
 }
 
-/** One for each router of a cluster, and another one when its settings have changed: what was asked for stays as it was. */
+/**
+ * Returns a watchdog name that is unique to a cluster and its router settings. Changed settings need a new
+ * name, because an armed watchdog keeps its original arguments.
+ */
 export const errandName = (cluster: string, settings: unknown): string =>
   `clients-${cluster}-${createHash('sha256').update(JSON.stringify(settings)).digest('hex').slice(0, 8)}`;
 
-/** An errand that does nothing is set, and called off again: whether the machine would do one when nobody of ours is left. */
+/** Arms and cancels a watchdog that does nothing, and returns a blocker if the proxy's host cannot run it. */
 export async function withoutErrands(
   router: string,
   run: RunScript,

@@ -4,35 +4,38 @@ import { program } from '../shell/load-script.js';
 import { createScripts } from '../shell/scripts.js';
 import type { Reach } from '../shell/settings.js';
 
-/** An entry of `routing` as it may be: what its own file says, and the defaults for the rest. */
+/** A proposed `routing` entry, derived from the proxy's configuration. Default values are omitted. */
 export type FoundRouter = Readonly<Record<string, unknown>> & { readonly kind: 'pgbouncer' | 'haproxy' };
 
-const look = program(import.meta.url, './find-routers.sh');
+const findScript = program(import.meta.url, './find-routers.sh');
 
-interface Beside {
+interface DetectedRouter {
   readonly router: FoundRouter;
-  /** Of a PgBouncer: its file was read; otherwise its entries are a guess. */
+  /** False if PgBouncer's configuration was unreadable, so that its database entries are assumed. */
   readonly isRead: boolean;
-  /** Where its entries lead, as its file has it; empty: it could not be read, or names none. */
+  /** The hosts that PgBouncer's database entries point to. The list is empty if none are known. */
   readonly hosts: readonly string[];
 }
 
-/** The routers on the machine of a node. Looks only. */
+/**
+ * Detects the PgBouncer and HAProxy instances on the host of a node, for `rollgate discover` and for
+ * preflight checks. This function is read-only.
+ */
 export async function routersBeside(
   machine: Reach,
   node: NodeId,
   ctx: EffectContext,
   scriptsOn = createScripts(),
-): Promise<readonly Beside[]> {
-  const what = `the host of ${node} (while checking for PgBouncer and HAProxy)`;
-  const said = await routerHost(what, scriptsOn(machine).asLogin()).query(look, [], ctx);
-  const [, ...found] = `\n${said}`.split('\nrouter ');
-  return found.map((text) => {
+): Promise<readonly DetectedRouter[]> {
+  const label = `the host of ${node} (while checking for PgBouncer and HAProxy)`;
+  const output = await routerHost(label, scriptsOn(machine).asLogin()).query(findScript, [], ctx);
+  const [, ...sections] = `\n${output}`.split('\nrouter ');
+  return sections.map((text) => {
     const [first = '', ...file] = text.split('\n');
     const lines = file.map((line) => line.replace(/^\| /, '').trim());
     if (!first.startsWith('pgbouncer '))
-      return { router: { kind: 'haproxy', machine, ...haproxyIn(lines) }, isRead: true, hosts: [] };
-    const { settings, hosts } = pgbouncerIn(lines, node);
+      return { router: { kind: 'haproxy', machine, ...parseHaproxyConfig(lines) }, isRead: true, hosts: [] };
+    const { settings, hosts } = parsePgbouncerConfig(lines, node);
     return {
       router: { kind: 'pgbouncer', machine, ...settings },
       isRead: lines.includes('[databases]'),
@@ -41,11 +44,11 @@ export async function routersBeside(
   });
 }
 
-/** A socket is on the machine itself. */
+/** Returns true for a loopback address or a Unix socket directory. */
 export const isHere = (host: string): boolean => /^(\/|localhost$|127\.|::1$)/.test(host);
 
-/** https://www.pgbouncer.org/config.html */
-function pgbouncerIn(
+/** Derives routing settings from pgbouncer.ini. See https://www.pgbouncer.org/config.html. */
+function parsePgbouncerConfig(
   lines: readonly string[],
   node: NodeId,
 ): { readonly settings: Record<string, unknown>; readonly hosts: readonly string[] } {
@@ -55,21 +58,21 @@ function pgbouncerIn(
     const [, name, value = ''] = /^([A-Za-z_][\w.-]*|\*)\s*=(.*)$/.exec(line) ?? [];
     return name === undefined ? [] : [{ name, host: /\bhost\s*=\s*(\S+)/.exec(value)?.[1] ?? '/' }];
   });
-  const one = (key: string): string | undefined =>
+  const setting = (key: string): string | undefined =>
     lines.flatMap((line) => new RegExp(`^${key}\\s*=\\s*(\\S+)`).exec(line)?.[1] ?? [])[0];
-  const [port, socket] = [one('listen_port'), one('unix_socket_dir')];
+  const [port, socket] = [setting('listen_port'), setting('unix_socket_dir')];
   const settings = {
     ...(port !== undefined && port !== '6432' && { port: Number(port) }),
     ...(socket !== undefined && socket !== '/var/run/postgresql' && { sockets: [socket] }),
     writes: entries.length > 0 ? entries.map(({ name }) => name) : ['*'],
-    // Its clients come to this node alone.
+    // If every entry is local, this instance serves only this node.
     ...(entries.length > 0 && entries.every(({ host }) => isHere(host)) && { beside: node }),
   };
   return { settings, hosts: entries.map(({ host }) => host) };
 }
 
-/** https://docs.haproxy.org/3.0/configuration.html */
-function haproxyIn(lines: readonly string[]): Record<string, unknown> {
+/** Derives routing settings from haproxy.cfg. See https://docs.haproxy.org/3.0/configuration.html. */
+function parseHaproxyConfig(lines: readonly string[]): Record<string, unknown> {
   const sockets = lines.filter((line) => /^stats\s+socket\s+\//.test(line));
   const admin = sockets.filter((line) => /\slevel\s+admin\b/.test(line));
   const isOwnerOnly = (line: string): boolean => /\smode\s+0?[0-7][0145]{2}\b/.test(line);
@@ -79,7 +82,7 @@ function haproxyIn(lines: readonly string[]): Record<string, unknown> {
   let section = '';
   for (const line of lines) {
     section = /^(?:backend|listen)\s+(\S+)/.exec(line)?.[1] ?? section;
-    // Patroni's own checks, which let the primary alone through.
+    // Only the primary passes a health check on these Patroni endpoints.
     if (/^(option\s+httpchk|http-check)\b.*\/(primary|master|leader|read-write)\b/.test(line))
       writes.add(section);
   }

@@ -1,5 +1,8 @@
-# For each router that runs here: a line with its name and its files, then its configuration, as far as it is readable.
-# `$1` a file, or a directory of HAProxy's `-f`; `$2` the depth of PgBouncer's `%include`.
+# Lists the PgBouncer and HAProxy instances on this host for discover.ts. For each, prints `router NAME
+# FILES` and then its readable configuration, with `| ` before every line.
+#
+# `print_config PATH DEPTH` prints a file, or the .cfg files of a directory, and follows PgBouncer's
+# `%include`.
 show() (
   case $1 in /*) path=$1 ;; *) path=$at/cwd/$1 ;; esac
   if [ -d "$path" ]; then for each in "$path"/*.cfg; do show "$each" "$2"; done; exit; fi
@@ -16,7 +19,7 @@ grep -lsxE 'pgbouncer|haproxy' /proc/[0-9]*/comm | while read -r comm; do
     haproxy) files=$(tr '\0' '\n' <"$at/cmdline" | sed -n '/^-f$/{n;p;}') ;;
     *) continue ;;
   esac
-  # A router may have several processes.
+  # Processes with the same configuration files belong to one instance.
   case "$seen" in *" $files "*) continue ;; esac
   seen="$seen $files "
   # shellcheck disable=SC2034 # `as_owner` reads it.

@@ -2,35 +2,36 @@ import type { Router } from '../core/index.js';
 import { together } from './together.js';
 
 /**
- * Several routers that clients pass one after the other. A node leaves the one nearest to the nodes first, so that those
- * before it find only what is left. Clients are held by all that can, and let go when everything behind them is right.
- *
- * @param routers the first that clients meet first
+ * Combines a chain of proxies, such as PgBouncer in front of HAProxy, into one router. A node is drained
+ * first from the proxy closest to the nodes, so that the others reconnect only to the remaining nodes. Every
+ * proxy that can pause clients does so, and resumes them after the other proxies have been redirected.
+ * @param routers The routers in the order in which client connections pass through them.
  */
 export function inARow(routers: readonly Router[]): Router {
-  const fromTheNodes = routers.toReversed();
-  const holders = routers.filter((r) => r.hold);
-  const inOrder = async (releaseOf: (router: Router) => Promise<void> | undefined): Promise<void> => {
-    for (const router of fromTheNodes) if (!router.hold) await releaseOf(router);
-    await all(holders.map(async (r) => releaseOf(r)));
+  const innermostFirst = routers.toReversed();
+  const pausable = routers.filter((r) => r.hold);
+  const releaseInOrder = async (releaseOf: (router: Router) => Promise<void> | undefined): Promise<void> => {
+    for (const router of innermostFirst) if (!router.hold) await releaseOf(router);
+    await awaitAll(pausable.map(async (r) => releaseOf(r)));
   };
-  const release: NonNullable<Router['release']> = (...input) => inOrder((r) => r.release?.(...input));
+  const release: NonNullable<Router['release']> = (...input) => releaseInOrder((r) => r.release?.(...input));
   const prepareRelease: NonNullable<Router['prepareRelease']> = async (...input) => {
-    const rests = await Promise.all(routers.map(async (r) => r.prepareRelease?.(...input)));
-    return () => inOrder((r) => rests[routers.indexOf(r)]?.() ?? r.release?.(...input));
+    const prepared = await Promise.all(routers.map(async (r) => r.prepareRelease?.(...input)));
+    return () => releaseInOrder((r) => prepared[routers.indexOf(r)]?.() ?? r.release?.(...input));
   };
   return {
     async drain(cluster, node, ctx) {
-      // One that takes no node out would let its clients come back to this one.
-      const last: Router[] = [];
-      for (const router of fromTheNodes) {
-        if ((await router.state(cluster, node, ctx)) === 'not-managed') last.push(router);
+      // A proxy that does not manage the node only reconnects, so it must wait until the others have drained
+      // it.
+      const deferred: Router[] = [];
+      for (const router of innermostFirst) {
+        if ((await router.state(cluster, node, ctx)) === 'not-managed') deferred.push(router);
         else await router.drain(cluster, node, ctx);
       }
-      for (const router of last) await router.drain(cluster, node, ctx);
+      for (const router of deferred) await router.drain(cluster, node, ctx);
     },
     async restore(cluster, node, ctx) {
-      for (const router of fromTheNodes) await router.restore(cluster, node, ctx);
+      for (const router of innermostFirst) await router.restore(cluster, node, ctx);
     },
     state: async (cluster, node, ctx) =>
       together(await Promise.all(routers.map((r) => r.state(cluster, node, ctx)))),
@@ -42,13 +43,13 @@ export function inARow(routers: readonly Router[]): Router {
     }),
     ...(routers.some((r) => r.release) && { release }),
     ...(routers.some((r) => r.prepareRelease) && { prepareRelease }),
-    ...(holders.length > 0 && {
-      prolong: (cluster, ctx) => all(holders.map(async (r) => r.prolong?.(cluster, ctx))),
+    ...(pausable.length > 0 && {
+      prolong: (cluster, ctx) => awaitAll(pausable.map(async (r) => r.prolong?.(cluster, ctx))),
       async hold(cluster, primary, ctx) {
         try {
-          await all(holders.map(async (r) => r.hold?.(cluster, primary, ctx)));
+          await awaitAll(pausable.map(async (r) => r.hold?.(cluster, primary, ctx)));
         } catch (error) {
-          // One that is not held makes no use of the others.
+          // A partial pause is useless, so resume the clients of every proxy.
           await release(cluster, primary, ctx);
           throw error;
         }
@@ -57,9 +58,9 @@ export function inARow(routers: readonly Router[]): Router {
   };
 }
 
-/** Each is waited for, whatever becomes of the others. @throws what the first has thrown */
-async function all(calls: readonly Promise<void>[]): Promise<void> {
-  const ends = await Promise.allSettled(calls);
-  const failed = ends.find((e) => e.status === 'rejected');
+/** Waits for every call to finish, and then throws the first error, if any. */
+async function awaitAll(calls: readonly Promise<void>[]): Promise<void> {
+  const results = await Promise.allSettled(calls);
+  const failed = results.find((e) => e.status === 'rejected');
   if (failed) throw failed.reason;
 }

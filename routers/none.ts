@@ -1,8 +1,8 @@
 import type { Router } from '../core/index.js';
 
 /**
- * No router stands between clients and nodes: clients find the primary themselves, for PostgreSQL by
- * `target_session_attrs`. No node can be taken out of routing, and the state reports that.
+ * Creates the router for a cluster without a proxy. Clients find the primary themselves, for example with
+ * libpq's `target_session_attrs`, so nodes cannot be drained.
  */
 export const createNoRouter = (): Router => ({
   drain: () => Promise.resolve(),

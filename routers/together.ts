@@ -1,7 +1,10 @@
 import type { RoutingState } from '../core/index.js';
 
-/** What several say of one node, as far as they know it: half in and half out is neither. */
+/**
+ * Combines the routing states that several proxies or backends report for one node. `not-managed` is ignored
+ * unless it is the only state, and conflicting states result in `unknown`.
+ */
 export function together(states: readonly RoutingState[]): RoutingState {
-  const told = [...new Set(states.filter((s) => s !== 'not-managed'))];
-  return told.length > 1 ? 'unknown' : (told[0] ?? 'not-managed');
+  const distinct = [...new Set(states.filter((s) => s !== 'not-managed'))];
+  return distinct.length > 1 ? 'unknown' : (distinct[0] ?? 'not-managed');
 }

@@ -3,7 +3,12 @@ import type { createScripts } from '../shell/scripts.js';
 import type { Reach } from '../shell/settings.js';
 import { isHere, routersBeside } from './discover.js';
 
-/** A PgBouncer beside a node that leads there by its file leaves its clients behind when the primary has moved. */
+/**
+ * The preflight check for clusters without `routing`. Reports each PgBouncer on a node's host that points
+ * directly to a node, or whose entries are unknown, because its clients would not follow a switchover.
+ * @param connectionOf Returns the connection to a node's host, or undefined if that host is not to be
+ * inspected.
+ */
 export async function unnamedRouters(
   scriptsOn: ReturnType<typeof createScripts>,
   connectionOf: (node: NodeSpec) => Reach | undefined,
@@ -11,17 +16,17 @@ export async function unnamedRouters(
   ctx: EffectContext,
 ): Promise<readonly Obstacle[]> {
   if (system !== 'postgres') return [];
-  const ofNodes = nodes.map(({ address }) => address.slice(0, address.lastIndexOf(':')));
-  const found = nodes.map(async (node): Promise<readonly Obstacle[]> => {
+  const nodeHosts = nodes.map(({ address }) => address.slice(0, address.lastIndexOf(':')));
+  const checks = nodes.map(async (node): Promise<readonly Obstacle[]> => {
     const connection = connectionOf(node);
     if (!connection) return [];
-    const beside = await routersBeside(connection, node.id, ctx, scriptsOn);
-    const leaves = beside.some(
+    const detected = await routersBeside(connection, node.id, ctx, scriptsOn);
+    const pointsToNode = detected.some(
       ({ router, hosts }) =>
         router.kind === 'pgbouncer' &&
-        (hosts.length === 0 || hosts.some((one) => isHere(one) || ofNodes.includes(one))),
+        (hosts.length === 0 || hosts.some((host) => isHere(host) || nodeHosts.includes(host))),
     );
-    if (!leaves) return [];
+    if (!pointsToNode) return [];
     return [
       {
         code: 'ROUTER_UNNAMED',
@@ -33,5 +38,5 @@ export async function unnamedRouters(
       },
     ];
   });
-  return (await Promise.all(found)).flat();
+  return (await Promise.all(checks)).flat();
 }

@@ -1,4 +1,7 @@
-# `$1` the name, `$2` after how long it is done, ms, `$3` who waits until then, then the script and its arguments.
+# Arms a watchdog, or resets its deadline if it is already armed. Called by watchdog.ts.
+# Arguments: the name, the delay in milliseconds, the text of run-watchdog.sh, then the action script and its
+# arguments. lock-watchdog.sh consumes the name and sets `$file`.
+# Exits with 45 if the action is currently running, and with 1 on failure.
 . ./lock-watchdog.sh
 . ./lasts.sh
 echo $(($(now) + $1)) >"$file.new" && mv "$file.new" "$file" || exit 1

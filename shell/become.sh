@@ -1,4 +1,4 @@
-# `$1`: the user to be.
+# Replaces this process with a shell of the user `$1`. scripts.ts uses it to open a persistent shell.
 case "$(id -un)" in
   "$1") exec /bin/sh ;;
   root) exec runuser -u "$1" -- /bin/sh ;;

@@ -1,4 +1,6 @@
-# Fails where logind would end with our login what is to outlast it, or does not say. That of root is left out by default.
+# Defines `lasts`, which succeeds if a background process would survive the end of this login session.
+# Watchdogs and background jobs depend on that. The function fails if systemd-logind has KillUserProcesses
+# enabled or cannot be queried. Root is exempt by default, as are processes outside a session.
 lasts() {
   case $(cat /proc/self/cgroup) in
     */user-0.slice/*) return 0 ;;

@@ -1,17 +1,18 @@
 import { readFileSync } from 'node:fs';
 
 /**
- * The text of a program that runs on other machines, from a file beside its module: `program(import.meta.url, './hold.sh')`.
- * Nothing of ours lies there, so the line `. ./other.sh` becomes the text of that file. Comments stay here.
+ * Reads a shell script so that its text can be sent to a host, as in `loadScript(import.meta.url,
+ * './hold.sh')`. rollgate installs no files on hosts, so each line of the form `. ./other.sh` is replaced
+ * with the text of that file. Comment lines and blank lines are removed.
  */
-export function program(module: string, path: string): string {
-  const file = new URL(path, module);
+export function program(moduleUrl: string, path: string): string {
+  const file = new URL(path, moduleUrl);
   return readFileSync(file, 'utf8')
     .split('\n')
     .filter((line) => !/^\s*(#|$)/.test(line))
     .map((line) => {
-      const [, other] = /^\. (\S+\.sh)$/.exec(line) ?? [];
-      return other === undefined ? line : program(file.href, other);
+      const [, included] = /^\. (\S+\.sh)$/.exec(line) ?? [];
+      return included === undefined ? line : program(file.href, included);
     })
     .join('\n');
 }

@@ -1,12 +1,13 @@
-# `$1` the name; `$file` its deadline. Whoever waits for it holds `.alive`; `.runs` lies there while the script runs.
+# Locks the state files of the watchdog named `$1` on descriptor 9, and shifts that argument. Included by
+# arm-watchdog.sh and cancel-watchdog.sh. Sets `$dir` and `$file`, the deadline file (see watchdog-files.sh).
 . ./watchdog-files.sh
 place; file=$dir/$1; shift
-# An errand that ends takes its lock away, and the last one the folder, perhaps at this moment.
+# Retry, because an exiting watchdog may remove the lock file or the directory at the same time.
 locked=
 for _ in 1 2 3 4 5 6 7 8 9; do
   mkdir -m 700 "$dir" || { [ -O "$dir" ] && ! [ -L "$dir" ]; } || continue
   command exec 9>"$file.lock" && flock -w 1 9 && [ "$file.lock" -ef /proc/self/fd/9 ] && locked=yes && break
 done 2>/dev/null
 [ -n "$locked" ] || { echo "could not lock $file.lock (check that $dir is owned by $(id -un))" >&2; exit 1; }
-# 45: it is being done at this moment.
+# Exit with 45 if the action is running. A marker without a live process is stale.
 if [ -e "$file.runs" ]; then flock -n "$file.alive" true || exit 45; rm -f "$file.runs"; fi

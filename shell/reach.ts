@@ -1,33 +1,37 @@
 import { environment } from './environment.js';
 import type { Reach } from './settings.js';
 
-/** A program to spawn here, with its environment. */
+/** A command for the worker to spawn. */
 export interface Invocation {
   readonly program: string;
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
 }
 
-/** For a shell: single quotes, with each one inside ended, escaped and begun again. */
+/** Quotes text as one word for a POSIX shell. */
 export const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
 
-/** A machine that answers no more is noticed within 6 s; nobody is there who could type a password. */
+/** These options disable password prompts and detect an unresponsive host within 6 seconds. */
 const sshOptions = ['BatchMode=yes', 'ConnectTimeout=5', 'ServerAliveInterval=2', 'ServerAliveCountMax=3'];
 
-/** What is spawned here so that `argv` runs there, with its input and output. */
-export function reach(at: Reach, argv: readonly [string, ...string[]]): Invocation {
-  switch (at.kind) {
+/** Returns the local command that runs `argv` on a host and forwards its standard input and output. */
+export function reach(connection: Reach, argv: readonly [string, ...string[]]): Invocation {
+  switch (connection.kind) {
     case 'local':
       return { program: argv[0], args: argv.slice(1), env: environment({}) };
     case 'ssh': {
-      const config = at.config === undefined ? [] : ['-F', at.config];
+      const config = connection.config === undefined ? [] : ['-F', connection.config];
       const options = sshOptions.flatMap((option) => ['-o', option]);
-      // The login shell there takes it as one line: https://man.openbsd.org/ssh#DESCRIPTION
+      // SSH passes one command line to the login shell. See https://man.openbsd.org/ssh#DESCRIPTION.
       const line = argv.map(quoted).join(' ');
-      return { program: 'ssh', args: [...config, '-T', ...options, at.destination, line], env: process.env };
+      return {
+        program: 'ssh',
+        args: [...config, '-T', ...options, connection.destination, line],
+        env: process.env,
+      };
     }
     case 'command': {
-      const [program = '', ...args] = at.command;
+      const [program = '', ...args] = connection.command;
       return { program, args: [...args, ...argv], env: process.env };
     }
   }

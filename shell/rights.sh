@@ -1,4 +1,5 @@
-# One command with the rights of root, and of `$owner`.
+# Defines `as_root COMMAND...` and `as_owner COMMAND...`, which run a command as root or as the user `$owner`
+# without a password prompt. scripts.ts prepends this file to every script that runs as the SSH user.
 . ./environment.sh
 as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo -n "$@"; fi; }
 # shellcheck disable=SC2154 # It stands before.

@@ -1,4 +1,7 @@
-# A process of its own, which a lost connection does not end. `$1` the deadline, then the script and its arguments.
+# The timer process of a watchdog, which arm-watchdog.sh detaches from the connection. It polls the deadline
+# file, exits if the file is removed, and runs the action once if the deadline passes.
+# Arguments: the deadline file, then the action script and its arguments. The inherited descriptor 8 holds
+# the lock on the `.alive` file (see watchdog-files.sh).
 . ./watchdog-files.sh
 file=$1; shift
 while :; do
@@ -10,6 +13,6 @@ done
 mv "$file" "$file.runs"; exec 9>&-
 text=$1; shift
 /bin/sh -c "$text" rollgate "$@" 8>&-
-# Whoever sets it again meanwhile must not take this process for one that waits.
+# Clean up under the lock, so that arm-watchdog.sh cannot mistake this process for a waiting timer.
 exec 9>"$file.lock"; flock 9
 rm -f "$file.runs" "$file.alive" "$file.lock"; rmdir "${file%/*}" 2>/dev/null

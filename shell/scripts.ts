@@ -6,7 +6,14 @@ import { quoted, reach } from './reach.js';
 import type { Reach } from './settings.js';
 import { type Answer, ConnectionLost, openShell, type Shell } from './shell.js';
 
-/** Runs a script of a POSIX shell on a machine; `$1`, `$2` ... are `args`. @throws Error when there was no answer */
+/*
+ * Runs scripts on hosts through a pool of persistent shells, so that a script does not pay for an SSH login.
+ */
+
+/**
+ * Runs a POSIX shell script on a host, with `args` as its positional parameters.
+ * @throws Error if the connection is lost or times out. A nonzero exit code is not an error.
+ */
 export type RunScript = (
   script: string,
   args: readonly string[],
@@ -14,15 +21,20 @@ export type RunScript = (
   timeoutMs?: number,
 ) => Promise<Answer>;
 
-/** Scripts on one machine. Connections are kept between calls; each runs one script at a time. */
+/** Runs scripts on one host. */
 export interface Scripts {
-  /** As this user. Whoever logs in and is neither root nor that user needs the right to be it, by sudo. */
+  /** Runs scripts as `user`. The SSH user needs sudo permission unless it is root or that user. */
   as(user: string): RunScript;
-  /** As the user who logs in. `as_root` and `as_owner` run one command with the rights of root, and of `owner`. */
+  /**
+   * Runs scripts as the SSH user. They can call `as_root` and `as_owner` to run a command as root or `owner`.
+   */
   asLogin(owner?: string): RunScript;
 }
 
-/** Whoever traces a worker learns of each script there: https://nodejs.org/api/diagnostics_channel.html#class-tracingchannel */
+/**
+ * The tracing channel that reports every script, for example to benchmarks. See
+ * https://nodejs.org/api/diagnostics_channel.html#class-tracingchannel.
+ */
 export const scriptChannel = 'rollgate.script';
 export interface ScriptRun {
   readonly at: Reach;
@@ -31,106 +43,118 @@ export interface ScriptRun {
 }
 const traced = tracingChannel<unknown, ScriptRun>(scriptChannel);
 
-const answerMs = 20_000;
-/** An unused connection is ended after this time, ms. */
+const defaultTimeoutMs = 20_000;
+/** An idle shell is closed after this time. */
 const idleMs = 60_000;
-/** sshd lets ten sessions share a connection, and drops some of more than ten that log in at once: https://man.openbsd.org/sshd_config */
-const mostShells = 5;
+/**
+ * The limit for each host. By default, sshd allows ten sessions on a connection and ten concurrent logins.
+ * See `MaxSessions` and `MaxStartups` in https://man.openbsd.org/sshd_config.
+ */
+const maxShells = 5;
 
 const become = program(import.meta.url, './become.sh');
 const environment = program(import.meta.url, './environment.sh');
-const rights = program(import.meta.url, './rights.sh');
+const sudoHelpers = program(import.meta.url, './rights.sh');
 
-interface Kept {
-  readonly who: string;
+interface IdleShell {
+  readonly user: string;
   readonly shell: Shell;
   readonly timer: NodeJS.Timeout;
 }
 
-/** The connections to one machine. */
-interface Place {
+/** The shells of one host, and the callers that are waiting for one. */
+interface Pool {
   busy: number;
-  idle: readonly Kept[];
+  idle: readonly IdleShell[];
   readonly waiting: (() => void)[];
 }
 
-const turn = ({ waiting }: Place, signal: AbortSignal): Promise<void> =>
+const waitForSlot = ({ waiting }: Pool, signal: AbortSignal): Promise<void> =>
   new Promise((resolve, reject) => {
     setMaxListeners(0, signal);
-    const go = (): void => {
-      signal.removeEventListener('abort', leave);
+    const wake = (): void => {
+      signal.removeEventListener('abort', onAbort);
       resolve();
     };
-    const leave = (): void => {
-      waiting.splice(waiting.indexOf(go), 1);
+    const onAbort = (): void => {
+      waiting.splice(waiting.indexOf(wake), 1);
       reject(signal.reason as Error);
     };
-    signal.addEventListener('abort', leave, { once: true });
-    waiting.push(go);
+    signal.addEventListener('abort', onAbort, { once: true });
+    waiting.push(wake);
   });
 
-export function createScripts(): (at: Reach) => Scripts {
-  const places = new Map<string, Place>();
+/**
+ * Returns a lookup that keeps one pool for each host. A full pool evicts its oldest idle shell if necessary.
+ */
+export function createScripts(): (connection: Reach) => Scripts {
+  const pools = new Map<string, Pool>();
 
-  const drop = (place: Place, kept: Kept): void => {
-    clearTimeout(kept.timer);
-    place.idle = place.idle.filter((other) => other !== kept);
+  const removeIdle = (pool: Pool, idle: IdleShell): void => {
+    clearTimeout(idle.timer);
+    pool.idle = pool.idle.filter((other) => other !== idle);
   };
-  const take = async (place: Place, who: string, open: () => Shell, signal: AbortSignal): Promise<Shell> => {
-    while (place.busy >= mostShells) await turn(place, signal);
-    for (const kept of place.idle.filter(({ shell }) => shell.ended)) drop(place, kept);
-    const [oldest] = place.idle;
-    const own = place.idle.findLast((kept) => kept.who === who);
-    if (own) drop(place, own);
-    else if (oldest && place.busy + place.idle.length >= mostShells) {
-      drop(place, oldest);
+  const acquire = async (
+    pool: Pool,
+    user: string,
+    open: () => Shell,
+    signal: AbortSignal,
+  ): Promise<Shell> => {
+    while (pool.busy >= maxShells) await waitForSlot(pool, signal);
+    for (const idle of pool.idle.filter(({ shell }) => shell.ended)) removeIdle(pool, idle);
+    const [oldest] = pool.idle;
+    const reusable = pool.idle.findLast((idle) => idle.user === user);
+    if (reusable) removeIdle(pool, reusable);
+    else if (oldest && pool.busy + pool.idle.length >= maxShells) {
+      removeIdle(pool, oldest);
       oldest.shell.end();
     }
-    const shell = own?.shell ?? open();
-    // Only now: one that could not even be opened is never given back.
-    place.busy++;
+    const shell = reusable?.shell ?? open();
+    // Count the shell after it opens; otherwise a failed open leaks a pool slot.
+    pool.busy++;
     return shell;
   };
-  const keep = (place: Place, who: string, shell: Shell): void => {
-    place.busy--;
+  const release = (pool: Pool, user: string, shell: Shell): void => {
+    pool.busy--;
     if (!shell.ended) {
       const timer = setTimeout(() => shell.end(), idleMs);
       timer.unref();
-      place.idle = [...place.idle, { who, shell, timer }];
+      pool.idle = [...pool.idle, { user, shell, timer }];
     }
-    place.waiting.shift()?.();
+    pool.waiting.shift()?.();
   };
 
-  return (at) => {
-    const machine = JSON.stringify(at);
-    const place = places.get(machine) ?? { busy: 0, idle: [], waiting: [] };
-    places.set(machine, place);
+  return (connection) => {
+    const key = JSON.stringify(connection);
+    const pool = pools.get(key) ?? { busy: 0, idle: [], waiting: [] };
+    pools.set(key, pool);
     const run =
-      (who: string, argv: readonly [string, ...string[]], prelude: string): RunScript =>
-      async (script, args, { signal }, timeoutMs = answerMs) => {
+      (user: string, argv: readonly [string, ...string[]], prelude: string): RunScript =>
+      async (script, args, { signal }, timeoutMs = defaultTimeoutMs) => {
         signal.throwIfAborted();
-        const shell = await take(place, who, () => openShell(reach(at, argv)), signal);
+        const shell = await acquire(pool, user, () => openShell(reach(connection, argv)), signal);
         try {
-          const ask = (): Promise<Answer> => shell.run(`${prelude}\n${script}`, args, { timeoutMs, signal });
-          return await traced.tracePromise(ask, { at, script, args });
+          const execute = (): Promise<Answer> =>
+            shell.run(`${prelude}\n${script}`, args, { timeoutMs, signal });
+          return await traced.tracePromise(execute, { at: connection, script, args });
         } catch (error) {
-          throw at.kind === 'ssh' && error instanceof ConnectionLost
-            ? withLine(error, at.destination)
+          throw connection.kind === 'ssh' && error instanceof ConnectionLost
+            ? withSshHint(error, connection.destination)
             : error;
         } finally {
-          void shell.free.then(() => keep(place, who, shell));
+          void shell.free.then(() => release(pool, user, shell));
         }
       };
     return {
       as: (user) => run(user, ['/bin/sh', '-c', become, 'rollgate', user], environment),
-      asLogin: (owner = 'root') => run('', ['/bin/sh'], `owner=${quoted(owner)}\n${rights}`),
+      asLogin: (owner = 'root') => run('', ['/bin/sh'], `owner=${quoted(owner)}\n${sudoHelpers}`),
     };
   };
 }
 
-/** What ssh refuses before anything runs, with what one types about it as the user of the workers. */
-function withLine(lost: ConnectionLost, destination: string): ConnectionLost {
-  const lines: readonly (readonly [RegExp, string])[] = [
+/** Adds the command that fixes a common SSH login failure to the error message. */
+function withSshHint(error: ConnectionLost, destination: string): ConnectionLost {
+  const hints: readonly (readonly [RegExp, string])[] = [
     [
       /Host key verification failed/,
       `to verify and accept the host key, run as the worker's user: ssh ${destination} true`,
@@ -140,6 +164,6 @@ function withLine(lost: ConnectionLost, destination: string): ConnectionLost {
       `to authorize the worker's SSH key, run as the worker's user: ssh-copy-id ${destination}`,
     ],
   ];
-  const line = lines.find(([refusal]) => refusal.test(lost.message))?.[1];
-  return line === undefined ? lost : new ConnectionLost(`${lost.message}; ${line}`, { cause: lost });
+  const hint = hints.find(([pattern]) => pattern.test(error.message))?.[1];
+  return hint === undefined ? error : new ConnectionLost(`${error.message}; ${hint}`, { cause: error });
 }

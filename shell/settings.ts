@@ -1,7 +1,9 @@
 import { isAbsolute, resolve } from 'node:path';
 import { z } from 'zod';
 
-/** What is in such a place may be replaced: it must not be another one than it looks like. */
+/* The parts of the cluster file schema that host and routing settings share. */
+
+/** rollgate may replace the files at a configured path, so the path must be unambiguous. */
 export const AbsolutePath = z
   .string()
   .refine(
@@ -12,14 +14,17 @@ export const AbsolutePath = z
 
 export const UserName = z.string().regex(/^[A-Za-z_][A-Za-z0-9_.-]*\$?$/, 'a user name');
 
-/** It begins no option of a command. Some readers of the JSON Schema take its pattern without the flag `u`, where `\p{Cc}` means something else. */
+/**
+ * A command argument that cannot be mistaken for an option. Control characters are checked separately,
+ * because some JSON Schema validators compile patterns without the `u` flag, which `\p{Cc}` needs.
+ */
 export const Word = z
   .string()
   .regex(/^[^\s-]\S*$/, 'a value that contains no spaces and does not start with "-"')
   .refine((word) => !/\p{Cc}/u.test(word), 'a value without control characters');
 export const Command = z.array(z.string().min(1)).min(1);
 
-/** Where the machine is, and how a program is run there. */
+/** The `machine` setting, which specifies how the worker connects to a host. */
 export const Reach = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('local').describe('Run commands directly on the worker host.') }),
   z.strictObject({

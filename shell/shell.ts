@@ -11,9 +11,12 @@ export interface Answer {
   readonly stderr: string;
 }
 
-/** A POSIX shell on a machine that stays open, so that a script costs one round trip. It runs one at a time. */
+/** A persistent POSIX shell on a host. It runs one script at a time, at the cost of one round trip each. */
 export interface Shell {
-  /** @param args `$1`, `$2` ... of the script. @throws Error when the connection ends, or after `timeoutMs` */
+  /**
+   * Runs a script with `args` as its positional parameters.
+   * @throws Error if the connection is lost or the timeout expires.
+   */
   run(
     script: string,
     args: readonly string[],
@@ -21,27 +24,31 @@ export interface Shell {
   ): Promise<Answer>;
   readonly ended: boolean;
   /**
-   * When it can run the next script, or has ended. Whoever asked may have left before: the connection is kept, because on a
-   * busy machine a new one can take longer than the next attempt has.
+   * Resolves when the shell can run another script or has exited. Canceling a call leaves the shell open,
+   * because reconnecting to a busy host can take longer than the timeout of the next attempt.
    */
   readonly free: Promise<void>;
   end(): void;
 }
 
-/** Whether anything came of what was asked for is not known. */
+/** The shell exited before it returned a result, so the script may or may not have taken effect. */
 export class ConnectionLost extends Error {
   override readonly name = 'ConnectionLost';
 }
 
-/** The largest thing that is ever fetched is a program. */
-const mostBytes = 128 * 1024 * 1024;
+/** The limit accommodates a server binary, which is the largest output that rollgate reads. */
+const maxOutputBytes = 128 * 1024 * 1024;
 
-/** The end of what a connection has said when it ended. */
-const keptWords = 2000;
+/** The number of trailing characters of standard error that a connection error includes. */
+const maxErrorLength = 2000;
 
+/**
+ * Spawns a shell. Each script is written to its standard input and runs in a subshell. Random markers on both
+ * output streams delimit the script's output, and the last marker on standard output carries the exit code.
+ */
 export function openShell({ program, args, env }: Invocation): Shell {
   const child = spawn(program, args, { env, stdio: ['pipe', 'pipe', 'pipe'] });
-  // It must not keep our process from ending; whoever waits for an answer has a timer that does.
+  // An idle shell must not keep the worker alive. While a script runs, its timeout timer does that.
   child.unref();
   for (const stream of [child.stdin, child.stdout, child.stderr]) (stream as unknown as Socket).unref();
 
@@ -53,23 +60,25 @@ export function openShell({ program, args, env }: Invocation): Shell {
     wake();
   });
   child.stdin.on('error', () => undefined);
-  const over = (how: string): void => {
-    state.ended ??= how;
+  const markEnded = (reason: string): void => {
+    state.ended ??= reason;
     wake();
   };
-  child.once('error', (error) => over(messageOf(error)));
+  child.once('error', (error) => markEnded(messageOf(error)));
   child.once('close', (code, signal) =>
-    over(signal ? `the shell was terminated by ${signal}` : `the shell exited with code ${String(code)}`),
+    markEnded(
+      signal ? `the shell was terminated by ${signal}` : `the shell exited with code ${String(code)}`,
+    ),
   );
-  const end = (why = 'the worker closed the shell'): void => {
-    over(why);
+  const end = (reason = 'the worker closed the shell'): void => {
+    markEnded(reason);
     child.kill();
   };
 
   child.stdout.on('data', (chunk: Buffer) => {
     state.out.push(chunk);
     state.bytes += chunk.length;
-    if (state.bytes > mostBytes) end(`the output exceeded ${mostBytes} bytes`);
+    if (state.bytes > maxOutputBytes) end(`the output exceeded ${maxOutputBytes} bytes`);
     wake();
   });
 
@@ -83,75 +92,75 @@ export function openShell({ program, args, env }: Invocation): Shell {
     end: () => end(),
     async run(script, args, { timeoutMs, signal }) {
       signal.throwIfAborted();
-      const mark = randomBytes(16).toString('hex');
-      // A login shell may greet before it runs anything.
-      const begin = `${mark} begin\n`;
-      const take = (): Answer | undefined => {
-        const errorsEnd = state.err.indexOf(`${mark} end\n`);
+      const marker = randomBytes(16).toString('hex');
+      // Output before this marker, such as a login banner, is discarded.
+      const begin = `${marker} begin\n`;
+      const takeResult = (): Answer | undefined => {
+        const errorsEnd = state.err.indexOf(`${marker} end\n`);
         if (errorsEnd < 0) return undefined;
         const out = Buffer.concat(state.out);
-        const last = `\n${mark} end `;
-        const at = out.lastIndexOf(last);
-        const close = at < 0 ? -1 : out.indexOf('\n', at + 1);
-        if (close < 0) return undefined;
-        const code = Number(out.subarray(at + last.length, close).toString());
-        const answer = {
+        const endMarker = `\n${marker} end `;
+        const outputEnd = out.lastIndexOf(endMarker);
+        const lineEnd = outputEnd < 0 ? -1 : out.indexOf('\n', outputEnd + 1);
+        if (lineEnd < 0) return undefined;
+        const code = Number(out.subarray(outputEnd + endMarker.length, lineEnd).toString());
+        const result = {
           code,
-          stdout: out.subarray(out.indexOf(begin) + begin.length, at),
+          stdout: out.subarray(out.indexOf(begin) + begin.length, outputEnd),
           stderr: state.err.slice(state.err.indexOf(begin) + begin.length, errorsEnd).trim(),
         };
         [state.out, state.bytes, state.err] = [[], 0, ''];
-        return answer;
+        return result;
       };
-      const words = ['set', '--', ...args.map(quoted)].join(' ');
+      const setArgs = ['set', '--', ...args.map(quoted)].join(' ');
       child.stdin.write(
-        `echo ${mark} begin; echo ${mark} begin >&2
-(\n${words}\n${script}\n) </dev/null; printf '\\n%s end %d\\n' ${mark} $?; echo ${mark} end >&2\n`,
+        `echo ${marker} begin; echo ${marker} begin >&2
+(\n${setArgs}\n${script}\n) </dev/null; printf '\\n%s end %d\\n' ${marker} $?; echo ${marker} end >&2\n`,
       );
-      let isLate = false;
+      let timedOut = false;
       const timer = setTimeout(() => {
-        isLate = true;
+        timedOut = true;
         wake();
       }, timeoutMs);
-      const answered = async (): Promise<Answer> => {
+      const awaitResult = async (): Promise<Answer> => {
         for (;;) {
-          const answer = take();
-          if (answer) return answer;
+          const result = takeResult();
+          if (result) return result;
           if (state.ended !== undefined) {
             throw new ConnectionLost(
-              `${state.err.replace(begin, '').trim().slice(-keptWords) || 'connection closed'} (${state.ended})`,
+              `${state.err.replace(begin, '').trim().slice(-maxErrorLength) || 'connection closed'} (${state.ended})`,
             );
           }
-          if (isLate) {
+          if (timedOut) {
             end();
             throw new Error(`timed out after ${timeoutMs} ms (the command may still be running on the host)`);
           }
           await new Promise<void>((done) => (wake = done));
         }
       };
-      const answer = answered().finally(() => clearTimeout(timer));
-      free = answer.then(
+      const result = awaitResult().finally(() => clearTimeout(timer));
+      free = result.then(
         () => undefined,
         () => undefined,
       );
-      return unlessAborted(answer, signal, () => timer.unref());
+      return unlessAborted(result, signal, () => timer.unref());
     },
   };
 }
 
-async function unlessAborted<T>(answer: Promise<T>, signal: AbortSignal, leave: () => void): Promise<T> {
-  // One effect may ask many machines at once.
+async function unlessAborted<T>(result: Promise<T>, signal: AbortSignal, onAbort: () => void): Promise<T> {
+  // One activity can query many hosts concurrently with the same signal.
   setMaxListeners(0, signal);
   let abort: () => void = () => undefined;
   const aborted = new Promise<never>((_, reject) => {
     abort = () => {
-      leave();
+      onAbort();
       reject(signal.reason as Error);
     };
     signal.addEventListener('abort', abort, { once: true });
   });
   try {
-    return await Promise.race([answer, aborted]);
+    return await Promise.race([result, aborted]);
   } finally {
     signal.removeEventListener('abort', abort);
   }

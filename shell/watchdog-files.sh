@@ -1,10 +1,14 @@
-# Where errands lie (`$dir`), and the time by which they are done, ms.
+# Helpers for scripts that use watchdogs (see watchdog.ts). `set_watchdog_dir` sets `$dir`, which contains:
+# - NAME: the deadline, as a value of `uptime_ms`. The file exists while the watchdog is armed.
+# - NAME.lock: the lock that serializes changes to these files.
+# - NAME.alive: a file that the timer process keeps locked until it exits.
+# - NAME.runs: a marker that exists while the action runs.
 
 place() {
   home=$(getent passwd "$(id -u)" | cut -d : -f 6); [ -w "$home" ] || home=/var/tmp
   dir=$home/.rollgate-$(id -u)
 }
 now() { read -r up _ </proc/uptime; echo "${up%.*}${up#*.}0"; }
-# For what only an errand would undo: a script of a worker that was frozen may come when that has been done already.
-# `waits NAME` fails then.
+# `is_armed NAME` guards a change that only the watchdog would undo. A script from a suspended worker can
+# arrive after the watchdog has fired.
 waits() { place; [ -e "$dir/$1" ]; }

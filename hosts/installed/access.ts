@@ -13,11 +13,14 @@ import type { RootCommand } from './root-command.js';
 import type { InstalledHostSettings, PackageSettings } from './settings.js';
 
 /*
- * What a run does on a machine as root. Loads no implementation, so that the file for sudo can be printed anywhere.
+ * Defines the commands that a run executes as root, and generates the sudoers rules that permit exactly those
+ * commands. The client imports this module for `rollgate host-access`, so it must not load the host
+ * implementation.
  */
 
 /**
- * What runs unattended upgrades: it is stopped for the time of a run, https://manpages.debian.org/bookworm/unattended-upgrades/ and
+ * Returns the systemd timers for unattended upgrades, which are stopped during a run. See
+ * https://manpages.debian.org/bookworm/unattended-upgrades/ and
  * https://dnf.readthedocs.io/en/latest/automatic.html.
  */
 export const timersOf = ({ kind }: PackageSettings): readonly string[] => {
@@ -36,7 +39,9 @@ const aptInstall = [...noninteractive, 'NEEDRESTART_SUSPEND=1', 'apt-get', 'inst
 const exactVersionsOnly = ['--allow-downgrades', '--allow-change-held-packages', '--no-install-recommends'];
 const waitForLock = ['-o', 'DPkg::Lock::Timeout=300'];
 
-/** Nothing is removed, configuration files stay as they are, and no other service is restarted for it. */
+/**
+ * Installs exact versions without removing packages, replacing configuration or restarting other services.
+ */
 export const installCommand = (artifact: PackageArtifact): readonly string[] => [
   ...aptInstall,
   ...exactVersionsOnly,
@@ -46,7 +51,7 @@ export const installCommand = (artifact: PackageArtifact): readonly string[] => 
   ...exactPackages(artifact),
 ];
 
-/** What gets packages there without installing them. */
+/** Downloads packages without installing them. */
 export const fetchCommand = (artifact: PackageArtifact): readonly string[] => [
   ...noninteractive,
   'apt-get',
@@ -60,43 +65,43 @@ export const fetchCommand = (artifact: PackageArtifact): readonly string[] => [
   ...exactPackages(artifact),
 ];
 
-/** What a run needs beside {@link rootCommands} where the packages of the target do not lie there yet. */
+/** The additional commands that a run needs if the target packages have not been downloaded. */
 export const fetchCommands = (artifact: PackageArtifact): readonly RootCommand[] => [
   fetchCommand(artifact),
   ['apt-get', 'update'],
 ];
 
-/** What goes on with an installation that was cut off. */
+/** Completes an interrupted installation. */
 export const repairCommand = ['dpkg', '--configure', '-a', '--force-confold'] as const;
 
-/** Where packages are kept that no repository has any more; `keep.sh` has it, too. */
-const keptAt = (one: string): string => `/var/cache/rollgate/${one}`;
+/** The directory that caches a package (`NAME=VERSION`) for a rollback. `apt-cache.sh` uses the same path. */
+const cacheDir = (spec: string): string => `/var/cache/rollgate/${spec}`;
 
-/** What installs packages that were kept, in whichever order they need. */
+/** Installs cached packages. dpkg determines their order. */
 export const restoreCommand = (artifact: PackageArtifact): readonly string[] => [
   'dpkg',
   '--force-confold',
   '-i',
   '-R',
-  ...exactPackages(artifact).map(keptAt),
+  ...exactPackages(artifact).map(cacheDir),
 ];
 
-/** What a run needs beside {@link rootCommands} to keep these packages as a repository has them. */
+/** The additional commands that cache the installed packages from a repository, and restore them. */
 export const keepCommands = (artifact: PackageArtifact): readonly RootCommand[] => [
-  ...exactPackages(artifact).flatMap((one) => [
-    ['mkdir', '-p', keptAt(one)],
-    ['env', '-C', keptAt(one), 'apt-get', 'download', one],
+  ...exactPackages(artifact).flatMap((spec) => [
+    ['mkdir', '-p', cacheDir(spec)],
+    ['env', '-C', cacheDir(spec), 'apt-get', 'download', spec],
   ]),
   ['apt-get', 'update'],
   restoreCommand(artifact),
 ];
 
-/** The same where no repository has them any more. */
+/** The additional commands that rebuild packages which no repository provides anymore, and restore them. */
 export const repackCommands = (artifact: PackageArtifact): readonly RootCommand[] => [
-  ...exactPackages(artifact).flatMap((one) => [
-    ['mkdir', '-p', keptAt(one)],
-    // A node may be down while it waits for this.
-    ['env', '-C', keptAt(one), 'DPKG_DEB_COMPRESSOR_TYPE=none', 'dpkg-repack', one.replace(/=.*/, '')],
+  ...exactPackages(artifact).flatMap((spec) => [
+    ['mkdir', '-p', cacheDir(spec)],
+    // Skip compression, because the node may be down while this command runs.
+    ['env', '-C', cacheDir(spec), 'DPKG_DEB_COMPRESSOR_TYPE=none', 'dpkg-repack', spec.replace(/=.*/, '')],
   ]),
   restoreCommand(artifact),
 ];
@@ -112,14 +117,14 @@ export const packageNames = (artifacts: Readonly<Record<string, ArtifactSpec>>):
   ...new Set(Object.values(artifacts).flatMap(({ packages }) => Object.keys(packages ?? {}))),
 ];
 
-/** What a run needs beside {@link rootCommands} where these packages are held. */
+/** The additional commands that pin packages again after an installation. */
 export const holdCommands = ({ kind }: PackageSettings, names: readonly string[]): readonly RootCommand[] =>
   kind === 'dnf' ? lockCommands(names) : names.map((name) => ['apt-mark', 'hold', name]);
 
-/** What a link is made as, before it takes the place of the former one. */
+/** The temporary name of a symbolic link before it replaces the existing link. */
 export const newLink = (link: string): string => `${link}.rollgate-new`;
 
-/** Exactly these, for the versions that the cluster file declares. */
+/** Returns the commands that every run needs to control the service and install the declared versions. */
 export function rootCommands(
   { service, package: installer }: Pick<InstalledHostSettings, 'service' | 'package'>,
   artifacts: Readonly<Record<string, ArtifactSpec>>,
@@ -160,16 +165,16 @@ export function rootCommands(
   return commands;
 }
 
-/** Of a user who is not root, as `visudo` checks it: https://www.sudo.ws/docs/man/sudoers.man/ */
+/** Generates the sudoers file for the SSH user `login`. See https://www.sudo.ws/docs/man/sudoers.man/. */
 export function sudoers(
   login: string,
   settings: Pick<InstalledHostSettings, 'service' | 'package' | 'user'>,
   artifacts: Readonly<Record<string, ArtifactSpec>>,
 ): string {
-  // Arguments are patterns for sudo, and what is special in its file is escaped once more.
+  // Escape twice: first for sudo's wildcard matching, and then for the sudoers syntax.
   const escaped = (word: string): string => word.replace(/[\\*?[\]]/g, '\\$&').replace(/[\\,:=# ]/g, '\\$&');
   const { package: installer } = settings;
-  const ofEach = Object.entries(artifacts).flatMap(([version, { path, packages }]) => {
+  const perVersion = Object.entries(artifacts).flatMap(([version, { path, packages }]) => {
     if (installer.kind === 'file' && installer.from !== undefined && path !== undefined)
       return getRelease(installer.from, version, path);
     if (!packages) return [];
@@ -184,15 +189,15 @@ export function sudoers(
       ];
     return [...fetchCommands(artifact), ...keepCommands(artifact), ...repackCommands(artifact)];
   });
-  const besides = [...ofEach, ...(installer.kind === 'apt' ? [installRepack] : [])];
-  const held = holdCommands(installer, packageNames(artifacts));
+  const staging = [...perVersion, ...(installer.kind === 'apt' ? [installRepack] : [])];
+  const pinning = holdCommands(installer, packageNames(artifacts));
   const commands = [
     ...rootCommands(settings, artifacts),
-    ...('name' in installer ? [...besides, ...held] : ofEach),
+    ...('name' in installer ? [...staging, ...pinning] : perVersion),
   ];
   const root = [...new Map(commands.map((command) => [command.join(' '), command])).values()].map(
-    ([program = '', ...args]) =>
-      `${login} ALL=(root) NOPASSWD: /usr/bin/${[program, ...args.map(escaped)].join(' ')}`,
+    ([binary = '', ...args]) =>
+      `${login} ALL=(root) NOPASSWD: /usr/bin/${[binary, ...args.map(escaped)].join(' ')}`,
   );
   const warning = `# These rules can be equivalent to root access: package scripts run as root and may write to files that ${settings.user} controls.`;
   const asOwner = `${login} ALL=(${settings.user}) NOPASSWD: ALL`;
@@ -204,6 +209,6 @@ export function sudoers(
   return [...('name' in installer ? [warning] : []), ...notes, asOwner, ...root, ''].join('\n');
 }
 
-/** What `routes.ts` needs. A run also works without it. sudo-rs permits a wildcard only as the last argument. */
+/** The optional rule for `routes.ts`. sudo-rs permits a wildcard only as the last argument. */
 export const routeRule = (login: string): string =>
   `# The next rule is equivalent to root access: it permits changing any route and attaching BPF programs.\n${login} ALL=(root) NOPASSWD: /usr/sbin/ip route change *\n`;

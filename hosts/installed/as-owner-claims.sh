@@ -1,3 +1,6 @@
-# Before a change by whoever logs in: `$1` is the text of `claim.sh`, `$2` and `$3` are for it.
+# Checks and advances the fencing token before a script of the SSH user makes a change. The token file
+# belongs to the owner of the data, so the check runs as that user. Consumes three arguments
+# (`loginClaimArgs` in data-files.ts): the text of claim.sh, the token file and the token. Exits with 75 if
+# superseded.
 as_owner /bin/sh -c "$1" rollgate "$2" "$3" || exit
 shift 3

@@ -1,5 +1,7 @@
-# Prints how the data directory `$1` is set aside, and the path that the suffix is put to. `$2` the name of the record, if that is inside.
-# It is on the same file system, so that nothing is copied.
+# Chooses how data-directory.ts moves the data directory `$1` aside, staying on one file system so that
+# nothing is copied. `$2` is the name of rollgate's state directory if that is inside `$1`.
+# Prints `whole PATH` to rename the directory, or `contents PATH` to move its entries. The caller appends a
+# suffix to PATH to form the destination.
 real=$(readlink -f "$1") && { [ -e "$1" ] || [ ! -L "$1" ]; } || { echo "could not resolve path $1" >&2; exit 1; }
 if [ ! -w "${real%/*}/" ] || mountpoint -q "$real"; then echo "contents $1/.rollgate/${1##*/}"
 elif [ -L "$1" ] || [ -n "$2" ]; then echo "contents $real"

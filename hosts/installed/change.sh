@@ -1,5 +1,7 @@
-# Something is changed with the data of a node. `$3` the journal, `$4` its line, which `note "$line"` writes and flushes: what rollgate
-# changed on this node, with the machine's own time, s. The line before may have been cut off by a full disk.
+# The prelude of every script that `applyChange` in data-files.ts runs. It checks the fencing token, and
+# consumes four arguments: the token file, the token, the journal file and the JSON entry (`$line`).
+# `append_journal "$line"` adds the host's time in seconds to the entry, appends it and flushes the journal.
+# If a full disk truncated the previous entry, it starts a new line first.
 . ../../shell/flush.sh
 . ./claim.sh
 # shellcheck disable=SC2034 # It is for what follows.

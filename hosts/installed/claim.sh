@@ -1,4 +1,5 @@
-# `$1` the file of the token, `$2` our own or nothing. Its number is of one length: the new one takes the place of the old one.
+# Stores the fencing token `$2` in the file `$1`, or exits with 75 if the file has a newer token. An empty
+# token skips the check. The file stays locked until the script exits. Used by data-files.ts and change.sh.
 . ../records/fencing-token.sh
 . ./make-record.sh
 if [ -n "$2" ]; then

@@ -1,4 +1,6 @@
-# Of the directory `$1` its size, the room that is left, and whether it has data. `$2` the name of the record. 44: it is not there.
+# Measures the directory `$1` for data-directory.ts. Prints three lines: its size in bytes, the free bytes,
+# and 1 if it contains data or else 0. `$2` names rollgate's state directory, which is not data. Exits with
+# 44 if `$1` does not exist.
 [ -e "$1" ] || [ -L "$1" ] || exit 44
 cd "$1" || exit 1
 du -sb --exclude=./lost+found --exclude=./.rollgate . | cut -f 1

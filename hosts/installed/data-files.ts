@@ -12,27 +12,28 @@ import type { Machine } from './machine.js';
 import { must, unknownHost } from './unknown.js';
 
 /*
- * Everything that lies with a node's data is read and changed as the user whom it belongs to, by fixed scripts. Each change
- * compares the token of its effect with the latest first, under a lock (EffectContext.token).
+ * Reads and changes a node's data files and rollgate's state files on an installed host. The scripts run as
+ * the owner of the data. Each change to the data first checks the fencing token (`EffectContext.token`) under
+ * a lock.
  */
 
-const absent = 44;
-const noDirectory = 43;
+const absentCode = 44;
+const noDirectoryCode = 43;
 
-/** Beside the data directory, where its owner may write there. */
+/** Returns the paths of the state files, which are in `host.record` or else next to the data directory. */
 export function besides({ dataDir, record }: Pick<Machine, 'dataDir' | 'record'>) {
   const path = record === undefined ? dataDir : `${record}/${basename(dataDir)}`;
   return {
     ...recordPaths(path),
     journal: `${path}.rollgate-journal`,
 
-    /** What is stopped on the machine for the time of a run. */
+    /** The list of systemd timers that the run has stopped. */
     timers: `${path}.rollgate-timers`,
   };
 }
 
-/** For `printf %b`, which every shell has built in: text of any length and content. */
-const escaped = (content: string | Buffer): string =>
+/** Encodes arbitrary bytes for `printf %b`. As a shell builtin, `printf` has no argument length limit. */
+const encodeBytes = (content: string | Buffer): string =>
   [...Buffer.from(content)]
     .map((byte) =>
       /[A-Za-z0-9 _./:,={}"-]/.test(String.fromCharCode(byte))
@@ -41,24 +42,26 @@ const escaped = (content: string | Buffer): string =>
     )
     .join('');
 
-const claim = program(import.meta.url, './claim.sh');
-const changing = program(import.meta.url, './change.sh');
+const claimScript = program(import.meta.url, './claim.sh');
+const changePrelude = program(import.meta.url, './change.sh');
 const removeFile = 'file=$1/$2; rm -f "$file" && flush "${file%/*}" && note "$line"';
 const writeFile = program(import.meta.url, './write-file.sh');
 const readFirstBytes = program(import.meta.url, './read-head.sh');
-const swap = program(import.meta.url, './swap-holder.sh');
+const swapScript = program(import.meta.url, './swap-holder.sh');
 
-/** What stands before a script of whoever logs in that changes something; its arguments are {@link loginClaims}. */
+/**
+ * A prelude that checks the fencing token in a script of the SSH user. It consumes {@link loginClaimArgs}.
+ */
 export const asOwnerClaims = program(import.meta.url, './as-owner-claims.sh');
 
-const claimArguments = (machine: Machine): string[] => [besides(machine).token, tokenArgument(machine.ctx)];
+const claimArguments = (host: Machine): string[] => [besides(host).token, tokenArgument(host.ctx)];
 
-export const loginClaims = (machine: Machine): string[] => [claim, ...claimArguments(machine)];
+export const loginClaims = (host: Machine): string[] => [claimScript, ...claimArguments(host)];
 
 /** Passes on the result of a script that checks the fencing token. @throws EFFECT_OVERTAKEN */
-export function requireLatest({ node, ctx }: Machine, answer: Answer): Answer {
-  throwIfSuperseded(node, ctx, answer.code);
-  return answer;
+export function requireLatest({ node, ctx }: Machine, result: Answer): Answer {
+  throwIfSuperseded(node, ctx, result.code);
+  return result;
 }
 
 /** Describes each journal action for error messages. */
@@ -73,75 +76,78 @@ const actionText: Record<CommonAction, string> = {
 };
 
 interface Change extends JournalEntry<CommonAction> {
-  /** What exit codes of the script mean. */
+  /** The errors to throw for specific exit codes. */
   readonly refusals?: Readonly<Record<number, RollgateError>>;
 }
 
-/** Change something with the node's data: `$1` to `$n` are `args`, `$line` is for `note`. */
+/**
+ * Runs a script after checking the fencing token. The script receives `args`, and must call `append_journal
+ * "$line"` to record `entry` (see `change.sh`).
+ */
 export async function change(
-  machine: Machine,
+  host: Machine,
   entry: Change,
   script: string,
   args: readonly string[],
 ): Promise<void> {
-  const line = escaped(formatJournalLine(entry, machine.ctx.runId, new Date()));
-  const words = [...claimArguments(machine), besides(machine).journal, line, ...args];
-  const answer = await machine.asOwner(`${changing}\n${script}`, words);
-  const refusal = entry.refusals?.[answer.code];
+  const line = encodeBytes(formatJournalLine(entry, host.ctx.runId, new Date()));
+  const allArgs = [...claimArguments(host), besides(host).journal, line, ...args];
+  const result = await host.asOwner(`${changePrelude}\n${script}`, allArgs);
+  const refusal = entry.refusals?.[result.code];
   if (refusal) throw refusal;
-  must(machine, actionText[entry.action], requireLatest(machine, answer));
+  must(host, actionText[entry.action], requireLatest(host, result));
 }
 
-export async function claimNode(machine: Machine): Promise<void> {
-  const answer = await machine.asOwner(claim, claimArguments(machine));
-  must(machine, 'check whether a newer operation superseded this one', requireLatest(machine, answer));
+export async function claimNode(host: Machine): Promise<void> {
+  const result = await host.asOwner(claimScript, claimArguments(host));
+  must(host, 'check whether a newer operation superseded this one', requireLatest(host, result));
 }
 
-export async function readDataFile(machine: Machine, path: string): Promise<Buffer | undefined> {
-  requirePlain(machine, path);
-  const script = `[ -d "$1" ] || exit ${noDirectory}; [ -e "$1/$2" ] || exit ${absent}; cat "$1/$2"`;
-  const answer = await machine.asOwner(script, [machine.dataDir, path]);
-  if (answer.code === absent) return undefined;
-  if (answer.code === noDirectory) {
+export async function readDataFile(host: Machine, path: string): Promise<Buffer | undefined> {
+  requireRelativePath(host, path);
+  const script = `[ -d "$1" ] || exit ${noDirectoryCode}; [ -e "$1/$2" ] || exit ${absentCode}; cat "$1/$2"`;
+  const result = await host.asOwner(script, [host.dataDir, path]);
+  if (result.code === absentCode) return undefined;
+  if (result.code === noDirectoryCode) {
     throw unknownHost(
-      machine.node,
-      `data directory ${machine.dataDir} does not exist or is not accessible to user ${machine.user}`,
+      host.node,
+      `data directory ${host.dataDir} does not exist or is not accessible to user ${host.user}`,
     );
   }
-  return must(machine, `read ${path}`, answer).stdout;
+  return must(host, `read ${path}`, result).stdout;
 }
 
 export async function readHead(
-  machine: Machine,
+  host: Machine,
   { directory, suffix, bytes }: { directory: string; suffix: string; bytes: number },
 ): Promise<Buffer | undefined> {
-  const answer = await machine.asOwner(readFirstBytes, [machine.dataDir, directory, suffix, String(bytes)]);
-  return answer.code === absent ? undefined : must(machine, `read the latest ${suffix} file`, answer).stdout;
+  const result = await host.asOwner(readFirstBytes, [host.dataDir, directory, suffix, String(bytes)]);
+  return result.code === absentCode ? undefined : must(host, `read the latest ${suffix} file`, result).stdout;
 }
 
 /** Replaces a file in the data directory, or removes it if `content` is undefined. */
 export async function setDataFile(
-  machine: Machine,
+  host: Machine,
   path: string,
   content: FileChange['content'],
 ): Promise<void> {
-  const needed = dataFileChange(path, await readDataFile(machine, path), content);
-  if (needed) await applyFileChange(machine, machine.dataDir, path, needed);
+  const needed = dataFileChange(path, await readDataFile(host, path), content);
+  if (needed) await applyFileChange(host, host.dataDir, path, needed);
 }
 
 /** The permissions of the file follow those of `directory`. */
 export function applyFileChange(
-  machine: Machine,
+  host: Machine,
   directory: string,
   path: string,
   { content, ...entry }: FileChange,
 ): Promise<void> {
   return content === undefined
-    ? change(machine, entry, removeFile, [directory, path])
-    : change(machine, entry, writeFile, [directory, path, escaped(content)]);
+    ? change(host, entry, removeFile, [directory, path])
+    : change(host, entry, writeFile, [directory, path, encodeBytes(content)]);
 }
 
-function requirePlain({ node, dataDir }: Machine, path: string): void {
+function requireRelativePath({ node, dataDir }: Machine, path: string): void {
   if (isNormalizedRelative(path)) return;
   throw new RollgateError(
     'HOST_PATH_REFUSED',
@@ -150,26 +156,31 @@ function requirePlain({ node, dataDir }: Machine, path: string): void {
   );
 }
 
-/** The file that says which run works on the data; `undefined`: none does. */
-async function readHolder(machine: Machine): Promise<string | undefined> {
-  const script = `cd "\${2%/*}/" || exit 1; [ -e "$1" ] || exit ${absent}; cat "$1"`;
-  const answer = await machine.asOwner(script, [besides(machine).holder, machine.dataDir]);
-  if (answer.code === absent) return undefined;
-  return must(machine, "read rollgate's lock file (.rollgate-run)", answer).stdout.toString('utf8');
+/** Returns the content of the run lock, or undefined if the node is not locked. */
+async function readLockFile(host: Machine): Promise<string | undefined> {
+  const script = `cd "\${2%/*}/" || exit 1; [ -e "$1" ] || exit ${absentCode}; cat "$1"`;
+  const result = await host.asOwner(script, [besides(host).holder, host.dataDir]);
+  if (result.code === absentCode) return undefined;
+  return must(host, "read rollgate's lock file (.rollgate-run)", result).stdout.toString('utf8');
 }
 
-export function lockFileOf(machine: Machine): LockFile {
-  const { holder, token } = besides(machine);
+export function lockFileOf(host: Machine): LockFile {
+  const { holder, token } = besides(host);
   return {
-    node: machine.node,
+    node: host.node,
     path: holder,
-    read: () => readHolder(machine),
+    read: () => readLockFile(host),
     async swap(expected = '', content = '') {
-      const answer = await machine.asOwner(swap, [holder, token, escaped(expected), escaped(content)]);
-      if (answer.code === contentDiffers) return false;
-      must(machine, `update lock file ${holder}`, answer);
+      const result = await host.asOwner(swapScript, [
+        holder,
+        token,
+        encodeBytes(expected),
+        encodeBytes(content),
+      ]);
+      if (result.code === contentDiffers) return false;
+      must(host, `update lock file ${holder}`, result);
       return true;
     },
-    unknown: (reason, cause) => unknownHost(machine.node, reason, cause),
+    unknown: (reason, cause) => unknownHost(host.node, reason, cause),
   };
 }

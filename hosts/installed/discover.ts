@@ -12,22 +12,24 @@ import { usualPlace } from './package/file-commands.js';
 import { versionIn } from './package/package.js';
 import type { InstalledHostSettings, PackageSettings } from './settings.js';
 
-/** How a node is run on its machine, as far as that shows. */
+/**
+ * The detected host settings and versions of a node. `decide` lists the items that an operator must review.
+ */
 export interface FoundHost {
   readonly host: Partial<InstalledHostSettings>;
   readonly artifacts: Readonly<Record<string, ArtifactSpec>>;
   readonly decide: readonly string[];
 }
 
-/** What `uname -m` says, as makers of programs in Go call it. */
-const makersNames: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 'arm64' };
+/** Maps the output of `uname -m` to the architecture names in Go release archives. */
+const goArchitectures: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 'arm64' };
 
-const look = program(import.meta.url, './find-host.sh');
+const findHostScript = program(import.meta.url, './find-host.sh');
 
 interface DiscoveredNode {
   readonly id: string;
   readonly version?: string;
-  /** The version that the cluster is to go to. */
+  /** The target version of the upgrade. */
   readonly to?: string | undefined;
   readonly process: FoundProcess;
 }
@@ -35,19 +37,27 @@ interface DiscoveredNode {
 /** Returns the non-empty values that `find-host.sh` printed for a key. */
 type HostFacts = (key: string) => string[];
 
-/** Looks only. @throws HOST_UNKNOWN when the machine cannot be asked */
-export async function lookAtMachine(at: Reach, node: DiscoveredNode, ctx: EffectContext): Promise<FoundHost> {
+/**
+ * Detects the service, installer and data directory of a running node for `rollgate discover`. Placeholders
+ * stand in for these settings while the host is queried. This function is read-only.
+ * @throws HOST_UNKNOWN if the host cannot be queried.
+ */
+export async function lookAtMachine(
+  connection: Reach,
+  node: DiscoveredNode,
+  ctx: EffectContext,
+): Promise<FoundHost> {
   const { process } = node;
   const settings: InstalledHostSettings = {
     kind: 'installed',
-    machine: at,
+    machine: connection,
     dataDir: process.dataDir ?? '/unknown',
     user: 'root',
     service: { kind: 'systemd', unit: 'unknown' },
     package: { kind: 'apt', name: 'unknown' },
   };
   const spec: NodeSpec = { id: node.id, group: 'default', address: 'unknown:1', host: settings };
-  const machine = createMachines()(spec, ctx);
+  const host = createMachines()(spec, ctx);
   const args = [
     process.pid === undefined ? '' : String(process.pid),
     process.program,
@@ -57,27 +67,27 @@ export async function lookAtMachine(at: Reach, node: DiscoveredNode, ctx: Effect
     ...(process.dataDirBy ?? ['', '']),
     node.to ?? '',
   ];
-  const output = await machine.query('inspect the server process', look, args);
+  const output = await host.query('inspect the server process', findHostScript, args);
   const facts: HostFacts = (key) => taggedValues(output, key).filter(Boolean);
   const installer = detectInstaller(facts, process);
-  const artifacts = installer ? await findArtifacts(machine, installer, facts, node) : {};
+  const artifacts = installer ? await findArtifacts(host, installer, facts, node) : {};
   const decide = reviewItems(facts, process);
   if (!installer) decide.push('could not detect how the server binary was installed: set host.package');
   if (node.to !== undefined && artifacts[node.to] === undefined)
     decide.push(
       `version ${node.to} is not available on this host (available versions: ${listed(Object.keys(artifacts)) || 'none'})`,
     );
-  const [unit, dataDir, user, apart] = ['unit', 'data', 'user', 'apart'].map((key) => facts(key)[0]);
-  const host: FoundHost['host'] = {
+  const [unit, dataDir, user, stateParent] = ['unit', 'data', 'user', 'apart'].map((key) => facts(key)[0]);
+  const detected: FoundHost['host'] = {
     kind: 'installed',
-    machine: at,
+    machine: connection,
     ...(unit !== undefined && { service: { kind: 'systemd', unit } }),
     ...(installer && { package: installer }),
     ...(dataDir !== undefined && { dataDir }),
     ...(user !== undefined && { user }),
-    ...(apart !== undefined && { record: `${apart}/.rollgate` }),
+    ...(stateParent !== undefined && { record: `${stateParent}/.rollgate` }),
   };
-  return { host, artifacts, decide };
+  return { host: detected, artifacts, decide };
 }
 
 function detectInstaller(facts: HostFacts, { releases }: FoundProcess): PackageSettings | undefined {
@@ -87,39 +97,43 @@ function detectInstaller(facts: HostFacts, { releases }: FoundProcess): PackageS
   if (rpm !== undefined) return { kind: 'dnf', name: rpm };
   if (path === undefined) return undefined;
   const [arch = ''] = facts('arch');
-  const from = releases?.replaceAll('{arch}', makersNames[arch] ?? arch);
+  const from = releases?.replaceAll('{arch}', goArchitectures[arch] ?? arch);
   return { kind: 'file', path, ...(from !== undefined && { from }) };
 }
 
 /** Lists the findings about the server process that an operator must review. */
 function reviewItems(facts: HostFacts, process: FoundProcess): string[] {
-  const decide: string[] = [];
+  const items: string[] = [];
   if (facts('running').length > 1) {
-    decide.push(
+    items.push(
       `${facts('running').length} ${process.program} processes are running on this host, so check that these settings describe the right one`,
     );
   }
-  const [patroni, blind, unit, dataDir] = ['patroni', 'blind', 'unit', 'data'].map((key) => facts(key)[0]);
+  const [patroni, unprivilegedUser, unit, dataDir] = ['patroni', 'blind', 'unit', 'data'].map(
+    (key) => facts(key)[0],
+  );
   if (patroni !== undefined) {
-    decide.push(
+    items.push(
       `Patroni manages this node (${patroni}), so run discover with the Patroni REST API URL instead, such as http://db-1:8008`,
     );
   } else if (unit === undefined) {
-    decide.push(
+    items.push(
       'the server was not started by systemd: set host.service, and restart the server through that service',
     );
   }
   if (dataDir === undefined) {
-    const why =
-      blind === undefined ? '' : ` because ${blind} cannot use sudo to inspect other users' processes`;
-    decide.push(`could not detect the data directory${why}: set host.dataDir`);
+    const reason =
+      unprivilegedUser === undefined
+        ? ''
+        : ` because ${unprivilegedUser} cannot use sudo to inspect other users' processes`;
+    items.push(`could not detect the data directory${reason}: set host.dataDir`);
   }
-  return decide;
+  return items;
 }
 
 /** Lists the versions that are installed on the host or available to it. */
 async function findArtifacts(
-  machine: Machine,
+  host: Machine,
   installer: PackageSettings,
   facts: HostFacts,
   node: DiscoveredNode,
@@ -128,26 +142,26 @@ async function findArtifacts(
   if (installer.kind === 'directory') {
     for (const path of facts('version')) {
       const version = versionIn(basename(path));
-      const sha256 = version === undefined ? undefined : await digestThere(machine, path);
+      const sha256 = version === undefined ? undefined : await digestThere(host, path);
       if (version !== undefined && sha256 !== undefined) artifacts[version] = { path, sha256 };
     }
   } else if ('name' in installer) {
     for (const version of [...facts('available'), ...facts('installed')]) {
       const upstream = versionIn(version);
-      // What is installed counts, then the newest build of each version.
+      // For each version, prefer the installed build, and otherwise the newest build.
       if (
         upstream !== undefined &&
         (artifacts[upstream] === undefined || version === facts('installed')[0])
       ) {
-        // What needs exactly this version goes with it.
-        const packages = [installer.name, ...facts('bound')].map((each) => [each, version] as const);
+        // Include the packages that require exactly this version.
+        const packages = [installer.name, ...facts('bound')].map((name) => [name, version] as const);
         artifacts[upstream] = { packages: Object.fromEntries(packages) };
       }
     }
   } else if (installer.kind === 'file') {
     const file = installer.path;
-    // A run keeps it there, and puts there what it gets from the makers.
-    const sha256 = digestOf(await programsThere(machine, file));
+    // A run saves the installed binaries, and downloads new releases, into the default directories.
+    const sha256 = digestOf(await programsThere(host, file));
     if (node.version !== undefined)
       artifacts[node.version] = { path: usualPlace(file, node.version), sha256 };
     for (const path of facts('kept')) {

@@ -1,4 +1,5 @@
-# `$1` the errand that undoes it, without which it is not done; then addresses.
+# Enables `quickack` on the routes to some addresses. Called by routes.ts.
+# Arguments: the name of the watchdog that restores the routes, which must be armed, then the addresses.
 . ./routes.sh
 . ../../shell/watchdog-files.sh
 waits "$1" || { echo 'the routes were not changed, because the watchdog timer that would restore them is no longer active' >&2; exit 1; }

@@ -1,12 +1,27 @@
-# How a node is run. `$1` the process or nothing, `$2` its program, `$3` a file below the data directory that it has open, `$4` that
-# directory or nothing, `$5` something where the unit runs what has started it, `$6` and `$7` the option and the variable that name the
-# directory, `$8` something where repositories are asked for what they have now. Another user's process shows less; then it is asked
-# for by sudo, and whoever may not do that is told what everybody sees.
+# Detects how a server is run and installed, for discover.ts. Without sudo, it uses only public information.
+#
+# Arguments, of which only the second is required:
+# 1. The process ID.
+# 2. The name of the binary.
+# 3. A file that the server keeps open, relative to the data directory.
+# 4. The data directory.
+# 5. A non-empty value if the unit runs a supervisor, such as Patroni.
+# 6. The command-line option that sets the data directory.
+# 7. The environment variable that sets the data directory.
+# 8. A non-empty value to download current package lists.
+#
+# Prints `KEY VALUE` lines:
+# - Process: `running` (each matching PID), `user`, `unit`, `patroni`, `data`, `blind` (the SSH user, if it
+#   lacks sudo) and `apart` (the data directory, if its parent is not writable).
+# - Linked directory: `link`, and `version` for each installation directory.
+# - Package: `package` (Debian) or `rpm`, `installed`, `available` and `bound` (packages tied to its
+#   version).
+# - Single binary: `file`, `arch`, and `kept` for each cached release.
 . ./package/bound-to.sh
 . ./package/belongs-to.sh
 . ./package/offered.sh
 . ./package/fresh-lists.sh
-# What its command line says, its unit, and the files that these name, as far as everybody may read them.
+# Prints the server's command line, its unit's environment, and the readable files that they refer to.
 settings() {
   tr '\0' '\n' <"/proc/$pid/cmdline"
   systemctl show -p Environment --value "$unit" 2>/dev/null | tr ' ' '\n'
@@ -46,8 +61,8 @@ echo "data $data"
 else [ "$(stat -L -c %U "$(dirname "$data")")" = "$owner" ]; fi || echo "apart $data"
 start=''
 [ -z "$unit" ] || [ -n "$5" ] || start=$(systemctl show -p ExecStart --value "$unit" | sed -n 's/^{ path=\([^;]*\) ;.*/\1/p' | head -n 1)
-# The unit may start a wrapper such as `/bin/bash -c`, so the command line of the process counts too. A system directory is never a
-# version link, although /bin is a symbolic link on most distributions.
+# The unit may start a wrapper such as `/bin/bash -c`, so also check the command line of the process. A
+# system directory is never a version link, although /bin is a symbolic link on most distributions.
 directory=''
 for path in "$start" "${start:+$(tr '\0' '\n' <"/proc/$pid/cmdline" | head -n 1)}"; do
   case ${path%/*} in
@@ -74,7 +89,7 @@ elif package=$(rpm -qf --qf '%{NAME}\n' "$exe" 2>/dev/null); then
   echo "installed $(rpm -q --qf '%{EVR}' "$package")"
   offered "$package" | sed "s/^$package-/available /"
 elif file=${start:-$exe}; [ -x "$file" ] && ! ldd "$file" >/dev/null 2>&1; then
-  # One that needs no libraries is complete as it is.
+  # A statically linked binary can be replaced on its own.
   echo "file $file"
   echo "arch $(uname -m)"
   for each in "/var/cache/rollgate/$2"-*; do [ ! -x "$each/$2" ] || echo "kept $each"; done

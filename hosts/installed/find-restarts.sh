@@ -1,6 +1,12 @@
-# `$1` the unit or nothing, `$2` the package or nothing, `$3` the data directory, then what may manage the machine. A package of Debian's
-# restarts all clusters of its version, which are instances of one unit, and starts those that are to run, also one with the data of a
-# node that another unit runs.
+# Finds software that could restart servers during a run. Called by restarts.ts.
+# Arguments: the node's unit and package (both can be empty), its data directory, then the units of known
+# configuration and failover managers. Output lines:
+# - `manager NAME`: an active manager, or a cron file that runs one or upgrades packages.
+# - `upgrade NAME`: a package installation in progress.
+# - `other UNIT`: another server that installing the package would restart.
+# - `starts UNIT [START_CONF]`: a unit that installing the package would start.
+# A Debian package restarts every cluster of its version and starts the enabled ones, even if another unit
+# already runs a server on the same data.
 command -v systemctl >/dev/null || exit 0
 unit=${1%.service} package=$2 data=$(readlink -m "$3"); shift 3
 for manager; do ! systemctl is-active -q "$manager" || echo "manager $manager"; done
@@ -20,7 +26,7 @@ case $unit in
     grep -vxF "$unit" | sed 's/^/other /' ;;
 esac
 [ -n "$package" ] || exit 0
-# One of Red Hat's starts nothing, and restarts its own service if that runs.
+# An RPM package starts nothing, but restarts its own service if that is running.
 for own in $(rpm -ql "$package" 2>/dev/null | sed -n 's|.*/systemd/system/\([^/]*[^@/]\)\.service$|\1|p'); do
   [ "$own" = "$unit" ] || ! systemctl is-active -q "$own" || echo "other $own"
 done

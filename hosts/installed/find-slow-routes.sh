@@ -1,5 +1,6 @@
-# `$1` a program, then names of machines. Prints an address for each route to them that is to be changed: none where the program does
-# not run. 77: whoever logs in may not change it.
+# Prints one address for each route that needs `quickack`. Called by routes.ts.
+# Arguments: a process name, then the peer hosts. Prints nothing unless such a process is running.
+# Exits with 77 if the SSH user is not permitted to change a route.
 grep -qsxF "$1" /proc/[0-9]*/comm || exit 0
 shift
 . ./routes.sh

@@ -5,12 +5,14 @@ import type { Reach } from '../../shell/settings.js';
 import { ConnectionLost } from '../../shell/shell.js';
 import type { Machine } from './machine.js';
 
+/* Detects nodes that are addressed through a virtual (floating) IP, for preflight checks and discovery. */
+
 const listAddresses = program(import.meta.url, './list-addresses.sh');
 
 interface FloatingAddress {
   readonly floating: string;
   /** A permanent address of the same host, preferably on the same interface. */
-  readonly own: string | undefined;
+  readonly permanent: string | undefined;
 }
 
 /**
@@ -25,66 +27,75 @@ async function findFloatingAddress(
 ): Promise<FloatingAddress | undefined> {
   const host = address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
   const lines = (await run(listAddresses, [host])).stdout.toString().split('\n');
-  const lists = (kind: string, ip: string): boolean =>
+  const isListed = (kind: string, ip: string): boolean =>
     lines.some((line) => line.startsWith(`${kind} `) && line.split(/[^\w.:]+/).includes(ip));
   const assigned = lines.flatMap((line) => {
     const [, device = '', family, ip] = /^assigned \d+: (\S+)\s+(inet6?) ([^\s/]+)/.exec(line) ?? [];
     return ip === undefined ? [] : [{ device, family, ip, line }];
   });
   const floating = assigned.filter(({ device, family, ip, line }) => {
-    if (lists('virtual', ip) || device.startsWith('vrrp')) return true;
-    if (lists('static', ip) || line.includes(' dynamic ')) return false;
+    if (isListed('virtual', ip) || device.startsWith('vrrp')) return true;
+    if (isListed('static', ip) || line.includes(' dynamic ')) return false;
     // Several IPv6 addresses on an interface are usual. keepalived adds its own without duplicate address detection.
     if (family === 'inet6') return line.includes(' nodad ');
     return assigned.find((a) => a.device === device && a.family === family)?.ip !== ip;
   });
-  const found = floating.find(({ ip }) => lists('used', ip));
-  if (!found) {
+  const virtualIp = floating.find(({ ip }) => isListed('used', ip));
+  if (!virtualIp) {
     const names = lines
       .filter((line) => line.startsWith('named '))
       .flatMap((line) => line.split(/\s+/).slice(1));
     return isRoleAlias(host, names)
-      ? { floating: host, own: assigned.find(({ ip }) => lists('used', ip))?.ip }
+      ? { floating: host, permanent: assigned.find(({ ip }) => isListed('used', ip))?.ip }
       : undefined;
   }
-  const permanent = assigned.filter((a) => a.family === found.family && !floating.includes(a));
-  return { floating: found.ip, own: (permanent.find((a) => a.device === found.device) ?? permanent[0])?.ip };
+  const permanent = assigned.filter((a) => a.family === virtualIp.family && !floating.includes(a));
+  return {
+    floating: virtualIp.ip,
+    permanent: (permanent.find((a) => a.device === virtualIp.device) ?? permanent[0])?.ip,
+  };
 }
 
 /** DNS does not show whether a name moves. A name such as `primary.db.service.consul` probably does, unless it is the host's own. */
-function isRoleAlias(name: string, ownNames: readonly string[]): boolean {
-  const firstLabel = (of: string): string | undefined => of.toLowerCase().split('.')[0];
+function isRoleAlias(name: string, hostnames: readonly string[]): boolean {
+  const firstLabel = (hostname: string): string | undefined => hostname.toLowerCase().split('.')[0];
   return (
     /\b(?:primary|master|leader|writer?|rw|vip)\b/i.test(name) &&
-    !ownNames.some((own) => firstLabel(own) === firstLabel(name))
+    !hostnames.some((hostname) => firstLabel(hostname) === firstLabel(name))
   );
 }
 
-/** A virtual IP leaves its host when the primary stops, and the fence could not be verified without that host. */
+/**
+ * Reports a floating address. It leaves the host when the primary stops, so the fence could not be verified.
+ */
 export async function floatingObstacles({ node, asLogin }: Machine, address: string): Promise<Obstacle[]> {
-  const found = await findFloatingAddress(asLogin, address);
-  if (!found) return [];
+  const virtualIp = await findFloatingAddress(asLogin, address);
+  if (!virtualIp) return [];
   return [
     {
       code: 'FLOATING_ADDRESS',
       node,
-      message: `${node} is reached through ${found.floating}, which appears to be a floating address. If the address moves to another host when ${node} stops, the run loses access to ${node} and cannot finish the switchover`,
-      remedy: `Run rollgate discover again, or use the host's permanent address${found.own === undefined ? '' : ` (${found.own})`} in the address and host.machine settings of ${node}. Acknowledge this risk only if the address never moves.`,
+      message: `${node} is reached through ${virtualIp.floating}, which appears to be a floating address. If the address moves to another host when ${node} stops, the run loses access to ${node} and cannot finish the switchover`,
+      remedy: `Run rollgate discover again, or use the host's permanent address${virtualIp.permanent === undefined ? '' : ` (${virtualIp.permanent})`} in the address and host.machine settings of ${node}. Acknowledge this risk only if the address never moves.`,
       acceptAs: 'floating-address',
     },
   ];
 }
 
-/** The own address of the host, with the port of `address`, if `address` is a virtual IP there. */
+/** Replaces a virtual IP with the host's permanent address. Returns undefined if none is needed or known. */
 export async function ownAddressOn(
-  at: Reach,
+  connection: Reach,
   address: string,
   ctx: EffectContext,
 ): Promise<string | undefined> {
   try {
-    const run = createScripts()(at).asLogin();
-    const { own } = (await findFloatingAddress((script, args) => run(script, args, ctx), address)) ?? {};
-    return own && `${own.includes(':') ? `[${own}]` : own}${address.slice(address.lastIndexOf(':'))}`;
+    const run = createScripts()(connection).asLogin();
+    const { permanent } =
+      (await findFloatingAddress((script, args) => run(script, args, ctx), address)) ?? {};
+    return (
+      permanent &&
+      `${permanent.includes(':') ? `[${permanent}]` : permanent}${address.slice(address.lastIndexOf(':'))}`
+    );
   } catch (error) {
     // Discovery reports an unreachable host when it inspects the node, and the plan repeats this check.
     if (error instanceof ConnectionLost) return undefined;

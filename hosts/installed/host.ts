@@ -37,38 +37,41 @@ import { runTool, whyToolFails } from './tool.js';
 import { ShellUnavailable, unknownHost } from './unknown.js';
 
 interface InstalledHostDeps {
-  /** Of the worker: for copies of data. Default: below its temporary directory. */
+  /**
+   * The directory on the worker for temporary copies of data. It defaults to one in the temporary directory.
+   */
   readonly scratch?: string;
 }
 
-/** A look may be taken again; one lost connection is no reason to know nothing. */
-async function look<T>(at: () => Promise<T>): Promise<T> {
+/** Retries a read-only query once if the connection is lost. */
+async function retryOnce<T>(query: () => Promise<T>): Promise<T> {
   try {
-    return await at();
+    return await query();
   } catch (error) {
-    if (error instanceof RollgateError && error.cause instanceof ConnectionLost) return at();
+    if (error instanceof RollgateError && error.cause instanceof ConnectionLost) return query();
     throw error;
   }
 }
 
 /**
- * A node on a machine that is run as it was before rollgate came. Where the machine is (`machine/`), what runs the node there
- * (`service/`) and what installs its versions (`package/`) are chosen apart. Nothing of ours is installed there. Beside its
- * data lie the token of the latest effect, the journal of every change and, during a run, its name and what it has stopped.
+ * Creates the `installed` host kind, which manages an existing installation through shell scripts, without an
+ * agent. The connection (`shell/`), the service manager (`service/`) and the installer (`package/`) are
+ * configured independently. The fencing token, the journal, the run lock and the list of stopped timers are
+ * stored next to the node's data.
  */
 export function createInstalledHost({
   scratch = join(tmpdir(), `rollgate-copies-${userInfo().username}`),
 }: InstalledHostDeps = {}): HostLookup {
-  const machineOf = createMachines();
+  const bindNode = createMachines();
 
   return (node) => {
-    const bind = (ctx: EffectContext): Machine => machineOf(node, ctx);
+    const bind = (ctx: EffectContext): Machine => bindNode(node, ctx);
     return bindHost(node, {
       lifecycle: {
         usesServiceConfig: true,
         async status(launch, ctx) {
           try {
-            return await look(() => statusOf(bind(ctx), launch));
+            return await retryOnce(() => statusOf(bind(ctx), launch));
           } catch (error) {
             ctx.signal.throwIfAborted();
             return { kind: 'unknown', reason: messageOf(error) };
@@ -76,44 +79,52 @@ export function createInstalledHost({
         },
         start: (launch, ctx) => startNode(bind(ctx), launch),
         async stop(launch, options, ctx) {
-          const machine = bind(ctx);
-          await stopNode(machine, launch, options);
-          if (options.wholly) await endService(machine, options.timeoutMs);
+          const host = bind(ctx);
+          await stopNode(host, launch, options);
+          if (options.wholly) await endService(host, options.timeoutMs);
         },
-        nextStart: (ctx) => look(() => nextStart(bind(ctx))),
+        nextStart: (ctx) => retryOnce(() => nextStart(bind(ctx))),
         async identify(ctx) {
-          const machine = bind(ctx);
+          const host = bind(ctx);
           // Such a node is usually a container, which its own commands may recreate at every start.
-          if (machine.machine.kind === 'command' && machine.service.kind === 'command') return undefined;
-          return (await look(() => machine.queryAsOwner('read the host identity', printIdentity, []))).trim();
+          if (host.machine.kind === 'command' && host.service.kind === 'command') return undefined;
+          return (
+            await retryOnce(() => host.queryAsOwner('read the host identity', printIdentity, []))
+          ).trim();
         },
         async preflight(launch, artifacts, ctx) {
-          const machine = bind(ctx);
-          const rights = look(() => missingRights(machine, rootCommands(machine, artifacts)));
-          const found = [
-            look(() => heldObstacles(machine, artifacts)),
-            look(() => restartObstacles(machine)),
-            look(() => serviceObstacles(machine, launch)),
-            look(() => errandObstacles(machine, launch)),
-            look(() => floatingObstacles(machine, node.address)),
-            look(() => pacemakerObstacles(machine)),
+          const host = bind(ctx);
+          const permissions = retryOnce(() => missingRights(host, rootCommands(host, artifacts)));
+          const checks = [
+            retryOnce(() => heldObstacles(host, artifacts)),
+            retryOnce(() => restartObstacles(host)),
+            retryOnce(() => serviceObstacles(host, launch)),
+            retryOnce(() => watchdogObstacles(host, launch)),
+            retryOnce(() => floatingObstacles(host, node.address)),
+            retryOnce(() => pacemakerObstacles(host)),
           ];
-          // Who may not act as the owner of the data sees little: the rights are then what has to be said.
-          const unlessForRights = async (error: unknown): Promise<Obstacle[]> => {
-            if (error instanceof ShellUnavailable && (await rights).some((o) => o.code === 'HOST_RIGHTS'))
+          // Other checks fail if the SSH user cannot act as the data's owner. Report the missing permission
+          // instead.
+          const ignoreIfDenied = async (error: unknown): Promise<Obstacle[]> => {
+            if (
+              error instanceof ShellUnavailable &&
+              (await permissions).some((o) => o.code === 'HOST_RIGHTS')
+            )
               return [];
             throw error;
           };
-          return (await Promise.all([rights, ...found.map((each) => each.catch(unlessForRights))])).flat();
+          return (
+            await Promise.all([permissions, ...checks.map((check) => check.catch(ignoreIfDenied))])
+          ).flat();
         },
       },
       software: {
-        installedVersion: (ctx) => look(() => installerOf(bind(ctx)).installed()),
+        installedVersion: (ctx) => retryOnce(() => installerOf(bind(ctx)).installed()),
         async verify(version, artifact, ctx, launch) {
-          const machine = bind(ctx);
+          const host = bind(ctx);
           try {
-            const state = await look(() => installerOf(machine).inspect(version, artifact));
-            const whyFails = (tool: ToolRun) => look(() => whyToolFails(machine, tool));
+            const state = await retryOnce(() => installerOf(host).inspect(version, artifact));
+            const whyFails = (tool: ToolRun) => retryOnce(() => whyToolFails(host, tool));
             return { node: node.id, version, state: await checkRunnable(state, artifact, launch, whyFails) };
           } catch (error) {
             ctx.signal.throwIfAborted();
@@ -124,33 +135,33 @@ export function createInstalledHost({
           if (artifact) await installerOf(bind(ctx)).fetch?.(version, artifact);
         },
         async install(version, artifact, launch, ctx) {
-          const machine = bind(ctx);
-          const stopped = () => requireStopped(machine, launch, `install version ${version}`);
-          await installerOf(machine).install(version, artifact, stopped);
+          const host = bind(ctx);
+          const ensureStopped = () => requireStopped(host, launch, `install version ${version}`);
+          await installerOf(host).install(version, artifact, ensureStopped);
         },
       },
       lock: {
         claim: (ctx) => claimNode(bind(ctx)),
-        holder: (ctx) => look(() => holderOf(lockFileOf(bind(ctx)))),
-        async acquire(wanted, ctx, options) {
-          const machine = bind(ctx);
-          await acquireLock(lockFileOf(machine), wanted);
-          if (!options?.lockOnly) await holdRestarts(machine);
+        holder: (ctx) => retryOnce(() => holderOf(lockFileOf(bind(ctx)))),
+        async acquire(holder, ctx, options) {
+          const host = bind(ctx);
+          await acquireLock(lockFileOf(host), holder);
+          if (!options?.lockOnly) await holdRestarts(host);
         },
         async release(runId, ctx) {
-          const machine = bind(ctx);
-          if ((await holderOf(lockFileOf(machine)))?.runId !== runId) return;
-          await releaseRestarts(machine);
-          await releaseLock(lockFileOf(machine), runId);
+          const host = bind(ctx);
+          if ((await holderOf(lockFileOf(host)))?.runId !== runId) return;
+          await releaseRestarts(host);
+          await releaseLock(lockFileOf(host), runId);
         },
         async releaseTimers(runId, ctx) {
-          const machine = bind(ctx);
-          if ((await holderOf(lockFileOf(machine)))?.runId === runId) await releaseRestarts(machine);
+          const host = bind(ctx);
+          if ((await holderOf(lockFileOf(host)))?.runId === runId) await releaseRestarts(host);
         },
       },
       files: {
-        read: (path, ctx) => look(() => readDataFile(bind(ctx), path)),
-        readHead: (of, ctx) => readHead(bind(ctx), of),
+        read: (path, ctx) => retryOnce(() => readDataFile(bind(ctx), path)),
+        readHead: (selector, ctx) => readHead(bind(ctx), selector),
         write: (path, content, ctx) => setDataFile(bind(ctx), path, content),
         remove: (path, ctx) => setDataFile(bind(ctx), path, undefined),
       },
@@ -158,15 +169,15 @@ export function createInstalledHost({
         inspect: (ctx, below) => dataFacts(bind(ctx), below),
         create: (ctx) => makeDataDirectory(bind(ctx)),
         moveAside: (suffix, launch, ctx, stays) => moveDataAside(bind(ctx), { suffix, stays }, launch),
-        readMode: (ctx) => look(() => readMode(bind(ctx))),
+        readMode: (ctx) => retryOnce(() => readMode(bind(ctx))),
         writeMode: (record, ctx) => changeMode(bind(ctx), record),
       },
       exec: { run: (tool, ctx) => runTool(bind(ctx), tool) },
       watchdog: {
-        arm: (errand, ctx) => withWatchdog(bind(ctx), (run) => setErrand(run, errand, ctx)),
+        arm: (watchdog, ctx) => withWatchdog(bind(ctx), (run) => setErrand(run, watchdog, ctx)),
         cancel: (name, ctx) => withWatchdog(bind(ctx), (run) => callOffErrand(run, name, ctx)),
       },
-      network: { enableQuickack: (wanted, ctx) => quickenRoutes(bind(ctx), wanted) },
+      network: { enableQuickack: (request, ctx) => quickenRoutes(bind(ctx), request) },
       scratch: {
         node: (name) => scratchNode(scratch, node, name),
         fetchBinaries: (version, artifact, copy, ctx) => fetchPrograms(bind(ctx), version, artifact, copy),
@@ -175,10 +186,12 @@ export function createInstalledHost({
   };
 }
 
-/** A supervisor that is told to leave its node alone has to be told otherwise by the machine, if nobody of ours is left. */
-async function errandObstacles(machine: Machine, { supervisor }: LaunchSpec): Promise<Obstacle[]> {
-  if (supervisor === undefined || (await machine.asOwner(`${lasts}\nlasts`, [])).code === 0) return [];
-  const { node } = machine;
+/**
+ * Checks that a watchdog would survive logout. A paused supervisor, such as Patroni, needs one to resume it.
+ */
+async function watchdogObstacles(host: Machine, { supervisor }: LaunchSpec): Promise<Obstacle[]> {
+  if (supervisor === undefined || (await host.asOwner(`${lasts}\nlasts`, [])).code === 0) return [];
+  const { node } = host;
   return [
     {
       code: 'HOST_ENDS_PROCESSES',
@@ -191,10 +204,10 @@ async function errandObstacles(machine: Machine, { supervisor }: LaunchSpec): Pr
 }
 
 /** Reports a watchdog that could not be armed or canceled as HOST_UNKNOWN. */
-async function withWatchdog<T>(machine: Machine, body: (run: RunScript) => Promise<T>): Promise<T> {
+async function withWatchdog<T>(host: Machine, body: (run: RunScript) => Promise<T>): Promise<T> {
   try {
-    return await body((script, args) => machine.asOwner(script, args));
+    return await body((script, args) => host.asOwner(script, args));
   } catch (error) {
-    throw error instanceof RollgateError ? error : unknownHost(machine.node, messageOf(error), error);
+    throw error instanceof RollgateError ? error : unknownHost(host.node, messageOf(error), error);
   }
 }

@@ -1,5 +1,9 @@
-# `$1` a host name or IP address. Prints what it resolves to, the address that SSH has reached, the names and addresses of this host,
-# and the readable configuration of its network and of its virtual IPs.
+# Prints the facts from which floating.ts decides whether the host name or IP address `$1` is a virtual IP:
+# - `used`: the addresses that `$1` resolves to, and the address that SSH connected to.
+# - `named`: this host's name and the lines of /etc/hosts.
+# - `assigned`: the addresses of the network interfaces.
+# - `static`: the address lines of the network configuration.
+# - `virtual`: the address lines of the keepalived and vip-manager configuration.
 { echo "$1"; getent ahosts "$1"; echo "${SSH_CONNECTION:-}" | cut -d ' ' -f 3; } | sed 's/ .*//; s/^/used /'
 { uname -n; sed 's/#.*//' /etc/hosts; } | sed 's/^/named /'
 ip -o address show scope global 2>/dev/null | sed 's/^/assigned /'

@@ -20,7 +20,8 @@ type Query = (action: string, ...script: Parameters<Run>) => Promise<string>;
 export interface Machine extends InstalledHostSettings {
   readonly node: string;
   readonly ctx: EffectContext;
-  readonly runs: Service;
+  /** The scripts that control the node's service. */
+  readonly manager: Service;
   /** Runs as the SSH user. The script can call `as_root` and `as_owner` to run one command as another user. */
   readonly asLogin: Run;
   /** Runs as the owner of the data directory. */
@@ -46,18 +47,17 @@ export function createMachines(): (node: NodeSpec, ctx: EffectContext) => Machin
         }
       };
     const scripts = scriptsOn(settings.machine);
-    const machine: Machine = {
+    const host: Machine = {
       ...settings,
       node: node.id,
       ctx,
-      runs: serviceOf(settings.service),
+      manager: serviceOf(settings.service),
       asLogin: bind(scripts.asLogin(settings.user)),
       asOwner: bind(scripts.as(settings.user)),
-      query: async (action, ...script) =>
-        must(machine, action, await machine.asLogin(...script)).stdout.toString(),
+      query: async (action, ...script) => must(host, action, await host.asLogin(...script)).stdout.toString(),
       queryAsOwner: async (action, ...script) =>
-        must(machine, action, await machine.asOwner(...script)).stdout.toString(),
+        must(host, action, await host.asOwner(...script)).stdout.toString(),
     };
-    return machine;
+    return host;
   };
 }

@@ -1,10 +1,16 @@
-# What the user who logs in may not do. `$1` the owner of the data, `$2` where the record would be, then commands of root, each quoted as
-# for a shell. It changes nothing, and passwords that sudo remembers do not count. Then follow the rules: what is permitted may still
-# need a password.
+# Checks the SSH user's permissions for `checkPermissions`. It is read-only and ignores cached sudo
+# passwords.
+# Arguments: the owner of the data, rollgate's state directory, then shell-quoted root commands. Output
+# lines:
+# - `login USER`: the SSH user.
+# - `missing COMMAND`: a command that sudo does not permit.
+# - `record` or `home PATH`: the state directory or the home directory is not writable.
+# - `said MESSAGE`: sudo's error when switching to the owner.
+# - `rules`, followed by the output of `sudo -ll`, because a permitted command may still need a password.
 echo "login $(id -un)"
 said=$(as_owner /bin/sh -c true 2>&1) || echo "missing any command as $1"
 as_owner test -w "$2" || as_owner test -w "$(dirname "$2")" || echo record
-# Of installations, see install.sh.
+# package/install.sh needs this lock file.
 [ -w "$HOME/.rollgate-lock" ] || { [ ! -e "$HOME/.rollgate-lock" ] && [ -w "$HOME" ]; } || echo "home $HOME"
 [ "$(id -u)" != 0 ] || exit 0
 shift 2

@@ -6,23 +6,28 @@ import { applyFileChange, besides } from './data-files.js';
 import type { Machine } from './machine.js';
 import { must } from './unknown.js';
 
-const read = program(import.meta.url, './read-mode.sh');
+/* Stores the mode file on an installed host. It records a node's progress in forming or joining a cluster. */
 
-const placeOf = (machine: Machine) => ({ ...machine, mode: besides(machine).mode });
+const readScript = program(import.meta.url, './read-mode.sh');
 
-/** `undefined`: the record of the node has no mode file. @throws FORMAT_UNKNOWN, HOST_UNKNOWN */
-export async function readMode(machine: Machine): Promise<ModeRecord | undefined> {
-  const place = placeOf(machine);
-  const answer = await machine.asOwner(read, [place.mode, machine.dataDir]);
-  if (answer.code === 44) return undefined;
-  if (answer.code === 45) throw notUnderstood(place, 'not a readable regular file');
-  const { stdout } = must(machine, "read rollgate's state file (.rollgate-mode.json)", answer);
-  return parseMode(place, stdout.toString());
+const modeLocation = (host: Machine) => ({ ...host, mode: besides(host).mode });
+
+/**
+ * Returns undefined if the node has no mode file.
+ * @throws FORMAT_UNKNOWN, HOST_UNKNOWN
+ */
+export async function readMode(host: Machine): Promise<ModeRecord | undefined> {
+  const location = modeLocation(host);
+  const result = await host.asOwner(readScript, [location.mode, host.dataDir]);
+  if (result.code === 44) return undefined;
+  if (result.code === 45) throw notUnderstood(location, 'not a readable regular file');
+  const { stdout } = must(host, "read rollgate's state file (.rollgate-mode.json)", result);
+  return parseMode(location, stdout.toString());
 }
 
 /** @throws FORMAT_UNKNOWN if the existing mode file is not recognized. */
-export async function changeMode(machine: Machine, record: ModeRecord | undefined): Promise<void> {
-  const place = placeOf(machine);
-  const change = modeChange(place, await readMode(machine), record);
-  if (change) await applyFileChange(machine, dirname(place.mode), basename(place.mode), change);
+export async function changeMode(host: Machine, record: ModeRecord | undefined): Promise<void> {
+  const location = modeLocation(host);
+  const change = modeChange(location, await readMode(host), record);
+  if (change) await applyFileChange(host, dirname(location.mode), basename(location.mode), change);
 }

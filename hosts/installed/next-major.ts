@@ -1,25 +1,26 @@
 import type { Reach } from '../../shell/settings.js';
 import type { InstalledHostSettings } from './settings.js';
 
-type Host = Partial<InstalledHostSettings>;
+type HostSettings = Partial<InstalledHostSettings>;
 
 /**
- * How a node of a later major version is run on a machine that is set up like that of `host`. Packages have the major version
- * in their names, units and directories: postgresql@14-main, postgresql14-server, /var/lib/pgsql/14/data.
+ * Proposes host settings for a target node of a major upgrade, by replacing the major version in a source
+ * node's settings. The version appears in package names, units and paths, such as postgresql14-server,
+ * postgresql@14-main and /var/lib/pgsql/14/data.
  */
-export function hostForMajor(host: Host, machine: Reach, from: number, to: number): Host {
-  const later = (name: string): string =>
+export function hostForMajor(host: HostSettings, connection: Reach, from: number, to: number): HostSettings {
+  const replaceMajor = (name: string): string =>
     name.replaceAll(new RegExp(`(?<![\\d.])${from}(?!\\d|\\.\\d)`, 'g'), String(to));
   const { service, package: software, dataDir, record } = host;
   return {
     ...host,
-    machine,
-    ...(service?.kind === 'systemd' && { service: { ...service, unit: later(service.unit) } }),
+    machine: connection,
+    ...(service?.kind === 'systemd' && { service: { ...service, unit: replaceMajor(service.unit) } }),
     ...((software?.kind === 'apt' || software?.kind === 'dnf') && {
-      package: { ...software, name: later(software.name) },
+      package: { ...software, name: replaceMajor(software.name) },
     }),
-    ...(software?.kind === 'directory' && { package: { ...software, link: later(software.link) } }),
-    ...(dataDir !== undefined && { dataDir: later(dataDir) }),
-    ...(record !== undefined && { record: later(record) }),
+    ...(software?.kind === 'directory' && { package: { ...software, link: replaceMajor(software.link) } }),
+    ...(dataDir !== undefined && { dataDir: replaceMajor(dataDir) }),
+    ...(record !== undefined && { record: replaceMajor(record) }),
   };
 }

@@ -1,5 +1,5 @@
-# Prints the process in the file `$2` of the data directory `$1`, its program and the service of systemd that it is in, if it lives, and
-# then whose it is.
+# Describes the process in the PID file `$2` of the data directory `$1`, for `serviceObstacles`. Prints `PID
+# COMMAND UNIT` and, on a second line, the process owner. Prints nothing if the process is not running.
 . ./unit-of.sh
 pid=''
 [ ! -e "$1/$2" ] || read -r pid <"$1/$2"

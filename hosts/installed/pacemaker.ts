@@ -3,12 +3,15 @@ import { program } from '../../shell/load-script.js';
 import type { Machine } from './machine.js';
 
 const readConfiguration = program(import.meta.url, './read-pacemaker.sh');
-const notRunning = 44;
+const notRunningCode = 44;
 
-/** Pacemaker restarts a server that was stopped behind its back, and may fence its host. That risk cannot be acknowledged. */
+/**
+ * Reports a blocker if Pacemaker manages resources other than fencing devices, IP addresses and ping checks.
+ * Pacemaker would restart a stopped server and might fence its host, so this risk cannot be acknowledged.
+ */
 export async function pacemakerObstacles({ node, asLogin }: Machine): Promise<Obstacle[]> {
   const { code, stdout, stderr } = await asLogin(readConfiguration, []);
-  if (code === notRunning) return [];
+  if (code === notRunningCode) return [];
   const tags = stdout.toString().split('<');
   const inMaintenance = tags.some(
     (tag) => tag.includes('name="maintenance-mode"') && /value="(true|on|yes|1)"/i.test(tag),

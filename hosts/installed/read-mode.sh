@@ -1,4 +1,6 @@
-# `$1` the mode file, `$2` the data directory. 44: there is none, which says nothing where a disk is not mounted. 45: it is no plain file.
+# Prints the mode file `$1` of the data directory `$2`, for mode.ts. Exits with 44 if the file does not
+# exist, and with 45 if it is not a readable regular file. Exits with 1 if the parent of the data directory
+# is missing, because the file may then be on an unmounted disk.
 cd "${2%/*}/" || exit 1
 [ ! -e "${1%/*}" ] || cd "${1%/*}" || exit 1
 [ -e "$1" ] || [ -L "$1" ] || exit 44

@@ -7,76 +7,92 @@ import { besides } from './data-files.js';
 import type { Machine } from './machine.js';
 
 /*
- * Whatever else restarts servers on a machine. What runs by a timer of its distribution is stopped for the time of a run, which a
- * reboot undoes as well; of what cannot be stopped without asking, the plan tells.
+ * Handles other software that could restart a server during a run. The timers for unattended upgrades are
+ * stopped until the run ends or the host reboots. Everything else is reported as a blocker in the plan.
  */
 
-/** They start what is stopped, and restart what they have configured. */
-const managers = ['puppet', 'chef-client', 'chef-client.timer', 'salt-minion', 'cfengine3', 'monit'] as const;
+/** These tools start stopped services and restart the services that they configure. */
+const configManagers = [
+  'puppet',
+  'chef-client',
+  'chef-client.timer',
+  'salt-minion',
+  'cfengine3',
+  'monit',
+] as const;
 
-/** They make another node the primary when one is away. Patroni and repmgrd are not listed, because rollgate pauses them. */
-const failovers: readonly string[] = ['pacemaker', 'pgautofailover', 'stolon-keeper'];
+/**
+ * These tools promote another node when the primary stops. Patroni and repmgrd are not listed, because
+ * rollgate pauses them.
+ */
+const failoverManagers: readonly string[] = ['pacemaker', 'pgautofailover', 'stolon-keeper'];
 
 const stopTimers = program(import.meta.url, './stop-timers.sh');
 const recordTimers = program(import.meta.url, './record-timers.sh');
 const startTimers = program(import.meta.url, './start-timers.sh');
 
-/** Idempotent. @throws HOST_UNKNOWN */
-export async function holdRestarts(machine: Machine): Promise<void> {
-  const timers = timersOf(machine.package);
+/**
+ * Stops the timers for unattended upgrades. This function is idempotent.
+ * @throws HOST_UNKNOWN
+ */
+export async function holdRestarts(host: Machine): Promise<void> {
+  const timers = timersOf(host.package);
   if (timers.length === 0) return;
-  await machine.query(`stop ${timers.join(' and ')}`, stopTimers, [
+  await host.query(`stop ${timers.join(' and ')}`, stopTimers, [
     recordTimers,
-    besides(machine).timers,
+    besides(host).timers,
     ...timers,
   ]);
 }
 
-/** Idempotent. @throws HOST_UNKNOWN */
-export async function releaseRestarts(machine: Machine): Promise<void> {
-  const timers = timersOf(machine.package);
-  await machine.query(`restart ${timers.join(' and ')}`, startTimers, [besides(machine).timers, ...timers]);
+/**
+ * Starts the timers that a run has stopped. This function is idempotent.
+ * @throws HOST_UNKNOWN
+ */
+export async function releaseRestarts(host: Machine): Promise<void> {
+  const timers = timersOf(host.package);
+  await host.query(`restart ${timers.join(' and ')}`, startTimers, [besides(host).timers, ...timers]);
 }
 
-const look = program(import.meta.url, './find-restarts.sh');
+const findScript = program(import.meta.url, './find-restarts.sh');
 
-export async function restartObstacles(machine: Machine): Promise<Obstacle[]> {
-  const { service, node } = machine;
+export async function restartObstacles(host: Machine): Promise<Obstacle[]> {
+  const { service, node } = host;
   const [unit, name] =
-    'name' in machine.package && service.kind === 'systemd' ? [service.unit, machine.package.name] : ['', ''];
-  const output = await machine.query('check for services that might restart the server', look, [
+    'name' in host.package && service.kind === 'systemd' ? [service.unit, host.package.name] : ['', ''];
+  const output = await host.query('check for services that might restart the server', findScript, [
     unit,
     name,
-    machine.dataDir,
-    ...managers,
-    ...failovers,
+    host.dataDir,
+    ...configManagers,
+    ...failoverManagers,
   ]);
-  const named = (kind: string): string[] => taggedValues(output, kind);
-  const others = [...new Set(named('other'))];
-  const found = named('manager').filter((one) => !failovers.includes(one));
-  const movers = named('manager').filter((one) => failovers.includes(one));
+  const values = (kind: string): string[] => taggedValues(output, kind);
+  const others = [...new Set(values('other'))];
+  const active = values('manager').filter((tool) => !failoverManagers.includes(tool));
+  const activeFailover = values('manager').filter((tool) => failoverManagers.includes(tool));
   const obstacles: Obstacle[] = [
-    ...named('starts').map((line) => leftOver(machine, line.split(' '))),
-    ...named('upgrade').map((service) => ({
+    ...values('starts').map((line) => leftoverUnitObstacle(host, line.split(' '))),
+    ...values('upgrade').map((service) => ({
       code: 'UPGRADE_UNDER_WAY',
       node,
       message: `${service} is installing packages on the host of ${node} and might restart the server`,
       remedy: 'Wait for the package installation to finish.',
     })),
-    ...movers.map((one) => ({
+    ...activeFailover.map((tool) => ({
       code: 'FAILOVER_MANAGER',
       node,
-      message: `${one} is running on the host of ${node} and might trigger a failover or restart the server when the run stops a node`,
-      remedy: `Put ${one} in maintenance mode for the duration of the run, then acknowledge this risk. Do not stop ${one}, because that would also stop the servers it manages.`,
+      message: `${tool} is running on the host of ${node} and might trigger a failover or restart the server when the run stops a node`,
+      remedy: `Put ${tool} in maintenance mode for the duration of the run, then acknowledge this risk. Do not stop ${tool}, because that would also stop the servers it manages.`,
       acceptAs: 'failover-manager',
     })),
   ];
-  if (found.length > 0)
+  if (active.length > 0)
     obstacles.push({
       code: 'CONFIGURATION_MANAGER',
       node,
-      message: `${found.join(', ')} ${plural(found.length, 'is', 'are')} active on the host of ${node} and might restart the server during the run`,
-      remedy: `Disable ${found.join(', ')} on the host for the duration of the run.`,
+      message: `${active.join(', ')} ${plural(active.length, 'is', 'are')} active on the host of ${node} and might restart the server during the run`,
+      remedy: `Disable ${active.join(', ')} on the host for the duration of the run.`,
       acceptAs: 'configuration-manager',
     });
   if (others.length > 0)
@@ -90,16 +106,21 @@ export async function restartObstacles(machine: Machine): Promise<Obstacle[]> {
   return obstacles;
 }
 
-/** It was there before the unit of the node: a distribution's own, which Patroni has taken the data over from. */
-function leftOver({ node, runs }: Machine, [unit = '', settings]: readonly string[]): Obstacle {
+/**
+ * Reports a distribution's unit that is still enabled although another unit, such as Patroni, runs the node.
+ */
+function leftoverUnitObstacle(
+  { node, manager }: Machine,
+  [unit = '', startConf]: readonly string[],
+): Obstacle {
   const command =
-    settings === undefined
+    startConf === undefined
       ? `systemctl disable ${unit}`
-      : `echo manual >${settings} && systemctl daemon-reload`;
+      : `echo manual >${startConf} && systemctl daemon-reload`;
   return {
     code: 'UNIT_LEFT_OVER',
     node,
-    message: `${node} is managed by ${runs.name}, but installing the package would also start ${unit}`,
+    message: `${node} is managed by ${manager.name}, but installing the package would also start ${unit}`,
     remedy: `To prevent ${unit} from starting, run as root on the host: ${command}`,
   };
 }

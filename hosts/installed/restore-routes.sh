@@ -1,5 +1,6 @@
-# Undoes `quicken-routes.sh` for these addresses. A route is read anew: DHCP or a person may have changed it meanwhile. Nobody waits
-# for this, so what fails three times goes to the log of the machine.
+# The watchdog action that undoes enable-quickack.sh for the addresses in its arguments. Each route is read
+# again, because DHCP or an operator may have changed it. No worker sees the result, so a third failure is
+# logged to syslog.
 . ./routes.sh
 for address; do
   tries=3

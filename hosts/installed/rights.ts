@@ -8,19 +8,21 @@ import type { Machine } from './machine.js';
 import type { RootCommand } from './root-command.js';
 import { ruleFor, rulesIn } from './sudo-rules.js';
 
-/** Of the commands that are missing; all of them fill a screen. */
-const mostShown = 3;
+/* Checks in advance that the SSH user can run the required commands through sudo without a password. */
 
-const look = program(import.meta.url, './missing-rights.sh');
+/** The maximum number of missing commands that a message lists. */
+const maxListed = 3;
+
+const checkScript = program(import.meta.url, './missing-rights.sh');
 
 /** Replaces each command by its legacy form if sudo permits only that form without a password. */
 export async function asPermitted(
-  machine: Machine,
+  host: Machine,
   commands: readonly RootCommand[],
 ): Promise<readonly RootCommand[]> {
   if (commands.every(({ legacy }) => !legacy)) return commands;
   // The pipe keeps sudo from wrapping lines.
-  const listing = await machine.asLogin('[ "$(id -u)" = 0 ] || sudo -n -k -ll | cat', []);
+  const listing = await host.asLogin('[ "$(id -u)" = 0 ] || sudo -n -k -ll | cat', []);
   const rules = rulesIn(listing.stdout.toString('utf8'));
   const isPermitted = (command: readonly string[]): boolean =>
     ruleFor(rules, 'root', command)?.password === 'not asked';
@@ -29,54 +31,57 @@ export async function asPermitted(
   );
 }
 
-/** What the user who logs in may not do there, and a run would have to: these commands as root. Changes nothing. */
-export async function missingRights(machine: Machine, wanted: readonly RootCommand[]): Promise<Obstacle[]> {
-  const commands = await asPermitted(machine, wanted);
-  const { node, user } = machine;
-  const record = dirname(besides(machine).token);
-  const output = await machine.query('check sudo permissions', look, [
+/**
+ * Returns a blocker for the first permission problem that would prevent a run from executing the `wanted`
+ * commands as root, acting as the data's owner, or writing its state files. This function is read-only.
+ */
+export async function missingRights(host: Machine, wanted: readonly RootCommand[]): Promise<Obstacle[]> {
+  const commands = await asPermitted(host, wanted);
+  const { node, user } = host;
+  const stateDir = dirname(besides(host).token);
+  const output = await host.query('check sudo permissions', checkScript, [
     user,
-    record,
+    stateDir,
     ...commands.map(inShell),
   ]);
-  const [said = '', listing] = output.split('\nrules\n');
-  const [first = '', ...lines] = said.trim().split('\n');
+  const [report = '', listing] = output.split('\nrules\n');
+  const [first = '', ...lines] = report.trim().split('\n');
   const login = first.replace('login ', '');
-  const refused = (message: string, remedy: string): Obstacle[] => [
+  const blocker = (message: string, remedy: string): Obstacle[] => [
     { code: 'HOST_RIGHTS', node, message, remedy },
   ];
-  const [words = ''] = taggedValues(said.trim(), 'said');
-  if (/\btty\b/.test(words)) {
-    return refused(
-      `sudo on the host of ${node} requires a terminal for ${login}, but rollgate connects without one: ${words}`,
+  const [sudoError = ''] = taggedValues(report.trim(), 'said');
+  if (/\btty\b/.test(sudoError)) {
+    return blocker(
+      `sudo on the host of ${node} requires a terminal for ${login}, but rollgate connects without one: ${sudoError}`,
       `Add the line "Defaults:${login} !requiretty" to /etc/sudoers.d/rollgate.`,
     );
   }
-  const [home] = taggedValues(said.trim(), 'home');
+  const [home] = taggedValues(report.trim(), 'home');
   if (home !== undefined) {
-    return refused(
+    return blocker(
       `${login} needs a writable home directory on the host of ${node} for the lock file that prevents concurrent installations (${home ? `${home} is not writable` : 'no home directory is set'})`,
       `As root on the host, create the home directory with "mkhomedir_helper ${login}", or fix its owner with "chown ${login} ${home}".`,
     );
   }
-  const isAsked = /(?:password|authentication) is required/.test(words);
+  const needsPassword = /(?:password|authentication) is required/.test(sudoError);
   const displayed = new Map(commands.map((command) => [`missing ${inShell(command)}`, forDisplay(command)]));
   const missing = lines.flatMap((line) =>
-    line.startsWith('missing ') && !(isAsked && line.startsWith('missing any command'))
+    line.startsWith('missing ') && !(needsPassword && line.startsWith('missing any command'))
       ? [displayed.get(line) ?? line.slice('missing '.length)]
       : [],
   );
   if (missing.length > 0) {
-    const more = missing.length > mostShown ? `; and ${missing.length - mostShown} more` : '';
-    return refused(
-      `${login} lacks sudo permission on the host of ${node} to run: ${missing.slice(0, mostShown).join('; ')}${more}`,
+    const overflow = missing.length > maxListed ? `; and ${missing.length - maxListed} more` : '';
+    return blocker(
+      `${login} lacks sudo permission on the host of ${node} to run: ${missing.slice(0, maxListed).join('; ')}${overflow}`,
       'Install the output of "rollgate host-access" as /etc/sudoers.d/rollgate on the host.',
     );
   }
-  const asked = listing === undefined ? [] : await passwordsAsked(machine, listing, commands);
-  if (asked.length > 0) {
-    return refused(
-      `sudo on the host of ${node} would prompt ${login} for a password to run: ${asked.join('; ')}`,
+  const prompting = listing === undefined ? [] : await findPasswordPrompts(host, listing, commands);
+  if (prompting.length > 0) {
+    return blocker(
+      `sudo on the host of ${node} would prompt ${login} for a password to run: ${prompting.join('; ')}`,
       'Install the output of "rollgate host-access" in /etc/sudoers.d under a file name that sorts last, because sudo applies the last matching rule.',
     );
   }
@@ -85,14 +90,16 @@ export async function missingRights(machine: Machine, wanted: readonly RootComma
     {
       code: 'HOST_RECORD',
       node,
-      message: `${user} cannot write to ${record} on the host of ${node}, where rollgate stores the node's state files`,
-      remedy: recordRemedy(machine),
+      message: `${user} cannot write to ${stateDir} on the host of ${node}, where rollgate stores the node's state files`,
+      remedy: stateDirRemedy(host),
     },
   ];
 }
 
-/** On a new machine the directory may not be there: systemd makes a `StateDirectory` only at the first start. */
-function recordRemedy({ user, dataDir, record }: Machine): string {
+/**
+ * The directory may be missing on a new host, because systemd creates a `StateDirectory` at the first start.
+ */
+function stateDirRemedy({ user, dataDir, record }: Machine): string {
   if (record === undefined)
     return `Set the node's host.record to a directory that ${user} can write to, such as ${dataDir}/.rollgate.`;
   const directory = dirname(record) === dataDir ? dataDir : record;
@@ -105,25 +112,25 @@ export const inShell = (command: readonly string[]): string => command.map(quote
 const forDisplay = (command: readonly string[]): string =>
   command.map((word) => (/^[\w@%+=:,./-][\w@%+=:,./~-]*$/.test(word) ? word : quoted(word))).join(' ');
 
-/** `sudo -l COMMAND` says what is permitted, with a password or without. */
-async function passwordsAsked(
-  machine: Machine,
+/** Lists the commands that would prompt for a password. `sudo -l COMMAND` reports those as permitted too. */
+async function findPasswordPrompts(
+  host: Machine,
   listing: string,
   commands: readonly RootCommand[],
 ): Promise<string[]> {
   const rules = rulesIn(listing);
   const wanted = [
-    { user: machine.user, command: ['/bin/sh'] },
+    { user: host.user, command: ['/bin/sh'] },
     ...commands.map((command) => ({ user: 'root', command })),
   ];
-  const found = wanted.flatMap(({ user, command }) => {
+  const candidates = wanted.flatMap(({ user, command }) => {
     const rule = ruleFor(rules, user, command);
     if (rule?.password === 'not asked') return [];
-    const seen = rule && ` (matched by rule "${rule.command}" as ${rule.users})`;
-    return [{ always: rule?.password === 'asked', text: `${forDisplay(command)}${seen ?? ''}` }];
+    const ruleNote = rule && ` (matched by rule "${rule.command}" as ${rule.users})`;
+    return [{ always: rule?.password === 'asked', text: `${forDisplay(command)}${ruleNote ?? ''}` }];
   });
-  if (found.length === 0) return [];
-  // Where nothing ever needs one (`!authenticate`, a key in PAM), no rule has to say so.
-  const free = !listing.includes('verifypw') && (await machine.asLogin('sudo -n -k -v', [])).code === 0;
-  return found.flatMap(({ always, text }) => (always || !free ? [text] : []));
+  if (candidates.length === 0) return [];
+  // Rules need no NOPASSWD tag if sudo never prompts, for example with `!authenticate` or key-based PAM.
+  const neverPrompts = !listing.includes('verifypw') && (await host.asLogin('sudo -n -k -v', [])).code === 0;
+  return candidates.flatMap(({ always, text }) => (always || !neverPrompts ? [text] : []));
 }

@@ -6,29 +6,33 @@ import { sha256Hex } from '../artifact-digest.js';
 import type { Machine } from './machine.js';
 import { must, unknownHost } from './unknown.js';
 
-const findSlow = program(import.meta.url, './find-slow-routes.sh');
-const quicken = program(import.meta.url, './enable-quickack.sh');
-const restore = program(import.meta.url, './restore-routes.sh');
+const findScript = program(import.meta.url, './find-slow-routes.sh');
+const enableScript = program(import.meta.url, './enable-quickack.sh');
+const restoreScript = program(import.meta.url, './restore-routes.sh');
 
-const notPermitted = 77;
+const notPermittedCode = 77;
 
-/** The machine is told to give its routes back before they are changed: nobody of ours has to live for that. */
+/**
+ * Temporarily disables delayed TCP acknowledgments on the routes to `peers`, to shorten a switchover. The
+ * watchdog that restores the routes is armed first, so they are restored even if every worker fails. The
+ * result `borrowed` means that routes were changed.
+ */
 export async function quickenRoutes(
-  machine: Machine,
-  { program: runs, peers, forMs }: Quickening,
+  host: Machine,
+  { program: processName, peers, forMs }: Quickening,
 ): Promise<Quickened> {
-  const found = await machine.asLogin(findSlow, [runs, ...peers]);
-  if (found.code === notPermitted) return 'not-permitted';
-  const addresses = outputLines(must(machine, 'read the routing table', found).stdout);
+  const result = await host.asLogin(findScript, [processName, ...peers]);
+  if (result.code === notPermittedCode) return 'not-permitted';
+  const addresses = outputLines(must(host, 'read the routing table', result).stdout);
   if (addresses.length === 0) return 'not-needed';
-  // An errand that is set again keeps its arguments, so those of another cluster need another one.
+  // An armed watchdog keeps its original arguments, so each set of addresses needs its own name.
   const name = `routes-${sha256Hex(addresses.join()).slice(0, 8)}`;
-  const errand = { name, afterMs: forMs, script: restore, args: addresses };
-  if (!(await setErrand((script, args) => machine.asLogin(script, args), errand, machine.ctx)))
+  const watchdog = { name, afterMs: forMs, script: restoreScript, args: addresses };
+  if (!(await setErrand((script, args) => host.asLogin(script, args), watchdog, host.ctx)))
     throw unknownHost(
-      machine.node,
+      host.node,
       'cannot change network routes while the watchdog is restoring their original settings',
     );
-  await machine.query('change the network routes', quicken, [name, ...addresses]);
+  await host.query('change the network routes', enableScript, [name, ...addresses]);
   return 'borrowed';
 }

@@ -1,6 +1,7 @@
-# `$1` the data directory, `$2` after how many seconds it is ended, which must be done here: it would go on without its connection.
-# `$3` its input, then its environment, `--`, and the program.
-# A node that is yet to be filled may have no directory, nor one above it.
+# Runs a tool for tool.ts in the data directory or, on a new node, in its closest existing ancestor. The
+# timeout is enforced here, because the tool would keep running after a lost connection.
+# Arguments: the data directory, the timeout in seconds, the standard input, NAME=VALUE pairs, `--`, the
+# command.
 place=$1; until [ -e "$place" ] || [ -L "$place" ]; do place=$(dirname "$place"); done
 cd "$place" && seconds=$2 && input=$3 && shift 3 || exit
 while [ "$1" != -- ]; do export "${1?}"; shift; done; shift

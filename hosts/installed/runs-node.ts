@@ -3,89 +3,91 @@ import { program } from '../../shell/load-script.js';
 import type { Machine } from './machine.js';
 import type { Script } from './service/service.js';
 
-const unitOf = program(import.meta.url, './unit-of.sh');
-const nodeProcess = program(import.meta.url, './node-process.sh');
+const unitOfScript = program(import.meta.url, './unit-of.sh');
+const serverScript = program(import.meta.url, './node-process.sh');
 
-interface Found {
-  /** `0`: nothing runs. */
+interface ProcessInfo {
+  /** The process ID, or `0` if no process is running. */
   readonly pid: string;
-  readonly program: string;
-  /** Of systemd; empty: none. */
+  readonly command: string;
+  /** The systemd unit, or an empty string if there is none. */
   readonly unit: string;
   readonly owner: string;
 }
 
-const foundIn = (output: string): Found => {
+const parseProcess = (output: string): ProcessInfo => {
   const [first = '', owner = ''] = output.trim().split('\n');
-  const [pid = '', program = '', unit = ''] = first.split(' ');
-  return { pid: pid === '' ? '0' : pid, program, unit, owner };
+  const [pid = '', command = '', unit = ''] = first.split(' ');
+  return { pid: pid === '' ? '0' : pid, command, unit, owner };
 };
 
 /**
- * A service that does not run the node could neither stop it for good nor start it again. It is told by the file that the
- * program itself writes; a node whose file names no process does not run. Without such a file the service has to run the program.
+ * Checks that the configured service manages the running server; otherwise it could neither keep the server
+ * stopped nor restart it. The service's process is compared with the server's PID file, and a stopped server
+ * passes. If the system has no PID file, the service must be running the expected binary.
  */
 export async function serviceObstacles(
-  machine: Machine,
+  host: Machine,
   { pidFile, executable, supervisor }: LaunchSpec,
 ): Promise<Obstacle[]> {
-  const { process, name } = machine.runs;
-  // As the kernel cuts it: https://man7.org/linux/man-pages/man5/proc_pid_comm.5.html
-  const program = (executable.split('/').at(-1) ?? '').slice(0, 15);
-  const script = `${unitOf}\npid=$(${process.text}) || exit 1; pid=\${pid:-0}; echo "$pid $(cat "/proc/$pid/comm" 2>/dev/null) $(unit_of "$pid")"`;
-  const ask = async (): Promise<Found> =>
-    foundIn(await machine.query(`get the process ID of service ${name}`, script, process.args));
-  let service = await ask();
-  const node =
+  const { printPid, name } = host.manager;
+  // The kernel truncates command names. See https://man7.org/linux/man-pages/man5/proc_pid_comm.5.html.
+  const command = (executable.split('/').at(-1) ?? '').slice(0, 15);
+  const script = `${unitOfScript}\npid=$(${printPid.text}) || exit 1; pid=\${pid:-0}; echo "$pid $(cat "/proc/$pid/comm" 2>/dev/null) $(unit_of "$pid")"`;
+  const readService = async (): Promise<ProcessInfo> =>
+    parseProcess(await host.query(`get the process ID of service ${name}`, script, printPid.args));
+  let service = await readService();
+  const server =
     pidFile === undefined
       ? undefined
-      : foundIn(await machine.queryAsOwner(`read ${pidFile}`, nodeProcess, [machine.dataDir, pidFile]));
-  if (node ? isRunBy(service, node, supervisor !== undefined) : service.program === program)
-    return node ? foreign(machine, node) : [];
-  if (node && service.pid === '0' && isOfUnit(machine, node)) {
-    if (await isStarting(machine)) return foreign(machine, node);
-    // The start may have ended between the two questions.
-    service = await ask();
-    if (isRunBy(service, node, supervisor !== undefined)) return foreign(machine, node);
+      : parseProcess(await host.queryAsOwner(`read ${pidFile}`, serverScript, [host.dataDir, pidFile]));
+  if (server ? isRunBy(service, server, supervisor !== undefined) : service.command === command)
+    return server ? ownerObstacles(host, server) : [];
+  if (server && service.pid === '0' && isInServiceUnit(host, server)) {
+    if (await isStarting(host)) return ownerObstacles(host, server);
+    // The service may have finished starting between the two queries.
+    service = await readService();
+    if (isRunBy(service, server, supervisor !== undefined)) return ownerObstacles(host, server);
   }
-  const instead =
-    service.pid === '0' ? 'has no running process' : `is running process ${service.pid} (${service.program})`;
-  const seen = node
-    ? `process ${node.pid} (${node.program})${node.unit && ` in unit ${node.unit}`}`
-    : `"${program}"`;
+  const serviceState =
+    service.pid === '0' ? 'has no running process' : `is running process ${service.pid} (${service.command})`;
+  const serverState = server
+    ? `process ${server.pid} (${server.command})${server.unit && ` in unit ${server.unit}`}`
+    : `"${command}"`;
   return [
     {
       code: 'HOST_SERVICE',
-      node: machine.node,
-      message: `service ${name} does not manage ${machine.node}: the service ${instead}, but the server is ${seen}`,
+      node: host.node,
+      message: `service ${name} does not manage ${host.node}: the service ${serviceState}, but the server is ${serverState}`,
       remedy:
         "Correct the node's host.service setting. If the server was started some other way, stop it and start it through its service. For a server in a container, set host.service.kind to command.",
     },
   ];
 }
 
-/** Of a node that is supervised the service runs the supervisor, which has started the node in the same service. */
-const isRunBy = (service: Found, node: Found, isSupervised: boolean): boolean => {
-  if (node.pid === '0') return true;
+/** With a supervisor, the service's main process is the supervisor, and the server runs in the same unit. */
+const isRunBy = (service: ProcessInfo, server: ProcessInfo, isSupervised: boolean): boolean => {
+  if (server.pid === '0') return true;
   return isSupervised
-    ? service.pid !== '0' && service.pid !== node.pid && service.unit === node.unit
-    : service.pid === node.pid;
+    ? service.pid !== '0' && service.pid !== server.pid && service.unit === server.unit
+    : service.pid === server.pid;
 };
 
-const isOfUnit = ({ runs }: Machine, { unit }: Found): boolean =>
-  unit.replace(/\.service$/, '') === runs.name.replace(/\.service$/, '');
+const isInServiceUnit = ({ manager }: Machine, { unit }: ProcessInfo): boolean =>
+  unit.replace(/\.service$/, '') === manager.name.replace(/\.service$/, '');
 
 /**
- * Debian's `pg_ctlcluster` ends some seconds after the server has begun to answer, and only then systemd names its process:
- * https://manpages.debian.org/bookworm/postgresql-common/pg_ctlcluster.1.en.html
+ * Returns true while the service is starting. Debian's `pg_ctlcluster` exits seconds after the server accepts
+ * connections, and systemd reports no main process until then. See
+ * https://manpages.debian.org/bookworm/postgresql-common/pg_ctlcluster.1.en.html.
  */
-export const isStarting = (machine: Machine): Promise<boolean> => succeeds(machine, machine.runs.isStarting);
+export const isStarting = (host: Machine): Promise<boolean> => succeeds(host, host.manager.isStarting);
 
-export const succeeds = async (machine: Machine, { text, args }: Script): Promise<boolean> =>
-  (await machine.asLogin(text, args)).code === 0;
+export const succeeds = async (host: Machine, { text, args }: Script): Promise<boolean> =>
+  (await host.asLogin(text, args)).code === 0;
 
-/** Its data is changed, and its process stopped, as the user of the cluster file. */
-const foreign = ({ node, user }: Machine, { pid, program, owner }: Found): Obstacle[] =>
+/** Checks that `host.user`, which signals the server and changes its data, owns the process or is root. */
+const ownerObstacles = ({ node, user }: Machine, { pid, command, owner }: ProcessInfo): Obstacle[] =>
   pid === '0' || owner === user || user === 'root'
     ? []
     : [
@@ -93,6 +95,6 @@ const foreign = ({ node, user }: Machine, { pid, program, owner }: Found): Obsta
           code: 'HOST_RIGHTS',
           node,
           remedy: `Set the node's host.user to ${owner}.`,
-          message: `user ${user} cannot stop ${node}: process ${pid} (${program}) is owned by ${owner}`,
+          message: `user ${user} cannot stop ${node}: process ${pid} (${command}) is owned by ${owner}`,
         },
       ];

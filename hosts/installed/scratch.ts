@@ -14,112 +14,116 @@ import { versionIn } from './package/package.js';
 import { must } from './unknown.js';
 
 /*
- * Copies of the data of another machine are worked on below a directory of the worker: nothing is asked of the node. Its
- * machine must not have the worker run a program of its choice, so only those are run whose digest is declared or that the
- * worker's own host has.
+ * Provides temporary (scratch) nodes on the worker, in which a remote node's backup is verified without
+ * loading that node. A remote host must not be able to make the worker run arbitrary code, so binaries must
+ * either match a declared digest or already be installed on the worker.
  */
 
 export function scratchNode(directory: string, node: NodeSpec, name: string): NodeSpec {
-  const own = join(directory, node.id);
-  mkdirSync(own, { recursive: true, mode: 0o700 });
+  const nodeDir = join(directory, node.id);
+  mkdirSync(nodeDir, { recursive: true, mode: 0o700 });
   chmodSync(directory, 0o700);
-  return localScratchNode({ ...node, host: { kind: 'local', directory: own } }, name);
+  return localScratchNode({ ...node, host: { kind: 'local', directory: nodeDir } }, name);
 }
 
-interface Wanted {
+interface BinaryRequest {
   readonly names: readonly string[];
-  /** Where they are put. */
+  /** The destination directory on the worker. */
   readonly directory: string;
 }
 
 export async function fetchPrograms(
-  machine: Machine,
+  host: Machine,
   version: string,
   artifact: ArtifactSpec | undefined,
-  wanted: Wanted,
+  request: BinaryRequest,
 ): Promise<DirectoryArtifact> {
-  await mkdir(wanted.directory, { recursive: true });
-  if (artifact?.path === undefined) await ownPrograms(machine.node, version, wanted);
-  else await copyPrograms(machine, version, artifact, wanted);
-  return { path: wanted.directory, sha256: await digestDirectory(wanted.directory) };
+  await mkdir(request.directory, { recursive: true });
+  if (artifact?.path === undefined) await linkWorkerBinaries(host.node, version, request);
+  else await downloadBinaries(host, version, artifact, request);
+  return { path: request.directory, sha256: await digestDirectory(request.directory) };
 }
 
-/** The digest covers the list, and the list the content of each file. */
-async function copyPrograms(
-  machine: Machine,
+/** Downloads binaries from the host. The digest verifies the listing, and the listing verifies each file. */
+async function downloadBinaries(
+  host: Machine,
   version: string,
   artifact: DirectoryArtifact,
-  { names, directory }: Wanted,
+  { names, directory }: BinaryRequest,
 ): Promise<void> {
   const { path, sha256: expected } = artifact;
-  const place = await placeNow(machine, path);
+  const source = await placeNow(host, path);
   const entries =
-    machine.package.kind === 'file' && place === dirname(machine.package.path)
-      ? await programsThere(machine, machine.package.path)
-      : ((await entriesThere(machine, place)) ?? []);
-  const differs = (actual: string) =>
-    requireUnchanged(machine.node, version, artifact, {
+    host.package.kind === 'file' && source === dirname(host.package.path)
+      ? await programsThere(host, host.package.path)
+      : ((await entriesThere(host, source)) ?? []);
+  const throwMismatch = (actual: string) =>
+    requireUnchanged(host.node, version, artifact, {
       kind: 'differs',
       expected: expected ?? 'a digest declared in the cluster file',
       actual,
     });
   const actual = digestOf(entries);
-  if (actual !== expected) differs(actual);
+  if (actual !== expected) throwMismatch(actual);
   for (const name of names) {
     const listed = entries.find((e) => e.path === name && e.kind === 'executable');
-    if (!listed) throw absent(machine.node, version, `${path} contains no ${name} binary`);
-    const answer = await machine.asLogin('exec cat "$1"', [join(place, name)], fetchMs);
-    const { stdout } = must(machine, `read the ${name} ${version} binary`, answer);
-    const found = sha256Hex(stdout);
-    if (found !== listed.content) differs(found);
+    if (!listed) throw missingBinaries(host.node, version, `${path} contains no ${name} binary`);
+    const result = await host.asLogin('exec cat "$1"', [join(source, name)], fetchMs);
+    const { stdout } = must(host, `read the ${name} ${version} binary`, result);
+    const fileDigest = sha256Hex(stdout);
+    if (fileDigest !== listed.content) throwMismatch(fileDigest);
     await writeFile(join(directory, name), stdout, { mode: 0o755 });
-    machine.ctx.heartbeat({ fetched: name });
+    host.ctx.heartbeat({ fetched: name });
   }
 }
 
 /**
- * Packages have no digest that was declared. One host has a directory for each version on its PATH, because a run needs the
- * programs of both.
+ * Links to binaries on the worker's PATH, because packages have no declared digest. The PATH can contain a
+ * directory for each version, since a run needs both the old and the new binaries.
  */
-async function ownPrograms(node: string, version: string, { names, directory }: Wanted): Promise<void> {
+async function linkWorkerBinaries(
+  node: string,
+  version: string,
+  { names, directory }: BinaryRequest,
+): Promise<void> {
   const [first = ''] = names;
-  const seen: string[] = [];
-  for (const place of (process.env['PATH'] ?? '').split(delimiter)) {
-    const programs = names.map((name) => join(place, name));
-    const found = await versionOf(join(place, first));
-    if (found === undefined) continue;
-    if (found === version && (await Promise.all(programs.map(isProgram))).every(Boolean)) {
-      await Promise.all(names.map((name) => symlink(join(place, name), join(directory, name))));
+  const mismatches: string[] = [];
+  for (const source of (process.env['PATH'] ?? '').split(delimiter)) {
+    const binaries = names.map((name) => join(source, name));
+    const actual = await readVersion(join(source, first));
+    if (actual === undefined) continue;
+    if (actual === version && (await Promise.all(binaries.map(isExecutable))).every(Boolean)) {
+      await Promise.all(names.map((name) => symlink(join(source, name), join(directory, name))));
       return;
     }
-    seen.push(`${place} has ${first} ${found}`);
+    mismatches.push(`${source} has ${first} ${actual}`);
   }
-  throw absent(
+  throw missingBinaries(
     node,
     version,
-    `no directory on the worker's PATH contains ${names.join(' and ')} ${version} (${seen.join(', ') || 'no other version was found either'})`,
+    `no directory on the worker's PATH contains ${names.join(' and ')} ${version} (${mismatches.join(', ') || 'no other version was found either'})`,
   );
 }
 
-const isProgram = (path: string): Promise<boolean> =>
+const isExecutable = (path: string): Promise<boolean> =>
   access(path, constants.X_OK).then(
     () => true,
     () => false,
   );
 
-/** `undefined`: there is no such program, or it does not say. */
-async function versionOf(program: string): Promise<string | undefined> {
-  if (!(await isProgram(program))) return undefined;
-  return promisify(execFile)(program, ['--version'], { timeout: 10_000 }).then(
+/** Returns undefined if the binary does not exist or does not report a version. */
+async function readVersion(binary: string): Promise<string | undefined> {
+  if (!(await isExecutable(binary))) return undefined;
+  return promisify(execFile)(binary, ['--version'], { timeout: 10_000 }).then(
     ({ stdout }) => versionIn(stdout),
     () => undefined,
   );
 }
 
-const absent = (node: string, version: string, seen: string): RollgateError =>
+const missingBinaries = (node: string, version: string, problem: string): RollgateError =>
   new RollgateError(
     'ARTIFACT_ABSENT',
-    `node ${node}: verifying the backup requires the ${version} binaries, but ${seen}`,
+    `node ${node}: verifying the backup requires the ${version} binaries, but ${problem}`,
     `Add a directory containing the ${version} binaries to the PATH of every worker. The PATH can include directories for several versions.`,
   );
 

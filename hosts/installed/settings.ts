@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { AbsolutePath, Command, Reach, UserName, Word } from '../../shell/settings.js';
 
-/** What runs the node there. */
+/** The schema of `host.service`, which starts and stops the server. */
 const ServiceSettings = z.discriminatedUnion('kind', [
   z.strictObject({
     kind: z.literal('systemd').describe('Manage the server with a systemd unit.'),
@@ -18,7 +18,7 @@ const ServiceSettings = z.discriminatedUnion('kind', [
 ]);
 export type ServiceSettings = z.infer<typeof ServiceSettings>;
 
-/** What installs its software there. */
+/** The schema of `host.package`, which installs versions. */
 const PackageSettings = z.discriminatedUnion('kind', [
   z.strictObject({
     kind: z.literal('apt').describe('Install Debian packages with apt.'),
@@ -65,7 +65,7 @@ const PackageSettings = z.discriminatedUnion('kind', [
 ]);
 export type PackageSettings = z.infer<typeof PackageSettings>;
 
-/** `host` of a node that is run as it was before rollgate came. */
+/** The schema of a node's `host` settings for kind `installed` in the cluster file. */
 export const InstalledHostSettings = z.strictObject({
   kind: z
     .literal('installed')

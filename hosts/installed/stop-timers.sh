@@ -1,4 +1,6 @@
-# `$1` the text of `record-timers.sh`, `$2` the record, then the timers. Recording them first lets a later run restart them.
+# Stops the active timers for unattended upgrades. They are recorded first, so that a later run can restart
+# them after a crash. Called by restarts.ts.
+# Arguments: the text of record-timers.sh, the state file, then the timers.
 command -v systemctl >/dev/null || exit 0
 append=$1 record=$2; shift 2
 active=''

@@ -1,12 +1,17 @@
-/** A rule of whoever logs in, as `sudo -ll` prints it: https://www.sudo.ws/docs/man/sudo.man/ */
+/*
+ * Parses the output of `sudo -ll` and finds the rule that applies to a command, so that preflight checks can
+ * predict a password prompt. See https://www.sudo.ws/docs/man/sudo.man/.
+ */
+
+/** A sudoers rule of the SSH user. A `password` of `as usual` means that sudo's default applies. */
 export interface SudoRule {
-  /** Whom it lets run the command, e.g. `ALL, !root`. */
+  /** The users as which the command can run, for example `ALL, !root`. */
   readonly users: string;
   readonly password: 'asked' | 'not asked' | 'as usual';
   readonly command: string;
 }
 
-/** In the order of their files, in which the last that fits a command counts. */
+/** Returns the rules in the order of the sudoers files. */
 export function rulesIn(listing: string): SudoRule[] {
   const rules: SudoRule[] = [];
   let [users, options] = ['', ''];
@@ -16,49 +21,51 @@ export function rulesIn(listing: string): SudoRule[] {
     options = /^ +Options: (.*)/.exec(line)?.[1] ?? options;
     const command = /^\t(.*)/.exec(line)?.[1];
     if (command === undefined) continue;
-    const [said] = /!?\bauthenticate\b/.exec(options) ?? [];
-    const password = said === undefined ? 'as usual' : said.startsWith('!') ? 'not asked' : 'asked';
+    const [option] = /!?\bauthenticate\b/.exec(options) ?? [];
+    const password = option === undefined ? 'as usual' : option.startsWith('!') ? 'not asked' : 'asked';
     rules.push({ users, password, command });
   }
   return rules;
 }
 
-/** The rule that counts for a command that sudo permits. */
+/** Returns the last matching rule, which is the one that sudo applies to a permitted command. */
 export const ruleFor = (
   rules: readonly SudoRule[],
   user: string,
   command: readonly string[],
-): SudoRule | undefined => rules.findLast((rule) => runsAs(rule.users, user) && fits(rule.command, command));
+): SudoRule | undefined =>
+  rules.findLast((rule) => runsAs(rule.users, user) && matchesCommand(rule.command, command));
 
-/** Groups and numbers may be that user. */
+/** Groups (`%`), netgroups (`+`) and numeric IDs (`#`) are not resolved, and are assumed to match. */
 function runsAs(users: string, user: string): boolean {
   const last = users
     .split(', ')
-    .findLast((one) => /^!?(?:ALL$|[%#+])/.test(one) || one.replace('!', '') === user);
+    .findLast((entry) => /^!?(?:ALL$|[%#+])/.test(entry) || entry.replace('!', '') === user);
   return last !== undefined && !last.startsWith('!');
 }
 
-/** Where the programs may be that are called by their names. */
-const places = ['/usr/bin', '/usr/sbin', '/bin', '/sbin'];
+/** The directories that are tried for a command without a path. */
+const searchPath = ['/usr/bin', '/usr/sbin', '/bin', '/sbin'];
 
-function fits(rule: string, [program = '', ...args]: readonly string[]): boolean {
+function matchesCommand(rule: string, [binary = '', ...args]: readonly string[]): boolean {
   const text = rule.replace(/^(?:sha\d+:\S+ )+/, '');
   if (text === 'ALL') return true;
-  const [, path = '', wanted] = /^((?:\\.|[^ ])+)(?: (.*))?$/.exec(text) ?? [];
-  const file = pattern(path.endsWith('/') ? `${path}*` : path, '[^/]');
-  if (!places.some((place) => file.test(program.startsWith('/') ? program : `${place}/${program}`)))
+  const [, path = '', ruleArgs] = /^((?:\\.|[^ ])+)(?: (.*))?$/.exec(text) ?? [];
+  const file = globToRegExp(path.endsWith('/') ? `${path}*` : path, '[^/]');
+  if (!searchPath.some((directory) => file.test(binary.startsWith('/') ? binary : `${directory}/${binary}`)))
     return false;
   return (
-    wanted === undefined || (wanted === '""' ? args.length === 0 : pattern(wanted, '.').test(args.join(' ')))
+    ruleArgs === undefined ||
+    (ruleArgs === '""' ? args.length === 0 : globToRegExp(ruleArgs, '.').test(args.join(' ')))
   );
 }
 
-/** Like `fnmatch`. What is escaped stands for itself, however often it is escaped. */
-function pattern(text: string, any: string): RegExp {
+/** Converts an `fnmatch` pattern. A character after any number of backslashes is literal. */
+function globToRegExp(text: string, anyChar: string): RegExp {
   const parts = text.match(/\\+.|\[!?[^\]]+\]|./gs) ?? [];
   const translated = parts.map((part) => {
-    if (part === '*') return `${any}*`;
-    if (part === '?') return any;
+    if (part === '*') return `${anyChar}*`;
+    if (part === '?') return anyChar;
     if (part.length > 2 && part.startsWith('[')) return part.replace('[!', '[^');
     return part.slice(-1).replace(/[\\^$.*+?()[\]{}|]/, '\\$&');
   });

@@ -1,5 +1,6 @@
-# Compare-and-swap of the run lock `$1`, serialized by a lock on the token file `$2`. `$3` is the expected content and `$4` the new
-# content, both for `printf %b`; empty means no file. 44: the content is not the expected one.
+# Performs a compare-and-swap on the run lock for data-files.ts. The fencing token file serves as a mutex.
+# Arguments: the lock file, the token file, the expected content and the new content. Contents are encoded
+# for `printf %b`, and an empty one means no file. Exits with 44 if the content differs.
 . ../../shell/flush.sh
 . ../records/fencing-token.sh
 . ./make-record.sh

@@ -4,22 +4,24 @@ import { program } from '../../shell/load-script.js';
 import type { Machine } from './machine.js';
 import { placeNow } from './package/file.js';
 
+/* Runs tools, such as `pg_controldata` or `etcdutl`, on an installed host (the `NodeExec` port). */
+
 const tryBinary = program(import.meta.url, './try-program.sh');
 const runScript = program(import.meta.url, './run-tool.sh');
 
 /** Runs a tool as the owner of the data. The host enforces the timeout, so it applies even if the connection is lost. */
-export async function runTool(machine: Machine, tool: ToolRun): Promise<ToolResult> {
+export async function runTool(host: Machine, tool: ToolRun): Promise<ToolResult> {
   const { artifact, executable, args, timeoutMs, input = '', env = {} } = tool;
-  const binary = artifact === '' ? executable : `${await placeNow(machine, artifact)}/${executable}`;
+  const binary = artifact === '' ? executable : `${await placeNow(host, artifact)}/${executable}`;
   const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
   const seconds = String(Math.ceil(timeoutMs / 1000));
-  const words = [machine.dataDir, seconds, input, ...variables, '--', binary, ...args];
-  const answer = await machine.asOwner(runScript, words, timeoutMs + 3000);
-  return { ...answer, stdout: answer.stdout.toString() };
+  const scriptArgs = [host.dataDir, seconds, input, ...variables, '--', binary, ...args];
+  const result = await host.asOwner(runScript, scriptArgs, timeoutMs + 3000);
+  return { ...result, stdout: result.stdout.toString() };
 }
 
 /** Runs a binary of an installation directory, if it exists there, and returns the reason if it fails. */
-export async function whyToolFails(machine: Machine, tool: ToolRun): Promise<string | undefined> {
-  const { code, stderr } = await machine.asOwner(tryBinary, [tool.artifact, tool.executable, ...tool.args]);
+export async function whyToolFails(host: Machine, tool: ToolRun): Promise<string | undefined> {
+  const { code, stderr } = await host.asOwner(tryBinary, [tool.artifact, tool.executable, ...tool.args]);
   return code === 0 ? undefined : `exit code ${code}: ${stderr}`;
 }

@@ -1,6 +1,8 @@
 import { machineUnasked, messageOf, RollgateError } from '../../core/index.js';
 import type { Answer } from '../../shell/shell.js';
 
+/* The HOST_UNKNOWN errors of an installed host, which mean that its state could not be read or changed. */
+
 const remedy =
   "Check the node's host settings in the cluster file, and test them manually as the worker's user.";
 
@@ -15,11 +17,12 @@ export const unknownHost = (node: string, reason: string, cause?: unknown): Roll
   new RollgateError('HOST_UNKNOWN', `node ${node}: ${reason}`, remedy, { cause });
 
 /**
- * @param what completes "could not ...", for example `read the mode file`
- * @throws HOST_UNKNOWN if the script failed
+ * Returns the result of a successful script.
+ * @param action Completes the message "could not ...", for example `read the mode file`.
+ * @throws HOST_UNKNOWN if the script failed.
  */
-export function must({ node }: { readonly node: string }, what: string, answer: Answer): Answer {
-  if (answer.code === 0) return answer;
-  const said = (answer.stderr || answer.stdout.toString('utf8').trim()).slice(-1000);
-  throw unknownHost(node, `could not ${what} (exit code ${answer.code}): ${said || 'no output'}`);
+export function must({ node }: { readonly node: string }, action: string, result: Answer): Answer {
+  if (result.code === 0) return result;
+  const output = (result.stderr || result.stdout.toString('utf8').trim()).slice(-1000);
+  throw unknownHost(node, `could not ${action} (exit code ${result.code}): ${output || 'no output'}`);
 }

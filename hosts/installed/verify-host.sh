@@ -1,4 +1,6 @@
-# `$1` the pinned machine ID, then the pinned MAC addresses. One address must remain, so interfaces may be added and removed.
+# Verifies that this is the host on which the run started. identity.ts prepends this check to every script.
+# Arguments: the recorded machine ID, then the recorded MAC addresses. One matching address is enough, so
+# that interfaces can be added and removed. host-identity.sh sets `$machine_id` and `$macs`.
 . ./host-identity.sh
 [ "$1" != "$machine_id" ] || for mac; do case "$macs " in *" $mac "*) exit 0 ;; esac; done
 echo "unexpected host identity [$machine_id$macs]" >&2

@@ -1,4 +1,6 @@
-# Follows `change.sh`, which sets `$line`. `$1` the data directory, `$2` a file there, `$3` its content for `printf %b`.
+# Atomically replaces a file, which is group-readable if the directory has mode 750. data-files.ts runs this
+# after change.sh, which provides `$line`, `append_journal` and `flush`.
+# Arguments: the directory, the relative path, and the content encoded for `printf %b`.
 file=$1/$2; new=${file%/*}/.${file##*/}.rollgate-tmp; mode=600
 [ "$(stat -c %a "$1")" != 750 ] || mode=640
 # shellcheck disable=SC2154

@@ -10,33 +10,38 @@ import { lastStep } from './last-step.js';
 import type { Layout, LocalNode } from './layout.js';
 import { requireStopped } from './running-process.js';
 
+/*
+ * Verifies and installs versions on a local host. The link `current` points to `versions/<version>`, which in
+ * turn points to the installation directory (the artifact).
+ */
+
 type Digest = (path: string, onProgress: () => void) => Promise<string>;
 
 /**
- * A digest that is not computed again while nothing below the path has been changed: a node is down while its artifact is
- * verified for the last time. Nodes that ask at the same time share one look.
+ * Returns a digest function that caches its result while the directory is unchanged, because the final
+ * verification happens while the node is down. Concurrent calls for a path share one computation.
  */
 export function createKeptDigest(): Digest {
-  const kept = new Map<string, { readonly fingerprint: string; readonly digest: string }>();
-  const underWay = new Map<string, Promise<string>>();
-  const look: Digest = async (path, onProgress) => {
+  const cache = new Map<string, { readonly fingerprint: string; readonly digest: string }>();
+  const pending = new Map<string, Promise<string>>();
+  const compute: Digest = async (path, onProgress) => {
     const fingerprint = await fingerprintDirectory(path);
-    const found = kept.get(path);
-    if (found?.fingerprint === fingerprint) return found.digest;
+    const cached = cache.get(path);
+    if (cached?.fingerprint === fingerprint) return cached.digest;
     const digest = await digestDirectory(path, onProgress);
-    // What was changed while it was read is read again the next time.
-    if ((await fingerprintDirectory(path)) === fingerprint) kept.set(path, { fingerprint, digest });
-    else kept.delete(path);
+    // Do not cache the digest of a directory that changed while it was read.
+    if ((await fingerprintDirectory(path)) === fingerprint) cache.set(path, { fingerprint, digest });
+    else cache.delete(path);
     return digest;
   };
   return (path, onProgress) => {
-    const shared = underWay.get(path) ?? look(path, onProgress).finally(() => underWay.delete(path));
-    underWay.set(path, shared);
+    const shared = pending.get(path) ?? compute(path, onProgress).finally(() => pending.delete(path));
+    pending.set(path, shared);
     return shared;
   };
 }
 
-/** Digest what is at the artifact's path, and say how it compares. */
+/** Compares the digest of an installation directory with the declared digest. */
 export async function inspectArtifact(
   artifact: ArtifactSpec | undefined,
   onProgress: () => void,
@@ -54,13 +59,13 @@ export async function inspectArtifact(
 
 interface Installed {
   readonly version: string;
-  /** The artifact's directory. */
+  /** The installation directory. */
   readonly artifact: string;
 }
 
 /**
- * What is installed, read from the links alone: `current` names the version and leads to its artifact, so there
- * is no second record with which it could disagree after a crash.
+ * Returns the installed version, or undefined if there is none. The links are the only record of it, so a
+ * crash cannot leave two records that disagree.
  */
 export async function readInstalled(layout: Layout): Promise<Installed | undefined> {
   const target = await linkTarget(layout.current);

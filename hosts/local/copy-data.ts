@@ -29,16 +29,17 @@ import { type LocalNode, unknownState } from './layout.js';
 import { heartbeating } from './run-as.js';
 import { requireNoneRecorded, requireStopped } from './running-process.js';
 
+/* Copies and moves data directories between local nodes, for cluster formation and backup verification. */
+
 /**
- * Copy the data of a stopped node. The copy is made beside its place and takes it by a rename when it is complete,
- * so what is at its place is always whole: a copy that was cut off is made anew.
- *
- * Only what lies in a scratch directory is replaced; other data is never removed.
+ * Copies the data of a stopped node. The copy is written next to the target and renamed when it is complete,
+ * so the target never holds partial data. An interrupted copy starts over. Existing data is replaced only if
+ * the target is a temporary (scratch) node.
  */
 export async function copyData(from: LocalNode, to: LocalNode, launch: LaunchSpec): Promise<void> {
   await requireStopped(from, launch, 'copy the data directory');
   await requireStopped(to, launch, 'replace the data directory');
-  await requireApart(from, to);
+  await requireDisjoint(from, to);
   if (to.scratchOf === undefined && (await pathExists(to.dataDir))) {
     throw pathRefused(
       to.node,
@@ -47,18 +48,18 @@ export async function copyData(from: LocalNode, to: LocalNode, launch: LaunchSpe
     );
   }
   from.ctx.signal.throwIfAborted();
-  const bytes = await makePartial(from, to, launch);
+  const bytes = await stageCopy(from, to, launch);
   await lastStep(to, to.ctx).claim();
-  await takePlace(to);
+  await commitCopy(to);
   const detail = { from: from.dataDir, bytes };
   await appendToJournal(to, { action: 'copy-data', detail });
 }
 
-async function makePartial(from: LocalNode, to: LocalNode, launch: LaunchSpec): Promise<number> {
+async function stageCopy(from: LocalNode, to: LocalNode, launch: LaunchSpec): Promise<number> {
   const before = await fingerprintDirectory(from.dataDir);
   const bytes = await copyTo(to.partial, from);
   try {
-    // Started meanwhile, or started and stopped again: then the copy is of no one moment.
+    // The copy is inconsistent if the server ran at any time while it was made.
     await requireStopped(from, launch, 'finish copying the data directory');
     if ((await fingerprintDirectory(from.dataDir)) !== before) {
       throw unknownState(from, `${from.dataDir} changed while it was being copied`);
@@ -71,8 +72,7 @@ async function makePartial(from: LocalNode, to: LocalNode, launch: LaunchSpec): 
 }
 
 /**
- * Replace `target` by a copy of a node's data; of a copy that fails nothing stays.
- * @returns the bytes of it
+ * Replaces `target` with a copy of a node's data, and returns its size in bytes. A failed copy is removed.
  * @throws HOST_PATH_REFUSED
  */
 async function copyTo(target: string, from: LocalNode): Promise<number> {
@@ -88,7 +88,7 @@ async function copyTo(target: string, from: LocalNode): Promise<number> {
     return await heartbeating(from.ctx, details, () => copyTree(from.dataDir, target, onEntry));
   } catch (error) {
     await removeTree(target);
-    if (!(error instanceof NotCopied)) throw error;
+    if (!(error instanceof UnsupportedEntry)) throw error;
     throw pathRefused(
       from.node,
       error.message,
@@ -98,10 +98,10 @@ async function copyTo(target: string, from: LocalNode): Promise<number> {
 }
 
 /**
- * At every moment there is a complete copy: at the place, or beside it. Between the two renames the place is empty,
- * which is no copy at all, never a mixture.
+ * Renames the finished copy to the data directory. A crash between the renames leaves the data directory
+ * missing, with complete copies next to it, but never a mixture of old and new files.
  */
-async function takePlace(to: LocalNode): Promise<void> {
+async function commitCopy(to: LocalNode): Promise<void> {
   if (await pathExists(to.dataDir)) {
     await removeTree(to.replaced);
     await rename(to.dataDir, to.replaced);
@@ -111,8 +111,8 @@ async function takePlace(to: LocalNode): Promise<void> {
   await removeTree(to.replaced);
 }
 
-/** A directory cannot be copied into itself, nor replaced by a part of itself. */
-async function requireApart(from: LocalNode, to: LocalNode): Promise<void> {
+/** Rejects data directories of which one contains the other. */
+async function requireDisjoint(from: LocalNode, to: LocalNode): Promise<void> {
   const source = await realpath(from.dataDir);
   const target =
     (await ifExists(realpath(to.dataDir))) ?? join(await realpath(dirname(to.dataDir)), basename(to.dataDir));
@@ -125,77 +125,77 @@ async function requireApart(from: LocalNode, to: LocalNode): Promise<void> {
   );
 }
 
-/** What cannot be copied without ceasing to be what it is. */
-class NotCopied extends Error {
+/** A special file or a link that cannot be copied safely. */
+class UnsupportedEntry extends Error {
   override readonly name = 'NotCopied';
 }
 
 /**
- * Copy a directory with everything in it: content, owners, permissions and times of modification; all of it is
- * flushed before this returns. Blocks are shared where the file system can.
- *
- * Links are kept as links when they stay inside: one that leads out would let the copy change the original.
- *
- * @param to must not be there; until the end it is ours alone
- * @param onEntry called before each entry with the bytes copied so far; ends the copying by throwing
- * @throws NotCopied
+ * Copies and flushes a tree with its owners, permissions and modification times, using reflinks if possible.
+ * Links must stay inside the tree; otherwise a write to the copy could change the original.
+ * @param to A path that does not exist yet. Only the worker's user can access it until the copy is complete.
+ * @param onEntry Called before each entry with the bytes copied so far. It can throw to cancel the copy.
+ * @throws UnsupportedEntry
  */
 async function copyTree(from: string, to: string, onEntry: (bytes: number) => void): Promise<number> {
   const root = await realpath(from);
   let bytes = 0;
-  const copyDirectory = async (below: string): Promise<void> => {
-    const target = join(to, below);
+  const copyDirectory = async (subdirectory: string): Promise<void> => {
+    const target = join(to, subdirectory);
     await mkdir(target, { mode: 0o700 });
-    for (const entry of await readdir(join(root, below), { withFileTypes: true })) {
+    for (const entry of await readdir(join(root, subdirectory), { withFileTypes: true })) {
       onEntry(bytes);
-      const path = join(below, entry.name);
+      const path = join(subdirectory, entry.name);
       if (entry.isDirectory()) await copyDirectory(path);
-      else if (entry.isFile()) bytes += await copyOne(join(root, path), join(to, path));
+      else if (entry.isFile()) bytes += await copyRegularFile(join(root, path), join(to, path));
       else if (entry.isSymbolicLink()) await copyLink(root, path, to);
-      else throw new NotCopied(`${join(root, path)} is not a regular file, directory or symbolic link`);
+      else
+        throw new UnsupportedEntry(`${join(root, path)} is not a regular file, directory or symbolic link`);
     }
-    // Last, because every entry made in it changes its time, and its own permissions may forbid to make any.
-    await finish(target, await lstat(join(root, below)), constants.O_DIRECTORY);
+    // Set the metadata last, because new entries change the timestamp and the permissions may forbid writing.
+    await applyMetadata(target, await lstat(join(root, subdirectory)), constants.O_DIRECTORY);
   };
   await copyDirectory('');
   return bytes;
 }
 
-async function copyOne(from: string, to: string): Promise<number> {
-  const facts = await lstat(from);
+async function copyRegularFile(from: string, to: string): Promise<number> {
+  const original = await lstat(from);
   await copyFile(from, to, constants.COPYFILE_FICLONE | constants.COPYFILE_EXCL);
-  await finish(to, facts, 0);
-  return facts.size;
+  await applyMetadata(to, original, 0);
+  return original.size;
 }
 
-async function finish(path: string, facts: Stats, flags: number): Promise<void> {
+async function applyMetadata(path: string, original: Stats, flags: number): Promise<void> {
   await withFile(openNoFollow(path, flags), async (handle) => {
-    const own = await handle.stat();
-    if (own.uid !== facts.uid || own.gid !== facts.gid) await handle.chown(facts.uid, facts.gid);
-    await handle.chmod(facts.mode & 0o7777);
-    await handle.utimes(facts.atimeMs / 1000, facts.mtimeMs / 1000);
+    const copy = await handle.stat();
+    if (copy.uid !== original.uid || copy.gid !== original.gid)
+      await handle.chown(original.uid, original.gid);
+    await handle.chmod(original.mode & 0o7777);
+    await handle.utimes(original.atimeMs / 1000, original.mtimeMs / 1000);
     await handle.sync();
   });
 }
 
 async function copyLink(root: string, path: string, to: string): Promise<void> {
   const target = await readlink(join(root, path));
-  const written = normalize(join(dirname(path), target));
+  const normalized = normalize(join(dirname(path), target));
   const real = await ifExists(realpath(join(root, path)));
-  const leaves = isAbsolute(target) || written === '..' || written.startsWith(`..${sep}`);
+  const escapes = isAbsolute(target) || normalized === '..' || normalized.startsWith(`..${sep}`);
   if (real === undefined)
-    throw new NotCopied(`symbolic link ${join(root, path)} points to ${target}, which does not exist`);
-  if (leaves || !isWithin(real, root)) {
-    throw new NotCopied(
+    throw new UnsupportedEntry(`symbolic link ${join(root, path)} points to ${target}, which does not exist`);
+  if (escapes || !isWithin(real, root)) {
+    throw new UnsupportedEntry(
       `symbolic link ${join(root, path)} points to ${target}, so the copy and the original data directory would share the same files`,
     );
   }
   await symlink(target, join(to, path));
-  const [facts, own] = [await lstat(join(root, path)), await lstat(join(to, path))];
-  if (own.uid !== facts.uid || own.gid !== facts.gid) await lchown(join(to, path), facts.uid, facts.gid);
+  const [original, copy] = [await lstat(join(root, path)), await lstat(join(to, path))];
+  if (copy.uid !== original.uid || copy.gid !== original.gid)
+    await lchown(join(to, path), original.uid, original.gid);
 }
 
-/** Rename the data directory of one node to that of another, where none may be. */
+/** Moves the data directory of one node to another node that has none. This function is idempotent. */
 export async function adoptData(from: LocalNode, to: LocalNode): Promise<void> {
   const isAtSource = await pathExists(from.dataDir);
   const isAtTarget = await pathExists(to.dataDir);
@@ -217,13 +217,13 @@ export async function adoptData(from: LocalNode, to: LocalNode): Promise<void> {
   }
   from.ctx.signal.throwIfAborted();
   await lastStep(to, to.ctx).claim();
-  if (!(isAtSource && (await renamed(from, to)))) await moveByCopy(from, to);
+  if (!(isAtSource && (await tryRename(from, to)))) await moveByCopy(from, to);
   const detail = { from: from.dataDir };
   await appendToJournal(to, { action: 'adopt-data', detail });
 }
 
-/** @returns `false` when the two are not on the same disk */
-async function renamed(from: LocalNode, to: LocalNode): Promise<boolean> {
+/** Returns false if the directories are on different file systems. */
+async function tryRename(from: LocalNode, to: LocalNode): Promise<boolean> {
   if (!(await succeedsUnless('EXDEV', rename(from.dataDir, to.dataDir)))) return false;
   await flushDirectory(dirname(to.dataDir));
   await flushDirectory(dirname(from.dataDir));
@@ -231,8 +231,8 @@ async function renamed(from: LocalNode, to: LocalNode): Promise<boolean> {
 }
 
 /**
- * To another disk: the original goes out of its place only after its copy is complete and flushed, so that after a
- * crash its absence says that the copy beside the target is complete.
+ * Moves data across file systems. The source is renamed only after the copy is flushed, so after a crash, a
+ * missing source proves that the copy is complete.
  */
 async function moveByCopy(from: LocalNode, to: LocalNode): Promise<void> {
   if (await pathExists(from.dataDir)) {

@@ -12,46 +12,54 @@ import type { LocalNode } from './layout.js';
 import { heartbeating, ownerOf, type ProcessOwner } from './run-as.js';
 import { requireStopped } from './running-process.js';
 
-/** @returns `undefined` when there is no data directory */
-export async function dataFacts(local: LocalNode, below = ''): Promise<DataDirectoryFacts | undefined> {
-  // Where the node itself is not there, e.g. on a disk that is not mounted, nothing is known of its data.
+/* Measures, creates and renames the data directory of a local node (the `NodeData` port). */
+
+/** Returns the size and free disk space of the directory, or undefined if it does not exist. */
+export async function dataFacts(
+  local: LocalNode,
+  subdirectory = '',
+): Promise<DataDirectoryFacts | undefined> {
+  // Fail if the node's directory is missing, so that an unmounted disk is not reported as having no data.
   await realpath(local.scratchOf ?? local.directory);
-  const path = join(local.dataDir, below);
-  const top = await ifExists(readdir(path));
-  if (top === undefined) return undefined;
+  const path = join(local.dataDir, subdirectory);
+  const entries = await ifExists(readdir(path));
+  if (entries === undefined) return undefined;
   const details = () => ({ node: local.node, measuring: path });
-  const bytes = await heartbeating(local.ctx, details, () => bytesBelow(path, local.ctx.signal));
+  const bytes = await heartbeating(local.ctx, details, () => treeSize(path, local.ctx.signal));
   const disk = await statfs(path);
-  return { path, bytes, freeBytes: disk.bavail * disk.bsize, empty: top.length === 0 };
+  return { path, bytes, freeBytes: disk.bavail * disk.bsize, empty: entries.length === 0 };
 }
 
-/** What vanishes while it is counted was there no more: a running node removes files at any time. */
-async function bytesBelow(directory: string, signal: AbortSignal): Promise<number> {
+/** Sums the file sizes in a tree. Files that a running server removes in the meantime are skipped. */
+async function treeSize(directory: string, signal: AbortSignal): Promise<number> {
   signal.throwIfAborted();
   let bytes = 0;
   for (const entry of (await ifExists(readdir(directory, { withFileTypes: true }))) ?? []) {
     const path = join(directory, entry.name);
-    if (entry.isDirectory()) bytes += await bytesBelow(path, signal);
+    if (entry.isDirectory()) bytes += await treeSize(path, signal);
     else bytes += (await ifExists(lstat(path)))?.size ?? 0;
   }
   return bytes;
 }
 
-/** For the node's user alone, as database servers require of it. One that holds something is left as it is. */
+/**
+ * Creates the data directory with mode 0700, as database servers require. Existing data is left unchanged.
+ */
 export async function makeDataDirectory(local: LocalNode): Promise<void> {
   const path = local.dataDir;
   const owner = await ownerOf(local);
-  const present = await ifExists(readdir(path));
-  if (present !== undefined && present.length > 0) return;
-  if (present === undefined) await mkdir(path, { mode: 0o700 });
-  // An empty one may be ours from before a crash, and not given to its owner yet.
-  const given = await giveTo(path, owner);
+  const entries = await ifExists(readdir(path));
+  if (entries !== undefined && entries.length > 0) return;
+  if (entries === undefined) await mkdir(path, { mode: 0o700 });
+  // An earlier attempt may have crashed after it created the directory but before it set the owner.
+  const ownerChanged = await ensureOwner(path, owner);
   await flushDirectory(dirname(path));
-  if (present !== undefined && !given) return;
+  if (entries !== undefined && !ownerChanged) return;
   await appendToJournal(local, { action: 'make-data', detail: { path } });
 }
 
-async function giveTo(path: string, owner: ProcessOwner | undefined): Promise<boolean> {
+/** Returns true if the owner had to be changed. */
+async function ensureOwner(path: string, owner: ProcessOwner | undefined): Promise<boolean> {
   if (!owner) return false;
   return withFile(openNoFollow(path, constants.O_DIRECTORY), async (handle) => {
     const { uid } = await handle.stat();
@@ -61,7 +69,10 @@ async function giveTo(path: string, owner: ProcessOwner | undefined): Promise<bo
   });
 }
 
-/** Rename the data directory. @returns its path now. @throws HOST_PATH_REFUSED */
+/**
+ * Renames the data directory of a stopped node, and returns the new path.
+ * @throws HOST_PATH_REFUSED
+ */
 export async function moveDataAside(local: LocalNode, suffix: string, launch: LaunchSpec): Promise<string> {
   requireSuffix(local, suffix);
   const target = `${local.dataDir}.${suffix}`;

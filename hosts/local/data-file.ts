@@ -10,14 +10,19 @@ import { lastStep } from './last-step.js';
 import type { Layout, LocalNode } from './layout.js';
 import type { ProcessOwner } from './run-as.js';
 
+/*
+ * Reads and writes files in the data directory of a local node (the `NodeFiles` port). The worker may run as
+ * root while the server's user controls the directory, so paths are checked for symbolic links.
+ */
+
 /**
- * Read a file below the data directory; `undefined` when it is absent. Never follows a link at its last part.
- * @throws HOST_PATH_REFUSED
+ * Reads a file in the data directory, or returns undefined if it does not exist.
+ * @throws HOST_PATH_REFUSED if the file is a symbolic link or is outside the directory.
  */
 export async function readDataFile(layout: Layout, path: string): Promise<DataFile | undefined> {
-  const inside = await resolveInside(layout, path, 'read');
-  if (inside === undefined) return undefined;
-  const reading = withFile(openNoFollow(inside), async (file) => {
+  const resolved = await resolveInside(layout, path, 'read');
+  if (resolved === undefined) return undefined;
+  const reading = withFile(openNoFollow(resolved), async (file) => {
     const stats = await file.stat();
     if (!stats.isFile()) throw refused(layout, path, 'is not a regular file');
     return { content: await file.readFile(), modifiedAt: stats.mtime };
@@ -27,7 +32,10 @@ export async function readDataFile(layout: Layout, path: string): Promise<DataFi
   });
 }
 
-/** @throws Error when there is no such directory */
+/**
+ * Reads the first bytes of the matching file whose name sorts last. Returns undefined if no file matches.
+ * @throws Error if the directory does not exist.
+ */
 export async function readHead(
   { dataDir }: Layout,
   { directory, suffix, bytes }: { directory: string; suffix: string; bytes: number },
@@ -56,13 +64,13 @@ export async function setDataFile(
 ): Promise<void> {
   const change = dataFileChange(path, (await readDataFile(local, path))?.content, content);
   if (!change) return;
-  const inside = await resolveInside(local, path);
-  if (inside === undefined) {
+  const resolved = await resolveInside(local, path);
+  if (resolved === undefined) {
     if (content === undefined) return;
     throw refused(local, path, 'is in a directory that does not exist');
   }
   const { uid, gid, mode } = await stat(local.dataDir);
-  await applyFileChange(local, inside, change, { mode: mode & 0o666, owner: { uid, gid } });
+  await applyFileChange(local, resolved, change, { mode: mode & 0o666, owner: { uid, gid } });
 }
 
 export async function applyFileChange(
@@ -79,22 +87,23 @@ export async function applyFileChange(
   await appendToJournal(local, change);
 }
 
-/** The real place of a path below the data directory; `undefined` when the directory it is in does not exist. */
-async function resolveInside(layout: Layout, path: string, to?: 'read'): Promise<string | undefined> {
+/** Resolves a path within the data directory. Returns undefined if its parent directory does not exist. */
+async function resolveInside(layout: Layout, path: string, purpose?: 'read'): Promise<string | undefined> {
   if (!isNormalizedRelative(path)) throw refused(layout, path, 'is not a normalized relative path');
   const root = await realpath(layout.dataDir);
   const parent = await ifExists(realpath(join(root, dirname(path))));
   if (parent === undefined) return undefined;
-  // The log may lie on a disk of its own (initdb --waldir); it is only read.
-  const isLog = to === 'read' && dirname(path) === 'pg_wal';
-  if (!isLog && !isWithin(parent, root)) throw refused(layout, path, `resolves to a location in ${parent}`);
+  // pg_wal can be a link to another disk (`initdb --waldir`), which is followed only for reading.
+  const isWalRead = purpose === 'read' && dirname(path) === 'pg_wal';
+  if (!isWalRead && !isWithin(parent, root))
+    throw refused(layout, path, `resolves to a location in ${parent}`);
   return join(parent, basename(path));
 }
 
-function refused(layout: Layout, path: string, why: string): RollgateError {
+function refused(layout: Layout, path: string, reason: string): RollgateError {
   return new RollgateError(
     'HOST_PATH_REFUSED',
-    `node ${layout.node}: ${JSON.stringify(path)} ${why} (rollgate accesses only regular files inside ${layout.dataDir})`,
+    `node ${layout.node}: ${JSON.stringify(path)} ${reason} (rollgate accesses only regular files inside ${layout.dataDir})`,
     'Specify a regular file by its path relative to the data directory. The path must not follow symbolic links out of that directory.',
   );
 }

@@ -3,6 +3,8 @@ import { type FileHandle, lstat, mkdir, open, rename, rm, symlink } from 'node:f
 import { basename, dirname, join } from 'node:path';
 import { errorCode } from '../../util/errors.js';
 
+/* File system helpers for the local host, including atomic replacements that survive a power failure. */
+
 /** Passes a file to `use` once it is open, and closes it afterwards. */
 export async function withFile<T>(
   opening: Promise<FileHandle>,
@@ -24,16 +26,13 @@ export const openForAppend = (path: string, mode: number): Promise<FileHandle> =
 export const flushDirectory = (path: string): Promise<void> =>
   withFile(open(path, constants.O_RDONLY | constants.O_DIRECTORY), (directory) => directory.sync());
 
-/** How a file takes its place; by itself it is `rename`. */
+/** Renames a file. Callers can supply a version that checks the fencing token first. */
 type Move = (from: string, to: string) => Promise<void>;
 
-/** A fixed name, so that a crash leaves at most one such file, which the next write replaces. */
+/** The name is fixed, so a crash leaves at most one temporary file, which the next write replaces. */
 const temporaryFor = (path: string): string => join(dirname(path), `.${basename(path)}.rollgate-tmp`);
 
-/**
- * Replace a file as a whole: a reader sees the old or the new content, also after a crash. Never follows a link
- * at `path`.
- */
+/** Atomically replaces a file and flushes it to disk. A symbolic link at `path` is not followed. */
 export async function writeDurably(
   path: string,
   content: string | Buffer,
@@ -52,7 +51,7 @@ export async function writeDurably(
   await flushDirectory(dirname(path));
 }
 
-/** Replace a symbolic link by one rename: at every moment it is there and leads to the old or the new target. */
+/** Atomically creates or replaces a symbolic link. */
 export async function linkDurably(target: string, path: string, move: Move): Promise<void> {
   const temporary = temporaryFor(path);
   await rm(temporary, { force: true });
@@ -61,7 +60,7 @@ export async function linkDurably(target: string, path: string, move: Move): Pro
   await flushDirectory(dirname(path));
 }
 
-/** Make one directory in a parent that must exist already. */
+/** Creates a directory if it is missing. The parent directory must exist. */
 export async function ensureDirectory(path: string): Promise<void> {
   if (await succeedsUnless('EEXIST', mkdir(path, { mode: 0o755 }))) await flushDirectory(dirname(path));
 }

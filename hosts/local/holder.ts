@@ -7,6 +7,10 @@ import { flushDirectory, succeedsUnless, writeDurably } from './durable-file.js'
 import { replaceIfUnchanged } from './last-step.js';
 import { type Layout, unknownState } from './layout.js';
 
+/**
+ * Implements the file operations of the run lock (see `records/run-lock.ts`) for a local node. A new lock is
+ * created as a hard link, which fails atomically if another run has created the file first.
+ */
 export const lockFileOf = (layout: Layout): LockFile => ({
   node: layout.node,
   path: layout.holder,

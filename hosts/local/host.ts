@@ -29,28 +29,28 @@ import { runTool, whyToolFails } from './tool.js';
 
 interface LocalHostDeps {
   readonly now?: () => Date;
-  /** How long a process must live to count as started, ms; default 250. */
+  /** The time that a process must survive to count as started. The default is 250 ms. */
   readonly startGraceMs?: number;
 }
 
 /**
- * A node that is a process on the worker's own machine: started detached, so that it outlives the worker, and
- * found again by any later worker. One directory a node holds what is installed (`current`), the log
- * (`log/node.log`) and the record of every change (`rollgate/journal.ndjson`).
+ * Creates the `local` host kind, which runs servers on the worker's host. Servers are detached, so they
+ * outlive the worker, and any later worker can find them. Each node's directory contains the installed
+ * version (`current`), the server log (`log/node.log`) and a journal of changes (`rollgate/journal.ndjson`).
  *
- * Every method throws HOST_UNKNOWN where the host did not let it look or act, besides the codes of the port.
+ * In addition to the errors of its port, a method throws HOST_UNKNOWN if a system call fails.
  */
 export function createLocalHost(deps: LocalHostDeps = {}): HostLookup {
   const now = deps.now ?? (() => new Date());
   const graceMs = deps.startGraceMs ?? 250;
-  const keptDigest = createKeptDigest();
+  const cachedDigest = createKeptDigest();
 
   return (node) => {
     const layout = layoutOf(node);
     const bind = (ctx: EffectContext, paths = layout): LocalNode => ({ ...paths, ctx, now });
     return bindHost(node, {
       lifecycle: {
-        status: (launch) => statusOf(layout, launch),
+        status: (launch) => readStatus(layout, launch),
         start: (launch, ctx) => onReadyHost(bind(ctx), (local) => startNode(local, launch, graceMs)),
         stop: (launch, options, ctx) => onHost(bind(ctx), (local) => stopNode(local, launch, options)),
         preflight: (launch, _artifacts, ctx) =>
@@ -66,12 +66,12 @@ export function createLocalHost(deps: LocalHostDeps = {}): HostLookup {
             return (await readInstalled(layout))?.version;
           }),
         async verify(version, artifact, ctx, launch) {
-          const state = await inspectArtifact(artifact, () => ctx.heartbeat(), keptDigest);
+          const state = await inspectArtifact(artifact, () => ctx.heartbeat(), cachedDigest);
           const whyFails = (tool: ToolRun) => whyToolFails(bind(ctx), tool);
           return { node: node.id, version, state: await checkRunnable(state, artifact, launch, whyFails) };
         },
         install: (version, artifact, launch, ctx) =>
-          onReadyHost(bind(ctx), (local) => installVersion(local, version, artifact, launch, keptDigest)),
+          onReadyHost(bind(ctx), (local) => installVersion(local, version, artifact, launch, cachedDigest)),
       },
       lock: {
         claim: (ctx) => onHost(bind(ctx), (local) => lastStep(local, ctx).claim()),
@@ -81,7 +81,7 @@ export function createLocalHost(deps: LocalHostDeps = {}): HostLookup {
       },
       files: {
         read: (path, ctx) => onHost(bind(ctx), async () => (await readDataFile(layout, path))?.content),
-        readHead: (of, ctx) => onHost(bind(ctx), (local) => readHead(local, of)),
+        readHead: (selector, ctx) => onHost(bind(ctx), (local) => readHead(local, selector)),
         write: (path, content, ctx) => onHost(bind(ctx), (local) => setDataFile(local, path, content)),
         remove: (path, ctx) => onHost(bind(ctx), (local) => setDataFile(local, path, undefined)),
       },
@@ -109,7 +109,7 @@ export function createLocalHost(deps: LocalHostDeps = {}): HostLookup {
   };
 }
 
-async function statusOf(layout: Layout, launch: LaunchSpec): Promise<HostStatus> {
+async function readStatus(layout: Layout, launch: LaunchSpec): Promise<HostStatus> {
   try {
     const version = (await readInstalled(layout))?.version;
     const server = await locateProcess(layout, launch);
@@ -120,10 +120,10 @@ async function statusOf(layout: Layout, launch: LaunchSpec): Promise<HostStatus>
   }
 }
 
-/** Errors of the operating system become HOST_UNKNOWN; a cancellation stays what it is. */
-async function onHost<T>(local: LocalNode, act: (local: LocalNode) => Promise<T>): Promise<T> {
+/** Runs an operation and reports operating system errors as HOST_UNKNOWN. Cancellations pass through. */
+async function onHost<T>(local: LocalNode, operation: (local: LocalNode) => Promise<T>): Promise<T> {
   try {
-    return await act(local);
+    return await operation(local);
   } catch (error) {
     if (error instanceof RollgateError) throw error;
     local.ctx.signal.throwIfAborted();
@@ -131,10 +131,10 @@ async function onHost<T>(local: LocalNode, act: (local: LocalNode) => Promise<T>
   }
 }
 
-/** The same for what needs the node's directory, which is made first if it is one of ours for scratch work. */
-function onReadyHost<T>(local: LocalNode, act: (local: LocalNode) => Promise<T>): Promise<T> {
+/** Like {@link onHost}, but first creates the directory of a temporary (scratch) node. */
+function onReadyHost<T>(local: LocalNode, operation: (local: LocalNode) => Promise<T>): Promise<T> {
   return onHost(local, async () => {
     await makeScratchDirectory(local);
-    return act(local);
+    return operation(local);
   });
 }

@@ -1,4 +1,7 @@
-# Runs a command if the file `$1` still has the content `$2`, while the token file (descriptor 3) is locked. 44: the content differs.
+# Runs a command if a file still has the expected content. `replaceIfUnchanged` uses this to update the run
+# lock.
+# Arguments: the file, the content, then the command. Descriptors 3 and 4 are the fencing token file, which
+# serves as a mutex. Exits with 44 if the content differs, and with 74 if locking fails.
 . ../records/fencing-token.sh
 lock_token || exit 74
 require_content "$1" "$2"

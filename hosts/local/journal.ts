@@ -12,9 +12,11 @@ import {
 import { ensureDirectory, openForAppend, withFile } from './durable-file.js';
 import type { Layout, LocalNode } from './layout.js';
 
+/* Stores the journal of changes to a local node. `records/journal.ts` defines the format. */
+
 /**
- * Append one change and flush it. Calls that found nothing to do write no line, so the journal counts effects.
- * A crash between an effect and its line loses the line; there is never a line without an effect.
+ * Appends and flushes one entry. Operations that change nothing write no entry. Except for a stop, the entry
+ * follows the change, so a crash in between loses the entry.
  */
 export async function appendToJournal(local: LocalNode, entry: JournalEntry): Promise<void> {
   const line = formatJournalLine(entry, local.ctx.runId, local.now());
@@ -25,12 +27,12 @@ export async function appendToJournal(local: LocalNode, entry: JournalEntry): Pr
   });
 }
 
-/** Every change made to the node, oldest first; a last line cut off by a power failure is left out. */
+/** Returns all complete entries, oldest first. */
 export async function readJournal(layout: Layout): Promise<JournalLine[]> {
   return parseJournal((await ifExists(readFile(layout.journal, 'utf8'))) ?? '');
 }
 
-/** Whether the last that anybody did to the node's process was that rollgate has stopped it. */
+/** Returns true if rollgate stopped the server and nothing has started it since. */
 export async function stoppedByUs(layout: Layout, { startFile }: LaunchSpec): Promise<boolean> {
   const stoppedAt = lastStopTime(await readJournal(layout));
   if (stoppedAt === undefined) return false;

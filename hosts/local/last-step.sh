@@ -1,5 +1,7 @@
-# `$1` our own token, or nothing: then nothing is compared. Then what changes something. The file of the latest is open as 3, and again
-# as 4 to write it: of one length, so that the new one takes the place of the old one.
+# Runs a command unless a newer operation has superseded this one. Called by `guardedOps`.
+# Arguments: the fencing token (empty to skip the check), then the command. The token file is open as
+# descriptor 3 for locking and reading, and as 4 for writing. Exits with 75 if superseded, and with 74 if
+# locking fails.
 . ../records/fencing-token.sh
 if [ -n "$1" ]; then lock_token || exit 74; advance_token "$1" >&4; fi
 shift

@@ -9,26 +9,40 @@ import { contentDiffers } from '../records/run-lock.js';
 import { type Layout, unknownState } from './layout.js';
 import { processFacts, type ProcessFacts } from './process-facts.js';
 
+/*
+ * Performs the final step of each change to a local node, such as a rename or a signal, in a child shell that
+ * first checks the fencing token. The check and the change share one lock, so a worker that is suspended and
+ * later resumes cannot apply an outdated change.
+ */
+
 /** The exit code of a script that could not lock the token file. */
-const unreadable = 74;
+const lockFailedCode = 74;
 
 const script = program(import.meta.url, './last-step.sh');
 const ifUnchanged = program(import.meta.url, './if-unchanged.sh');
 
-/** Neither option follows a link at the destination: -T of GNU and BusyBox, -h of BSD. */
+/**
+ * These options (-T in GNU and BusyBox, -h in BSD) replace a link at the destination instead of following it.
+ */
 const move = ['mv', process.platform === 'darwin' ? '-fh' : '-fT'];
 
 export interface LastStep {
-  /** From now on no older effect changes anything on this host. */
+  /** Stores the fencing token, so that older operations can no longer change this node. */
   claim(): Promise<void>;
-  /** Put a file or link in the place of another, on the same disk. */
+  /** Renames a file, link or directory within one file system. */
   move(from: string, to: string): Promise<void>;
   remove(path: string): Promise<void>;
-  /** Nothing when the process has gone by itself. @throws HOST_UNKNOWN when we may not */
+  /**
+   * Sends a signal unless the process has exited.
+   * @throws HOST_UNKNOWN if the worker lacks permission.
+   */
   signal(target: ProcessFacts, signal: string): Promise<void>;
 }
 
-/** Every method throws EFFECT_OVERTAKEN, and HOST_UNKNOWN when the token cannot be compared. */
+/**
+ * Every returned method throws EFFECT_OVERTAKEN if superseded, or HOST_UNKNOWN if the token cannot be
+ * checked.
+ */
 export function lastStep(layout: Layout, ctx: EffectContext): LastStep {
   const run = async (...argv: string[]): Promise<string | undefined> => {
     ctx.signal.throwIfAborted();
@@ -38,18 +52,18 @@ export function lastStep(layout: Layout, ctx: EffectContext): LastStep {
       : withToken(layout, (files) => runShell(args, files)));
     if (code === 0) return undefined;
     throwIfSuperseded(layout.node, ctx, code);
-    if (code === unreadable)
+    if (code === lockFailedCode)
       throw unknownState(layout, `could not check whether a newer operation superseded this one: ${stderr}`);
     return stderr === '' ? `${argv[0] ?? ''} failed with exit code ${String(code)}` : stderr;
   };
-  const must = async (...argv: string[]): Promise<void> => {
+  const runOrThrow = async (...argv: string[]): Promise<void> => {
     const failure = await run(...argv);
     if (failure !== undefined) throw unknownState(layout, failure);
   };
   return {
-    claim: () => must('true'),
-    move: (from, to) => must(...move, from, to),
-    remove: (path) => must('rm', '-f', path),
+    claim: () => runOrThrow('true'),
+    move: (from, to) => runOrThrow(...move, from, to),
+    remove: (path) => runOrThrow('rm', '-f', path),
     async signal(target, signal) {
       const failure = await run('kill', '-s', signal.replace('SIG', ''), String(target.pid));
       if (failure === undefined || (await processFacts(target.pid))?.token !== target.token) return;
@@ -81,8 +95,9 @@ export async function replaceIfUnchanged(
 }
 
 /**
- * The data may belong to the servers' user, whose links must not lead us anywhere.
- * @throws HOST_UNKNOWN when it cannot be opened, or is a link
+ * Opens the token file twice, for reading and for writing, and passes both descriptors to `body`. Links are
+ * not followed, because the server's user may control the directory.
+ * @throws HOST_UNKNOWN if the file cannot be opened or is a link.
  */
 async function withToken<T>(layout: Layout, body: (files: readonly number[]) => Promise<T>): Promise<T> {
   const { O_RDWR, O_CREAT, O_NOFOLLOW, O_WRONLY } = constants;
@@ -90,8 +105,8 @@ async function withToken<T>(layout: Layout, body: (files: readonly number[]) => 
   try {
     files.push(await open(layout.token, O_RDWR | O_CREAT | O_NOFOLLOW, 0o644));
     files.push(await open(layout.token, O_WRONLY | O_NOFOLLOW));
-    const [one, other] = await Promise.all(files.map((file) => file.stat()));
-    if (one?.ino !== other?.ino) throw new Error('the file was replaced while it was being opened');
+    const [reader, writer] = await Promise.all(files.map((file) => file.stat()));
+    if (reader?.ino !== writer?.ino) throw new Error('the file was replaced while it was being opened');
     return await body(files.map((file) => file.fd));
   } catch (error) {
     if (error instanceof RollgateError) throw error;

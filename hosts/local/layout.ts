@@ -4,30 +4,30 @@ import { parseHostSettings } from '../parse-settings.js';
 import { recordPaths, type RecordPaths } from '../records/paths.js';
 import { LocalHostSettings } from './settings.js';
 
-/** Where everything of one node is. */
+/** The paths of all files and directories that belong to a local node. */
 export interface Layout extends RecordPaths {
   readonly node: string;
   readonly runAs: string | undefined;
   readonly directory: string;
   readonly dataDir: string;
 
-  /** Beside the data directory: a copy that has not taken its place yet. */
+  /** A copy in progress, which becomes the data directory when it is complete. */
   readonly partial: string;
-  /** Beside the data directory: what a complete copy has taken the place of. */
+  /** The previous data directory while a copy replaces it. */
   readonly replaced: string;
-  /** Beside the data directory: the original of a complete copy on another disk. */
+  /** The original data directory after it was copied to another file system, until it is removed. */
   readonly adopted: string;
-  /** -> `versions/<version>`: the one record of what is installed. */
+  /** The link to `versions/<version>`, which is the only record of the installed version. */
   readonly current: string;
-  /** `<version>` -> the directory of its artifact. */
+  /** The directory that has a link to the installation directory of each version. */
   readonly versions: string;
   readonly log: string;
-  /** Our own record: pid, journal, tools that run, scratch directories. */
+  /** rollgate's state directory, which holds the PID record, journal, tool records and scratch nodes. */
   readonly record: string;
   readonly pid: string;
   readonly journal: string;
   readonly tools: string;
-  /** Of a scratch node: the directory of the node for whose data it is. */
+  /** For a temporary (scratch) node, the directory of the node that it belongs to. */
   readonly scratchOf: string | undefined;
 }
 
@@ -37,15 +37,18 @@ export interface LocalNode extends Layout {
   readonly now: () => Date;
 }
 
-/** The name of the directory below a node's own that holds our record of it. */
+/** The name of rollgate's state directory within a node's directory. */
 export const recordName = 'rollgate';
-/** The name of a scratch directory in that record. */
+/** Matches the name of a scratch node's directory within the state directory. */
 export const scratchName = /^scratch-[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$/;
 
-/** @throws SPEC_INVALID when the node's host settings are not those of a local host */
+/**
+ * Derives the paths from a node's settings.
+ * @throws SPEC_INVALID if they are not valid for a local host.
+ */
 export function layoutOf(node: NodeSpec): Layout {
   const settings = parseHostSettings(LocalHostSettings, node);
-  // Without the slash that may end a path, so that names beside it can be made of it.
+  // `resolve` removes a trailing slash, so that appending a suffix names a sibling.
   const directory = resolve(settings.directory);
   const dataDir = resolve(settings.dataDir ?? join(directory, 'data'));
   const record = join(directory, recordName);
@@ -70,15 +73,15 @@ export function layoutOf(node: NodeSpec): Layout {
 }
 
 function scratchOf(directory: string, dataDir: string): string | undefined {
-  const place = dirname(directory);
+  const parent = dirname(directory);
   const isScratch =
     scratchName.test(basename(directory)) &&
-    basename(place) === recordName &&
+    basename(parent) === recordName &&
     dataDir === join(directory, 'data');
-  return isScratch ? dirname(place) : undefined;
+  return isScratch ? dirname(parent) : undefined;
 }
 
-/** The error for a host that could not be understood, or is not in the state that a change needs. */
+/** Creates the error for a node whose state cannot be determined or does not permit a change. */
 export function unknownState(layout: Layout, reason: string, cause?: unknown): RollgateError {
   return new RollgateError(
     'HOST_UNKNOWN',

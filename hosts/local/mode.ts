@@ -7,9 +7,11 @@ import { applyFileChange } from './data-file.js';
 import { openNoFollow, withFile } from './durable-file.js';
 import type { Layout, LocalNode } from './layout.js';
 
+/* Stores the mode file of a local node, which records its progress in forming or joining a cluster. */
+
 /**
- * `undefined`: no mode file lies beside the data directory.
- * @throws FORMAT_UNKNOWN when one does and it cannot be read or understood: that is not a standalone
+ * Returns undefined if there is no mode file, which means that the node is standalone.
+ * @throws FORMAT_UNKNOWN if the file exists but cannot be read or parsed.
  */
 export async function readMode(layout: Layout): Promise<ModeRecord | undefined> {
   const text = await ifExists(withFile(openNoFollow(layout.mode), (file) => file.readFile('utf8'))).catch(
@@ -18,7 +20,7 @@ export async function readMode(layout: Layout): Promise<ModeRecord | undefined> 
     },
   );
   if (text === undefined) {
-    // Where there is no directory that could hold the file, e.g. a disk that is not mounted, its absence says nothing.
+    // Fail if the parent directory is missing too, because the file may be on an unmounted disk.
     await realpath(layout.scratchOf ?? dirname(layout.mode));
     return undefined;
   }
@@ -31,7 +33,10 @@ export async function changeMode(local: LocalNode, record: ModeRecord | undefine
   if (change) await applyFileChange(local, local.mode, change, { mode: 0o644 });
 }
 
-/** @throws HOST_PREPARING, FORMAT_UNKNOWN */
+/**
+ * Rejects a node whose data a run is still preparing.
+ * @throws HOST_PREPARING, FORMAT_UNKNOWN
+ */
 export async function refuseIfPreparing(layout: Layout): Promise<void> {
   requireStartable(layout, await readMode(layout));
 }

@@ -7,34 +7,36 @@ import type { Layout } from './layout.js';
 import { maySignal } from './process-facts.js';
 import { locateProcess } from './running-process.js';
 
-/** What a server needs to start, and more than anything of ours, bytes. */
-const leastFree = 32 * 1024 * 1024;
+/* The read-only preflight checks of the local host. */
 
-interface Found {
+/** This is enough disk space for a server to start and for rollgate's state files. */
+const minFreeBytes = 32 * 1024 * 1024;
+
+interface PathProblem {
   readonly path: string;
-  readonly seen: string;
+  readonly problem: string;
   readonly remedy: string;
 }
 
-/** What would keep a run from writing where it has to. Changes nothing. */
+/** Checks the type, permissions and free disk space of the paths that a run writes to. */
 export async function placeObstacles(layout: Layout): Promise<Obstacle[]> {
   const { directory, dataDir, versions, record, log, journal, token, holder } = layout;
   const directories = [directory, dirname(dataDir), dataDir, versions, record, dirname(log)];
-  const found = await Promise.all([
-    ...[...new Set(directories)].map((path) => wrongDirectory(path)),
-    ...[log, journal, token, holder].map((path) => wrongFile(path)),
-    ...[directory, dataDir].map((path) => full(path)),
+  const results = await Promise.all([
+    ...[...new Set(directories)].map((path) => checkDirectory(path)),
+    ...[log, journal, token, holder].map((path) => checkFile(path)),
+    ...[directory, dataDir].map((path) => checkFreeSpace(path)),
   ]);
-  const places = new Map(found.flatMap((one) => (one ? [[one.path, one]] : [])));
-  return [...places.values()].map(({ path, seen, remedy }) => ({
+  const byPath = new Map(results.flatMap((result) => (result ? [[result.path, result]] : [])));
+  return [...byPath.values()].map(({ path, problem, remedy }) => ({
     code: 'HOST_FILES',
     node: layout.node,
     remedy,
-    message: `${path} on the host of ${layout.node} ${seen}`,
+    message: `${path} on the host of ${layout.node} ${problem}`,
   }));
 }
 
-/** A server that others have started may belong to another user. */
+/** Checks that the worker can signal the server, which may have been started by another user. */
 export async function signalObstacles(layout: Layout, launch: LaunchSpec): Promise<Obstacle[]> {
   // The status of the node reports a process that cannot be located.
   const server = await locateProcess(layout, launch).catch(() => undefined);
@@ -50,43 +52,43 @@ export async function signalObstacles(layout: Layout, launch: LaunchSpec): Promi
   ];
 }
 
-/** What is not there yet is made. */
-async function wrongDirectory(path: string): Promise<Found | undefined> {
-  const found = await ifExists(stat(path));
-  if (found && !found.isDirectory()) {
+/** A missing directory passes, because it is created on demand. */
+async function checkDirectory(path: string): Promise<PathProblem | undefined> {
+  const stats = await ifExists(stat(path));
+  if (stats && !stats.isDirectory()) {
     return {
       path,
-      seen: 'is a file but must be a directory',
+      problem: 'is a file but must be a directory',
       remedy: `Rename the file: mv ${path} ${path}.file`,
     };
   }
-  return found && closed(path, constants.W_OK | constants.X_OK);
+  return stats && checkAccess(path, constants.W_OK | constants.X_OK);
 }
 
-async function wrongFile(path: string): Promise<Found | undefined> {
-  // What it is in may be a file itself.
-  const found = await lstat(path).catch(() => undefined);
-  if (found && !found.isFile()) {
-    const seen = `is a ${found.isDirectory() ? 'directory' : 'link'} but must be a regular file`;
-    return { path, seen, remedy: `Rename the existing entry: mv ${path} ${path}.other` };
+async function checkFile(path: string): Promise<PathProblem | undefined> {
+  // `lstat` also fails if the parent is a file, which `checkDirectory` reports.
+  const stats = await lstat(path).catch(() => undefined);
+  if (stats && !stats.isFile()) {
+    const problem = `is a ${stats.isDirectory() ? 'directory' : 'link'} but must be a regular file`;
+    return { path, problem, remedy: `Rename the existing entry: mv ${path} ${path}.other` };
   }
-  return found && closed(path, constants.W_OK);
+  return stats && checkAccess(path, constants.W_OK);
 }
 
-const closed = (path: string, mode: number): Promise<Found | undefined> =>
+const checkAccess = (path: string, mode: number): Promise<PathProblem | undefined> =>
   access(path, mode).then(
     () => undefined,
     (error: unknown) => ({
       path,
-      seen: `is not writable by the worker (UID ${String(process.getuid?.())}): ${messageOf(error)}`,
+      problem: `is not writable by the worker (UID ${String(process.getuid?.())}): ${messageOf(error)}`,
       remedy: `Make the worker's user the owner of ${path}, or run the worker as the current owner or as root. If the file system is read-only, remount it: mount -o remount,rw $(df --output=target ${path} | tail -n 1)`,
     }),
   );
 
-async function full(path: string): Promise<Found | undefined> {
+async function checkFreeSpace(path: string): Promise<PathProblem | undefined> {
   const disk = await ifExists(statfs(path));
-  const free = disk ? disk.bavail * disk.bsize : leastFree;
-  if (free >= leastFree) return undefined;
-  const seen = `has only ${free} bytes of free disk space, but ${leastFree} bytes are required to start the server`;
-  return { path, seen, remedy: 'Free up disk space on the host.' };
+  const free = disk ? disk.bavail * disk.bsize : minFreeBytes;
+  if (free >= minFreeBytes) return undefined;
+  const problem = `has only ${free} bytes of free disk space, but ${minFreeBytes} bytes are required to start the server`;
+  return { path, problem, remedy: 'Free up disk space on the host.' };
 }

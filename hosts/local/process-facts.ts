@@ -9,50 +9,50 @@ import { ignoring } from './durable-file.js';
 
 const run = promisify(execFile);
 
-/** What the operating system says about one living process. */
+/** The operating system's information about a running process on the worker's host. */
 export interface ProcessFacts extends ProcessIdentity {
-  /** Names under which the program may be known: its executable, or the script that an interpreter runs. */
+  /** The possible names of the executable, including the script that an interpreter runs. */
   readonly programs: readonly string[];
-  /** The command line: its arguments on Linux, one text elsewhere. */
+  /** The separate arguments on Linux, or a single string on other systems. */
   readonly commandLine: readonly string[];
-  /** `undefined` where it cannot be read. */
+  /** The working directory, or undefined if it is unreadable. */
   readonly cwd: string | undefined;
 }
 
 /**
- * Look at a process. A zombie is gone: it holds nothing any more and only waits for its parent to notice.
- * @returns `undefined` when there is no such process
- * @throws Error when the process cannot be examined: that is not knowing, not absence
+ * Inspects a process. Returns undefined if it does not exist or is a zombie, which holds no resources.
+ * @throws Error if the process cannot be inspected. Callers must not treat that as an exit.
  */
 export function processFacts(pid: number): Promise<ProcessFacts | undefined> {
   return process.platform === 'linux' ? fromProc(pid) : processFactsFromPs(pid);
 }
 
 async function fromProc(pid: number): Promise<ProcessFacts | undefined> {
-  const stat = await readVanishing(`/proc/${pid}/stat`);
+  const stat = await readProcFile(`/proc/${pid}/stat`);
   if (stat === undefined) {
     if (exists(pid))
       throw new Error(`process ${pid} exists but is not visible to the worker's user in /proc`);
     return undefined;
   }
-  // The kernel answers these two from memory, at once.
+  // The kernel serves these files from memory, so synchronous reads do not block.
   const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
   const bootTime = /^btime (\d+)$/m.exec(readFileSync('/proc/stat', 'utf8'))?.[1];
   if (bootTime === undefined) throw new Error('could not find the boot time (btime) in /proc/stat');
   const identity = parseProcStat(pid, stat, bootTime, bootId);
   if (!identity) return undefined;
-  const [words = '', executable, cwd] = await Promise.all([
-    readVanishing(`/proc/${pid}/cmdline`),
-    linkOf(`/proc/${pid}/exe`),
-    linkOf(`/proc/${pid}/cwd`),
+  const [cmdline = '', executable, cwd] = await Promise.all([
+    readProcFile(`/proc/${pid}/cmdline`),
+    readProcLink(`/proc/${pid}/exe`),
+    readProcLink(`/proc/${pid}/cwd`),
   ]);
-  const commandLine = words.split('\0').slice(0, -1);
-  return { ...identity, programs: programsOf(executable, commandLine), commandLine, cwd };
+  const commandLine = cmdline.split('\0').slice(0, -1);
+  return { ...identity, programs: executableNames(executable, commandLine), commandLine, cwd };
 }
 
 /**
- * Where there is no /proc (macOS): by `ps`, https://pubs.opengroup.org/onlinepubs/9799919799/utilities/ps.html, with
- * the fields `lstart` and `stat` that BSD, macOS and Linux have. Start times are in whole seconds there.
+ * Inspects a process on systems without /proc, such as macOS. Start times have a resolution of one second.
+ * BSD, macOS and Linux all add the fields `lstart` and `stat` to
+ * https://pubs.opengroup.org/onlinepubs/9799919799/utilities/ps.html.
  */
 export async function processFactsFromPs(pid: number): Promise<ProcessFacts | undefined> {
   const args = ['-ww', '-o', 'lstart=', '-o', 'stat=', '-o', 'command=', '-p', String(pid)];
@@ -73,14 +73,14 @@ export async function processFactsFromPs(pid: number): Promise<ProcessFacts | un
     pid,
     token: started,
     startedAt: new Date(started),
-    programs: programsOf(undefined, command.split(' ')),
+    programs: executableNames(undefined, command.split(' ')),
     commandLine: [command],
     cwd: undefined,
   };
 }
 
-/** A rebuilt or removed executable is shown with ` (deleted)`; the process is still that program. */
-function programsOf(executable: string | undefined, commandLine: readonly string[]): string[] {
+/** The kernel appends ` (deleted)` to the path of an executable that was replaced or removed. */
+function executableNames(executable: string | undefined, commandLine: readonly string[]): string[] {
   const candidates = [executable?.replace(/ \(deleted\)$/, ''), commandLine[0], commandLine[1]];
   return candidates.filter((c) => c !== undefined && c !== '').map((c) => basename(c ?? ''));
 }
@@ -101,9 +101,9 @@ const exists = (pid: number): boolean => [undefined, 'EPERM'].includes(signalErr
 export const maySignal = (pid: number): boolean => signalError(pid) !== 'EPERM';
 
 /** Returns undefined if the process has exited. ESRCH means that it exited between the open and the read. */
-const readVanishing = (path: string): Promise<string | undefined> =>
+const readProcFile = (path: string): Promise<string | undefined> =>
   ignoring(['ENOENT', 'ESRCH'], readFile(path, 'utf8'));
 
 /** Also returns undefined for another user's process, whose links only root can read. */
-const linkOf = (path: string): Promise<string | undefined> =>
+const readProcLink = (path: string): Promise<string | undefined> =>
   ignoring(['ENOENT', 'ESRCH', 'EACCES', 'EPERM'], readlink(path));

@@ -11,30 +11,30 @@ export interface ProcessOwner {
 }
 
 /**
- * The user as whom the node's process is to be started; `undefined`: as rollgate's own user.
- * @throws HOST_USER_UNKNOWN when there is no such user, or when rollgate may not start processes as that user
+ * Resolves the `runAs` setting of a local node. Returns undefined if its processes run as the worker's user.
+ * @throws HOST_USER_UNKNOWN if the user does not exist or the worker cannot switch to it.
  */
 export async function ownerOf(layout: Layout): Promise<ProcessOwner | undefined> {
   const { runAs, node } = layout;
   if (runAs === undefined) return undefined;
-  const owner = await lookUp(runAs, node);
-  const own = process.getuid?.();
-  if (owner.uid === own) return undefined;
-  if (own !== 0) {
+  const owner = await lookUpUser(runAs, node);
+  const workerUid = process.getuid?.();
+  if (owner.uid === workerUid) return undefined;
+  if (workerUid !== 0) {
     throw new RollgateError(
       'HOST_USER_UNKNOWN',
-      `node ${node} is configured to run as ${runAs} (UID ${owner.uid}), but the worker runs as UID ${String(own)} and cannot start processes as another user`,
+      `node ${node} is configured to run as ${runAs} (UID ${owner.uid}), but the worker runs as UID ${String(workerUid)} and cannot start processes as another user`,
       `Run the worker as ${runAs} or as root, or remove runAs from the node's host settings.`,
     );
   }
   return owner;
 }
 
-/** Asked of `id`, so that users of a directory service are found as well as those of /etc/passwd. */
-async function lookUp(user: string, node: string): Promise<ProcessOwner> {
-  const ask = async (flag: '-u' | '-g') => Number((await run('id', [flag, user])).stdout.trim());
+/** Uses `id` instead of /etc/passwd, so that users from a directory service are found too. */
+async function lookUpUser(user: string, node: string): Promise<ProcessOwner> {
+  const readId = async (flag: '-u' | '-g') => Number((await run('id', [flag, user])).stdout.trim());
   try {
-    return { uid: await ask('-u'), gid: await ask('-g') };
+    return { uid: await readId('-u'), gid: await readId('-g') };
   } catch (error) {
     throw new RollgateError(
       'HOST_USER_UNKNOWN',
@@ -45,17 +45,17 @@ async function lookUp(user: string, node: string): Promise<ProcessOwner> {
   }
 }
 
-const everyMs = 250;
+const heartbeatMs = 250;
 
-/** Heartbeat while the effect waits for something that cannot do so itself, such as one large file. */
+/** Sends heartbeats during an operation that cannot report progress, such as copying one large file. */
 export async function heartbeating<T>(
   ctx: EffectContext,
   details: () => unknown,
-  act: () => Promise<T>,
+  operation: () => Promise<T>,
 ): Promise<T> {
-  const timer = setInterval(() => ctx.heartbeat(details()), everyMs);
+  const timer = setInterval(() => ctx.heartbeat(details()), heartbeatMs);
   try {
-    return await act();
+    return await operation();
   } finally {
     clearInterval(timer);
   }

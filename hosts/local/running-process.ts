@@ -9,10 +9,12 @@ import type { LastStep } from './last-step.js';
 import { type Layout, unknownState } from './layout.js';
 import { processFacts, type ProcessFacts } from './process-facts.js';
 
+/* Determines whether the server of a local node is running, and as which process. */
+
 /** The stored record of a server or tool that rollgate started. */
 export type PidRecord = Pick<ProcessFacts, 'pid' | 'token'>;
 
-/** How far a process's start time may be off: the kernel reports it relative to a boot time in whole seconds. */
+/** The tolerance for start times, which the kernel reports relative to a boot time in whole seconds. */
 const startTimeErrorMs = 2000;
 
 /**
@@ -25,7 +27,7 @@ export async function locateProcess(layout: Layout, launch: LaunchSpec): Promise
   // A scratch directory is created on first use, and nothing can run in it until then.
   await realpath(layout.scratchOf ?? layout.directory);
   const recorded = await recordedProcess(layout);
-  return recorded && (await worksIn(layout, recorded)) ? recorded : fromPidFile(layout, launch);
+  return recorded && (await usesDataDir(layout, recorded)) ? recorded : fromPidFile(layout, launch);
 }
 
 /** Like {@link locateProcess}, but reports every failure as HOST_UNKNOWN. */
@@ -39,7 +41,7 @@ export async function recordProcess(layout: Layout, facts: ProcessFacts, { move 
   await writeDurably(layout.pid, `${JSON.stringify(record)}\n`, { mode: 0o644, move });
 }
 
-/** The process that we started, as long as it lives. */
+/** Returns the process that rollgate started, or undefined if it is no longer running. */
 async function recordedProcess(layout: Layout): Promise<ProcessFacts | undefined> {
   const text = await ifExists(readFile(layout.pid, 'utf8'));
   if (text === undefined) return undefined;
@@ -48,8 +50,8 @@ async function recordedProcess(layout: Layout): Promise<ProcessFacts | undefined
   return facts?.token === record.token ? facts : undefined;
 }
 
-/** A copy of the node's directory has the record of the original's process. */
-async function worksIn(layout: Layout, { cwd, commandLine }: ProcessFacts): Promise<boolean> {
+/** A PID record is not sufficient, because a copy of a node's directory contains the original's record. */
+async function usesDataDir(layout: Layout, { cwd, commandLine }: ProcessFacts): Promise<boolean> {
   const real = await ifExists(realpath(layout.dataDir));
   const names = [layout.dataDir, ...(real === undefined ? [] : [real])];
   return names.some((name) => cwd === name || commandLine.some((text) => mentions(text, name)));
@@ -61,7 +63,7 @@ async function fromPidFile(layout: Layout, launch: LaunchSpec): Promise<ProcessF
   const file = await readDataFile(layout, launch.pidFile);
   if (!file) return undefined;
   const firstLine = file.content.toString('utf8').split('\n', 1)[0]?.trim() ?? '';
-  // PostgreSQL in single-user mode writes a negative number: a process has the data, but not the server.
+  // In single-user mode, PostgreSQL writes a negative PID. The data is then in use, but not by a server.
   if (!/^[1-9]\d*$/.test(firstLine)) {
     throw new Error(
       `the first line of ${launch.pidFile} is ${JSON.stringify(firstLine)}, which is not a valid process ID`,
@@ -69,7 +71,7 @@ async function fromPidFile(layout: Layout, launch: LaunchSpec): Promise<ProcessF
   }
   const facts = await processFacts(Number(firstLine));
   if (!facts?.programs.includes(basename(launch.executable))) return undefined;
-  if (await worksIn(layout, facts)) return facts;
+  if (await usesDataDir(layout, facts)) return facts;
   // A process that is younger than the PID file has only reused the ID.
   if (facts.startedAt.getTime() > file.modifiedAt.getTime() + startTimeErrorMs) return undefined;
   throw new Error(
@@ -77,25 +79,25 @@ async function fromPidFile(layout: Layout, launch: LaunchSpec): Promise<ProcessF
   );
 }
 
-/** `-D /data/pg-1` mentions /data/pg-1, and not /data/pg. */
+/** Matches a path up to a component boundary, so `-D /data/pg-1` mentions /data/pg-1 but not /data/pg. */
 function mentions(text: string, path: string): boolean {
-  const at = text.indexOf(path);
-  if (at < 0) return false;
-  const next = text[at + path.length];
-  return next === undefined || next === ' ' || next === '/' || mentions(text.slice(at + 1), path);
+  const index = text.indexOf(path);
+  if (index < 0) return false;
+  const next = text[index + path.length];
+  return next === undefined || next === ' ' || next === '/' || mentions(text.slice(index + 1), path);
 }
 
 /**
- * @param what completes "cannot ...", for example `install version 1.0`
- * @throws HOST_UNKNOWN when the node runs, and when it is not known whether it does
+ * @param action Completes the message "cannot ...", for example `install version 1.0`.
+ * @throws HOST_UNKNOWN if the server is running or its state is unknown.
  */
-export async function requireStopped(layout: Layout, launch: LaunchSpec, what: string): Promise<void> {
-  const found = await findServer(layout, launch);
-  if (found) throw unknownState(layout, stillRunning(what, found.pid));
+export async function requireStopped(layout: Layout, launch: LaunchSpec, action: string): Promise<void> {
+  const server = await findServer(layout, launch);
+  if (server) throw unknownState(layout, stillRunning(action, server.pid));
 }
 
-/** Without a launch specification only our own record shows whether the node's process runs. */
-export async function requireNoneRecorded(layout: Layout, what: string): Promise<void> {
-  const found = await recordedProcess(layout);
-  if (found) throw unknownState(layout, stillRunning(what, found.pid));
+/** Like {@link requireStopped}, but checks only rollgate's PID record, for callers without a `LaunchSpec`. */
+export async function requireNoneRecorded(layout: Layout, action: string): Promise<void> {
+  const server = await recordedProcess(layout);
+  if (server) throw unknownState(layout, stillRunning(action, server.pid));
 }

@@ -18,107 +18,116 @@ import { heartbeating, ownerOf, type ProcessOwner } from './run-as.js';
 import { requireNoneRecorded } from './running-process.js';
 import { requireNoTools } from './tool.js';
 
-/** As long as an id may be, see `Name` of the contracts. */
-const longestId = 63;
+/*
+ * A scratch node is a temporary node in which rollgate works on a copy of another node's data, for example to
+ * verify a backup. Its directory is `rollgate/scratch-<name>` within the directory of that node.
+ */
 
-/** @throws HOST_PATH_REFUSED when `name` is not a plain word */
+/** The limit of the `Name` schema for node IDs. */
+const maxIdLength = 63;
+
+/**
+ * Returns the spec of a scratch node without creating it.
+ * @throws HOST_PATH_REFUSED if `name` is invalid.
+ */
 export function scratchNode(node: NodeSpec, name: string): NodeSpec {
-  const { directory, record, runAs } = layoutOf(node);
-  const own = `scratch-${name}`;
-  if (!scratchName.test(own)) {
+  const { directory, record: stateDir, runAs } = layoutOf(node);
+  const dirName = `scratch-${name}`;
+  if (!scratchName.test(dirName)) {
     throw pathRefused(
       node.id,
       `${JSON.stringify(name)} is not a valid name for a temporary directory in ${directory}`,
       'Use a name of at most 32 lowercase letters, digits and hyphens.',
     );
   }
-  const host = { kind: node.host.kind, directory: join(record, own), ...(runAs !== undefined && { runAs }) };
-  return { ...node, id: idWith(node.id, name), host };
+  const host = {
+    kind: node.host.kind,
+    directory: join(stateDir, dirName),
+    ...(runAs !== undefined && { runAs }),
+  };
+  return { ...node, id: scratchId(node.id, name), host };
 }
 
-/** A cut id ends in a part of its digest, so that two long ones do not become the same. */
-function idWith(id: string, name: string): string {
-  if (id.length + 1 + name.length <= longestId) return `${id}-${name}`;
+/** Appends `name` to an ID. A truncated ID includes a hash, so that long IDs stay distinct. */
+function scratchId(id: string, name: string): string {
+  if (id.length + 1 + name.length <= maxIdLength) return `${id}-${name}`;
   const digest = sha256Hex(id).slice(0, 8);
-  const room = longestId - name.length - digest.length - 2;
-  return `${id.slice(0, room).replace(/[.-]+$/, '')}-${digest}-${name}`;
+  const prefixLength = maxIdLength - name.length - digest.length - 2;
+  return `${id.slice(0, prefixLength).replace(/[.-]+$/, '')}-${digest}-${name}`;
 }
 
 /**
- * Make the directory of a scratch node; any other node's must be there already, because its absence may be a disk
- * that is not mounted. The node's user may make files in it, and not replace ours: it is sticky, and our own
- * directories are in it before that user may write.
+ * Creates the directory of a scratch node. Other nodes are skipped, because their directory may be missing
+ * due to an unmounted disk. The node's user can create files in it but cannot replace rollgate's
+ * subdirectories, which are created before the directory becomes group-writable and sticky.
  */
 export async function makeScratchDirectory(local: LocalNode): Promise<void> {
   if (local.scratchOf === undefined) return;
-  const record = dirname(local.directory);
+  const stateDir = dirname(local.directory);
   await realpath(local.scratchOf);
-  await ensureDirectory(record);
-  await requireInPlace(local, local.scratchOf, record);
+  await ensureDirectory(stateDir);
+  await requireRealDirectory(local, local.scratchOf, stateDir);
   await ensureDirectory(local.directory);
-  await requireInPlace(local, local.scratchOf, local.directory);
+  await requireRealDirectory(local, local.scratchOf, local.directory);
   for (const path of [local.record, local.versions, dirname(local.log)]) await ensureDirectory(path);
   const owner = await ownerOf(local);
   if (!owner) return;
-  const { mode } = await stat(record);
-  if ((mode & 0o011) !== 0o011) await chmod(record, (mode & 0o777) | 0o011);
-  await share(local.directory, owner);
+  const { mode } = await stat(stateDir);
+  if ((mode & 0o011) !== 0o011) await chmod(stateDir, (mode & 0o777) | 0o011);
+  await grantGroupAccess(local.directory, owner);
 }
 
-async function share(directory: string, owner: ProcessOwner): Promise<void> {
+async function grantGroupAccess(directory: string, owner: ProcessOwner): Promise<void> {
   const shared = 0o1775;
   await withFile(openNoFollow(directory, constants.O_DIRECTORY), async (handle) => {
-    const found = await handle.stat();
-    if (found.gid !== owner.gid) await handle.chown(found.uid, owner.gid);
-    if ((found.mode & 0o7777) !== shared) await handle.chmod(shared);
+    const stats = await handle.stat();
+    if (stats.gid !== owner.gid) await handle.chown(stats.uid, owner.gid);
+    if ((stats.mode & 0o7777) !== shared) await handle.chmod(shared);
   });
 }
 
-/**
- * Remove the directory of a scratch node with all that is in it. It is renamed first, so that it is there as a
- * whole or not at all.
- */
+/** Removes the directory of a scratch node. It is renamed first, so a crash cannot leave a partial node. */
 export async function removeScratch(local: LocalNode): Promise<void> {
   const { scratchOf, directory } = local;
   if (scratchOf === undefined) {
     throw refused(local, 'is not a temporary directory created by rollgate');
   }
   await realpath(scratchOf);
-  const record = dirname(directory);
-  const removing = join(record, `.removing-${basename(directory)}`);
-  const found = await pathExists(directory);
-  const left = await pathExists(removing);
-  if (!found && !left) return;
-  await requireInPlace(local, scratchOf, record);
-  if (found) {
-    await requireInPlace(local, scratchOf, directory);
+  const stateDir = dirname(directory);
+  const removing = join(stateDir, `.removing-${basename(directory)}`);
+  const exists = await pathExists(directory);
+  const hasLeftover = await pathExists(removing);
+  if (!exists && !hasLeftover) return;
+  await requireRealDirectory(local, scratchOf, stateDir);
+  if (exists) {
+    await requireRealDirectory(local, scratchOf, directory);
     await requireNoneRecorded(local, `remove ${directory}`);
-    await requireNoTools([local.tools, join(record, 'tools')], local);
+    await requireNoTools([local.tools, join(stateDir, 'tools')], local);
     local.ctx.signal.throwIfAborted();
   }
   await heartbeating(
     local.ctx,
     () => ({ node: local.node, removing: directory }),
     async () => {
-      await removeWhole(removing);
-      if (!found) return;
+      await removeDurably(removing);
+      if (!exists) return;
       await rename(directory, removing);
-      await flushDirectory(record);
-      await removeWhole(removing);
+      await flushDirectory(stateDir);
+      await removeDurably(removing);
     },
   );
-  const journal = join(record, basename(local.journal));
+  const journal = join(stateDir, basename(local.journal));
   const detail = { directory };
-  await appendToJournal({ ...local, record, journal }, { action: 'remove-scratch', detail });
+  await appendToJournal({ ...local, record: stateDir, journal }, { action: 'remove-scratch', detail });
 }
 
-async function removeWhole(path: string): Promise<void> {
+async function removeDurably(path: string): Promise<void> {
   await removeTree(path);
   await flushDirectory(dirname(path));
 }
 
-/** Neither the scratch directory nor the record that it is in may be a link to somewhere else. */
-async function requireInPlace(local: LocalNode, scratchOf: string, path: string): Promise<void> {
+/** Rejects a path that is not a directory, or that a symbolic link redirects. */
+async function requireRealDirectory(local: LocalNode, scratchOf: string, path: string): Promise<void> {
   const real = await realpath(path);
   if (real !== join(await realpath(scratchOf), relative(scratchOf, path))) {
     throw refused(local, `is redirected by a symbolic link from ${path} to ${real}`);
@@ -126,9 +135,9 @@ async function requireInPlace(local: LocalNode, scratchOf: string, path: string)
   if (!(await lstat(real)).isDirectory()) throw refused(local, 'is not a directory');
 }
 
-const refused = (local: LocalNode, why: string) =>
+const refused = (local: LocalNode, reason: string) =>
   pathRefused(
     local.node,
-    `${local.directory} ${why} (rollgate's temporary directories must be real directories inside the node's "${recordName}" subdirectory)`,
+    `${local.directory} ${reason} (rollgate's temporary directories must be real directories inside the node's "${recordName}" subdirectory)`,
     `Check the node's host.directory setting, and remove any symbolic links from its "${recordName}" subdirectory.`,
   );

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { AbsolutePath, UserName } from '../../shell/settings.js';
 
-/** `host` of a node whose process runs on the worker's own machine. */
+/** The schema of a node's `host` settings for kind `local` in the cluster file. */
 export const LocalHostSettings = z.strictObject({
   kind: z
     .literal('local')

@@ -1,6 +1,8 @@
-# Wait for the word on our input, compare, and become the program: its number is known, and written down, before it runs.
-# https://pubs.opengroup.org/onlinepubs/9799919799/utilities/V3_chap02.html#tag_19_22 (exec)
-# `$1` the file of the token, `$2` our own or nothing, then the program.
+# Waits for a line on standard input, checks the fencing token, and executes the server. `exec` keeps the
+# process ID, so start.ts can record it before the server runs. See
+# https://pubs.opengroup.org/onlinepubs/9799919799/utilities/V3_chap02.html#tag_19_22.
+# Arguments: the token file, the token (empty to skip the check), then the server's command line.
+# Exits with 75 if the start is withdrawn or superseded, and with 74 if locking fails.
 . ../records/fencing-token.sh
 read -r _ || exit 75
 if [ -n "$2" ]; then exec 3<"$1" && lock_token || exit 74; check_token "$2"; exec 3<&-; fi

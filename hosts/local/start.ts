@@ -17,6 +17,12 @@ import { processFacts } from './process-facts.js';
 import { ownerOf, type ProcessOwner } from './run-as.js';
 import { findServer, locateProcess, recordProcess } from './running-process.js';
 
+/*
+ * Starts the server of a local node. A wrapper (`start.sh`) is spawned and waits while its process ID is
+ * recorded. Only then does it execute the server, so a worker crash cannot leave an unrecorded server
+ * running.
+ */
+
 const startScript = program(import.meta.url, './start.sh');
 
 /** Starts the installed version unless it is running. A process that survives `graceMs` counts as started. */
@@ -37,69 +43,70 @@ export async function startNode(local: LocalNode, launch: LaunchSpec, graceMs: n
       const detail = { version: installed.version, pid: facts.pid, process: facts.token };
       await appendToJournal(local, { action: 'start', detail });
     }
-    // Whoever sets a mode after this look sees the process, because it is recorded.
+    // Check again. Any run that changes the mode file after this point finds the recorded process.
     await refuseIfPreparing(local);
   } catch (error) {
     await launched.withdraw();
     throw error;
   }
   launched.run();
-  const end = await endUnlessReady(local, launch, launched, graceMs);
-  if (end === undefined) return;
-  // It may have ended because somebody else started the node at the same time: then what was wanted is there.
+  const exitReason = await watchStartup(local, launch, launched, graceMs);
+  if (exitReason === undefined) return;
+  // The process may have exited because a concurrent start succeeded, which is also a success.
   if (await locateProcess(local, launch).catch(() => undefined)) return;
-  if (end === exited(supersededExitCode)) throwIfSuperseded(local.node, local.ctx, supersededExitCode);
-  throw startFailed(local, installed.version, end, await launched.lastLines());
+  if (exitReason === exited(supersededExitCode)) throwIfSuperseded(local.node, local.ctx, supersededExitCode);
+  throw startFailed(local, installed.version, exitReason, await launched.lastLines());
 }
 
 const readyPollMs = 10;
 
-/** How it has ended within this time; `undefined`: it lives. One that takes clients is not watched any longer. */
-async function endUnlessReady(
+/** Returns the exit reason, or undefined if the server becomes ready or is still running after `withinMs`. */
+async function watchStartup(
   local: LocalNode,
   { pidFile, readyMark }: LaunchSpec,
   launched: Launched,
   withinMs: number,
 ): Promise<string | undefined> {
   if (pidFile === undefined || readyMark === undefined) return launched.endedWithin(withinMs);
-  for (const until = performance.now() + withinMs; performance.now() < until;) {
-    const end = await launched.endedWithin(readyPollMs);
-    if (end !== undefined) return end;
-    const said = (await readDataFile(local, pidFile))?.content.toString('utf8') ?? '';
-    // A server that has crashed leaves its file.
-    if (said.startsWith(`${String(launched.pid)}\n`) && said.includes(readyMark)) break;
+  for (const deadline = performance.now() + withinMs; performance.now() < deadline;) {
+    const exitReason = await launched.endedWithin(readyPollMs);
+    if (exitReason !== undefined) return exitReason;
+    const content = (await readDataFile(local, pidFile))?.content.toString('utf8') ?? '';
+    // Compare the process ID too, because a crashed server leaves its PID file behind.
+    if (content.startsWith(`${String(launched.pid)}\n`) && content.includes(readyMark)) break;
   }
   return undefined;
 }
 
-function startFailed(local: LocalNode, version: string, end: string, lines: string): RollgateError {
-  const said = lines === '' ? 'The server wrote no log output.' : `Last lines of the server log:\n${lines}`;
+function startFailed(local: LocalNode, version: string, exitReason: string, lines: string): RollgateError {
+  const logExcerpt =
+    lines === '' ? 'The server wrote no log output.' : `Last lines of the server log:\n${lines}`;
   return new RollgateError(
     'HOST_START_FAILED',
-    `node ${local.node}: version ${version} failed to start (${end}). ${said}`,
+    `node ${local.node}: version ${version} failed to start (${exitReason}). ${logExcerpt}`,
     `Check ${local.log} on the node's host. Fix the problem and retry, or roll back.`,
   );
 }
 
 interface Launched {
-  /** `undefined`: it could not even be executed. */
+  /** The process ID, or undefined if the process could not be spawned. */
   readonly pid: number | undefined;
-  /** It waits for this before it becomes the program. */
+  /** Lets the wrapper execute the server. */
   run(): void;
-  /** Let it end without having been the program. */
+  /** Makes the wrapper exit without executing the server. */
   withdraw(): Promise<void>;
-  /** How it ended, if it ends within this time. */
+  /** Returns the exit reason, or undefined if the process is still running after `ms`. */
   endedWithin(ms: number): Promise<string | undefined>;
-  /** What it has written to the log so far: the last lines. */
+  /** Returns the last lines that this process wrote to the server log. */
   lastLines(): Promise<string>;
 }
 
-const keptLines = 20;
-const keptBytes = 16 * 1024;
+const tailLines = 20;
+const tailBytes = 16 * 1024;
 
 /**
- * Execute a program as a session of its own, with the node's log as its output, so that it outlives us. A
- * fixed script becomes the program; the arguments are handed over as they are and are never part of the script.
+ * Spawns the wrapper in its own session with its output in the server log, so that it outlives the worker.
+ * The server's arguments are passed as parameters and never become script text.
  */
 async function launchProcess(
   local: LocalNode,
@@ -111,11 +118,11 @@ async function launchProcess(
   return withFile(openForAppend(local.log, 0o640), async (log) => {
     const offset = (await log.stat()).size;
     const lastLines = () => tail(local.log, offset);
-    // Without this check a missing data directory would read as a missing executable.
+    // Without this check, `spawn` would report a missing data directory as a missing executable.
     await stat(local.dataDir);
     const binary = join(artifact, launch.executable);
-    const absent = await access(binary, constants.X_OK).then(() => undefined, messageOf);
-    if (absent !== undefined) return notLaunched(`could not execute the binary: ${absent}`);
+    const accessError = await access(binary, constants.X_OK).then(() => undefined, messageOf);
+    if (accessError !== undefined) return notLaunched(`could not execute the binary: ${accessError}`);
     const args = ['-c', startScript, 'rollgate', local.token, tokenArgument(local.ctx), binary];
     const child = spawn('/bin/sh', [...args, ...launch.args], {
       cwd: local.dataDir,
@@ -124,8 +131,8 @@ async function launchProcess(
       stdio: ['pipe', log.fd, log.fd],
       ...owner,
     });
-    const ended = endOf(child);
-    // It may end before it has heard us.
+    const ended = waitForExit(child);
+    // Ignore EPIPE, because the wrapper may exit before it reads its input.
     child.stdin?.on('error', () => undefined);
     child.unref();
     return {
@@ -135,37 +142,39 @@ async function launchProcess(
         child.stdin?.end();
         await ended;
       },
-      endedWithin: (ms) => firstWithin(ended, ms),
+      endedWithin: (ms) => raceTimeout(ended, ms),
       lastLines,
     };
   });
 }
 
-const notLaunched = (why: string): Launched => ({
+const notLaunched = (reason: string): Launched => ({
   pid: undefined,
   run: () => undefined,
   withdraw: () => Promise.resolve(),
-  endedWithin: () => Promise.resolve(why),
+  endedWithin: () => Promise.resolve(reason),
   lastLines: () => Promise.resolve(''),
 });
 
 const exited = (code: number | null): string => `exit code ${String(code)}`;
 
-function endOf(child: ChildProcess): Promise<string> {
+function waitForExit(child: ChildProcess): Promise<string> {
   return new Promise((resolve) => {
     child.once('error', (error) => resolve(`could not execute the binary: ${messageOf(error)}`));
     child.once('exit', (code, signal) => resolve(signal ? `terminated by ${signal}` : exited(code)));
   });
 }
 
-/** The timer holds this process alive while it waits, as the child, which must outlive it, does not. */
-async function firstWithin<T>(promise: Promise<T>, ms: number): Promise<T | undefined> {
+/**
+ * Returns undefined on a timeout. The timer keeps the worker alive, which the unreferenced child does not.
+ */
+async function raceTimeout<T>(promise: Promise<T>, ms: number): Promise<T | undefined> {
   let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<undefined>((resolve) => {
+  const timeout = new Promise<undefined>((resolve) => {
     timer = setTimeout(resolve, ms, undefined);
   });
   try {
-    return await Promise.race([promise, late]);
+    return await Promise.race([promise, timeout]);
   } finally {
     clearTimeout(timer);
   }
@@ -174,9 +183,9 @@ async function firstWithin<T>(promise: Promise<T>, ms: number): Promise<T | unde
 function tail(path: string, offset: number): Promise<string> {
   return withFile(open(path, 'r'), async (log) => {
     const { size } = await log.stat();
-    const from = Math.max(offset, size - keptBytes);
+    const from = Math.max(offset, size - tailBytes);
     const buffer = Buffer.alloc(Math.max(0, size - from));
     await log.read(buffer, 0, buffer.length, from);
-    return buffer.toString('utf8').trimEnd().split('\n').slice(-keptLines).join('\n');
+    return buffer.toString('utf8').trimEnd().split('\n').slice(-tailLines).join('\n');
   });
 }

@@ -7,16 +7,19 @@ import { type LocalNode, unknownState } from './layout.js';
 import { processFacts, type ProcessFacts } from './process-facts.js';
 import { findServer } from './running-process.js';
 
-/** Ask the node's process to stop, and wait until it is gone. */
+/**
+ * Signals the server of a local node to shut down, and waits until it exits or `options.enough` returns true.
+ * The server is never killed. The call fails if something else has restarted the server.
+ */
 export async function stopNode(local: LocalNode, launch: LaunchSpec, options: StopOptions): Promise<void> {
   const deadline = performance.now() + options.timeoutMs;
   const target = await findServer(local, launch);
   if (!target) return;
 
-  const last = lastStep(local, local.ctx);
-  await last.claim();
+  const guarded = lastStep(local, local.ctx);
+  await guarded.claim();
   await journalOnce(local, target, launch);
-  await last.signal(target, launch.stopSignal);
+  await guarded.signal(target, launch.stopSignal);
   const { pid, token } = target;
   const details = () => ({ node: local.node, waitingFor: 'stop', pid });
   const [facts, isEnough] = await poll(
@@ -34,8 +37,8 @@ export async function stopNode(local: LocalNode, launch: LaunchSpec, options: St
 }
 
 /**
- * The line is written before the signal, and once for a process: asked again after a crash, the same process gets
- * its signal again (harmless: it is the request it already has), but it is one stop.
+ * Records the stop before the signal is sent. A retry sends the signal again, which is harmless, but adds no
+ * second journal entry for the same process.
  */
 async function journalOnce(local: LocalNode, target: ProcessFacts, launch: LaunchSpec): Promise<void> {
   const detail = { signal: launch.stopSignal, pid: target.pid, process: target.token };

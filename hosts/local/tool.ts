@@ -16,39 +16,40 @@ import { processFacts } from './process-facts.js';
 import { heartbeating, ownerOf, type ProcessOwner } from './run-as.js';
 import type { PidRecord } from './running-process.js';
 
-/** Of each of the two outputs; more is read and dropped. */
-const keptBytes = 1024 * 1024;
+/* Runs tools, such as `pg_controldata` or `etcdutl`, for a local node (the `NodeExec` port). */
 
-type End =
+/** The limit for each output stream. Further output is discarded. */
+const maxOutputBytes = 1024 * 1024;
+
+type Outcome =
   | { readonly kind: 'ended'; readonly code: number | null; readonly signal: NodeJS.Signals | null }
   | { readonly kind: 'failed'; readonly error: Error };
 
 /**
- * Run a program to its end, as the node's user, in the node's directory. It is not in the journal: many only read,
- * and what comes of the others is seen by the call that uses it.
- *
- * @throws HOST_UNKNOWN when it cannot be executed, takes too long (then it has been killed) or is ended by a signal;
- *   HOST_PATH_REFUSED when it is not in its artifact
+ * Runs a tool as the node's user in the node's directory, and waits for it to exit. Tools are not journaled,
+ * because many are read-only and callers verify the results of the others.
+ * @throws HOST_UNKNOWN if the tool cannot be executed, is killed after its timeout, or dies from a signal.
+ * @throws HOST_PATH_REFUSED if the executable is outside the installation directory.
  */
 export async function runTool(local: LocalNode, tool: ToolRun): Promise<ToolResult> {
-  const program = programOf(local, tool);
+  const binary = resolveBinary(local, tool);
   const owner = await ownerOf(local);
-  // Without this check a missing directory would read as a missing program.
+  // Without this check, `spawn` would report a missing directory as a missing executable.
   await stat(local.directory);
-  await untilToolsEnd(local, tool.timeoutMs);
+  await waitForTools(local, tool.timeoutMs);
   local.ctx.signal.throwIfAborted();
 
-  const child = begin(local, program, tool, owner);
-  // One that does not read it may have ended before.
+  const child = spawnTool(local, binary, tool, owner);
+  // Ignore EPIPE, because a tool may exit without reading its input.
   child.stdin.on('error', () => undefined).end(tool.input);
-  const [stdout, stderr] = [keep(child.stdout), keep(child.stderr)];
-  const end = await endOf(local, child, tool);
+  const [stdout, stderr] = [captureOutput(child.stdout), captureOutput(child.stderr)];
+  const outcome = await supervise(local, child, tool);
 
-  if (end.kind === 'failed') throw notExecuted(local, program, end.error);
-  if (end.code !== null) return { code: end.code, stdout: stdout(), stderr: stderr() };
+  if (outcome.kind === 'failed') throw notExecuted(local, binary, outcome.error);
+  if (outcome.code !== null) return { code: outcome.code, stdout: stdout(), stderr: stderr() };
   throw unknownState(
     local,
-    `${program} was terminated by ${String(end.signal)}. Last output: ${stderr().trimEnd().slice(-1000)}`,
+    `${binary} was terminated by ${String(outcome.signal)}. Last output: ${stderr().trimEnd().slice(-1000)}`,
   );
 }
 
@@ -63,41 +64,42 @@ export async function whyToolFails(local: LocalNode, tool: ToolRun): Promise<str
   }
 }
 
-/** Some errors come at once, others as an event. */
-function begin(local: LocalNode, program: string, tool: ToolRun, owner: ProcessOwner | undefined) {
+/** Handles the errors that `spawn` throws synchronously. The others arrive as `error` events. */
+function spawnTool(local: LocalNode, binary: string, tool: ToolRun, owner: ProcessOwner | undefined) {
   try {
-    return spawn(program, [...tool.args], {
+    return spawn(binary, [...tool.args], {
       cwd: local.directory,
       env: { ...environment({}), ...tool.env },
-      // A group of its own, so that what it starts can be ended with it.
+      // A separate process group allows the tool's children to be killed with it.
       detached: true,
       stdio: 'pipe',
       ...owner,
     });
   } catch (error) {
-    throw notExecuted(local, program, error);
+    throw notExecuted(local, binary, error);
   }
 }
 
-async function endOf(local: LocalNode, child: ChildProcess, tool: ToolRun): Promise<End> {
+async function supervise(local: LocalNode, child: ChildProcess, tool: ToolRun): Promise<Outcome> {
   const limit = new AbortController();
-  const ended = ending(child);
+  const ended = waitForExit(child);
   const kill = () => killGroup(child);
   const timer = setTimeout(() => {
     limit.abort();
     kill();
   }, tool.timeoutMs);
-  // One effect may run a tool for each node at once.
+  // One activity can run a tool for every node concurrently with the same signal.
   setMaxListeners(0, local.ctx.signal);
   local.ctx.signal.addEventListener('abort', kill, { once: true });
   let record: string | undefined;
   try {
     if (child.pid !== undefined) record = await recordTool(local, child.pid, tool.executable);
     const details = () => ({ node: local.node, tool: tool.executable, pid: child.pid });
-    const end = await heartbeating(local.ctx, details, () => ended);
+    const outcome = await heartbeating(local.ctx, details, () => ended);
     local.ctx.signal.throwIfAborted();
-    if (limit.signal.aborted && end.kind === 'ended' && end.code === null) throw tookTooLong(local, tool);
-    return end;
+    if (limit.signal.aborted && outcome.kind === 'ended' && outcome.code === null)
+      throw timeoutError(local, tool);
+    return outcome;
   } finally {
     clearTimeout(timer);
     local.ctx.signal.removeEventListener('abort', kill);
@@ -107,7 +109,7 @@ async function endOf(local: LocalNode, child: ChildProcess, tool: ToolRun): Prom
   }
 }
 
-function ending(child: ChildProcess): Promise<End> {
+function waitForExit(child: ChildProcess): Promise<Outcome> {
   return new Promise((done) => {
     child.once('error', (error) => done({ kind: 'failed', error }));
     child.once('close', (code, signal) => done({ kind: 'ended', code, signal }));
@@ -115,7 +117,7 @@ function ending(child: ChildProcess): Promise<End> {
   });
 }
 
-/** Only while our child has not been waited for: until then its number cannot be another process's. */
+/** Kills the process group unless the child was already reaped, after which its ID could be reused. */
 function killGroup(child: ChildProcess): void {
   if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
   try {
@@ -125,7 +127,7 @@ function killGroup(child: ChildProcess): void {
   }
 }
 
-function programOf(local: LocalNode, tool: ToolRun): string {
+function resolveBinary(local: LocalNode, tool: ToolRun): string {
   if (!isNormalizedRelative(tool.executable)) {
     throw pathRefused(
       local.node,
@@ -136,12 +138,12 @@ function programOf(local: LocalNode, tool: ToolRun): string {
   return join(resolve(tool.artifact), tool.executable);
 }
 
-function keep(stream: Readable): () => string {
+function captureOutput(stream: Readable): () => string {
   const chunks: Buffer[] = [];
   let kept = 0;
   let read = 0;
   stream.on('data', (chunk: Buffer) => {
-    const part = chunk.subarray(0, keptBytes - kept);
+    const part = chunk.subarray(0, maxOutputBytes - kept);
     read += chunk.length;
     kept += part.length;
     if (part.length > 0) chunks.push(part);
@@ -152,10 +154,10 @@ function keep(stream: Readable): () => string {
   };
 }
 
-const notExecuted = (local: LocalNode, program: string, error: unknown) =>
-  unknownState(local, `could not execute ${program}: ${messageOf(error)}`, error);
+const notExecuted = (local: LocalNode, binary: string, error: unknown) =>
+  unknownState(local, `could not execute ${binary}: ${messageOf(error)}`, error);
 
-const tookTooLong = (local: LocalNode, tool: ToolRun) =>
+const timeoutError = (local: LocalNode, tool: ToolRun) =>
   new RollgateError(
     'HOST_UNKNOWN',
     `node ${local.node}: ${tool.executable} from ${tool.artifact} did not finish within ${tool.timeoutMs} ms and was killed, so its work may be incomplete`,
@@ -163,8 +165,8 @@ const tookTooLong = (local: LocalNode, tool: ToolRun) =>
   );
 
 /**
- * Which tools run on a node: one file a process. A tool outlives a worker that is killed, and the next worker must
- * not begin the same work beside it.
+ * The stored record of a running tool. A tool outlives a killed worker, and the next worker must wait for it
+ * instead of starting the same work concurrently.
  */
 interface ToolRecord extends PidRecord {
   readonly program: string;
@@ -172,20 +174,25 @@ interface ToolRecord extends PidRecord {
 
 const pollMs = 50;
 
-/** @returns the record, to be forgotten when the process has ended; `undefined`: it has ended already */
-async function recordTool(local: LocalNode, pid: number, program: string): Promise<string | undefined> {
+/**
+ * Returns the path of the record, which the caller must remove, or undefined if the tool has already exited.
+ */
+async function recordTool(local: LocalNode, pid: number, binary: string): Promise<string | undefined> {
   const facts = await processFacts(pid);
   if (!facts) return undefined;
   await ensureDirectory(local.record);
   await ensureDirectory(local.tools);
   const path = join(local.tools, `${pid}.json`);
-  const record: ToolRecord = { pid, token: facts.token, program };
+  const record: ToolRecord = { pid, token: facts.token, program: binary };
   await writeDurably(path, `${JSON.stringify(record)}\n`, { mode: 0o644 });
   return path;
 }
 
-/** Wait for tools that an earlier worker began. @throws HOST_UNKNOWN when they take longer than `timeoutMs` */
-async function untilToolsEnd(local: LocalNode, timeoutMs: number): Promise<void> {
+/**
+ * Waits for previously started tools to exit.
+ * @throws HOST_UNKNOWN on a timeout.
+ */
+async function waitForTools(local: LocalNode, timeoutMs: number): Promise<void> {
   const details = ([tool]: ToolRecord[]) => ({ node: local.node, waitingFor: tool?.program, pid: tool?.pid });
   const [running] = await poll(
     () => runningTools(local.tools),
@@ -193,29 +200,29 @@ async function untilToolsEnd(local: LocalNode, timeoutMs: number): Promise<void>
     { pollMs, timeoutMs, soon: true, details },
     local.ctx,
   );
-  if (running) throw stillRuns(local, running);
+  if (running) throw stillRunningError(local, running);
 }
 
-/** @throws HOST_UNKNOWN */
-export async function requireNoTools(places: readonly string[], local: LocalNode): Promise<void> {
-  for (const place of places) {
-    const [running] = await runningTools(place);
-    if (running) throw stillRuns(local, running);
+/** @throws HOST_UNKNOWN if a tool that is recorded in one of the directories is still running. */
+export async function requireNoTools(directories: readonly string[], local: LocalNode): Promise<void> {
+  for (const directory of directories) {
+    const [running] = await runningTools(directory);
+    if (running) throw stillRunningError(local, running);
   }
 }
 
-async function runningTools(place: string): Promise<ToolRecord[]> {
+async function runningTools(directory: string): Promise<ToolRecord[]> {
   const running: ToolRecord[] = [];
-  for (const name of (await ifExists(readdir(place))) ?? []) {
+  for (const name of (await ifExists(readdir(directory))) ?? []) {
     if (!/^\d+\.json$/.test(name)) continue;
-    const text = await ifExists(readFile(join(place, name), 'utf8'));
+    const text = await ifExists(readFile(join(directory, name), 'utf8'));
     if (text === undefined) continue;
     const record = JSON.parse(text) as ToolRecord;
     if ((await processFacts(record.pid))?.token === record.token) running.push(record);
-    else await rm(join(place, name), { force: true });
+    else await rm(join(directory, name), { force: true });
   }
   return running;
 }
 
-const stillRuns = (local: LocalNode, tool: ToolRecord) =>
+const stillRunningError = (local: LocalNode, tool: ToolRecord) =>
   unknownState(local, `an earlier invocation of ${tool.program} is still running as process ${tool.pid}`);

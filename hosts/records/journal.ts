@@ -1,3 +1,8 @@
+/*
+ * The format of a node's journal, which has one JSON line for each change that rollgate makes. Hosts also use
+ * the journal to distinguish a stop by rollgate from a crash or a manual stop.
+ */
+
 /** The journal actions that every kind of host records. */
 export type CommonAction = 'start' | 'stop' | 'write' | 'remove' | 'mode' | 'make-data' | 'move-data-aside';
 type Action = CommonAction | 'install' | 'copy-data' | 'adopt-data' | 'remove-scratch';

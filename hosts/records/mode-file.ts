@@ -4,6 +4,11 @@ import { messageOf, type ModeRecord, RollgateError } from '../../core/index.js';
 import type { DataDirectory } from '../paths.js';
 import type { FileChange } from './file-change.js';
 
+/*
+ * The mode file is stored next to a data directory and records the node's progress in forming or joining a
+ * cluster. It lets a later run resume, and prevents rollgate from starting a node with incomplete data.
+ */
+
 const ModeFile = z.strictObject({
   mode: z.enum(['standalone', 'preparing', 'seeded', 'cluster']),
   checkpoint: z.string().min(1),
@@ -14,18 +19,20 @@ const ModeFile = z.strictObject({
   kept: z.string().optional(),
 }) satisfies z.ZodType<ModeRecord>;
 
-/** Where the mode of a node's data is written down, on whichever kind of host. */
-interface Place extends DataDirectory {
-  /** Path of the file. */
+interface ModeLocation extends DataDirectory {
+  /** The path of the mode file. */
   readonly mode: string;
 }
 
-/** @throws FORMAT_UNKNOWN */
-export function parseMode(place: Place, text: string): ModeRecord {
+/**
+ * Parses the content of a mode file.
+ * @throws FORMAT_UNKNOWN
+ */
+export function parseMode(location: ModeLocation, text: string): ModeRecord {
   try {
     return ModeFile.parse(JSON.parse(text));
   } catch (error) {
-    throw notUnderstood(place, error);
+    throw notUnderstood(location, error);
   }
 }
 
@@ -35,36 +42,36 @@ export function parseMode(place: Place, text: string): ModeRecord {
  * @throws FORMAT_UNKNOWN if `record` could not be read back.
  */
 export function modeChange(
-  place: Place,
+  location: ModeLocation,
   present: ModeRecord | undefined,
   record: ModeRecord | undefined,
 ): FileChange | undefined {
-  const wanted = record && parseMode(place, JSON.stringify(record));
+  const wanted = record && parseMode(location, JSON.stringify(record));
   if (present && wanted ? isDeepStrictEqual(present, { ...wanted, at: present.at }) : present === wanted)
     return undefined;
   const detail = { mode: wanted?.mode ?? 'standalone', checkpoint: wanted?.checkpoint ?? null };
   return { action: 'mode', detail, content: wanted && `${JSON.stringify(wanted, null, 2)}\n` };
 }
 
-export function notUnderstood({ node, dataDir, mode }: Place, error: unknown): RollgateError {
-  const why =
+export function notUnderstood({ node, dataDir, mode }: ModeLocation, error: unknown): RollgateError {
+  const reason =
     error instanceof z.ZodError
       ? error.issues.map((i) => `${i.path.join('.') || 'top level'}: ${i.message}`).join('; ')
       : messageOf(error);
   return new RollgateError(
     'FORMAT_UNKNOWN',
-    `node ${node}: could not parse rollgate's state file ${mode} (${why}), so the condition of data directory ${dataDir} is unknown`,
+    `node ${node}: could not parse rollgate's state file ${mode} (${reason}), so the condition of data directory ${dataDir} is unknown`,
     `Use the version of rollgate that wrote ${mode}, or restore the file from a backup. Remove the file only if you are sure that ${dataDir} contains the complete data of a standalone node.`,
     { cause: error },
   );
 }
 
-/** @throws HOST_PREPARING */
-export function requireStartable({ node, dataDir }: DataDirectory, found: ModeRecord | undefined): void {
-  if (found?.mode !== 'preparing') return;
+/** @throws HOST_PREPARING if a run has not finished preparing the data directory. */
+export function requireStartable({ node, dataDir }: DataDirectory, record: ModeRecord | undefined): void {
+  if (record?.mode !== 'preparing') return;
   throw new RollgateError(
     'HOST_PREPARING',
-    `node ${node} cannot be started, because run ${found.runId} has not finished preparing ${dataDir} for cluster membership (last progress checkpoint: ${found.checkpoint} at ${found.at})`,
-    found.resumeHint === '' ? `Wait for run ${found.runId} to finish, or roll it back.` : found.resumeHint,
+    `node ${node} cannot be started, because run ${record.runId} has not finished preparing ${dataDir} for cluster membership (last progress checkpoint: ${record.checkpoint} at ${record.at})`,
+    record.resumeHint === '' ? `Wait for run ${record.runId} to finish, or roll it back.` : record.resumeHint,
   );
 }

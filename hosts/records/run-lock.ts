@@ -1,6 +1,11 @@
 import { z } from 'zod';
 import { describeHolder, type Holder, isAnothers, RollgateError } from '../../core/index.js';
 
+/*
+ * The run lock prevents two runs from working on the same data directory. Each host kind supplies the file
+ * operations, and this module implements the locking protocol with compare-and-swap.
+ */
+
 /** The file next to a node's data directory that names the run which has locked the node. */
 export interface LockFile {
   readonly node: string;
@@ -38,22 +43,23 @@ export const holderOf = async (file: LockFile): Promise<Holder | undefined> =>
   parseHolder(file, await file.read());
 
 /**
- * Idempotent. {@link isAnothers} decides whether an existing lock is taken over.
- * @throws DATA_HELD
+ * Locks the node for a run. A lock from an earlier run of the same cluster and Temporal namespace can be
+ * taken over. This function is idempotent.
+ * @throws DATA_HELD if the existing lock cannot be taken over.
  */
 export async function acquireLock(file: LockFile, wanted: Holder): Promise<void> {
   for (;;) {
     const text = await file.read();
-    const found = parseHolder(file, text);
-    if (found && isAnothers(found, wanted)) {
-      const { message, remedy } = describeHolder(file.node, found, wanted);
+    const holder = parseHolder(file, text);
+    if (holder && isAnothers(holder, wanted)) {
+      const { message, remedy } = describeHolder(file.node, holder, wanted);
       throw new RollgateError('DATA_HELD', message, `${remedy} The lock file is ${file.path}.`);
     }
-    if (found?.runId === wanted.runId || (await file.swap(text, `${JSON.stringify(wanted)}\n`))) return;
+    if (holder?.runId === wanted.runId || (await file.swap(text, `${JSON.stringify(wanted)}\n`))) return;
   }
 }
 
-/** Idempotent. A lock that another run has taken over stays in place. */
+/** Removes the lock unless another run has taken it over. This function is idempotent. */
 export async function releaseLock(file: LockFile, runId: string): Promise<void> {
   const text = await file.read();
   if (parseHolder(file, text)?.runId === runId) await file.swap(text, undefined);

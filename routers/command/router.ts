@@ -14,32 +14,34 @@ import type { CommandRoutingSettings } from './settings.js';
 
 const states: readonly string[] = ['routed', 'drained', 'not-managed'] satisfies RoutingState[];
 
-/** Until it succeeds: whoever waits has nobody else. */
-const untilDone = 'until "$@"; do sleep 0.5; done';
+/**
+ * The watchdog retries the release command until it succeeds, because nothing else would resume the clients.
+ */
+const retryScript = 'until "$@"; do sleep 0.5; done';
 
-/** Those of `$@` that cannot be run. */
+/** Prints each argument that is not an executable command. */
 const findMissing =
   'for p; do { command -v "$p" && { [ "${p#/}" = "$p" ] || [ -x "$p" ]; }; } >/dev/null || echo "$p"; done';
 
-const holdMeanwhile = program(import.meta.url, './hold.sh');
+const holdScript = program(import.meta.url, './hold.sh');
 
 const commandHost = (command: readonly string[], run: RunScript) =>
   routerHost(`routing command "${command.join(' ')}"`, run);
 
-/** The user's own programs. They are asked for the state after each change. */
+/** Creates a router that runs the operator's commands, with a node's ID and address as the last arguments. */
 export function createCommandRouter(
   settings: CommandRoutingSettings,
-  scriptsOn: (at: Reach) => Scripts,
+  scriptsOn: (connection: Reach) => Scripts,
 ): Router {
   const run = scriptsOn(settings.machine).asLogin();
   const call = (command: readonly string[], { id, address }: NodeSpec, ctx: EffectContext) =>
     commandHost(command, run).query('"$@"', [...command, id, address], ctx, settings.timeout);
   const state = async (node: NodeSpec, ctx: EffectContext): Promise<RoutingState> => {
-    const said = await call(settings.state, node, ctx);
-    if (states.includes(said)) return said as RoutingState;
+    const output = await call(settings.state, node, ctx);
+    if (states.includes(output)) return output as RoutingState;
     throw refused(
       settings.state.join(' '),
-      `unexpected output "${said}" (expected one of: ${states.join(', ')})`,
+      `unexpected output "${output}" (expected one of: ${states.join(', ')})`,
     );
   };
   return {
@@ -52,11 +54,11 @@ export function createCommandRouter(
     state: (_cluster, node, ctx) => state(node, ctx),
     async obstacles(cluster, ctx) {
       const { drain, restore, hold, release, check } = settings;
-      const programs = [drain, restore, settings.state, hold, release, check].flatMap(
+      const executables = [drain, restore, settings.state, hold, release, check].flatMap(
         (c) => c?.slice(0, 1) ?? [],
       );
       const name = 'the host that runs the routing commands';
-      const missing = await routerHost(name, run).query(findMissing, [...new Set(programs)], ctx);
+      const missing = await routerHost(name, run).query(findMissing, [...new Set(executables)], ctx);
       if (missing !== '')
         throw refused(name, `command not found or not executable: ${missing.replaceAll('\n', ', ')}`);
       for (const node of cluster.nodes) {
@@ -65,11 +67,15 @@ export function createCommandRouter(
       }
       return hold ? withoutErrands(name, run, ctx) : [];
     },
-    ...holding(settings, run, call),
+    ...pauseMethods(settings, run, call),
   };
 }
 
-function holding(
+/**
+ * Returns the optional methods that the settings support. A watchdog is armed before every pause (`hold`),
+ * and runs the release command if no worker does so within `limit`.
+ */
+function pauseMethods(
   settings: CommandRoutingSettings,
   run: RunScript,
   call: (command: readonly string[], node: NodeSpec, ctx: EffectContext) => Promise<string>,
@@ -77,22 +83,22 @@ function holding(
   const { hold, release, limit } = settings;
   if (!release) return {};
   const host = commandHost(release, run);
-  const sendTo: Router['release'] = async ({ name: cluster }, primary, ctx) => {
+  const resume: Router['release'] = async ({ name: cluster }, primary, ctx) => {
     await call(release, primary, ctx);
     if (hold) await host.cancelWatchdog(errandName(cluster, settings), ctx);
   };
-  if (!hold) return { release: sendTo };
-  const setOff = (cluster: ClusterSpec, ctx: EffectContext): Promise<boolean> => {
+  if (!hold) return { release: resume };
+  const arm = (cluster: ClusterSpec, ctx: EffectContext): Promise<boolean> => {
     const name = errandName(cluster.name, settings);
-    return host.armWatchdog({ name, afterMs: limit, script: untilDone, args: release }, ctx);
+    return host.armWatchdog({ name, afterMs: limit, script: retryScript, args: release }, ctx);
   };
   return {
-    release: sendTo,
+    release: resume,
     async prolong(cluster, ctx) {
-      await setOff(cluster, ctx);
+      await arm(cluster, ctx);
     },
     async hold(cluster, primary, ctx) {
-      if (!(await setOff(cluster, ctx))) {
+      if (!(await arm(cluster, ctx))) {
         throw notHeld(
           'the routing.hold command',
           'the watchdog is currently resuming clients after an earlier pause',
@@ -101,10 +107,10 @@ function holding(
       }
       try {
         const args = [errandName(cluster.name, settings), ...hold, primary.id, primary.address];
-        await commandHost(hold, run).query(holdMeanwhile, args, ctx, settings.timeout);
+        await commandHost(hold, run).query(holdScript, args, ctx, settings.timeout);
       } catch (error) {
         ctx.signal.throwIfAborted();
-        await sendTo(cluster, primary, ctx);
+        await resume(cluster, primary, ctx);
         throw notHeld(
           'the routing.hold command',
           messageOf(error),

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { Duration } from '../../core/spec.js';
 import { Command, Reach } from '../../shell/settings.js';
 
-/** `routing` of kind `command`. */
+/** The schema of a `routing` entry of kind `command` in the cluster file. */
 export const CommandRoutingSettings = z
   .strictObject({
     kind: z

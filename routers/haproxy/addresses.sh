@@ -1,2 +1,2 @@
-# To which addresses the names of `$@` lead, as this machine knows them.
+# Resolves the host names in the arguments on the HAProxy host, and prints `NAME IP` lines for router.ts.
 for name; do getent ahosts "$name" | awk -v name="$name" '{ print name, $1 }' | sort -u; done

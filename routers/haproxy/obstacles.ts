@@ -4,12 +4,14 @@ import type { ClusterSpec, Obstacle } from '../../core/index.js';
 import type { NodeServer } from './of-nodes.js';
 import { HaproxySettings } from './settings.js';
 
-/** For so long two servers may both look like the primary: after a failover, and until checks have run for the first time, s. */
-const settledAfter = 60;
+/**
+ * Two servers can both appear to be the primary for this long, after a failover or before the first checks.
+ */
+const convergenceSeconds = 60;
 
 /**
- * What would keep a run from taking nodes out and sending clients on.
- * @param denied what it says to somebody who may not, or cannot, change the servers that a run changes
+ * Lists the problems in HAProxy that would prevent a run from draining nodes and redirecting writes.
+ * @param denied HAProxy's error responses to trial `set server` commands.
  */
 export function obstaclesIn(
   router: string,
@@ -18,9 +20,9 @@ export function obstaclesIn(
   servers: readonly NodeServer[],
   denied: readonly string[],
 ): readonly Obstacle[] {
-  const found: Obstacle[] = [];
+  const obstacles: Obstacle[] = [];
   const add = (code: string, message: string, remedy: string): void =>
-    void found.push({ code, message: `${router}: ${message}`, remedy });
+    void obstacles.push({ code, message: `${router}: ${message}`, remedy });
   if (denied.length > 0) {
     add(
       'ROUTER_RIGHTS',
@@ -29,27 +31,27 @@ export function obstaclesIn(
     );
   }
   const backends = new Set(servers.map((s) => s.backend));
-  const lacking = [...(settings.backends ?? []), ...settings.writes].filter((b) => !backends.has(b));
-  if (lacking.length > 0) {
+  const unknownBackends = [...(settings.backends ?? []), ...settings.writes].filter((b) => !backends.has(b));
+  if (unknownBackends.length > 0) {
     add(
       'ROUTER_LACKS_NAME',
-      `no backend named ${lacking.join(' or ')} exists`,
+      `no backend named ${unknownBackends.join(' or ')} exists`,
       `Use existing backends in routing.writes and routing.backends: ${[...backends].join(', ')}.`,
     );
   }
-  const concerned = servers.filter((s) => settings.backends?.includes(s.backend) ?? true);
-  const strange = nodes.filter(({ id }) => !concerned.some((s) => s.node === id));
-  if (strange.length > 0) {
-    const names = [...new Set(concerned.map((s) => s.name))].join(', ');
+  const managed = servers.filter((s) => settings.backends?.includes(s.backend) ?? true);
+  const unmatched = nodes.filter(({ id }) => !managed.some((s) => s.node === id));
+  if (unmatched.length > 0) {
+    const names = [...new Set(managed.map((s) => s.name))].join(', ');
     add(
       'ROUTER_LACKS_NAME',
-      `no server matches ${strange.map(({ id }) => settings.servers[id] ?? id).join(' or ')} by name or address`,
+      `no server matches ${unmatched.map(({ id }) => settings.servers[id] ?? id).join(' or ')} by name or address`,
       `Map node IDs to HAProxy server names in routing.servers. Available servers: ${names || 'none'}.`,
     );
   }
   for (const backend of settings.writes.filter((b) => backends.has(b))) {
-    const own = servers.filter((s) => s.backend === backend);
-    const missing = nodes.filter((n) => !strange.includes(n) && !own.some((s) => s.node === n.id));
+    const members = servers.filter((s) => s.backend === backend);
+    const missing = nodes.filter((n) => !unmatched.includes(n) && !members.some((s) => s.node === n.id));
     if (missing.length > 0) {
       add(
         'ROUTER_LACKS_NAME',
@@ -57,23 +59,28 @@ export function obstaclesIn(
         `Add a server for each node to backend ${backend}. If the backend finds the primary through DNS, remove the backend from routing.writes instead.`,
       );
     }
-    const open = own.filter((s) => s.up && s.admin === 'ready' && s.since > settledAfter);
-    const blind = own.filter((s) => !s.checked);
-    if (blind.length > 0 || open.length > 1) {
-      const all = (some: readonly NodeServer[]): string => some.map((s) => `${backend}/${s.name}`).join(', ');
+    const serving = members.filter((s) => s.up && s.admin === 'ready' && s.since > convergenceSeconds);
+    const unchecked = members.filter((s) => !s.checked);
+    if (unchecked.length > 0 || serving.length > 1) {
+      const formatNames = (list: readonly NodeServer[]): string =>
+        list.map((s) => `${backend}/${s.name}`).join(', ');
       add(
         'ROUTER_UNCHECKED',
-        blind.length > 0
-          ? `no health check is configured for ${all(blind)}, so writes might be sent to replicas`
-          : `more than one server passes the primary health check (${all(open)}), so writes might be sent to replicas`,
+        unchecked.length > 0
+          ? `no health check is configured for ${formatNames(unchecked)}, so writes might be sent to replicas`
+          : `more than one server passes the primary health check (${formatNames(serving)}), so writes might be sent to replicas`,
         'Configure a health check that only the primary passes, such as "option httpchk OPTIONS /primary" with Patroni.',
       );
     }
   }
-  return found;
+  return obstacles;
 }
 
-/** Before 2.5 it could have several processes (`nbproc`), each with servers of its own, which only its own socket changes. */
+/**
+ * Checks that `routing` lists a socket for every HAProxy process. Before version 2.5, `nbproc` could start
+ * several processes, each with its own server states.
+ * @param info The output of `show info`.
+ */
 export function unnamedProcesses(
   router: string,
   { machine }: HaproxySettings,
@@ -81,8 +88,8 @@ export function unnamedProcesses(
   info: string,
 ): readonly Obstacle[] {
   const processes = Number(/^Nbproc: (\d+)/m.exec(info)?.[1] ?? 1);
-  const sockets = [routing].flat().filter((one) => {
-    const { data } = HaproxySettings.safeParse(one);
+  const sockets = [routing].flat().filter((entry) => {
+    const { data } = HaproxySettings.safeParse(entry);
     return data && isDeepStrictEqual(data.machine, machine);
   });
   if (processes === 1 || sockets.length >= processes) return [];

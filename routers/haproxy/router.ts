@@ -10,35 +10,42 @@ import { type NodeServer, ofNodes } from './of-nodes.js';
 import { askForServers, type Server, serversIn } from './servers.js';
 import type { HaproxySettings } from './settings.js';
 
-/** How long the checks of a node that is back are waited for, ms. One that no backend wants, such as a primary where only replicas are, never comes up. */
-const upWithinMs = 20_000;
-const lookEveryMs = 200;
-/** After so long HAProxy's own checks say again who the primary is, ms. */
-const toldForMs = 10_000;
+/**
+ * The time to wait for a restored node to pass its health checks. Expiry is not an error, because a primary
+ * never passes in a backend for replicas.
+ */
+const restoreTimeoutMs = 20_000;
+const pollMs = 200;
+/** The time after which the watchdog enables the health checks again. */
+const healthOverrideMs = 10_000;
 
-const talk = program(import.meta.url, './talk.sh');
-const talkMeanwhile = program(import.meta.url, './talk-meanwhile.sh');
+const sendScript = program(import.meta.url, './talk.sh');
+const guardedSendScript = program(import.meta.url, './talk-meanwhile.sh');
 const findAddresses = program(import.meta.url, './addresses.sh');
 
-const nothing = (): Promise<void> => Promise.resolve();
+const noop = (): Promise<void> => Promise.resolve();
 
-/** A node is taken out by `state drain`: sessions that it has go on, and its checks as well, so that it comes back when they say so. */
-export function createHaproxy(settings: HaproxySettings, scriptsOn: (at: Reach) => Scripts): Router {
+/**
+ * Creates a router that uses HAProxy's runtime API. A node is drained with `state drain`, which keeps its
+ * sessions and health checks running. After a switchover, the router overrides the health states in the write
+ * backends, so that clients need not wait for the next checks.
+ */
+export function createHaproxy(settings: HaproxySettings, scriptsOn: (connection: Reach) => Scripts): Router {
   const scripts = scriptsOn(settings.machine);
   const run = settings.user === undefined ? scripts.asLogin() : scripts.as(settings.user);
   const { machine } = settings;
   const name = `HAProxy at ${settings.socket}${machine.kind === 'ssh' ? ` on ${machine.destination}` : ''}`;
   const host = routerHost(name, run);
 
-  const say = (commands: readonly string[], ctx: EffectContext, undoneBy?: string): Promise<string> => {
-    const script = undoneBy === undefined ? talk : talkMeanwhile;
-    const words = [settings.socket, commands.join(';'), undoneBy ?? ''];
-    return host.query(script, words, ctx);
+  const send = (commands: readonly string[], ctx: EffectContext, guardName?: string): Promise<string> => {
+    const script = guardName === undefined ? sendScript : guardedSendScript;
+    const args = [settings.socket, commands.join(';'), guardName ?? ''];
+    return host.query(script, args, ctx);
   };
-  const all = async ({ nodes }: ClusterSpec, ctx: EffectContext): Promise<readonly NodeServer[]> => {
-    const said = await say(askForServers, ctx);
+  const readServers = async ({ nodes }: ClusterSpec, ctx: EffectContext): Promise<readonly NodeServer[]> => {
+    const response = await send(askForServers, ctx);
     try {
-      return await ofNodes(serversIn(said), nodes, settings.servers, async (hosts) => {
+      return await ofNodes(serversIn(response), nodes, settings.servers, async (hosts) => {
         const lines = await host.query(findAddresses, hosts, ctx);
         return new Set(lines.split('\n'));
       });
@@ -46,65 +53,65 @@ export function createHaproxy(settings: HaproxySettings, scriptsOn: (at: Reach) 
       throw unreachable(name, String(error), error);
     }
   };
-  /** It says nothing where it has done it. */
+  /** Sends commands that change state. HAProxy responds to these only if they fail. */
   const change = async (
     commands: readonly string[],
     ctx: EffectContext,
-    undoneBy?: string,
+    guardName?: string,
   ): Promise<void> => {
     if (commands.length === 0) return;
-    const said = await say([...new Set(commands)], ctx, undoneBy);
-    if (said !== '') throw refused(name, said);
+    const response = await send([...new Set(commands)], ctx, guardName);
+    if (response !== '') throw refused(name, response);
   };
-  const set = ({ backend, name: server }: Server, what: string): string =>
-    `set server ${backend}/${server} ${what}`;
+  const set = ({ backend, name: server }: Server, setting: string): string =>
+    `set server ${backend}/${server} ${setting}`;
   const makeReady = (servers: readonly Server[]): string[] =>
     servers.filter((s) => s.admin !== 'ready').map((s) => set(s, 'state ready'));
 
   const prepareRelease: NonNullable<Router['prepareRelease']> = async (cluster, primary, ctx) => {
-    if (settings.writes.length === 0) return nothing;
-    const servers = await all(cluster, ctx);
-    const found = servers.filter((s) => settings.writes.includes(s.backend));
-    const wanted = found.filter((s) => s.node === primary.id);
-    const others = found.filter((s) => s.node !== primary.id && s.up);
-    const late = wanted.filter((s) => !s.up || s.admin !== 'ready');
-    if (new Set(wanted.map((s) => s.backend)).size < settings.writes.length) {
+    if (settings.writes.length === 0) return noop;
+    const servers = await readServers(cluster, ctx);
+    const writeServers = servers.filter((s) => settings.writes.includes(s.backend));
+    const targets = writeServers.filter((s) => s.node === primary.id);
+    const others = writeServers.filter((s) => s.node !== primary.id && s.up);
+    const notReady = targets.filter((s) => !s.up || s.admin !== 'ready');
+    if (new Set(targets.map((s) => s.backend)).size < settings.writes.length) {
       throw refused(
         name,
         `at least one write backend (${settings.writes.join(', ')}) has no server for ${primary.id}`,
       );
     }
-    if (late.length === 0 && others.length === 0) return nothing;
-    // Its checks may still see what was: they are off for a moment, and on again whatever becomes of us.
-    const checksOn = new Set(found.map((s) => `enable health ${s.health}`));
-    const errand = {
+    if (notReady.length === 0 && others.length === 0) return noop;
+    // A stale check result could revert the override, so checks stay disabled until the watchdog fires.
+    const enableChecks = new Set(writeServers.map((s) => `enable health ${s.health}`));
+    const watchdog = {
       name: errandName(cluster.name, settings),
-      afterMs: toldForMs,
-      script: talk,
-      args: [settings.socket, [...checksOn].join(';')],
+      afterMs: healthOverrideMs,
+      script: sendScript,
+      args: [settings.socket, [...enableChecks].join(';')],
     };
-    await host.armWatchdog(errand, ctx);
+    await host.armWatchdog(watchdog, ctx);
     return () =>
       change(
         [
-          ...wanted.map((s) => `disable health ${s.health}`),
-          ...wanted.flatMap((s) => [`set server ${s.health} state ready`, set(s, 'state ready')]),
-          ...wanted.map((s) => `set server ${s.health} health up`),
+          ...targets.map((s) => `disable health ${s.health}`),
+          ...targets.flatMap((s) => [`set server ${s.health} state ready`, set(s, 'state ready')]),
+          ...targets.map((s) => `set server ${s.health} health up`),
           ...others.map((s) => `set server ${s.health} health down`),
-          ...amongReplicas(settings, servers, primary.id).map(
+          ...staleReplicaServers(settings, servers, primary.id).map(
             (s) => `set server ${s.health} health stopping`,
           ),
         ],
         ctx,
-        errand.name,
+        watchdog.name,
       );
   };
 
   return {
     async drain(cluster, node, ctx) {
-      const { of } = takenOut(settings, await all(cluster, ctx));
+      const { forNode } = drainableServers(settings, await readServers(cluster, ctx));
       await change(
-        of(node.id)
+        forNode(node.id)
           .filter((s) => s.admin === 'ready')
           .map((s) => set(s, 'state drain')),
         ctx,
@@ -112,49 +119,52 @@ export function createHaproxy(settings: HaproxySettings, scriptsOn: (at: Reach) 
     },
 
     async restore(cluster, node, ctx) {
-      const began = performance.now();
+      const startedAt = performance.now();
       let isExpected = false;
       const tryRestore = async (): Promise<boolean> => {
-        const { of, left } = takenOut(settings, await all(cluster, ctx));
-        const found = of(node.id);
-        const isLate = performance.now() - began >= upWithinMs;
-        // A node can be back before the checks have called it down. If the next one fails still, the sessions that it has got
-        // meanwhile may be ended (`on-marked-down shutdown-sessions`).
-        const falling = isLate ? [] : found.filter((s) => s.falling && s.admin !== 'ready');
-        await change(makeReady([...found, ...left].filter((s) => !falling.includes(s))), ctx);
-        // One that DNS has dropped comes back when DNS has it again.
-        isExpected ||= found.length > 0 || left.length > 0;
-        return isLate || !isExpected || (falling.length === 0 && found.some((s) => s.up));
+        const { forNode, left: orphaned } = drainableServers(settings, await readServers(cluster, ctx));
+        const nodeServers = forNode(node.id);
+        const timedOut = performance.now() - startedAt >= restoreTimeoutMs;
+        // A node can return before HAProxy marks it down. Wait for a passing check, because another failure
+        // could terminate its new sessions (`on-marked-down shutdown-sessions`).
+        const falling = timedOut ? [] : nodeServers.filter((s) => s.falling && s.admin !== 'ready');
+        await change(makeReady([...nodeServers, ...orphaned].filter((s) => !falling.includes(s))), ctx);
+        // Keep waiting for a server that has temporarily disappeared from DNS.
+        isExpected ||= nodeServers.length > 0 || orphaned.length > 0;
+        return timedOut || !isExpected || (falling.length === 0 && nodeServers.some((s) => s.up));
       };
-      await waitUntil(tryRestore, { pollMs: lookEveryMs }, { signal: ctx.signal });
+      await waitUntil(tryRestore, { pollMs }, { signal: ctx.signal });
     },
 
     async state(cluster, node, ctx) {
-      const { of, left } = takenOut(settings, await all(cluster, ctx));
-      const found = of(node.id);
+      const { forNode, left: orphaned } = drainableServers(settings, await readServers(cluster, ctx));
+      const nodeServers = forNode(node.id);
       return together(
-        (found.length > 0 ? found : left).map((s) => (s.admin === 'ready' ? 'routed' : 'drained')),
+        (nodeServers.length > 0 ? nodeServers : orphaned).map((s) =>
+          s.admin === 'ready' ? 'routed' : 'drained',
+        ),
       );
     },
 
     obstacles: async (cluster, ctx) => {
-      const servers = await all(cluster, ctx);
-      const { all: out } = takenOut(settings, servers);
+      const servers = await readServers(cluster, ctx);
+      const { all: drainable } = drainableServers(settings, servers);
       const writing = servers.filter((s) => settings.writes.includes(s.backend));
-      // It refuses who may not change a server first, and then that there is no such state: nothing is changed.
+      // `unchanged` is an invalid state. HAProxy checks permissions first, so this tests them without any
+      // effect.
       const trials = [
-        ...[...out, ...writing].map((s) => set(s, 'state unchanged')),
+        ...[...drainable, ...writing].map((s) => set(s, 'state unchanged')),
         ...writing.map((s) => `set server ${s.health} health unchanged`),
       ];
-      const said = trials.length === 0 ? '' : await say([...new Set(trials)], ctx);
-      const denied = said
+      const response = trials.length === 0 ? '' : await send([...new Set(trials)], ctx);
+      const denied = response
         .split('\n')
         .filter((line) => line !== '' && !/^'set server .*' expects /.test(line));
-      const found = [
+      const obstacles = [
         ...obstaclesIn(name, settings, cluster, servers, [...new Set(denied)]),
-        ...unnamedProcesses(name, settings, cluster, await say(['show info'], ctx)),
+        ...unnamedProcesses(name, settings, cluster, await send(['show info'], ctx)),
       ];
-      return writing.length === 0 ? found : [...found, ...(await withoutErrands(name, run, ctx))];
+      return writing.length === 0 ? obstacles : [...obstacles, ...(await withoutErrands(name, run, ctx))];
     },
 
     prepareRelease,
@@ -163,10 +173,10 @@ export function createHaproxy(settings: HaproxySettings, scriptsOn: (at: Reach) 
 }
 
 /**
- * Servers by which nodes are taken out. Not where the primary alone gets in, nor those whose health is that of such a server: whoever
- * becomes the primary while a node is out must get the writers.
+ * Selects the servers that a drain can change. Servers in write backends, and the servers that they track,
+ * are excluded, because a drained node must still receive writes if it becomes the primary.
  */
-function takenOut({ writes, backends }: HaproxySettings, servers: readonly NodeServer[]) {
+function drainableServers({ writes, backends }: HaproxySettings, servers: readonly NodeServer[]) {
   const writing = new Set(servers.filter((s) => writes.includes(s.backend)).map((s) => s.health));
   const all = servers.filter(
     ({ backend, name }) =>
@@ -177,22 +187,23 @@ function takenOut({ writes, backends }: HaproxySettings, servers: readonly NodeS
   return {
     writing,
     all: all.filter((s) => s.node !== undefined),
-    of: (node: NodeId): readonly NodeServer[] => all.filter((s) => s.node === node),
+    forNode: (node: NodeId): readonly NodeServer[] => all.filter((s) => s.node === node),
     left: all.filter((s) => s.left),
   };
 }
 
 /**
- * Where it was a replica its checks will fail soon, and end the sessions that it has then: it gets no new ones, if there is
- * another server. Where it is wanted all the same the next check says so.
+ * Returns the new primary's servers in replica backends that have another server available. They should get
+ * no new sessions, because their checks will soon fail and terminate the sessions. If a backend also accepts
+ * the primary, its next check restores the server.
  */
-function amongReplicas(
+function staleReplicaServers(
   settings: HaproxySettings,
   servers: readonly NodeServer[],
   primary: NodeId,
 ): readonly NodeServer[] {
-  const { of, writing } = takenOut(settings, servers);
-  return of(primary).filter(
+  const { forNode, writing } = drainableServers(settings, servers);
+  return forNode(primary).filter(
     ({ backend, health, up, checked }) =>
       up &&
       checked &&

@@ -1,10 +1,10 @@
 import { z } from 'zod';
 import { AbsolutePath, Reach, UserName } from '../../shell/settings.js';
 
-/** https://docs.haproxy.org/2.6/configuration.html#4 */
+/** See https://docs.haproxy.org/2.6/configuration.html#4 for the permitted characters. */
 const Identifier = z.string().regex(/^[A-Za-z0-9_.:-]+$/, 'a valid HAProxy backend or server name');
 
-/** `routing` of kind `haproxy`. */
+/** The schema of a `routing` entry of kind `haproxy` in the cluster file. */
 export const HaproxySettings = z.strictObject({
   kind: z.literal('haproxy').describe('Control HAProxy through its runtime API.'),
   machine: Reach.default({ kind: 'local' }).describe('Host on which HAProxy runs. Default: the worker host.'),

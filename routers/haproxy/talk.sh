@@ -1,6 +1,7 @@
-# `$1` the socket, `$2` commands with `;` between. Perl is part of every Debian, and HAProxy has no client of its own.
+# Sends the semicolon-separated commands `$2` to the HAProxy socket `$1`, and prints the response. Used by
+# router.ts and its watchdog. HAProxy ships no client, but every Debian system has Perl.
 if command -v perl >/dev/null; then
-  # Clients may wait for this, and IO::Socket takes longer to load than all the rest.
+  # Clients may be paused, so avoid IO::Socket, which takes longer to load than the whole request.
   exec perl -MSocket -e '
     socket(S, AF_UNIX, SOCK_STREAM, 0) && connect(S, pack_sockaddr_un($ARGV[0])) or die "$ARGV[0]: $!\n";
     select S; $| = 1; print "$ARGV[1]\n"; print STDOUT while <S>

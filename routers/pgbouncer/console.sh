@@ -1,19 +1,29 @@
-# Asks and tells PgBouncer by its console: https://www.pgbouncer.org/usage.html#admin-console
-# Each process has a console of its own, and each entry of a process a pause of its own.
+# Functions for PgBouncer's admin console, which every script in scripts.ts includes. See
+# https://www.pgbouncer.org/usage.html#admin-console. Each PgBouncer process has its own console, and pauses
+# each entry of its [databases] section separately.
 #
-# `$table` has a line for each entry of `$names` of each process: its name, host:port, whether it is paused, and its pool mode.
-# `$names` are those of `writes`, and where one of these is served by `*`, everybody else's who is: they can only be sent on together.
+# `refresh [PSQL_OPTION...]` sends optional commands to every process, and then sets:
+# - `$snapshot`: the output of `query_process` for all processes.
+# - `$names`: the entries to pause and redirect. These are `$writes` and, if the fallback entry `*` serves
+#   one of them, all other databases that it serves, because they can only be redirected together.
+# - `$table`: a line `NAME HOST:PORT PAUSED POOL_MODE` for each of `$names` in each process.
+# - `$declared`: the entries in the configuration files, and `/whole` if the main file was readable.
+# - `$uses_fallback`: a non-empty value if `*` serves one of `$writes`.
 . ./entries.sh
-# Debian's `psql` is a script that looks for the real one, which takes 0.1 s longer.
+# Bypass Debian's psql wrapper, which adds 0.1 seconds to every call.
 psql=$(command -v psql)
 case $(readlink -f "$psql") in '' | */pg_wrapper) for each in /usr/lib/postgresql/*/bin/psql; do ! [ -x "$each" ] || psql=$each; done ;; esac
 set -f
-# What every script is given first, in the order of `scriptArguments`.
+# Consume the common arguments, which `scriptArguments` in scripts.ts describes.
 # shellcheck disable=SC2034 # Not every one needs them all.
 sockets=$1 port=$2 admin=$3 files=$4 writes=$5 login=$6 nodes=$7 closed=$8 here=$9; shift 9
 has() { case " $1 " in *" $2 "*) ;; *) return 1 ;; esac; }
 console() { at=$1; shift; "$psql" -XAq -P footer=off -F '|' "host=$at port=$port user=$admin dbname=pgbouncer connect_timeout=2" "$@"; }
-# Whoever connects names a database as he likes, before he has logged in: no name may look like another line, or another word.
+# `query_process SOCKET [PSQL_OPTION...]` runs the given commands, and prints the resulting state as:
+# - entry NAME HOST:PORT PAUSED POOL_MODE
+# - pool DATABASE USER POOL_MODE idle|busy (clients) free|used (server connections)
+# - process SOCKET SERVER_LOGIN_RETRY PID_FILE CONFIG_FILE
+# Unauthenticated clients can choose database names, so unsafe characters are replaced with `?`.
 say() {
   console "$@" -0 -c 'SHOW DATABASES' -c 'SHOW POOLS' -c 'SHOW CONFIG' 2>/dev/null | tr '\n\000' '\001\n' | awk -F '|' -v socket="$1" '
     $1 == "key" && $2 == "value" { kind = "setting"; next }
@@ -35,11 +45,13 @@ say() {
     }
   '
 }
-# The name by which a process is asked where its fallback entry `*` leads. An entry of that kind is made for a name when it is first
-# used, and is shown only while somebody uses it: https://www.pgbouncer.org/config.html#autodb_idle_timeout
+# A dummy database name that reveals where `*` points. PgBouncer creates an entry for such a name on first
+# use, and lists it only while it is in use. See https://www.pgbouncer.org/config.html#autodb_idle_timeout.
 any=rollgate_any
-# RECONNECT shows such an entry for a moment, but fails a login that is under way. So it is sent only for `$any`: a hidden entry leads
-# to the same address, and has no client who waits. While clients are held (`$holding`) it is sent for all, to find every pause.
+# `query_all` queries the processes concurrently, and locks /bin/sh to keep their output apart. RECONNECT
+# briefly reveals a hidden entry, but fails any login in progress. It is therefore sent only for `$any`,
+# because hidden entries have the same address and no waiting clients. During a pause (`$holding`), it is
+# sent for every hidden entry, so that no paused entry is missed.
 holding=
 lacks() { case $said in *"entry $1 "*) return 1 ;; esac; }
 look() {
@@ -64,7 +76,7 @@ look() {
   table=$(echo "$shown" | awk -v names=" $names " '$1 == "entry" && index(names, " " $2 " ") { print $2, $3, $4, $5 }')
   [ "$(echo "$shown" | grep -c '^process ')" -eq "$(echo "$sockets" | wc -w)" ]
 }
-# Where each process begins to read; a directory that is not told is that of a service.
+# Prints the value of `$roots` for entries.sh. An unknown working directory defaults to /, as for a service.
 places() {
   for f in $files; do printf 'named\t/\t%s\n' "$f"; done
   echo "$shown" | while read -r kind _ _ pid file; do
@@ -90,7 +102,8 @@ ask_all() {
   done
   [ "$names" = "$before" ] || look
 }
-# One process that has ended, or hangs, must not keep the others from letting their clients go.
+# Unreachable processes are dropped from `$sockets`, so that the others can still resume their clients.
+# `require_all_reached` reports them afterward.
 ended='' silent=''
 leave_out() {
   left=
@@ -103,9 +116,9 @@ leave_out() {
 tell() { ask_all "$@" || { leave_out; ask_all "$@"; } || { echo "could not reach the admin console of every PgBouncer process: $sockets" >&2; exit 1; }; }
 all_told() { [ -z "$ended$silent" ] || { echo "could not reach the admin console at$ended$silent" >&2; exit 1; }; }
 paused() { echo "$table" | awk '$3 != 0 { print $1 }'; }
-# A client that comes during a pause can make PgBouncer begin a connection, which the pause ends: for that it would let all wait for
-# `server_login_retry` after the pause, 15 s by default. So that is 0 when they are let go.
-# Whoever waits beside a node that is not `$primary` any more is sent away: he finds the new one when he connects again.
+# Resumes all entries. A pause can abort a new server connection, after which PgBouncer would delay clients
+# for `server_login_retry` (15 seconds by default), so that setting is temporarily 0. If this instance serves
+# a single node that is no longer `$primary`, its clients are disconnected so that they find the new primary.
 let_go() {
   holding='' usual=$(echo "$shown" | grep '^process ')
   set -- -c 'SET server_login_retry = 0'
@@ -113,8 +126,9 @@ let_go() {
   for d in $names; do set -- "$@" -c "RESUME \"$d\""; done
   tell "$@"; [ -z "$(paused)" ]
 }
-# Restores `server_login_retry` once connections are there. RELOAD is used only where the former value is lost: before 1.24 it ends
-# every server connection, also those that are logging in, unless TLS to servers is disabled (`sbuf_tls_setup` in `src/sbuf.c`).
+# Restores `server_login_retry` after connections have had time to open. RELOAD is used only if the previous
+# value is lost. Before PgBouncer 1.24, it closes every server connection, including those that are logging
+# in, unless server TLS is disabled (`sbuf_tls_setup` in `src/sbuf.c`).
 let_alone() {
   sleep 0.3
   for s in $sockets; do

@@ -1,14 +1,20 @@
-# Reads files as PgBouncer does (`parse_ini_file` of libusual, `parse_database` of its `loader.c`) and says how they read when
-# entries lead elsewhere. Of an entry that is there twice the last one counts; where a database has none, `*` does.
+# Parses PgBouncer's configuration files and computes the edits that redirect [databases] entries. Included
+# by console.sh. The parser follows `parse_ini_file` in libusual and `parse_database` in PgBouncer's
+# `loader.c`: the last duplicate entry wins, and `*` serves any database without an entry.
 #
-# `$roots`: a line for each file to begin with: `process` or `named`, the directory that relative names start from, and its path.
-# A `named` one may be only a part of what a process reads, so it says nothing of what `*` serves as long as a process does.
+# `$roots` lists the top-level files, one on each line, with three tab-separated fields: the kind, the base
+# directory for relative includes, and the path. The kind is `process` for a file that PgBouncer loads, or
+# `named` for one from `routing.files`. A named file may be a fragment, so its `*` is used only as a last
+# resort.
 
 host_of() { set -- "${1%:*}"; set -- "${1#[}"; echo "${1%]}"; }
 
-# `read_files own` says which databases have an entry of their own, and `/whole` when all of them are known; `read_files changes
-# NAMES ADDRESS` which files change when these lead there, and what keeps an entry from it; `read_files text NAMES ADDRESS FILE` the
-# text that the file has then. It changes nothing, and is for any `awk`.
+# `read_files` is read-only, works with any POSIX awk, and has three modes:
+# - `own` prints the declared entries, and `/whole` if the main configuration file was read.
+# - `changes NAMES ADDRESS` prints `change FILE` for each file that must be edited to point the entries to
+#   the address, and `stuck ENTRY REASON` for each blocker, separated by tabs. ENTRY is `-` for a permission
+#   problem and `/` for a syntax error.
+# - `text NAMES ADDRESS FILE` prints the edited content of the file.
 # shellcheck disable=SC2154 # Whoever includes it sets `$roots`.
 read_files() {
   want=$1 names=$2 host=$(host_of "$3") port=${3##*:} file=$4 roots=$roots LC_ALL=C awk '
@@ -35,7 +41,7 @@ function walk(file, level,    i, s, key, there) {
     }
     if (!match(s, "^(" q "[^" q "]+" q "|[A-Za-z0-9_.*-]+)[ \t]*=[ \t]*")) {
       bad[file] = "has a syntax error in line " i
-      # By a RELOAD that fails so it forgets admin_users, and takes no more commands.
+      # After a RELOAD that fails on this error, PgBouncer loses admin_users and rejects all commands.
       if (kind[root] == "process") stuck("/", "PgBouncer would not load " file ", which " bad[file])
       return 0
     }
@@ -46,7 +52,8 @@ function walk(file, level,    i, s, key, there) {
   }
   return 1
 }
-# What a value reads like when it leads to another host and port; empty: PgBouncer does not take it. It sets leads and hosts.
+# Returns the connection string v with a new host and port, or an empty string if it is invalid. Sets address
+# to the original HOST:PORT, and hosts to the number of host keys.
 function lead(v, host, port,    out, key, val, h, p, ports) {
   out = h = ""; p = 5432; hosts = ports = 0
   while (match(v, /[^ ]/)) {

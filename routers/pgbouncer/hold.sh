@@ -1,20 +1,23 @@
-# Hold clients. `$1`: for how many seconds transactions in progress are waited for; `$2`: the errand that lets clients go when
-# nobody else does. Nobody is held without it, after exit code 75: it took too long, and after 76: nothing could send them on.
+# Pauses the clients of the write entries. Called by router.ts. console.sh describes the shared variables.
+# Arguments, after the common ones: the seconds to wait for running transactions, and the name of the
+# watchdog that resumes the clients if no worker does.
+# Exits with 75 on a timeout, with 76 if the entries could not be redirected later, and with 1 on other
+# failures, such as an expired watchdog. A failed pause is undone.
 . ./sending.sh
 . ../../shell/watchdog-files.sh
 within=$1 errand=$2
 tell; all_told
 why=$(rehearse | plainly); [ -z "$why" ] || { echo "$why" >&2; exit 76; }
-# Whether those of `$names` have a pool of such a mode whose clients have servers: `in_pools session`, or `in_pools transaction`.
+# `has_active_pool session|transaction` succeeds if such a pool of `$names` has server connections in use.
 in_pools() {
   echo "$shown" | awk -v names=" $names " -v mode="$1" '
     $1 == "pool" && index(names, " " $2 " ") && $6 == "used" && ($4 == "session") == (mode == "session") { found = 1 }
     END { exit !found }
   '
 }
-# A client of a session pool has his server until he leaves, and PAUSE gives no answer as long as one of any paused entry is there
-# (`per_loop_maint` in PgBouncer's `src/janitor.c`). Such clients are left alone: their sessions end with the primary, and they wait
-# when they come again.
+# A client of a session pool keeps its server connection, and PAUSE does not return while any paused entry
+# has such a client (`per_loop_maint` in PgBouncer's `src/janitor.c`). In that case, poll for the transaction
+# pools only. The sessions end when the primary stops, and their clients are paused when they reconnect.
 pids='' lasting='' busy="$writes $(echo "$shown" | awk '$1 == "pool" && $5 == "busy" { print $2 }' | tr '\n' ' ')"
 ! in_pools session || lasting=1 busy=$names
 pause() {
@@ -23,7 +26,7 @@ pause() {
   pids="$pids $!"
 }
 for s in $sockets; do
-  # Those whom nobody uses need not wait for each other.
+  # Busy entries are paused concurrently. Idle entries pause immediately, so they share one connection.
   set --; for d in $names; do if has "$busy" "$d"; then pause "$s" -c "PAUSE \"$d\""; else set -- "$@" -c "PAUSE \"$d\""; fi; done
   [ $# = 0 ] || pause "$s" "$@"
 done
@@ -40,6 +43,6 @@ if [ "$failed" = 0 ]; then
   ! waits "$errand" || exit 0
   echo 'the client pause was canceled because the watchdog timer that limits it had already expired' >&2
 fi
-# A pause goes on when whoever has asked for it is gone.
+# A pause outlives the console connection that requested it, so undo it explicitly.
 let_go; let_alone; all_told
 [ "$failed" != 124 ] || exit 75; exit 1

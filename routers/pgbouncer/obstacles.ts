@@ -1,6 +1,11 @@
 import type { Obstacle } from '../../core/index.js';
 import type { PgbouncerSettings } from './settings.js';
 
+/*
+ * The preflight checks for PgBouncer. An entry is a line of its [databases] section. `routing.beside` is set
+ * if the instance serves only one node, in which case its entries are never redirected.
+ */
+
 interface InspectionOptions {
   /** Clients will be redirected to another cluster. */
   readonly migrates?: boolean | undefined;
@@ -32,36 +37,36 @@ export function obstaclesIn(
 ): readonly Obstacle[] {
   const lines = output.split('\n').map((line) => line.trim().split(' '));
   const rows = (kind: string): string[][] => lines.filter(([k]) => k === kind).map(([, ...rest]) => rest);
-  const found: Obstacle[] = [];
-  const add: Inspection['add'] = (code, what, remedy, acceptAs) => {
-    const message = `${router}: ${what}`;
-    if (found.some((o) => o.message === message)) return;
-    found.push({ code, message, remedy, ...(acceptAs !== undefined && { acceptAs }) });
+  const obstacles: Obstacle[] = [];
+  const add: Inspection['add'] = (code, problem, remedy, acceptAs) => {
+    const message = `${router}: ${problem}`;
+    if (obstacles.some((o) => o.message === message)) return;
+    obstacles.push({ code, message, remedy, ...(acceptAs !== undefined && { acceptAs }) });
   };
-  const [silent] = rows('console');
-  if (silent) {
-    const [socket = '', ...why] = silent;
+  const [consoleError] = rows('console');
+  if (consoleError) {
+    const [socket = '', ...reason] = consoleError;
     add(
       'ROUTER_UNREACHABLE',
-      `could not run admin commands as ${settings.admin} through ${socket}: ${why.join(' ')}`,
+      `could not run admin commands as ${settings.admin} through ${socket}: ${reason.join(' ')}`,
       `Check routing.sockets, routing.port, routing.user and routing.admin in the cluster file, or add ${settings.admin} to PgBouncer's admin_users. If you generated the file before installing the sudo rules, run rollgate discover again.`,
     );
-    return found;
+    return obstacles;
   }
   const config = new Map(rows('config').map(([key = '', value = '']) => [key, value]));
-  const aliases = new Map(rows('alias').map(([at = '', node = '']) => [at, node]));
+  const aliases = new Map(rows('alias').map(([address = '', node = '']) => [address, node]));
   const inspection: Inspection = { ...options, settings, nodes, config, aliases, rows, add };
   checkEntries(inspection);
   checkInstance(inspection);
   checkConfigFiles(inspection, output);
-  for (const [node = '', ...why] of rows('login')) {
+  for (const [node = '', ...reason] of rows('login')) {
     add(
       'ROUTER_NO_LOGIN',
-      `system user ${settings.user} could not connect from the PgBouncer host to the node at ${node}: ${why.join(' ')}`,
+      `system user ${settings.user} could not connect from the PgBouncer host to the node at ${node}: ${reason.join(' ')}`,
       `Allow role ${settings.login.user} in the node's pg_hba.conf, and add its password to the .pgpass file of ${settings.user} on the PgBouncer host. rollgate uses this connection to find the primary.`,
     );
   }
-  return found;
+  return obstacles;
 }
 
 function checkEntries(inspection: Inspection): void {
@@ -75,17 +80,17 @@ function checkEntries(inspection: Inspection): void {
       'Correct routing.writes and routing.reads in the cluster file.',
     );
   }
-  for (const [entry = '', at = '', paused, mode = '-'] of entries) {
+  for (const [entry = '', address = '', paused, mode = '-'] of entries) {
     if (settings.reads.includes(entry)) {
-      if (!nodes.includes(at) && !aliases.has(at)) continue;
+      if (!nodes.includes(address) && !aliases.has(address)) continue;
       add(
         'ROUTER_CUTS_READS',
-        `database entry ${entry} (routing.reads) points directly to the node at ${at}, so its clients would be disconnected when that node stops`,
+        `database entry ${entry} (routing.reads) points directly to the node at ${address}, so its clients would be disconnected when that node stops`,
         'Point the PgBouncer entry to a load balancer (routing kind haproxy or command) that serves all replicas, or remove it from routing.reads.',
       );
       continue;
     }
-    checkWriteTarget(inspection, entry, at);
+    checkWriteTarget(inspection, entry, address);
     checkPoolMode(inspection, entry, mode);
     if (paused !== '0' && rows('holding').length > 0) {
       const remedy =
@@ -101,44 +106,44 @@ function checkEntries(inspection: Inspection): void {
   }
 }
 
-/** Checks that an entry of `routing.writes`, which points to the address `at`, can follow the primary. */
-function checkWriteTarget(inspection: Inspection, entry: string, at: string): void {
-  const { settings, nodes, aliases, here, migrates, add } = inspection;
-  const node = aliases.get(at);
-  const ofList = nodesInTurn(at, nodes);
+/** Checks that an entry of `routing.writes`, which points to `address`, can follow the primary. */
+function checkWriteTarget(inspection: Inspection, entry: string, address: string): void {
+  const { settings, nodes, aliases, here: localNode, migrates, add } = inspection;
+  const node = aliases.get(address);
+  const rotatedNodes = roundRobinNodes(address, nodes);
   if (settings.beside !== undefined) {
-    const there = node ?? (nodes.includes(at) ? at : undefined);
-    if (here !== undefined && there !== undefined && there !== here) {
+    const target = node ?? (nodes.includes(address) ? address : undefined);
+    if (localNode !== undefined && target !== undefined && target !== localNode) {
       add(
         'ROUTER_ENTRY',
-        `database entry ${entry} points to the node at ${there}, but routing.beside assigns this PgBouncer to ${settings.beside}`,
+        `database entry ${entry} points to the node at ${target}, but routing.beside assigns this PgBouncer to ${settings.beside}`,
         `Point the PgBouncer entry to ${settings.beside}, or remove routing.beside.`,
       );
     }
-  } else if (ofList !== undefined) {
+  } else if (rotatedNodes !== undefined) {
     add(
       'ROUTER_ENTRY',
-      `database entry ${entry} rotates between several hosts, including ${ofList}, instead of always using the primary`,
+      `database entry ${entry} rotates between several hosts, including ${rotatedNodes}, instead of always using the primary`,
       'Set a single host in the PgBouncer entry, either the primary or a load balancer.',
     );
-  } else if (node !== undefined && isSocket(at)) {
+  } else if (node !== undefined && isSocket(address)) {
     add(
       'ROUTER_ENTRY',
       `database entry ${entry} connects to the node at ${node} through a Unix socket, so it cannot be redirected to another host`,
-      `Set host= and port= in the PgBouncer entry to the primary's address, in the same form as ${node}. ${ofItsOwn}`,
+      `Set host= and port= in the PgBouncer entry to the primary's address, in the same form as ${node}. ${perNodeHint}`,
     );
   } else if (node !== undefined) {
     add(
       'ROUTER_OTHER_NAME',
-      `database entry ${entry} points to ${at}, an alias for the node at ${node}, and would not be redirected to the new primary`,
-      `Use the address from the cluster file in the PgBouncer configuration, or declare the alias in routing.nodes. ${ofItsOwn}`,
+      `database entry ${entry} points to ${address}, an alias for the node at ${node}, and would not be redirected to the new primary`,
+      `Use the address from the cluster file in the PgBouncer configuration, or declare the alias in routing.nodes. ${perNodeHint}`,
       // A DNS name can follow a switchover, but not a cutover to another cluster.
       migrates ? undefined : 'router-follows-by-name',
     );
-  } else if (migrates && !nodes.includes(at)) {
+  } else if (migrates && !nodes.includes(address)) {
     add(
       'ROUTER_BETWEEN',
-      `database entry ${entry} points to ${at}, which is not a node address, so it would not be redirected at cutover`,
+      `database entry ${entry} points to ${address}, which is not a node address, so it would not be redirected at cutover`,
       'In routing.nodes, list the addresses that PgBouncer uses for the nodes of each cluster. Alternatively, remove this PgBouncer from routing.',
     );
   }
@@ -147,14 +152,14 @@ function checkWriteTarget(inspection: Inspection, entry: string, at: string): vo
 /** A user's pool mode overrides that of the entry, which overrides the global setting. */
 function checkPoolMode({ settings, config, rows, add }: Inspection, entry: string, mode: string): void {
   const pools = rows('pool');
-  const own = pools.filter(([database]) => database === entry);
-  const absent = rows('user').filter(([name]) => !pools.some(([, user]) => user === name));
+  const entryPools = pools.filter(([database]) => database === entry);
+  const usersWithoutPool = rows('user').filter(([name]) => !pools.some(([, user]) => user === name));
   const sessions = [
-    ...own.filter(([, , pool]) => pool === 'session').map(([, user]) => user),
-    ...absent.map(([name]) => name),
+    ...entryPools.filter(([, , pool]) => pool === 'session').map(([, user]) => user),
+    ...usersWithoutPool.map(([name]) => name),
   ];
   const entryMode = mode === '-' ? config.get('pool_mode') : mode;
-  if (own.length === 0 ? entryMode === 'session' : sessions.length > 0) {
+  if (entryPools.length === 0 ? entryMode === 'session' : sessions.length > 0) {
     add(
       'ROUTER_SESSION_POOL',
       `database entry ${entry} uses pool_mode=session${sessions.length === 0 ? '' : ` for ${sessions.join(', ')}`}, so clients cannot be paused between transactions. Existing sessions fail with an error during the switchover${settings.beside === undefined ? '. New connections wait and are then sent to the new primary' : ''}`,
@@ -164,8 +169,17 @@ function checkPoolMode({ settings, config, rows, add }: Inspection, entry: strin
   }
 }
 
-function checkInstance({ settings, nodes, config, aliases, here, migrates, rows, add }: Inspection): void {
-  if (settings.beside !== undefined && here === undefined) {
+function checkInstance({
+  settings,
+  nodes,
+  config,
+  aliases,
+  here: localNode,
+  migrates,
+  rows,
+  add,
+}: Inspection): void {
+  if (settings.beside !== undefined && localNode === undefined) {
     add(
       'ROUTER_LACKS_NAME',
       `routing.beside refers to unknown node ${settings.beside}`,
@@ -179,25 +193,25 @@ function checkInstance({ settings, nodes, config, aliases, here, migrates, rows,
       'Remove this PgBouncer from routing, and arrange for its clients to connect to the target cluster after cutover.',
     );
   }
-  const leftOut = new Set(
-    rows('other').flatMap(([entry = '', at = '']) =>
-      nodes.includes(at) || aliases.has(at) ? [`${entry} (at ${at})`] : [],
+  const unlisted = new Set(
+    rows('other').flatMap(([entry = '', address = '']) =>
+      nodes.includes(address) || aliases.has(address) ? [`${entry} (at ${address})`] : [],
     ),
   );
-  if (leftOut.size > 0) {
+  if (unlisted.size > 0) {
     add(
       'ROUTER_LEFT_OUT',
-      `some database entries point to a node but are not listed in routing.writes or routing.reads: ${[...leftOut].join(', ')}. Their clients would not be paused or redirected, so their writes would fail after the switchover`,
+      `some database entries point to a node but are not listed in routing.writes or routing.reads: ${[...unlisted].join(', ')}. Their clients would not be paused or redirected, so their writes would fail after the switchover`,
       "In routing.writes, list every PgBouncer entry that clients use for writes. Use '*' for the fallback entry and all databases that it serves.",
       'router-entries-left-out',
     );
   }
-  const waits = Number(config.get('query_wait_timeout') ?? 0) * 1000;
-  const most = settings.hold.limit;
-  if (waits > 0 && waits <= most) {
+  const waitTimeoutMs = Number(config.get('query_wait_timeout') ?? 0) * 1000;
+  const pauseLimitMs = settings.hold.limit;
+  if (waitTimeoutMs > 0 && waitTimeoutMs <= pauseLimitMs) {
     add(
       'ROUTER_IMPATIENT',
-      `query_wait_timeout is ${waits} ms, so clients that are paused for up to ${most} ms would receive errors`,
+      `query_wait_timeout is ${waitTimeoutMs} ms, so clients that are paused for up to ${pauseLimitMs} ms would receive errors`,
       'Raise query_wait_timeout, or lower routing.hold.limit.',
     );
   }
@@ -206,32 +220,34 @@ function checkInstance({ settings, nodes, config, aliases, here, migrates, rows,
 function checkConfigFiles({ settings, add }: Inspection, output: string): void {
   // These lines are separated by tabs, because file names can contain spaces.
   for (const line of output.split('\n')) {
-    const [kind, entry = '', why = ''] = line.split('\t');
+    const [kind, entry = '', reason = ''] = line.split('\t');
     if (kind !== 'stuck') continue;
     if (entry === '-') {
       const remedy = `In routing.files, list the files that contain PgBouncer's [databases] entries, and make them writable by ${settings.user}.`;
-      add('ROUTER_RIGHTS', `${why} for user ${settings.user}`, remedy);
+      add('ROUTER_RIGHTS', `${reason} for user ${settings.user}`, remedy);
     } else if (entry === '/') {
-      add('ROUTER_ENTRY', why, 'Correct the invalid line in the PgBouncer configuration.');
+      add('ROUTER_ENTRY', reason, 'Correct the invalid line in the PgBouncer configuration.');
     } else {
       add(
         'ROUTER_ENTRY',
-        `database entry ${entry} cannot be redirected to a new primary because it ${why}`,
+        `database entry ${entry} cannot be redirected to a new primary because it ${reason}`,
         "Set host= and port= in the PgBouncer entry to the primary's address. The entry must be in a file that PgBouncer loads or that routing.files lists.",
       );
     }
   }
 }
 
-const ofItsOwn =
+const perNodeHint =
   'If each node has its own PgBouncer, set routing.beside to the ID of the local node instead.';
 
-const isSocket = (at: string): boolean => /^(:|\/|@)/.test(at);
+const isSocket = (address: string): boolean => /^(:|\/|@)/.test(address);
 
-/** Of a list of hosts, which PgBouncer takes in turn: those that are nodes. */
-function nodesInTurn(at: string, nodes: readonly string[]): string | undefined {
-  const port = at.slice(at.lastIndexOf(':'));
-  const hosts = at.slice(0, -port.length).split(',');
-  const found = hosts.map((host) => host + port).filter((address) => nodes.includes(address));
-  return hosts.length > 1 && found.length > 0 ? found.join(' and ') : undefined;
+/**
+ * Names the nodes in a round-robin host list. Returns undefined for a single host or a list without nodes.
+ */
+function roundRobinNodes(address: string, nodes: readonly string[]): string | undefined {
+  const port = address.slice(address.lastIndexOf(':'));
+  const hosts = address.slice(0, -port.length).split(',');
+  const matches = hosts.map((host) => host + port).filter((address) => nodes.includes(address));
+  return hosts.length > 1 && matches.length > 0 ? matches.join(' and ') : undefined;
 }

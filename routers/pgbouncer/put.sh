@@ -1,5 +1,5 @@
-# `put FILE TEXT`: the text takes the place of what the file has. Where there is no room for it nothing changes: the file is made
-# long enough first, and never emptied.
+# Defines `put FILE TEXT`, which overwrites a configuration file in place for redirect.sh. The file is first
+# padded to its new size and is never emptied, so a full disk leaves the old content intact.
 put() {
   size=$(wc -c <"$1") more=$(($(printf '%s\n' "$2" | wc -c) - size))
   [ "$more" -le 0 ] || printf "%${more}s" '' >>"$1" || { truncate -s "$size" "$1"; return 1; }

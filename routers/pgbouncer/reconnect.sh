@@ -1,10 +1,10 @@
-# `$1`: entries whose connections are made anew, each as soon as its transaction has ended.
+# Replaces the server connections of the entries in `$1` as their transactions finish, so that readers leave
+# a drained node. Called by router.ts, with the common arguments of console.sh first.
 #
-# RECONNECT does that, and ends a connection that is logging in as well. PgBouncer takes that for a login that has failed: until
-# another one succeeds clients are told "server login has been failing" (`tag_pool_dirty` and `check_fast_fail` in its
-# `src/objects.c`). So connections are let grow old instead, for a moment, which ends none of those that are logging in: one that
-# nobody uses is too old at once, any other after its next transaction. RECONNECT is for what is left then: a long transaction,
-# whose connection is enough for nobody to be told so.
+# RECONNECT also closes connections that are logging in. PgBouncer counts that as a failed login, and rejects
+# clients with "server login has been failing" until another succeeds (`tag_pool_dirty` and `check_fast_fail`
+# in `src/objects.c`). This script instead lowers the connection lifetimes for about 3 seconds at most. It
+# sends RECONNECT only if a long transaction remains, whose open connection prevents that error.
 . ./console.sh
 entries=$1
 setting() { console "$s" -c 'SHOW CONFIG' | awk -F '|' -v key="$1" '$1 == key { print $2 }'; }
@@ -16,12 +16,12 @@ connections() {
 }
 left() { for c in $(connections); do ! has "$old" "$c" || return 0; done; return 1; }
 renew() {
-  # Two of us would take the age of the other for the usual one.
+  # Lock the socket directory, or a concurrent call would save the temporary values as the originals.
   exec 7<"$s" && flock -w 10 7 || return 1
   age=$(setting server_lifetime) idle=$(setting server_idle_timeout) old=$(connections | tr '\n' ' ')
   [ -n "$age" ] && [ -n "$idle" ] || return 1
   set -- -c "SET server_lifetime = $age" -c "SET server_idle_timeout = $idle"
-  # Also where we are killed it is as usual soon.
+  # Restore the settings even if this script is killed.
   { sleep 10; console "$s" "$@"; } >/dev/null 2>&1 7<&- & late=$!
   console "$s" -c 'SET server_lifetime = 0.3' -c 'SET server_idle_timeout = 0.05' >/dev/null
   looks=0; while left && [ "$looks" -lt 30 ]; do looks=$((looks + 1)); sleep 0.1; done

@@ -12,69 +12,80 @@ import { obstaclesIn } from './obstacles.js';
 import { scriptArguments, scripts } from './scripts.js';
 import type { PgbouncerSettings } from './settings.js';
 
-const tooLong = 75;
-const leadsNowhere = 76;
-/** How long a way to the primary is waited for in one call, in tenths of a second. */
-const tries = 100;
+/** The exit codes of `hold.sh`. */
+const timedOutCode = 75;
+const cannotRedirectCode = 76;
+/** The number of attempts, 0.1 seconds apart, that `release.sh` makes to reach the primary. */
+const releaseAttempts = 100;
 
 /**
- * It holds everybody who writes through it, and sends them to the primary. It takes no node out: entries that lead to
- * replicas lead to another router, and their connections are made anew when a node is taken out there.
+ * Creates a router that pauses PgBouncer's write clients (`hold`) and resumes them on the new primary
+ * (`release`). A watchdog on the host resumes them if no worker does. Read entries point to a load balancer,
+ * so a drain only replaces their server connections.
  *
- * Beside a node (`beside`) it sends nobody on: clients of that node are held, and leave between two of their transactions.
+ * If the instance serves a single node (`routing.beside`), its entries are never redirected. Its clients are
+ * instead paused between transactions and then disconnected.
  */
-export function createPgbouncer(settings: PgbouncerSettings, scriptsOn: (at: Reach) => Scripts): Router {
+export function createPgbouncer(
+  settings: PgbouncerSettings,
+  scriptsOn: (connection: Reach) => Scripts,
+): Router {
   const run = scriptsOn(settings.machine).as(settings.user);
   const location = settings.machine.kind === 'ssh' ? ` on ${settings.machine.destination}` : '';
   const name = `PgBouncer at ${settings.sockets.join(', ')}${location}`;
   const host = routerHost(name, run);
   const addressOf = ({ id, address }: NodeSpec): string => settings.nodes[id] ?? address;
-  /** The address of the node whose clients alone it serves. */
-  const hereIn = (cluster: ClusterSpec): string | undefined =>
+  /** Returns the address of the node in `routing.beside`, if any. */
+  const localAddress = (cluster: ClusterSpec): string | undefined =>
     cluster.nodes.filter((node) => node.id === settings.beside).map(addressOf)[0];
-  const before = (cluster: ClusterSpec): string[] =>
-    scriptArguments(settings, cluster.nodes.map(addressOf), hereIn(cluster));
-  const errand = (cluster: ClusterSpec): string => errandName(cluster.name, settings);
+  const commonArgs = (cluster: ClusterSpec): string[] =>
+    scriptArguments(settings, cluster.nodes.map(addressOf), localAddress(cluster));
+  const timerName = (cluster: ClusterSpec): string => errandName(cluster.name, settings);
   const { within, limit } = settings.hold;
 
-  const query = (script: string, cluster: ClusterSpec, more: readonly string[], ctx: EffectContext) =>
-    host.query(script, [...before(cluster), ...more], ctx);
-  const setOff = (cluster: ClusterSpec, ctx: EffectContext): Promise<boolean> => {
-    const left = { name: errand(cluster), afterMs: limit, script: scripts.errand, args: before(cluster) };
-    return host.armWatchdog(left, ctx);
+  const query = (script: string, cluster: ClusterSpec, args: readonly string[], ctx: EffectContext) =>
+    host.query(script, [...commonArgs(cluster), ...args], ctx);
+  const arm = (cluster: ClusterSpec, ctx: EffectContext): Promise<boolean> => {
+    const watchdog = {
+      name: timerName(cluster),
+      afterMs: limit,
+      script: scripts.watchdog,
+      args: commonArgs(cluster),
+    };
+    return host.armWatchdog(watchdog, ctx);
   };
-  /** One that is being done ends by itself, with the same outcome. */
-  const callOff = (cluster: ClusterSpec, ctx: EffectContext) => host.cancelWatchdog(errand(cluster), ctx);
+  /** A watchdog that has already fired resumes the clients too, so callers ignore the result. */
+  const disarm = (cluster: ClusterSpec, ctx: EffectContext) => host.cancelWatchdog(timerName(cluster), ctx);
 
-  /** Each connection of `reads` is made anew as soon as its transaction has ended. */
+  /** Replaces each server connection of the read entries when its transaction finishes. */
   const reconnect = async (cluster: ClusterSpec, ctx: EffectContext): Promise<void> => {
     if (settings.reads.length === 0) return;
     await query(scripts.reconnect, cluster, [settings.reads.join(' ')], ctx);
   };
 
   const hold = async (cluster: ClusterSpec, ctx: EffectContext): Promise<void> => {
-    if (!(await setOff(cluster, ctx))) {
-      const why =
+    if (!(await arm(cluster, ctx))) {
+      const reason =
         "rollgate's watchdog on the PgBouncer host is resuming clients because an earlier pause exceeded routing.hold.limit";
-      throw notHeld(name, why, 'rollgate retries the pause automatically.');
+      throw notHeld(name, reason, 'rollgate retries the pause automatically.');
     }
-    const more = [String(within / 1000), errand(cluster)];
-    const { code, stderr } = await host.run(scripts.hold, [...before(cluster), ...more], ctx);
+    const args = [String(within / 1000), timerName(cluster)];
+    const { code, stderr } = await host.run(scripts.hold, [...commonArgs(cluster), ...args], ctx);
     if (code === 0) return;
-    await callOff(cluster, ctx);
-    if (code === leadsNowhere) {
+    await disarm(cluster, ctx);
+    if (code === cannotRedirectCode) {
       throw refused(
         name,
         `clients were not paused because PgBouncer would be unable to redirect them to a new primary: ${stderr}`,
       );
     }
-    const why =
-      code === tooLong
+    const reason =
+      code === timedOutCode
         ? `a client transaction did not finish within ${within} ms`
         : `PAUSE failed: ${stderr || `exit code ${code}`}`;
     throw notHeld(
       name,
-      why,
+      reason,
       'Terminate any long-running transaction or raise routing.hold.within, then retry.',
     );
   };
@@ -86,21 +97,26 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsOn: (at: Rea
       try {
         await hold(cluster, ctx);
       } catch (error) {
-        // Whoever is there for longer ends with the node, as at any other router.
+        // A transaction that outlasts the pause timeout ends when the node stops, as with any other proxy.
         if (error instanceof RollgateError && error.code === 'CLIENTS_NOT_HELD') return;
         throw error;
       }
       await query(scripts.leave, cluster, [], ctx);
-      await callOff(cluster, ctx);
+      await disarm(cluster, ctx);
     },
     restore: () => Promise.resolve(),
     state: () => Promise.resolve('not-managed'),
 
     async obstacles(cluster, ctx, migrates) {
-      const said = await query(scripts.inspect, cluster, [settings.reads.join(' '), errand(cluster)], ctx);
+      const output = await query(
+        scripts.inspect,
+        cluster,
+        [settings.reads.join(' '), timerName(cluster)],
+        ctx,
+      );
       const nodes = cluster.nodes.map(addressOf);
-      const found = obstaclesIn(name, settings, nodes, said, { migrates, here: hereIn(cluster) });
-      return [...found, ...(await withoutErrands(name, run, ctx))];
+      const obstacles = obstaclesIn(name, settings, nodes, output, { migrates, here: localAddress(cluster) });
+      return [...obstacles, ...(await withoutErrands(name, run, ctx))];
     },
 
     async hold(cluster, primary, ctx) {
@@ -108,24 +124,27 @@ export function createPgbouncer(settings: PgbouncerSettings, scriptsOn: (at: Rea
     },
 
     async waiting(cluster, ctx) {
-      const held = await query(scripts.held, cluster, [], ctx);
-      if (held === '') return [];
+      const paused = await query(scripts.held, cluster, [], ctx);
+      if (paused === '') return [];
       return [
-        { key: `${name} ${held}`, what: `clients of ${held.replaceAll(' ', ', ')} are paused by ${name}` },
+        {
+          key: `${name} ${paused}`,
+          what: `clients of ${paused.replaceAll(' ', ', ')} are paused by ${name}`,
+        },
       ];
     },
 
     async prolong(cluster, ctx) {
-      await setOff(cluster, ctx);
+      await arm(cluster, ctx);
     },
 
     async release(cluster, primary, ctx) {
-      const args = [addressOf(primary), String(tries), errand(cluster)];
+      const args = [addressOf(primary), String(releaseAttempts), timerName(cluster)];
       const resumed = await query(scripts.release, cluster, args, ctx);
-      // Also where nobody was held, beside another node: `prolong` has set it there, too.
+      // With `routing.beside`, `prolong` also arms the watchdogs of instances that paused no clients.
       if (resumed === '' && settings.beside === undefined) return;
-      await callOff(cluster, ctx);
-      // The new primary was a replica just now, and the next router will end the sessions that it has as such.
+      await disarm(cluster, ctx);
+      // The load balancer is about to terminate the read sessions that the new primary served as a replica.
       await reconnect(cluster, ctx);
     },
   };

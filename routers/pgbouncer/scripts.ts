@@ -3,13 +3,13 @@ import { fencedSetting, probeRole, streamName } from '../../systems/postgres/ser
 import type { PgbouncerSettings } from './settings.js';
 
 /*
- * What is done beside PgBouncer. Nothing that comes from a file of the user's is part of a script: all of it is in `$1`, `$2` ...
+ * The scripts that run on the PgBouncer host. Settings are passed as arguments and never become script text.
  */
 
 export const scripts = {
   hold: program(import.meta.url, './hold.sh'),
   release: program(import.meta.url, './release.sh'),
-  errand: program(import.meta.url, './watchdog.sh'),
+  watchdog: program(import.meta.url, './watchdog.sh'),
   held: program(import.meta.url, './held.sh'),
   reconnect: program(import.meta.url, './reconnect.sh'),
   inspect: program(import.meta.url, './inspect.sh'),
@@ -17,24 +17,26 @@ export const scripts = {
 };
 
 /**
- * Of a node: whether it takes no writes of clients. In a storage migration both sides have a primary, and on the one that is closed
- * the probe, an ordinary client, may not log in.
+ * Returns true on a node that rejects client writes because it is a replica or is fenced. During a major
+ * upgrade, both clusters have a primary. On the fenced one, the role of the probe (rollgate's test client)
+ * cannot log in.
  *
- * Who owns a database sets the search_path of its sessions, and must not have a function of his own called by a superuser.
+ * The query fixes `search_path`, so that a database owner cannot make a superuser call the owner's functions.
  */
-const closed = `SET LOCAL search_path = pg_catalog; SELECT pg_is_in_recovery()
+const rejectsWritesSql = `SET LOCAL search_path = pg_catalog; SELECT pg_is_in_recovery()
   OR coalesce(current_setting('${fencedSetting}', true), '') <> '' OR EXISTS (SELECT FROM pg_roles r, pg_subscription s
   WHERE r.rolname = '${probeRole}' AND NOT r.rolcanlogin AND s.subname IN ('${streamName('forward')}', '${streamName('back')}'))`;
 
 /**
- * What each of them is given first.
- * @param nodes the addresses of the nodes, as PgBouncer's files have them
- * @param here that of the node whose clients alone it serves
+ * Returns the arguments that every script receives first, and that `console.sh` consumes. Lists are separated
+ * by spaces.
+ * @param nodes The node addresses as they appear in PgBouncer's configuration.
+ * @param localNode The address of the only node that this instance serves (`routing.beside`), if any.
  */
 export const scriptArguments = (
   { sockets, port, admin, files, writes, login }: PgbouncerSettings,
   nodes: readonly string[],
-  here = '',
+  localNode = '',
 ): string[] => [
   sockets.join(' '),
   String(port),
@@ -43,6 +45,6 @@ export const scriptArguments = (
   writes.join(' '),
   `user=${login.user} dbname=${login.database} application_name=rollgate`,
   nodes.join(' '),
-  closed,
-  here,
+  rejectsWritesSql,
+  localNode,
 ];

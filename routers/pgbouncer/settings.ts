@@ -2,19 +2,19 @@ import { z } from 'zod';
 import { Address, Duration } from '../../core/spec.js';
 import { AbsolutePath, Reach, UserName } from '../../shell/settings.js';
 
-/** A path that a list in a shell may hold. */
+/** A path that is safe in a space-separated shell list. */
 const Path = AbsolutePath.refine(
   (path) => /^[A-Za-z0-9_./@+-]+$/.test(path),
   'a path without spaces or special characters',
 );
 
-/** As `[databases]` of its file has it: https://www.pgbouncer.org/config.html#section-databases */
+/** The name of a database entry. See https://www.pgbouncer.org/config.html#section-databases. */
 const Entry = z.string().regex(/^[A-Za-z_][A-Za-z0-9_.-]*$/, 'the name of a [databases] entry');
 const WritingEntry = z
   .string()
   .regex(/^([A-Za-z_][A-Za-z0-9_.-]*|\*)$/, "the name of a [databases] entry, or '*' for the fallback entry");
 
-/** `routing` of kind `pgbouncer`. */
+/** The schema of a `routing` entry of kind `pgbouncer` in the cluster file. */
 export const PgbouncerSettings = z.strictObject({
   kind: z.literal('pgbouncer').describe('PgBouncer, which can pause clients during a switchover.'),
   machine: Reach.default({ kind: 'local' }).describe(

@@ -1,8 +1,11 @@
-# What the machine does by itself when nobody has let clients go in time. It goes on until a node takes writes, and looks again
-# after that: the primary may be moving in that very moment.
+# The watchdog action, which runs on the PgBouncer host if no worker resumes the clients in time. It finds a
+# node that accepts writes, redirects the entries to it and resumes the clients. A switchover may be in
+# progress, so it repeats until it succeeds three times in a row. The arguments and functions come from
+# console.sh and redirect.sh.
 . ./sending.sh
 find_primary() {
-  # Where clients are is asked first: the side that a migration has left for good does not say that it is closed.
+  # Try the current target first, because a cluster that a major upgrade has permanently left no longer
+  # reports itself as fenced.
   ask_all; at=$(echo "$table" | awk -v nodes=" $nodes " 'index(nodes, " " $2 " ") { print $2 }' | sort -u)
   for n in $at $nodes; do if takes_writes "$n"; then echo "$n"; return; fi; done
 }

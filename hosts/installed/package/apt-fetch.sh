@@ -1,5 +1,6 @@
-# `$1` something where the packages are installed, `$2` the packages with their versions, `$3` the command that installs dpkg-repack,
-# then what fetches them.
+# Downloads the target packages, or caches the installed packages for a rollback. Called by apt.ts.
+# Arguments, after those of install.sh: a non-empty value if the packages are installed, the NAME=VERSION
+# list, the command that installs dpkg-repack, then the download command.
 . ./install.sh
 . ./keep.sh
 # shellcheck disable=SC2329 # `logged` runs it.
@@ -8,7 +9,7 @@ fetch() {
   # shellcheck disable=SC2046,SC2086 # None of these words has a blank.
   [ -z "$installed" ] || set -- keep all $(printf '%s\n' $packages | sed 's/=.*//')
   [ -n "$installed" ] || set -- as_root "$@"
-  # Its lists may be from before the target, or name what is gone.
+  # The package lists may be outdated, so update them and retry after a failure.
   "$@" || { as_root apt-get update && "$@"; }
 }
 logged fetch "$@"

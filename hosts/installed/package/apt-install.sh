@@ -1,5 +1,8 @@
-# `$1` what goes on with an installation that was cut off, `$2` what installs packages that were kept, `$3` the packages with their
-# versions, `$4` the command that installs dpkg-repack, then what installs them.
+# Installs exact package versions for apt.ts. It first caches installed packages that no repository provides,
+# and afterward restores package holds. If apt fails, it retries after installing from the cache or repairing
+# an interrupted installation.
+# Arguments, after those of install.sh: the repair command, the command that installs cached packages, the
+# NAME=VERSION list, the command that installs dpkg-repack, then the installation command.
 . ./install.sh
 . ./keep.sh
 # shellcheck disable=SC2329 # `logged` runs it.

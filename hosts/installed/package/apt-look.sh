@@ -1,4 +1,8 @@
-# What apt would fetch for these packages, and their digests. 44: it cannot install them, and not all are kept. It changes nothing.
+# Simulates the installation of the NAME=VERSION arguments for apt.ts. Prints apt's download URIs and:
+# - `kept` if all packages are in rollgate's cache.
+# - `stale` if the host's package lists are outdated.
+# - `sum SHA256` and `size KB` for each package, and `free KB` for /usr and /var.
+# Exits with 44 if apt cannot install the packages and they are not all cached.
 . ./keep.sh
 . ./fresh-lists.sh
 look() {
@@ -8,10 +12,10 @@ all_kept() { for package; do is_kept "$package" || return 1; done; }
 ! all_kept "$@" || echo kept
 look "$@" || {
   ! all_kept "$@" || { printf 'sum %s\n' "$@"; exit; }
-  # Its lists may be from before the version.
+  # The host's package lists may predate the version.
   fresh_lists && look "$@" || exit 44
   echo stale
 }
 apt-cache show --no-all-versions "$@" | sed -n 's/^SHA256: /sum /p; s/^Installed-Size: /size /p'
-# What is installed anew lies beside what it replaces for a while; kB.
+# Old and new files coexist during an installation, so the full size must be free.
 df -k --output=avail /usr /var | sed '1d; s/^ */free /'

@@ -1,5 +1,7 @@
-# What the machine has of the package `$1`: what needs exactly its version, what is installed, what its repositories offer, with `$2`
-# by lists that are fetched now, and what was kept or put there by hand.
+# Lists the versions of the package `$1` for apt.ts. If `$2` is non-empty, current package lists are
+# downloaded.
+# Prints `offered VERSION` for each installed, downloadable or cached version, and `bound NAME` for each
+# installed package that requires the exact version of `$1`.
 . ./bound-to.sh
 . ./fresh-lists.sh
 bound_to "$1" | sed 's/^/bound /'

@@ -28,125 +28,133 @@ import {
 import { installing, type Package } from './package.js';
 
 const listDependents = `${program(import.meta.url, './bound-to.sh')}\nbound_to "$1"`;
-const look = program(import.meta.url, './apt-look.sh');
-const offers = program(import.meta.url, './apt-offers.sh');
-const fetch = program(import.meta.url, './apt-fetch.sh');
-const install = program(import.meta.url, './apt-install.sh');
+const simulateScript = program(import.meta.url, './apt-look.sh');
+const versionsScript = program(import.meta.url, './apt-offers.sh');
+const fetchScript = program(import.meta.url, './apt-fetch.sh');
+const installScript = program(import.meta.url, './apt-install.sh');
 
-/** `1:17.10-1.pgdg12+1` → `17.10` */
+/** Extracts the upstream version, such as `17.10` from `1:17.10-1.pgdg12+1`. */
 const upstreamVersion = (version: string): string | undefined =>
   /^(?:\d+:)?(\d+(?:\.\d+){0,3})/.exec(version.trim())?.[1];
 
-/** Debian's packages: https://manpages.debian.org/bookworm/apt/apt-get.8.en.html */
-export const apt = (machine: Machine, { name }: Extract<PackageSettings, { kind: 'apt' }>): Package => ({
+/**
+ * Creates the installer for Debian packages. See https://manpages.debian.org/bookworm/apt/apt-get.8.en.html.
+ */
+export const apt = (host: Machine, { name }: Extract<PackageSettings, { kind: 'apt' }>): Package => ({
   async installed() {
-    // It says nothing where the package is not installed.
+    // The script prints nothing if the package is not installed.
     const script = `dpkg-query -W -f '\${db:Status-Status} \${Version}\\n' "$1" 2>/dev/null | sed -n 's/^installed //p'`;
-    return upstreamVersion(await machine.query('query the installed version', script, [name]));
+    return upstreamVersion(await host.query('query the installed version', script, [name]));
   },
 
-  inspect: (version, artifact) => inspect(machine, name, version, artifact),
+  inspect: (version, artifact) => inspect(host, name, version, artifact),
 
   async fetch(version, artifact) {
-    const state = await inspect(machine, name, version, artifact);
+    const state = await inspect(host, name, version, artifact);
     if (artifact.packages === undefined || (state.kind === 'ok' && state.fetch === undefined)) return;
-    const words = [
-      (await isInstalled(machine, artifact)) ? 'installed' : '',
+    const args = [
+      (await isInstalled(host, artifact)) ? 'installed' : '',
       exactPackages(artifact).join(' '),
-      (await repackInstaller(machine)).join(' '),
+      (await repackInstaller(host)).join(' '),
     ];
-    const { code, said } = await installing(machine, fetch, [...words, ...fetchCommand(artifact)]);
+    const { code, output } = await installing(host, fetchScript, [...args, ...fetchCommand(artifact)]);
     if (code === 0) return;
-    throw notFetched(machine, exactPackages(artifact), said);
+    throw notFetched(host, exactPackages(artifact), output);
   },
 
-  async install(version, artifact, stopped) {
-    if (artifact?.packages === undefined) throw notDeclared(machine.node, version);
-    if (await isInstalled(machine, artifact)) return;
-    await stopped();
-    const words = [
+  async install(version, artifact, ensureStopped) {
+    if (artifact?.packages === undefined) throw notDeclared(host.node, version);
+    if (await isInstalled(host, artifact)) return;
+    await ensureStopped();
+    const args = [
       repairCommand.join(' '),
       restoreCommand(artifact).join(' '),
       exactPackages(artifact).join(' '),
-      (await repackInstaller(machine)).join(' '),
+      (await repackInstaller(host)).join(' '),
       ...installCommand(artifact),
     ];
-    const { said } = await installing(machine, install, words);
-    if (await isInstalled(machine, artifact)) return;
-    throw notInstalled(machine, exactPackages(artifact), said);
+    const { output } = await installing(host, installScript, args);
+    if (await isInstalled(host, artifact)) return;
+    throw notInstalled(host, exactPackages(artifact), output);
   },
 });
 
+/**
+ * Checks a version's package list, simulates its installation, and then checks disk space and sudo
+ * permissions.
+ */
 async function inspect(
-  machine: Machine,
+  host: Machine,
   name: string,
   version: string,
   declared: ArtifactSpec | undefined,
 ): Promise<ArtifactState> {
-  const artifact = declared?.packages === undefined ? await offered(machine, name, version) : declared;
+  const artifact = declared?.packages === undefined ? await findPackages(host, name, version) : declared;
   if (artifact === undefined) return notOffered(name, version, 'apt-cache madison');
   const wanted = exactPackages(artifact);
-  const named = upstreamVersion(artifact.packages[name] ?? '');
-  if (named !== version) return wrongVersion(name, version, named);
-  const dependents = await machine.query(`list the packages that depend on ${name}`, listDependents, [name]);
+  const listedVersion = upstreamVersion(artifact.packages[name] ?? '');
+  if (listedVersion !== version) return wrongVersion(name, version, listedVersion);
+  const dependents = await host.query(`list the packages that depend on ${name}`, listDependents, [name]);
   const incomplete = checkDependents(name, outputLines(dependents), artifact);
   if (incomplete) return incomplete;
-  const answer = await machine.asLogin(look, wanted, 120_000);
-  if (answer.code === 44) {
+  const result = await host.asLogin(simulateScript, wanted, 120_000);
+  if (result.code === 44) {
     return unavailable(
-      `apt cannot install ${wanted.join(' ')} on the host: ${answer.stderr}`,
+      `apt cannot install ${wanted.join(' ')} on the host: ${result.stderr}`,
       'Add a repository that provides these packages to the host, or correct the package versions in spec.artifacts',
     );
   }
-  const output = must(machine, `check the availability of ${wanted.join(' ')}`, answer).stdout.toString();
+  const output = must(host, `check the availability of ${wanted.join(' ')}`, result).stdout.toString();
   const lines = outputLines(output);
   const kilobytes = (key: string): number[] => taggedValues(output, key).map(Number);
-  const needed = kilobytes('size').reduce((sum, one) => sum + one, 0);
+  const needed = kilobytes('size').reduce((sum, size) => sum + size, 0);
   const free = Math.min(...kilobytes('free'));
   if (free < needed) {
-    const seen = `installing ${wanted.join(' ')} requires ${needed} kB in /usr and /var, but only ${free} kB is free`;
-    return unavailable(seen, 'Free up disk space on the host, for example with "apt-get clean"');
+    const problem = `installing ${wanted.join(' ')} requires ${needed} kB in /usr and /var, but only ${free} kB is free`;
+    return unavailable(problem, 'Free up disk space on the host, for example with "apt-get clean"');
   }
-  const offer = {
-    installed: await isInstalled(machine, artifact),
-    kept: lines.includes('kept'),
+  const sources = {
+    installed: await isInstalled(host, artifact),
+    cached: lines.includes('kept'),
     remote: lines.includes('stale') || lines.some((line) => /^'(?!file:|copy:)/.test(line)),
-    gone: lines.flatMap((line) => /^Reinstallation of (\S+) is not possible/.exec(line)?.[1] ?? []),
+    withdrawn: lines.flatMap((line) => /^Reinstallation of (\S+) is not possible/.exec(line)?.[1] ?? []),
   };
   if (artifact !== declared) {
-    const wanted = [installCommand(artifact), ...(offer.remote ? fetchCommands(artifact) : [])];
-    const lacking = await missingRights(machine, wanted);
-    if (lacking.length > 0) return { kind: 'undeclared', remedy: toDeclare(version, artifact) };
+    const wanted = [installCommand(artifact), ...(sources.remote ? fetchCommands(artifact) : [])];
+    const denied = await missingRights(host, wanted);
+    if (denied.length > 0) return { kind: 'undeclared', remedy: toDeclare(version, artifact) };
   }
-  const supply = await supplyOf(machine, artifact, offer);
-  if (typeof supply !== 'string') return supply;
+  const availability = await supplyOf(host, artifact, sources);
+  if (typeof availability !== 'string') return availability;
   const sums = lines.filter((line) => line.startsWith('sum ')).join('\n');
   return {
     kind: 'ok',
     sha256: sha256Hex(sums),
     ...(artifact !== declared && { packages: artifact.packages }),
-    ...(supply === 'to-fetch' && { fetch: true }),
+    ...(availability === 'to-fetch' && { fetch: true }),
   };
 }
 
-/** The packages of a version as the machine has or offers them. `undefined`: nobody offers it. */
-async function offered(
-  machine: Machine,
+/**
+ * Finds the packages of an undeclared version, retrying with current lists. Returns undefined if none exist.
+ */
+async function findPackages(
+  host: Machine,
   name: string,
   version: string,
 ): Promise<PackageArtifact | undefined> {
   const action = `list the available versions of ${name}`;
   for (const lists of ['', 'fresh']) {
-    const output = await machine.query(action, offers, [name, lists], 120_000);
-    const exact = taggedValues(output, 'offered').find((one) => upstreamVersion(one) === version);
+    const output = await host.query(action, versionsScript, [name, lists], 120_000);
+    const exact = taggedValues(output, 'offered').find((candidate) => upstreamVersion(candidate) === version);
     const names = [name, ...taggedValues(output, 'bound')];
-    if (exact !== undefined) return { packages: Object.fromEntries(names.map((each) => [each, exact])) };
+    if (exact !== undefined) return { packages: Object.fromEntries(names.map((pkg) => [pkg, exact])) };
   }
   return undefined;
 }
 
-async function isInstalled(machine: Machine, artifact: PackageArtifact): Promise<boolean> {
+async function isInstalled(host: Machine, artifact: PackageArtifact): Promise<boolean> {
   const script = `dpkg-query -W -f '\${db:Status-Status} \${Package}=\${Version}\\n' "$@" 2>/dev/null || true`;
-  const output = await machine.query('list the installed packages', script, Object.keys(artifact.packages));
-  return exactPackages(artifact).every((one) => taggedValues(output, 'installed').includes(one));
+  const output = await host.query('list the installed packages', script, Object.keys(artifact.packages));
+  return exactPackages(artifact).every((spec) => taggedValues(output, 'installed').includes(spec));
 }

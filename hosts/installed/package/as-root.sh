@@ -1,4 +1,5 @@
-# Commands of root, each quoted as for a shell, as long as they pass.
+# Runs shell-quoted commands as root until one fails, and flushes the file systems if all succeed. Called by
+# `installAsRoot`. The commands follow the arguments that install.sh consumes.
 . ./install.sh
 # shellcheck disable=SC2329 # `logged` runs it.
 all_as_root() {

@@ -1,5 +1,6 @@
-# Prints the package `$1` and what is installed with it from the same source: each needs exactly the version of another one.
-# One with configuration files needs `config(NAME)` of itself.
+# Defines `rpm_siblings NAME`, which prints a package and the installed RPMs that must be upgraded with it.
+# These are linked to it, transitively and in either direction, by dependencies on their own exact version. A
+# package's dependency on its own `config(NAME)` is ignored.
 belongs_to() {
   rpm -qa --qf '[%{=NAME} %{=EVR} %{REQUIRENAME} %{REQUIREFLAGS:depflags} %{REQUIREVERSION}\n]' | awk -v name="$1" '
     NF == 5 && $4 == "=" && $5 == $2 && $3 !~ /^config\(/ { sub(/\(.*/, "", $3); one[++pairs] = $1; other[pairs] = $3 }

@@ -1,4 +1,5 @@
-# Prints what is installed and needs exactly the version of the package `$1`.
+# Defines `deb_dependents NAME`, which prints the installed Debian packages that require the exact version of
+# a package, and must therefore be upgraded with it.
 bound_to() {
   dpkg-query -W -f '${db:Status-Status} ${Package} ${Pre-Depends}, ${Depends}\n' |
     grep -F " $1 (= " | sed -n 's/^installed \([^ ]*\) .*/\1/p'

@@ -1,4 +1,6 @@
-# Ends well where dpkg-repack is there, or where a repository has it now: then it prints "offered". It changes nothing.
+# Succeeds if dpkg-repack is installed or can be installed, and prints `offered` in the second case. A
+# rollback needs that tool for packages that no repository provides. Called by `checkAvailability`, and
+# changes nothing.
 . ./fresh-lists.sh
 could_install() { apt-get install -s -o Debug::NoLocking=true dpkg-repack >&2; }
 if ! command -v dpkg-repack >/dev/null; then

@@ -14,20 +14,22 @@ import { must, unknownHost } from '../unknown.js';
 import type { PackageSettings } from '../settings.js';
 import { installFailed, installing, type Package, versionIn } from './package.js';
 
-const absent = 44;
+const absentCode = 44;
 
-/** A directory for each version, such as /opt/etcd-v3.5.35, and a link that leads to the installed one. */
+/**
+ * Creates the installer that switches a symbolic link between version directories, such as /opt/etcd-v3.5.35.
+ */
 export const linkedDirectory = (
-  machine: Machine,
+  host: Machine,
   { link }: Extract<PackageSettings, { kind: 'directory' }>,
 ): Package => ({
   async installed() {
-    const target = await targetOf(machine, link);
+    const target = await readLink(host, link);
     if (target === undefined) return undefined;
     const version = versionIn(basename(target));
     if (version !== undefined) return version;
     throw unknownHost(
-      machine.node,
+      host.node,
       `could not determine the installed version: ${link} points to ${target}, whose name does not contain a version number`,
     );
   },
@@ -38,66 +40,72 @@ export const linkedDirectory = (
       const reason = `the name of directory ${artifact.path} must contain ${version}, because rollgate reads the installed version from the target of ${link}`;
       return { kind: 'unknown', reason };
     }
-    return stateOf(machine, artifact);
+    return verifyDirectory(host, artifact);
   },
 
-  async install(version, artifact, stopped) {
-    const declared = requireDirectory(machine.node, version, artifact);
+  async install(version, artifact, ensureStopped) {
+    const declared = requireDirectory(host.node, version, artifact);
     const { path } = declared;
-    requireUnchanged(machine.node, version, declared, await stateOf(machine, declared));
-    if ((await targetOf(machine, link)) === path) return;
-    await stopped();
-    const { said } = await installing(machine, putLink, [path, newLink(link), link]);
-    if ((await targetOf(machine, link)) === path) return;
-    throw installFailed(machine, `could not point symbolic link ${link} to ${path}: ${said}`);
+    requireUnchanged(host.node, version, declared, await verifyDirectory(host, declared));
+    if ((await readLink(host, link)) === path) return;
+    await ensureStopped();
+    const { output } = await installing(host, linkScript, [path, newLink(link), link]);
+    if ((await readLink(host, link)) === path) return;
+    throw installFailed(host, `could not point symbolic link ${link} to ${path}: ${output}`);
   },
 });
 
-async function targetOf(machine: Machine, link: string): Promise<string | undefined> {
-  const script = `[ -L "$1" ] && exec readlink "$1"; [ -e "$1" ] || exit ${absent}; echo "$1 is not a symbolic link" >&2; exit 1`;
-  const answer = await machine.asLogin(script, [link]);
-  if (answer.code === absent) return undefined;
-  return must(machine, `read ${link}`, answer).stdout.toString('utf8').trim();
+async function readLink(host: Machine, link: string): Promise<string | undefined> {
+  const script = `[ -L "$1" ] && exec readlink "$1"; [ -e "$1" ] || exit ${absentCode}; echo "$1 is not a symbolic link" >&2; exit 1`;
+  const result = await host.asLogin(script, [link]);
+  if (result.code === absentCode) return undefined;
+  return must(host, `read ${link}`, result).stdout.toString('utf8').trim();
 }
 
-const list = program(import.meta.url, './list.sh');
-const putLink = program(import.meta.url, './put-link.sh');
+const listScript = program(import.meta.url, './list.sh');
+const linkScript = program(import.meta.url, './put-link.sh');
 
-async function stateOf(machine: Machine, artifact: DirectoryArtifact): Promise<ArtifactState> {
-  const actual = await digestThere(machine, artifact.path);
+async function verifyDirectory(host: Machine, artifact: DirectoryArtifact): Promise<ArtifactState> {
+  const actual = await digestThere(host, artifact.path);
   return actual === undefined ? { kind: 'absent', path: artifact.path } : compareDigest(artifact, actual);
 }
 
-/** `undefined`: there is no such directory. @throws HOST_UNKNOWN */
-export async function digestThere(machine: Machine, path: string): Promise<string | undefined> {
-  const entries = await entriesThere(machine, path);
+/**
+ * Returns the digest of a directory on the host, or undefined if it does not exist.
+ * @throws HOST_UNKNOWN
+ */
+export async function digestThere(host: Machine, path: string): Promise<string | undefined> {
+  const entries = await entriesThere(host, path);
   return entries && digestOf(entries);
 }
 
-/** What its digest is made of. `undefined`: there is no such directory. @throws HOST_UNKNOWN */
-export const entriesThere = (machine: Machine, path: string): Promise<readonly DigestedEntry[] | undefined> =>
-  entriesBy(machine, path, list, [path]);
+/**
+ * Lists a directory on the host for its digest, or returns undefined if it does not exist.
+ * @throws HOST_UNKNOWN
+ */
+export const entriesThere = (host: Machine, path: string): Promise<readonly DigestedEntry[] | undefined> =>
+  entriesBy(host, path, listScript, [path]);
 
-/** @param script prints what `list.sh` does */
+/** Runs a script that has the output format and exit codes of `list.sh`, and parses the result. */
 export async function entriesBy(
-  machine: Machine,
+  host: Machine,
   path: string,
   script: string,
   args: readonly string[],
 ): Promise<readonly DigestedEntry[] | undefined> {
-  const answer = await machine.asLogin(script, args, 600_000);
-  if (answer.code === absent) return undefined;
-  const found = entriesIn(must(machine, `read ${path}`, answer).stdout.toString('utf8'));
-  if (typeof found === 'string')
+  const result = await host.asLogin(script, args, 600_000);
+  if (result.code === absentCode) return undefined;
+  const entries = parseListing(must(host, `read ${path}`, result).stdout.toString('utf8'));
+  if (typeof entries === 'string')
     throw unknownHost(
-      machine.node,
-      `could not compute the digest of ${path} because of an unsupported entry: ${found}`,
+      host.node,
+      `could not compute the digest of ${path} because of an unsupported entry: ${entries}`,
     );
-  return found;
+  return entries;
 }
 
-/** @returns what cannot be digested, where there is such a thing */
-function entriesIn(text: string): DigestedEntry[] | string {
+/** Parses the output of `list.sh`. Returns a description instead if an entry is not supported. */
+function parseListing(text: string): DigestedEntry[] | string {
   const entries = new Map<string, DigestedEntry>();
   let link = '';
   for (const line of text.split('\n')) {

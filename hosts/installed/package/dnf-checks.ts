@@ -3,11 +3,13 @@ import { type ArtifactState, unavailable } from '../../verify-artifact.js';
 import type { Machine } from '../machine.js';
 import { architectures, exactRpms } from './dnf-commands.js';
 
+/* Preflight checks for the dnf installer. Each returns undefined if it passes. */
+
 type Blocker = ArtifactState | undefined;
 
 /** dnf 5 lacks `--disableexcludes` and `--downloaddir`, and stores version locks in another file. */
-export async function unsupportedDnf(machine: Machine): Promise<Blocker> {
-  const { stdout } = await machine.asLogin('readlink -f "$(command -v dnf)"', []);
+export async function unsupportedDnf(host: Machine): Promise<Blocker> {
+  const { stdout } = await host.asLogin('readlink -f "$(command -v dnf)"', []);
   if (!stdout.toString('utf8').trim().endsWith('/dnf5')) return undefined;
   return unavailable(
     'the host uses dnf 5, but rollgate supports only dnf 4',

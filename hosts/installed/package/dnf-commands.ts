@@ -2,18 +2,18 @@ import type { PackageArtifact } from '../../../core/index.js';
 import { asPattern, nameMatches, type RootCommand, withLegacy } from '../root-command.js';
 
 /*
- * What a run does as root where dnf installs packages, https://dnf.readthedocs.io/en/latest/command_ref.html. Loads no
- * implementation, like `access.ts`.
+ * The root commands of the dnf installer. They also appear in the sudoers rules, so like `access.ts`, this
+ * module must not load the host implementation. See https://dnf.readthedocs.io/en/latest/command_ref.html.
  */
 
-/** `postgresql17-server-17.10-1PGDG.rhel9` */
+/** Returns names with versions, such as `postgresql17-server-17.10-1PGDG.rhel9`. */
 export const exactRpms = ({ packages }: PackageArtifact): string[] =>
   Object.entries(packages)
     .map(([name, version]) => `${name}-${version}`)
     .sort();
 
-/** What is locked or kept out of updates is changed all the same, and what dnf has fetched for others stays in its cache. */
-const dnf = (command: string, ...words: readonly string[]): readonly string[] => [
+/** Builds a dnf command that ignores version locks and excludes, and preserves dnf's existing cache. */
+const dnf = (command: string, ...args: readonly string[]): readonly string[] => [
   'dnf',
   command,
   '-y',
@@ -21,50 +21,57 @@ const dnf = (command: string, ...words: readonly string[]): readonly string[] =>
   '--disableexcludes=main',
   '--setopt=install_weak_deps=False',
   '--setopt=keepcache=True',
-  ...words,
+  ...args,
 ];
 
-/** Changes nothing, and downloads nothing. */
+/** Tests an installation without changing or downloading anything. */
 export const tryRpms = (artifact: PackageArtifact): readonly string[] =>
   dnf('install', '--cacheonly', '--setopt=tsflags=test', ...exactRpms(artifact));
 
-/** Where packages lie until dnf has looked at their signatures, beside others that they need. */
-const fetched = '/var/cache/rollgate/fetched';
+/** Packages and their dependencies stay in this directory until dnf has verified their signatures. */
+const downloadDir = '/var/cache/rollgate/fetched';
 
-/** Of repositories as they are now. Without a directory dnf leaves those of `file://` where they are. */
+/**
+ * Downloads packages with current metadata. Without `--downloaddir`, dnf would skip `file://` repositories.
+ */
 export const fetchRpms = (command: 'install' | 'reinstall', artifact: PackageArtifact): readonly string[] =>
-  dnf(command, '--refresh', '--downloadonly', `--downloaddir=${fetched}`, ...exactRpms(artifact));
+  dnf(command, '--refresh', '--downloadonly', `--downloaddir=${downloadDir}`, ...exactRpms(artifact));
 
-/** Where they are kept: dnf forgets what it has fetched as soon as no repository offers it. */
+/** rollgate has its own cache, because dnf ignores a download once no repository provides the package. */
 export const keptRpms = (artifact: PackageArtifact): string =>
   `/var/cache/rollgate/${exactRpms(artifact)[0] ?? ''}`;
 
 export const architectures = '(noarch|x86_64|x86_64_v2|i686|aarch64|ppc64le|s390x|riscv64)';
 
-/** After {@link fetchRpms}. */
+/** Moves the packages that {@link fetchRpms} downloaded into rollgate's cache. */
 export function keepRpms(artifact: PackageArtifact): readonly RootCommand[] {
-  // The epoch is not in the name of a file.
-  const names = exactRpms(artifact).map((one) => one.replace(/-\d+:/, '-'));
+  // File names do not include the epoch.
+  const names = exactRpms(artifact).map((rpm) => rpm.replace(/-\d+:/, '-'));
   const move = ['-exec', 'mv', '-t', keptRpms(artifact), '{}', '+'];
   const globs = names.flatMap((name) => ['-o', '-name', `${name}.*.rpm`]).slice(1);
   return [
     ['mkdir', '-p', keptRpms(artifact)],
     withLegacy(
-      ['find', fetched, ...nameMatches(`(${names.map(asPattern).join('|')}).${architectures}.rpm`), ...move],
-      ['find', fetched, '(', ...globs, ')', ...move],
+      [
+        'find',
+        downloadDir,
+        ...nameMatches(`(${names.map(asPattern).join('|')}).${architectures}.rpm`),
+        ...move,
+      ],
+      ['find', downloadDir, '(', ...globs, ')', ...move],
     ),
   ];
 }
 
 /**
- * Makes them anew of their installed files where no repository has them any more, without those that are missing, such as manuals:
- * https://rpmrebuild.sourceforge.net
+ * Rebuilds packages that no repository provides from their installed files. Missing files, such as manual
+ * pages, are skipped. See https://rpmrebuild.sourceforge.net.
  */
 export const remakeRpms = (artifact: PackageArtifact): readonly RootCommand[] =>
   Object.keys(artifact.packages)
     .sort()
     .map((name) => [
-      // By `env` the right to it can be tried where it is not installed yet.
+      // With `env`, the sudo permission can be checked before rpmrebuild is installed.
       'env',
       'rpmrebuild',
       '--batch',
@@ -76,7 +83,9 @@ export const remakeRpms = (artifact: PackageArtifact): readonly RootCommand[] =>
 
 export const installRemaker = dnf('install', 'rpmrebuild');
 
-/** Installs those that were kept, whichever version is there, or both where an installation was cut off. */
+/**
+ * Installs the cached packages over any version, including the duplicates from an interrupted installation.
+ */
 export function restoreRpms(artifact: PackageArtifact, ...test: readonly '--test'[]): RootCommand {
   const install = [
     '-exec',

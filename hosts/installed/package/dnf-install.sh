@@ -1,4 +1,6 @@
-# `$1` the names of packages, `$2` the dnf option that disables all repositories, then what installs them.
+# Installs RPMs and moves their version locks to the new version. Called by dnf.ts.
+# Arguments, after those of install.sh: the package names, the dnf option that disables all repositories,
+# then the installation command.
 . ./install.sh
 . ./locked.sh
 # shellcheck disable=SC2329 # `logged` runs it.

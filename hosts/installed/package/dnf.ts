@@ -30,84 +30,89 @@ import {
 } from './exact-packages.js';
 import { installAsRoot, installing, type Package } from './package.js';
 
-const belongsTo = program(import.meta.url, './belongs-to.sh');
-const install = program(import.meta.url, './dnf-install.sh');
+const siblingsScript = program(import.meta.url, './belongs-to.sh');
+const installScript = program(import.meta.url, './dnf-install.sh');
 const listOffered = `${program(import.meta.url, './offered.sh')}\noffered "$@"`;
 
-/** `1:17.10-1PGDG.rhel9` → `17.10` */
-const versionOf = (exact: string): string => exact.replace(/^\d+:/, '').replace(/-[^-]*$/, '');
+/** Extracts the upstream version, such as `17.10` from `1:17.10-1PGDG.rhel9`. */
+const upstreamVersion = (exact: string): string => exact.replace(/^\d+:/, '').replace(/-[^-]*$/, '');
 
-/** Packages of RHEL, Rocky Linux and AlmaLinux, with dnf 4: https://dnf.readthedocs.io */
-export const dnf = (machine: Machine, { name }: Extract<PackageSettings, { kind: 'dnf' }>): Package => ({
+/**
+ * Creates the installer for RHEL, Rocky Linux and AlmaLinux. It stages packages in rollgate's cache with dnf
+ * 4 (https://dnf.readthedocs.io), and installs them from there with rpm.
+ */
+export const dnf = (host: Machine, { name }: Extract<PackageSettings, { kind: 'dnf' }>): Package => ({
   async installed() {
-    const [exact, ...others] = await versionsOf(machine, [name]);
-    // Both are there where an installation was cut off.
-    return exact === undefined || others.length > 0 ? undefined : versionOf(exact.slice(name.length + 1));
+    const [exact, ...others] = await listInstalled(host, [name]);
+    // An interrupted installation leaves both versions registered.
+    return exact === undefined || others.length > 0
+      ? undefined
+      : upstreamVersion(exact.slice(name.length + 1));
   },
 
   async inspect(version, artifact) {
-    const found = await look(machine, name, version, artifact);
-    return found.kind === 'to-fetch' ? found.state : found;
+    const inspection = await inspect(host, name, version, artifact);
+    return inspection.kind === 'to-fetch' ? inspection.state : inspection;
   },
 
-  fetch: (version, artifact) => fetch(machine, name, version, artifact),
+  fetch: (version, artifact) => fetch(host, name, version, artifact),
 
-  async install(version, artifact, stopped) {
-    if (artifact?.packages === undefined) throw notDeclared(machine.node, version);
-    if (await isInstalled(machine, artifact)) return;
-    await stopped();
-    // It may have been removed since.
-    if (!(await isKept(machine, artifact))) await fetch(machine, name, version, artifact);
+  async install(version, artifact, ensureStopped) {
+    if (artifact?.packages === undefined) throw notDeclared(host.node, version);
+    if (await isInstalled(host, artifact)) return;
+    await ensureStopped();
+    // The cache may have been cleared since the packages were staged.
+    if (!(await isCached(host, artifact))) await fetch(host, name, version, artifact);
     const names = Object.keys(artifact.packages).join(' ');
-    const [restore = [], [, , offline = ''] = []] = await asPermitted(machine, [
+    const [restore = [], [, , offline = ''] = []] = await asPermitted(host, [
       restoreRpms(artifact),
       ...lockCommands([name]),
     ]);
-    const words = [names, offline, ...restore];
-    const { said } = await installing(machine, install, words);
-    if (await isInstalled(machine, artifact)) return;
-    throw notInstalled(machine, exactRpms(artifact), said);
+    const args = [names, offline, ...restore];
+    const { output } = await installing(host, installScript, args);
+    if (await isInstalled(host, artifact)) return;
+    throw notInstalled(host, exactRpms(artifact), output);
   },
 });
 
-async function fetch(machine: Machine, name: string, version: string, artifact: ArtifactSpec): Promise<void> {
+async function fetch(host: Machine, name: string, version: string, artifact: ArtifactSpec): Promise<void> {
   if (artifact.packages === undefined) return;
-  const found = await look(machine, name, version, artifact);
-  if (found.kind === 'ok') return;
+  const inspection = await inspect(host, name, version, artifact);
+  if (inspection.kind === 'ok') return;
   const wanted = exactRpms(artifact);
-  if (found.kind !== 'to-fetch') {
-    const why = found.kind === 'missing' ? `${found.seen}. ${found.remedy}.` : undefined;
-    throw notFetched(machine, wanted, why ?? ('reason' in found ? found.reason : found.kind));
+  if (inspection.kind !== 'to-fetch') {
+    const reason = inspection.kind === 'missing' ? `${inspection.seen}. ${inspection.remedy}.` : undefined;
+    throw notFetched(host, wanted, reason ?? ('reason' in inspection ? inspection.reason : inspection.kind));
   }
-  const commands = [...found.commands, restoreRpms(artifact, '--test')];
-  const { code, said } = await installAsRoot(machine, commands);
-  if (code !== 0 || !(await isKept(machine, artifact))) throw notFetched(machine, wanted, said);
+  const commands = [...inspection.commands, restoreRpms(artifact, '--test')];
+  const { code, output } = await installAsRoot(host, commands);
+  if (code !== 0 || !(await isCached(host, artifact))) throw notFetched(host, wanted, output);
 }
 
-/** `commands` of root get packages to where they are kept. */
-type Found =
+/** The state of a version and, if it is not cached yet, the root commands that stage it. */
+type Inspection =
   | ArtifactState
   | { readonly kind: 'to-fetch'; readonly state: ArtifactState; readonly commands: readonly RootCommand[] };
 
-async function look(
-  machine: Machine,
+async function inspect(
+  host: Machine,
   name: string,
   version: string,
   declared: ArtifactSpec | undefined,
-): Promise<Found> {
-  const unsupported = await unsupportedDnf(machine);
+): Promise<Inspection> {
+  const unsupported = await unsupportedDnf(host);
   if (unsupported) return unsupported;
-  const artifact = declared?.packages === undefined ? await offeredThere(machine, name, version) : declared;
+  const artifact = declared?.packages === undefined ? await findPackages(host, name, version) : declared;
   if (artifact === undefined) return notOffered(name, version, 'dnf list --refresh --showduplicates');
-  const named = versionOf(artifact.packages[name] ?? '');
-  if (named !== version) return wrongVersion(name, version, named);
-  const incomplete = checkDependents(name, await together(machine, name), artifact);
+  const listedVersion = upstreamVersion(artifact.packages[name] ?? '');
+  if (listedVersion !== version) return wrongVersion(name, version, listedVersion);
+  const incomplete = checkDependents(name, await listSiblings(host, name), artifact);
   if (incomplete) return incomplete;
   if (artifact !== declared) {
-    const lacking = await missingRights(machine, [restoreRpms(artifact), tryRpms(artifact)]);
-    if (lacking.length > 0) return { kind: 'undeclared', remedy: toDeclare(version, artifact) };
+    const denied = await missingRights(host, [restoreRpms(artifact), tryRpms(artifact)]);
+    if (denied.length > 0) return { kind: 'undeclared', remedy: toDeclare(version, artifact) };
   }
-  return planStaging(machine, artifact, {
+  return planStaging(host, artifact, {
     kind: 'ok',
     sha256: sha256Hex(exactRpms(artifact).join(' ')),
     ...(artifact !== declared && { packages: artifact.packages }),
@@ -116,110 +121,109 @@ async function look(
 
 /** Runs a trial installation. If the packages are not staged yet, determines how to download or rebuild them. */
 async function planStaging(
-  machine: Machine,
+  host: Machine,
   artifact: PackageArtifact,
   ok: Extract<ArtifactState, { kind: 'ok' }>,
-): Promise<Found> {
+): Promise<Inspection> {
   const wanted = exactRpms(artifact).join(' ');
   // dnf downloads an installed package only for a reinstallation.
-  const way = (await isInstalled(machine, artifact)) ? 'reinstall' : 'install';
-  const areKept = await isKept(machine, artifact);
-  const [test = []] = await asPermitted(machine, [
-    areKept ? restoreRpms(artifact, '--test') : tryRpms(artifact),
-  ]);
-  const answer = await machine.asLogin('as_root "$@"', test, tryMs);
-  if (answer.code === 0 && areKept) return ok;
-  const said = `${answer.stdout.toString('utf8')}${answer.stderr}`.trim().slice(-1000);
-  if (/^sudo(?:-rs)?: /m.test(said))
-    return { kind: 'unknown', reason: `could not run dnf on the host: ${said}` };
-  const dependencies = undeclaredDependencies(artifact, answer.stdout.toString('utf8'));
+  const subcommand = (await isInstalled(host, artifact)) ? 'reinstall' : 'install';
+  const cached = await isCached(host, artifact);
+  const [test = []] = await asPermitted(host, [cached ? restoreRpms(artifact, '--test') : tryRpms(artifact)]);
+  const result = await host.asLogin('as_root "$@"', test, dnfTimeoutMs);
+  if (result.code === 0 && cached) return ok;
+  const output = `${result.stdout.toString('utf8')}${result.stderr}`.trim().slice(-1000);
+  if (/^sudo(?:-rs)?: /m.test(output))
+    return { kind: 'unknown', reason: `could not run dnf on the host: ${output}` };
+  const dependencies = undeclaredDependencies(artifact, result.stdout.toString('utf8'));
   if (dependencies) return dependencies;
   const isOffered =
-    // What is installed may have been dropped since the machine has heard of it.
-    (way === 'install' && (answer.code === 0 || /cache-?only/i.test(said))) ||
-    (!areKept && (await areOffered(machine, artifact)));
-  if (areKept || (!isOffered && way === 'install')) {
+    // For installed packages, query the repositories, which may have dropped them since the last refresh.
+    (subcommand === 'install' && (result.code === 0 || /cache-?only/i.test(output))) ||
+    (!cached && (await areOffered(host, artifact)));
+  if (cached || (!isOffered && subcommand === 'install')) {
     return unavailable(
-      `${wanted} cannot be installed on the host: ${said}`,
+      `${wanted} cannot be installed on the host: ${output}`,
       `Fix the reported problem, add a repository that provides these packages, or copy the RPM files to ${keptRpms(artifact)}`,
     );
   }
   const commands = isOffered
-    ? [fetchRpms(way, artifact), ...keepRpms(artifact)]
-    : await remaking(machine, artifact);
+    ? [fetchRpms(subcommand, artifact), ...keepRpms(artifact)]
+    : await planRebuild(host, artifact);
   if (commands === undefined) {
     return unavailable(
       `the host's repositories no longer provide the installed packages (${wanted}), and rpmrebuild is not available to rebuild them from the installed files`,
       `Enable EPEL on the host so that the run can install rpmrebuild. On Rocky Linux and AlmaLinux, run "dnf install epel-release". For RHEL, see https://docs.fedoraproject.org/en-US/epel/. Alternatively, copy the RPM files to ${keptRpms(artifact)}`,
     );
   }
-  const [lacking] = await missingRights(machine, commands);
-  if (!lacking) return { kind: 'to-fetch', state: { ...ok, fetch: true }, commands };
+  const [denied] = await missingRights(host, commands);
+  if (!denied) return { kind: 'to-fetch', state: { ...ok, fetch: true }, commands };
   return unavailable(
-    `${wanted} must first be ${isOffered ? 'downloaded' : 'rebuilt from the installed files'}, but ${lacking.message}`,
-    `${lacking.remedy.replace(/\.$/, '')}. Alternatively, copy the RPM files to ${keptRpms(artifact)}`,
+    `${wanted} must first be ${isOffered ? 'downloaded' : 'rebuilt from the installed files'}, but ${denied.message}`,
+    `${denied.remedy.replace(/\.$/, '')}. Alternatively, copy the RPM files to ${keptRpms(artifact)}`,
   );
 }
 
-/** What makes them anew of their installed files. `undefined`: nothing there can, and no repository has what could. */
-async function remaking(
-  machine: Machine,
+/** Returns the commands that rebuild the installed packages, or undefined if rpmrebuild is unavailable. */
+async function planRebuild(
+  host: Machine,
   artifact: PackageArtifact,
 ): Promise<readonly RootCommand[] | undefined> {
   const script = 'command -v rpmrebuild || dnf repoquery -q rpmrebuild';
-  const found = (await machine.asLogin(script, [], tryMs)).stdout.toString('utf8').trim();
-  if (found === '') return undefined;
-  return [...(found.startsWith('/') ? [] : [installRemaker]), ...remakeRpms(artifact)];
+  const tool = (await host.asLogin(script, [], dnfTimeoutMs)).stdout.toString('utf8').trim();
+  if (tool === '') return undefined;
+  return [...(tool.startsWith('/') ? [] : [installRemaker]), ...remakeRpms(artifact)];
 }
 
-/** How long dnf may take to try an installation, ms. */
-const tryMs = 120_000;
+const dnfTimeoutMs = 120_000;
 
-async function isKept(machine: Machine, artifact: PackageArtifact): Promise<boolean> {
+async function isCached(host: Machine, artifact: PackageArtifact): Promise<boolean> {
   const script =
     'place=$1; shift; for name; do find "$place" -name "$name.*.rpm" 2>/dev/null | grep -q . || exit; done';
-  const files = exactRpms(artifact).map((one) => one.replace(/-\d+:/, '-'));
-  return (await machine.asLogin(script, [keptRpms(artifact), ...files])).code === 0;
+  const files = exactRpms(artifact).map((rpm) => rpm.replace(/-\d+:/, '-'));
+  return (await host.asLogin(script, [keptRpms(artifact), ...files])).code === 0;
 }
 
-/** By repositories as they are now: what the machine has heard of them may be old. */
-async function areOffered(machine: Machine, artifact: PackageArtifact): Promise<boolean> {
+/** Queries the repositories for the packages, because the host's cached metadata may be outdated. */
+async function areOffered(host: Machine, artifact: PackageArtifact): Promise<boolean> {
   const names = Object.keys(artifact.packages);
-  const answer = await machine.asLogin(listOffered, names, tryMs);
-  const lines = answer.stdout.toString('utf8').split('\n');
-  return exactRpms(artifact).every((one) => lines.includes(one.replace(/-0:/, '-')));
+  const result = await host.asLogin(listOffered, names, dnfTimeoutMs);
+  const lines = result.stdout.toString('utf8').split('\n');
+  return exactRpms(artifact).every((rpm) => lines.includes(rpm.replace(/-0:/, '-')));
 }
 
-/** The packages of a version as the machine has or offers them. `undefined`: nobody offers it. */
-async function offeredThere(
-  machine: Machine,
+/**
+ * Finds the packages of a version that the cluster file does not declare. Returns undefined if none exist.
+ */
+async function findPackages(
+  host: Machine,
   name: string,
   version: string,
 ): Promise<PackageArtifact | undefined> {
-  const [installed = ''] = await versionsOf(machine, [name]);
-  const output = await machine.query(`list the available versions of ${name}`, listOffered, [name], 60_000);
-  // What runs counts, then the newest build.
+  const [installed = ''] = await listInstalled(host, [name]);
+  const output = await host.query(`list the available versions of ${name}`, listOffered, [name], 60_000);
+  // Prefer the installed build, and otherwise the newest build.
   const exact = [installed, ...outputLines(output)]
     .map((line) => line.slice(name.length + 1))
-    .find((each) => versionOf(each) === version);
+    .find((item) => upstreamVersion(item) === version);
   if (exact === undefined) return undefined;
-  const names = await together(machine, name);
-  return { packages: Object.fromEntries(names.map((each) => [each, exact])) };
+  const names = await listSiblings(host, name);
+  return { packages: Object.fromEntries(names.map((item) => [item, exact])) };
 }
 
-async function together(machine: Machine, name: string): Promise<string[]> {
+async function listSiblings(host: Machine, name: string): Promise<string[]> {
   const action = `list the packages that must match the version of ${name}`;
-  return (await machine.query(action, `${belongsTo}\nbelongs_to "$1"`, [name])).trim().split('\n');
+  return (await host.query(action, `${siblingsScript}\nbelongs_to "$1"`, [name])).trim().split('\n');
 }
 
-/** `NAME=VERSION` of what is installed of these, each once. */
-async function versionsOf(machine: Machine, names: readonly string[]): Promise<string[]> {
+/** Returns the distinct `NAME=VERSION` pairs of the given packages that are installed. */
+async function listInstalled(host: Machine, names: readonly string[]): Promise<string[]> {
   const script = `rpm -qa --qf '%{NAME}=%{EVR}\\n' "$@" | sed 's/=0:/=/' | sort -u`;
-  return outputLines(await machine.query('list the installed packages', script, names));
+  return outputLines(await host.query('list the installed packages', script, names));
 }
 
-async function isInstalled(machine: Machine, { packages }: PackageArtifact): Promise<boolean> {
-  const found = await versionsOf(machine, Object.keys(packages));
+async function isInstalled(host: Machine, { packages }: PackageArtifact): Promise<boolean> {
+  const installed = await listInstalled(host, Object.keys(packages));
   const wanted = Object.entries(packages).map(([name, version]) => `${name}=${version.replace(/^0:/, '')}`);
-  return found.length === wanted.length && wanted.every((one) => found.includes(one));
+  return installed.length === wanted.length && wanted.every((rpm) => installed.includes(rpm));
 }

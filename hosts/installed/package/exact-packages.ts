@@ -3,9 +3,9 @@ import { type ArtifactState, unavailable } from '../../verify-artifact.js';
 import type { Machine } from '../machine.js';
 import { installFailed, stagingFailed } from './package.js';
 
-/* What installers of packages with exact versions say alike, whatever they are called. */
+/* Checks and error messages that the apt and dnf installers share. */
 
-/** What to write where a run may not install what the machine offers; has no full stop. */
+/** Returns the remedy, without a final period, for a version that is available but not permitted by sudo. */
 export function toDeclare(version: string, { packages }: PackageArtifact): string {
   const entries = Object.entries(packages).map(([name, exact]) => `${name}: '${exact}'`);
   return `Add '${version}': { packages: { ${entries.join(', ')} } } to artifacts in the cluster file, and install the updated sudoers rules from "rollgate host-access"`;
@@ -18,14 +18,11 @@ export const notDeclared = (node: string, version: string): RollgateError =>
     `List the packages for ${version} under artifacts in the cluster file, then run the plan again.`,
   );
 
-export const notFetched = (machine: Machine, wanted: readonly string[], said: string): RollgateError =>
-  stagingFailed(machine, `could not stage ${wanted.join(' ')} on the host. Last output:\n${said}`);
+export const notFetched = (host: Machine, wanted: readonly string[], output: string): RollgateError =>
+  stagingFailed(host, `could not stage ${wanted.join(' ')} on the host. Last output:\n${output}`);
 
-export const notInstalled = (machine: Machine, wanted: readonly string[], output: string): RollgateError =>
-  installFailed(
-    machine,
-    `${machine.package.kind} failed to install ${wanted.join(' ')}. Last output:\n${output}`,
-  );
+export const notInstalled = (host: Machine, wanted: readonly string[], output: string): RollgateError =>
+  installFailed(host, `${host.package.kind} failed to install ${wanted.join(' ')}. Last output:\n${output}`);
 
 export const notOffered = (name: string, version: string, listCommand: string): ArtifactState =>
   unavailable(

@@ -2,64 +2,66 @@ import { basename, dirname } from 'node:path';
 import { asPattern, nameMatches, type RootCommand, withLegacy } from '../root-command.js';
 
 /*
- * What a run does as root where a program was copied to its place by hand. Loads no implementation, like `access.ts`. `find` names
- * what is beside it, so that each command can be permitted word by word.
+ * The root commands of the installer for standalone binaries. Like `access.ts`, this module must not load the
+ * host implementation. The commands select files with `find`, so that sudoers rules can match them literally.
  */
 
+/** Equivalent to `[a-z]*`, whose brackets and wildcard a {@link RootCommand} cannot contain. */
 const letters = '(a|b|c|d|e|f|g|h|i|j|k|l|m|n|o|p|q|r|s|t|u|v|w|x|y|z){0,}';
 
-/** Programs of one release lie side by side and begin alike: `etcd`, `etcdctl`, `etcdutl`. */
-export function programsIn(directory: string, program: string, actions: readonly string[] = []): RootCommand {
+/** Finds the binaries of a release by their common prefix, such as `etcd`, `etcdctl` and `etcdutl`. */
+export function programsIn(directory: string, binary: string, actions: readonly string[] = []): RootCommand {
   const find = ['find', '-L', directory, '-maxdepth', '1', '-type', 'f'];
-  const name = basename(program);
+  const name = basename(binary);
   return withLegacy(
     [...find, ...nameMatches(`${asPattern(name)}${letters}`), ...actions],
     [...find, '-regex', `.*/${name.replace(/[.+*?$]/g, '[$&]')}[a-z]*`, ...actions],
   );
 }
 
-/** Those that are there are replaced by those of a release, each at once: one that runs cannot be written to. */
-export function putPrograms(program: string, release: string): RootCommand {
-  const old = `${dirname(program)}/{}`;
-  const made = `${old}.rollgate-new`;
-  const each = [
+/** Replaces each installed binary by an atomic rename, because a running binary cannot be overwritten. */
+export function putPrograms(binary: string, release: string): RootCommand {
+  const old = `${dirname(binary)}/{}`;
+  const temporary = `${old}.rollgate-new`;
+  const steps = [
     ['test', '-f', old],
-    ['cp', '{}', made],
-    ['cp', '--attributes-only', '--preserve=mode,ownership', old, made],
-    ['mv', '-fT', made, old],
+    ['cp', '{}', temporary],
+    ['cp', '--attributes-only', '--preserve=mode,ownership', old, temporary],
+    ['mv', '-fT', temporary, old],
   ];
   return programsIn(
     release,
-    program,
-    each.flatMap((words) => ['-execdir', ...words, ';']),
+    binary,
+    steps.flatMap((step) => ['-execdir', ...step, ';']),
   );
 }
 
-/** They become the directory of their version, for the way back. */
-export function keepPrograms(program: string, release: string): readonly RootCommand[] {
-  const made = `${release}.rollgate-new`;
+/** Saves the installed binaries in the directory `release` for a rollback. */
+export function keepPrograms(binary: string, release: string): readonly RootCommand[] {
+  const temporary = `${release}.rollgate-new`;
   return [
-    ['mkdir', '-p', made],
-    programsIn(dirname(program), program, ['-exec', 'cp', '-p', '-t', made, '{}', '+']),
-    ['mv', '-T', made, release],
+    ['mkdir', '-p', temporary],
+    programsIn(dirname(binary), binary, ['-exec', 'cp', '-p', '-t', temporary, '{}', '+']),
+    ['mv', '-T', temporary, release],
   ];
 }
 
-/** A release as its makers have it becomes the directory of its version. */
-export function getRelease(from: string, version: string, release: string): readonly RootCommand[] {
-  const made = `${release}.rollgate-new`;
-  const archive = `${made}.tar.gz`;
+/** Downloads an upstream archive and unpacks it as the directory `release`. */
+export function getRelease(urlTemplate: string, version: string, release: string): readonly RootCommand[] {
+  const temporary = `${release}.rollgate-new`;
+  const archive = `${temporary}.tar.gz`;
   return [
-    ['mkdir', '-p', made],
-    ['curl', '-fsSL', '-o', archive, addressOf(from, version)],
-    ['tar', '-xzf', archive, '--strip-components=1', '--no-same-owner', '-C', made],
+    ['mkdir', '-p', temporary],
+    ['curl', '-fsSL', '-o', archive, addressOf(urlTemplate, version)],
+    ['tar', '-xzf', archive, '--strip-components=1', '--no-same-owner', '-C', temporary],
     ['rm', '-f', archive],
-    ['mv', '-T', made, release],
+    ['mv', '-T', temporary, release],
   ];
 }
 
-export const addressOf = (from: string, version: string): string => from.replaceAll('{version}', version);
+export const addressOf = (urlTemplate: string, version: string): string =>
+  urlTemplate.replaceAll('{version}', version);
 
-/** Where a version is kept if nobody says otherwise. */
-export const usualPlace = (program: string, version: string): string =>
-  `/var/cache/rollgate/${basename(program)}-${version}`;
+/** Returns the directory of a version for which the cluster file specifies no path. */
+export const usualPlace = (binary: string, version: string): string =>
+  `/var/cache/rollgate/${basename(binary)}-${version}`;

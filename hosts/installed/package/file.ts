@@ -16,72 +16,78 @@ import { entriesBy, entriesThere } from './directory.js';
 import { addressOf, getRelease, keepPrograms, programsIn, putPrograms, usualPlace } from './file-commands.js';
 import { installAsRoot, installFailed, type Package, stagingFailed, versionIn } from './package.js';
 
-const list = program(import.meta.url, './list-programs.sh');
-const tryRelease = program(import.meta.url, './try-release.sh');
-const findPlace = program(import.meta.url, './place-now.sh');
+const listScript = program(import.meta.url, './list-programs.sh');
+const downloadScript = program(import.meta.url, './try-release.sh');
+const locateScript = program(import.meta.url, './place-now.sh');
 
-/** A program that was copied to its place by hand, such as /usr/local/bin/etcd, with those of its release beside it. */
+/**
+ * Creates the installer for a standalone binary, such as /usr/local/bin/etcd, and its companion tools. Each
+ * version is staged in a release directory and copied from there. A missing release directory is filled from
+ * the installed binaries if they have that version, and otherwise from the URL in `from`.
+ */
 export const programFile = (
-  machine: Machine,
+  host: Machine,
   { path, from }: Extract<PackageSettings, { kind: 'file' }>,
 ): Package => {
-  const installed = () => versionSaidBy(machine, path);
+  const installed = () => readVersion(host, path);
   const name = basename(path);
 
   const inspect: Package['inspect'] = async (version, artifact) => {
     const isInstalled = (await installed()) === version;
     const declared = artifact?.path === undefined ? undefined : artifact;
     const release = declared ?? { path: usualPlace(path, version) };
-    const ok = (entries: readonly DigestedEntry[], more: { readonly fetch?: true } = {}) => {
+    const verified = (entries: readonly DigestedEntry[], flags: { readonly fetch?: true } = {}) => {
       const state = compareDigest(release, digestOf(entries));
-      return state.kind === 'ok' ? { ...state, ...more, ...(!declared && { path: release.path }) } : state;
+      return state.kind === 'ok' ? { ...state, ...flags, ...(!declared && { path: release.path }) } : state;
     };
-    const entries = await entriesThere(machine, release.path);
+    const entries = await entriesThere(host, release.path);
     if (entries) {
-      const said = await versionSaidBy(machine, join(release.path, name));
-      if (said === version) return ok(entries);
-      const seen =
-        said === undefined ? `contains no ${name} binary` : `contains ${name} ${said} instead of ${version}`;
-      return { kind: 'unknown', reason: `${release.path} ${seen}` };
+      const reported = await readVersion(host, join(release.path, name));
+      if (reported === version) return verified(entries);
+      const problem =
+        reported === undefined
+          ? `contains no ${name} binary`
+          : `contains ${name} ${reported} instead of ${version}`;
+      return { kind: 'unknown', reason: `${release.path} ${problem}` };
     }
-    const lacksRights = async (
-      seen: string,
+    const checkSudo = async (
+      problem: string,
       commands: readonly RootCommand[],
     ): Promise<ArtifactState | undefined> => {
-      const [lacking] = await missingRights(machine, commands);
-      if (!lacking) return undefined;
+      const [denied] = await missingRights(host, commands);
+      if (!denied) return undefined;
       return {
         kind: 'missing',
-        seen: `${seen}, but ${lacking.message}`,
+        seen: `${problem}, but ${denied.message}`,
         remedy: declared
-          ? lacking.remedy.replace(/\.$/, '')
+          ? denied.remedy.replace(/\.$/, '')
           : `Add '${version}': { path: ${release.path} } to artifacts in the cluster file, and install the updated sudoers rules from "rollgate host-access"`,
       };
     };
     if (!isInstalled && from !== undefined) {
-      const address = addressOf(from, version);
-      const tried = await machine.asLogin(tryRelease, [address, basename(release.path)], releaseMs);
-      if (tried.code !== 0) {
+      const url = addressOf(from, version);
+      const download = await host.asLogin(downloadScript, [url, basename(release.path)], downloadTimeoutMs);
+      if (download.code !== 0) {
         return unavailable(
-          `${release.path} does not exist, and ${address} could not be downloaded: ${tried.stderr.trim()}`,
+          `${release.path} does not exist, and ${url} could not be downloaded: ${download.stderr.trim()}`,
           `Unpack release ${version} into ${release.path} on the host, or set host.package.from to another URL, such as an internal mirror`,
         );
       }
-      const place = tried.stdout.toString('utf8').trim();
-      const found = await versionSaidBy(machine, join(place, name));
-      if (found !== version) {
-        // The next look is at what is there then.
-        await machine.asLogin('rm -rf "$1"', [place]);
+      const downloadDir = download.stdout.toString('utf8').trim();
+      const reported = await readVersion(host, join(downloadDir, name));
+      if (reported !== version) {
+        // Discard the download, so that the next check sees a corrected archive.
+        await host.asLogin('rm -rf "$1"', [downloadDir]);
         return unavailable(
-          `archive ${address} contains ${found === undefined ? `no ${name} binary` : `${name} ${found} instead of ${version}`}`,
+          `archive ${url} contains ${reported === undefined ? `no ${name} binary` : `${name} ${reported} instead of ${version}`}`,
           "Replace the archive on the download server, or correct the node's host.package.from setting",
         );
       }
-      const lacking = await lacksRights(
+      const denied = await checkSudo(
         `the release must be downloaded to ${release.path}`,
         getRelease(from, version, release.path),
       );
-      return lacking ?? ok((await entriesThere(machine, place)) ?? [], { fetch: true });
+      return denied ?? verified((await entriesThere(host, downloadDir)) ?? [], { fetch: true });
     }
     if (!isInstalled) {
       if (declared) return { kind: 'absent', path: release.path };
@@ -89,11 +95,11 @@ export const programFile = (
       const remedy = `Unpack release ${version} on the host, and add ${entry} to artifacts in the cluster file`;
       return { kind: 'undeclared', remedy };
     }
-    const lacking = await lacksRights(
+    const denied = await checkSudo(
       `the installed binaries must be saved to ${release.path} for a possible rollback`,
       keepPrograms(path, release.path),
     );
-    return lacking ?? ok(await programsThere(machine, path), { fetch: true });
+    return denied ?? verified(await programsThere(host, path), { fetch: true });
   };
 
   const fetch: NonNullable<Package['fetch']> = async (version, artifact) => {
@@ -103,9 +109,9 @@ export const programFile = (
       from === undefined || (await installed()) === version
         ? keepPrograms(path, artifact.path)
         : getRelease(from, version, artifact.path);
-    const { said } = await installAsRoot(machine, commands);
-    if (await entriesThere(machine, artifact.path)) return;
-    throw stagingFailed(machine, `could not stage the ${version} binaries in ${artifact.path}: ${said}`);
+    const { output } = await installAsRoot(host, commands);
+    if (await entriesThere(host, artifact.path)) return;
+    throw stagingFailed(host, `could not stage the ${version} binaries in ${artifact.path}: ${output}`);
   };
 
   return {
@@ -113,45 +119,49 @@ export const programFile = (
     inspect,
     fetch,
 
-    async install(version, artifact, stopped) {
-      const declared = requireDirectory(machine.node, version, artifact);
-      // It may have been removed since.
+    async install(version, artifact, ensureStopped) {
+      const declared = requireDirectory(host.node, version, artifact);
+      // The release directory may have been removed since it was staged.
       if ((await installed()) !== version) await fetch(version, declared);
-      requireUnchanged(machine.node, version, declared, await inspect(version, declared));
-      const release = await programsThere(machine, join(declared.path, name));
-      const isThere = async (): Promise<boolean> => {
+      requireUnchanged(host.node, version, declared, await inspect(version, declared));
+      const release = await programsThere(host, join(declared.path, name));
+      const matchesRelease = async (): Promise<boolean> => {
         if ((await installed()) !== version) return false;
-        const found = await programsThere(machine, path);
-        return found.every((one) => release.every((r) => r.path !== one.path || r.content === one.content));
+        const binaries = await programsThere(host, path);
+        return binaries.every((file) =>
+          release.every((r) => r.path !== file.path || r.content === file.content),
+        );
       };
-      if (await isThere()) return;
-      await stopped();
-      const { said } = await installAsRoot(machine, [putPrograms(path, declared.path)]);
-      if (await isThere()) return;
+      if (await matchesRelease()) return;
+      await ensureStopped();
+      const { output } = await installAsRoot(host, [putPrograms(path, declared.path)]);
+      if (await matchesRelease()) return;
       throw installFailed(
-        machine,
-        `could not install ${name} from ${declared.path} into ${dirname(path)}: ${said}`,
+        host,
+        `could not install ${name} from ${declared.path} into ${dirname(path)}: ${output}`,
       );
     },
   };
 };
 
-/** How long a release may take from its makers to a machine, ms. */
-const releaseMs = 600_000;
+const downloadTimeoutMs = 600_000;
 
-/** Its name tells nothing. `undefined`: there is no such program. */
-async function versionSaidBy(machine: Machine, path: string): Promise<string | undefined> {
+/** Runs a binary with `--version`. Returns undefined if the binary does not exist or prints no version. */
+async function readVersion(host: Machine, path: string): Promise<string | undefined> {
   const script = '[ ! -f "$1" ] || exec timeout 10 "$1" --version';
-  return versionIn(await machine.query(`run ${path} --version`, script, [path]));
+  return versionIn(await host.query(`run ${path} --version`, script, [path]));
 }
 
-/** With those of its release that lie beside it. */
-export const programsThere = async (machine: Machine, path: string): Promise<readonly DigestedEntry[]> =>
-  (await entriesBy(machine, dirname(path), list, [dirname(path), ...programsIn('.', path)])) ?? [];
+/** Lists the binary at `path` and its companion tools, with their digests. */
+export const programsThere = async (host: Machine, path: string): Promise<readonly DigestedEntry[]> =>
+  (await entriesBy(host, dirname(path), listScript, [dirname(path), ...programsIn('.', path)])) ?? [];
 
-/** Where the programs of a release are: what runs has no directory of its own before a run has kept it. */
-export async function placeNow(machine: Machine, release: string): Promise<string> {
-  if (machine.package.kind !== 'file') return release;
-  const { stdout } = await machine.asLogin(findPlace, [release]);
-  return stdout.toString('utf8').trim() || dirname(machine.package.path);
+/**
+ * Returns the directory that currently holds the binaries of a release. Until a run stages the release, that
+ * is either the preflight download or the directory of the installed binary.
+ */
+export async function placeNow(host: Machine, release: string): Promise<string> {
+  if (host.package.kind !== 'file') return release;
+  const { stdout } = await host.asLogin(locateScript, [release]);
+  return stdout.toString('utf8').trim() || dirname(host.package.path);
 }

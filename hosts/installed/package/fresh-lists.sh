@@ -1,5 +1,5 @@
-# `fresh_lists`: from here on apt knows what its repositories have now, in lists of our own, which go with this script. Those of the
-# machine stay as they are.
+# Defines `fresh_lists`, which downloads current package lists to a temporary directory and makes apt use
+# them for the rest of the script. The host's own lists are not changed, so root is not required.
 fresh_lists() {
   own=$(mktemp -d) || return
   trap 'rm -rf "$own"' EXIT

@@ -1,4 +1,4 @@
-# Prints those of the installed packages, NAME=VERSION, that no repository has now.
+# Prints the NAME=VERSION arguments that no apt repository currently provides. Called by `checkAvailability`.
 . ./keep.sh
 . ./fresh-lists.sh
 fresh_lists || exit

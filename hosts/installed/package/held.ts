@@ -5,29 +5,30 @@ import { program } from '../../../shell/load-script.js';
 import type { Machine } from '../machine.js';
 import { missingRights } from '../rights.js';
 
-const lockedOnes = program(import.meta.url, './locked.sh');
+const versionLockScript = program(import.meta.url, './locked.sh');
 
 /**
- * apt lifts the hold of a package that it installs, and dnf locks a version, which is another one then; whoever may not hold it
- * again would leave it to the next upgrade of all.
+ * Checks that the SSH user can pin packages again after an upgrade. apt releases the hold on a package that
+ * it installs, and a dnf lock names the old version. Without a new pin, the next system upgrade could change
+ * the server.
  */
 export async function heldObstacles(
-  machine: Machine,
+  host: Machine,
   artifacts: Readonly<Record<string, ArtifactSpec>>,
 ): Promise<Obstacle[]> {
-  const { package: installer } = machine;
+  const { package: installer } = host;
   const names = 'name' in installer ? packageNames(artifacts) : [];
   if (names.length === 0) return [];
-  const [script, how] =
+  const [script, listCommand] =
     installer.kind === 'dnf'
-      ? [`${lockedOnes}\nlocked "$@"`, 'dnf versionlock list']
+      ? [`${versionLockScript}\nlocked "$@"`, 'dnf versionlock list']
       : ['apt-mark showhold', 'apt-mark showhold'];
-  const all = outputLines(await machine.query('list the held packages', script, names));
-  const held = names.filter((name) => all.includes(name));
-  const missing = held.length === 0 ? [] : await missingRights(machine, holdCommands(installer, held));
+  const pinned = outputLines(await host.query('list the held packages', script, names));
+  const held = names.filter((name) => pinned.includes(name));
+  const missing = held.length === 0 ? [] : await missingRights(host, holdCommands(installer, held));
   return missing.map((o) => ({
     ...o,
-    message: `the package hold on ${held.join(', ')} (see "${how}") would be lost in the upgrade, because ${o.message}`,
+    message: `the package hold on ${held.join(', ')} (see "${listCommand}") would be lost in the upgrade, because ${o.message}`,
     acceptAs: 'hold-lost',
   }));
 }

@@ -1,12 +1,15 @@
-# Changes what is installed: `logged COMMAND`, as which the script ends. It goes on over there when the connection is lost; the next
-# one waits until it has ended, for up to `$1` seconds, so that two never work at once. Then follows what `as-owner-claims.sh` needs.
+# The prelude of every script that `runInstaller` runs. An installation continues if the connection is lost,
+# so a lock makes the next one wait for it. Consumes four arguments: the lock timeout in seconds, and three
+# for the fencing token check.
+# The including script ends with `run_logged COMMAND...`, which prints the last 20 lines of output (`$log`)
+# and exits with 0 or 1.
 trap '' HUP
-# Whoever may read a file may lock it.
+# Keep the lock file private, because any user who can read it could lock it.
 lock=$HOME/.rollgate-lock; (umask 077; : >>"$lock") || exit 1
 exec 4<"$lock" && flock -w "$1" 4 || { echo 'timed out waiting for an earlier installation to finish' >&2; exit 1; }
 shift
 . ../as-owner-claims.sh
-# Into a file: a pipe that nobody reads any more would end it in the middle.
+# Write to a file, because a broken pipe would terminate the installation midway.
 log=$(mktemp) || exit 1
 logged() {
   if ("$@") >"$log" 2>&1 4<&-; then code=0; else code=1; fi

@@ -1,5 +1,6 @@
-# What runs today is kept for a way back: as its repository has it, and made of the installed files where none has it any more. The
-# directories belong to root.
+# Functions that cache the installed Debian packages for a rollback, in directories that root owns. A package
+# is downloaded if a repository provides it, and is otherwise rebuilt from its installed files. The including
+# script sets `$repack_installer` to the command that installs dpkg-repack.
 kept=/var/cache/rollgate
 is_kept() {
   for deb in "$kept/$1"/*.deb; do dpkg-deb -c "$deb" >/dev/null 2>&1 && return; done
@@ -8,7 +9,7 @@ is_kept() {
 # shellcheck disable=SC2086,SC2154 # The caller sets this command. Its words have no spaces.
 install_repack() { as_root $repack_installer; }
 is_offered() { apt-cache madison "$1" | cut -d '|' -f 2 | tr -d ' ' | grep -qxF "$2"; }
-# `$1` something where packages that a repository has are kept as well, then the names of packages that are to change.
+# `cache_packages ALL NAME...` skips packages that a repository still provides, unless ALL is non-empty.
 keep() {
   all=$1; shift
   for name; do

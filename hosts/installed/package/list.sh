@@ -1,4 +1,8 @@
-# Everything in the directory `$1`, for its digest. A name with a line break is no entry that `entriesIn` knows. 44: it is not there.
+# Lists the tree `$1`, so that directory.ts can compute its digest. Exits with 44 if the directory does not
+# exist.
+# Each line is `KIND [SHA256] PATH`. A link has three lines: `link`, `target` and `outside`. The last has the
+# hash of a target outside the tree, or `other` if that target is not a regular file. Names with line breaks
+# are not supported.
 cd "$1" 2>/dev/null || exit 44
 find . -type d | sed 's/^/directory  /'
 find . -type f -exec sha256sum {} + | sed 's/^/file /' || exit

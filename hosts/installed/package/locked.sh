@@ -1,4 +1,5 @@
-# Prints which of these packages dnf keeps on one version: https://dnf-plugins-core.readthedocs.io/en/latest/versionlock.html
+# Defines `locked NAME...`, which prints the packages that have a dnf version lock. See
+# https://dnf-plugins-core.readthedocs.io/en/latest/versionlock.html.
 locked() {
   list=$(sed -n 's/^locklist *= *//p' /etc/dnf/plugins/versionlock.conf 2>/dev/null)
   for name; do ! sed -n 's/-[0-9]*:.*//p' "${list:-/dev/null}" | grep -qxF "$name" || echo "$name"; done

@@ -1,5 +1,5 @@
-# Prints what repositories have of these packages, as NAME-VERSION, the newest first. Those that have had one are asked themselves; what
-# the machine has heard counts where they do not answer.
+# Defines `offered NAME...`, which prints the available RPMs as NAME-VERSION, newest first. Only repositories
+# that are known to provide the packages are refreshed. If they are unreachable, cached metadata is used.
 offered() {
   from=$(query '%{repoid}' --cacheonly "$@" | sed '/^$/d' | sort -u | paste -sd , -)
   [ -n "$from" ] || from=$(query '%{from_repo}' --cacheonly --installed "$@" | sed '/^$/d;q')

@@ -6,47 +6,59 @@ import type { Machine } from '../machine.js';
 import { asPermitted, inShell } from '../rights.js';
 import type { RootCommand } from '../root-command.js';
 
-/** What installs the versions of a node. */
+/** Installs versions on an installed host. Each `host.package.kind` has one implementation. */
 export interface Package {
+  /** Returns the installed version, or undefined if there is none. */
   installed(): Promise<string | undefined>;
-  /** Whether the version can be installed with what lies there. Changes nothing. */
+  /** Checks whether a version can be installed, without changing the installed software. */
   inspect(version: string, artifact: ArtifactSpec | undefined): Promise<ArtifactState>;
-  /** Get there what installing the version needs, and keep what runs. Absent: all of it lies there already. @throws HOST_INSTALL_FAILED */
+  /**
+   * Stages the files of a version on the host. Installers that need no staging omit this method.
+   * @throws HOST_INSTALL_FAILED
+   */
   fetch?(version: string, artifact: ArtifactSpec): Promise<void>;
   /**
-   * @param stopped throws where the node runs; asked only when something has to be changed, because a package may have started
-   *   what it has just installed
+   * Installs a version unless it is already installed.
+   * @param ensureStopped Throws if the server is running. Call it only if a change is needed, because a
+   * package that an earlier attempt installed may have started the server.
    * @throws ARTIFACT_ABSENT, ARTIFACT_MISMATCH, HOST_INSTALL_FAILED, HOST_UNKNOWN
    */
-  install(version: string, artifact: ArtifactSpec | undefined, stopped: () => Promise<void>): Promise<void>;
+  install(
+    version: string,
+    artifact: ArtifactSpec | undefined,
+    ensureStopped: () => Promise<void>,
+  ): Promise<void>;
 }
 
-/** `1:17.10-1.pgdg12+1` → `17.10`, `etcd-v3.5.35-linux-amd64` → `3.5.35`; `undefined`: there is none in it */
+/**
+ * Returns the first dotted version number, if any, such as `17.10` in `1:17.10-1.pgdg12+1` or `3.5.35` in
+ * `etcd-v3.5.35-linux-amd64`.
+ */
 export const versionIn = (text: string): string | undefined =>
   /(?:^|[^\d.])(\d+(?:\.\d+){1,3})(?![\d.]*\d)/.exec(text.trim().replace(/^\d+:/, ''))?.[1];
 
-const installMs = 30 * 60_000;
+const timeoutMs = 30 * 60_000;
 
-/** @param script begins with `install.sh` @returns its exit code, 0 or 1, and its last words */
+/** Runs a script that includes `install.sh`, and returns its exit code (0 or 1) and the end of its output. */
 export async function installing(
-  machine: Machine,
+  host: Machine,
   script: string,
   args: readonly string[],
-): Promise<{ readonly code: number; readonly said: string }> {
-  const words = [String(installMs / 1000), ...loginClaims(machine), ...args];
-  const answer = requireLatest(machine, await machine.asLogin(script, words, installMs));
-  const said = `${answer.stdout.toString('utf8')}${answer.stderr}`.trim().slice(-2000);
-  return { code: answer.code, said };
+): Promise<{ readonly code: number; readonly output: string }> {
+  const allArgs = [String(timeoutMs / 1000), ...loginClaims(host), ...args];
+  const result = requireLatest(host, await host.asLogin(script, allArgs, timeoutMs));
+  const output = `${result.stdout.toString('utf8')}${result.stderr}`.trim().slice(-2000);
+  return { code: result.code, output };
 }
 
-const asRoot = program(import.meta.url, './as-root.sh');
+const asRootScript = program(import.meta.url, './as-root.sh');
 
 /** Runs the commands as one installation, until the first one fails. */
 export const installAsRoot = async (
-  machine: Machine,
+  host: Machine,
   commands: readonly RootCommand[],
 ): ReturnType<typeof installing> =>
-  installing(machine, asRoot, (await asPermitted(machine, commands)).map(inShell));
+  installing(host, asRootScript, (await asPermitted(host, commands)).map(inShell));
 
 export const installFailed = (
   { node }: Machine,
@@ -54,9 +66,9 @@ export const installFailed = (
   remedy = 'Fix the problem on the host and retry, or roll back.',
 ): RollgateError => new RollgateError('HOST_INSTALL_FAILED', `node ${node}: ${message}`, remedy);
 
-export const stagingFailed = (machine: Machine, message: string): RollgateError =>
+export const stagingFailed = (host: Machine, message: string): RollgateError =>
   installFailed(
-    machine,
+    host,
     message,
     'The installed version has not changed. Fix the problem on the host and retry.',
   );

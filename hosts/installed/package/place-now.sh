@@ -1,2 +1,3 @@
-# Where the release of the directory `$1` is: there, or where `try-release.sh` has it; nothing where it is at neither.
+# Prints the release directory `$1` if it exists, or else the copy that try-release.sh downloaded. Prints
+# nothing if neither exists. Called by file.ts.
 for place in "$1" "$HOME/.cache/rollgate/${1##*/}"; do [ ! -e "$place" ] || { echo "$place"; break; }; done

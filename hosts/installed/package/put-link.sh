@@ -1,4 +1,5 @@
-# `$1` where it leads, `$2` what it is made as, `$3` the link.
+# Atomically points a symbolic link to another version. Called by directory.ts.
+# Arguments, after those of install.sh: the target directory, the temporary link and the link to replace.
 . ./install.sh
 # shellcheck disable=SC2329 # `logged` runs it.
 put_link() { as_root ln -sfn "$1" "$2" && as_root mv -fT "$2" "$3" && sync; }

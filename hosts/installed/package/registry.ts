@@ -6,18 +6,19 @@ import { dnf } from './dnf.js';
 import { programFile } from './file.js';
 import type { Package } from './package.js';
 
-export function installerOf(machine: Machine): Package {
-  const settings = machine.package;
+/** Returns the installer that the node's `host.package` setting selects. */
+export function installerOf(host: Machine): Package {
+  const settings = host.package;
   switch (settings.kind) {
     case 'apt':
-      return apt(machine, settings);
+      return apt(host, settings);
     case 'dnf':
-      return dnf(machine, settings);
+      return dnf(host, settings);
     case 'directory':
-      return linkedDirectory(machine, settings);
+      return linkedDirectory(host, settings);
     case 'file':
-      return programFile(machine, settings);
+      return programFile(host, settings);
     case 'command':
-      return ownCommands(machine, settings);
+      return ownCommands(host, settings);
   }
 }

@@ -1,4 +1,5 @@
-# Gets a release for whoever looks at it before a run: `$1` its address, `$2` the name of its directory. Prints where it is.
+# Downloads and unpacks a release into the SSH user's cache, so that file.ts can verify it during planning
+# without root. Arguments: the URL and the directory name. Prints the resulting path.
 release=$HOME/.cache/rollgate/$2
 if [ ! -e "$release" ]; then
   mkdir -p "${release%/*}" && made=$(mktemp -d "$release.XXXXXX") && mkdir "$made/release" || exit 1

@@ -1,3 +1,5 @@
-# `$1` the journal, `$2` what is written when the node starts. A line that was cut off tells nothing.
+# Prints the facts from which run.ts decides whether rollgate stopped the server: the last complete start or
+# stop entry of the journal `$1`, and the modification time of the file `$2`, which the server writes at
+# startup.
 echo "last $(grep -aE '^\{.*"action":"(stop|start)".*"clock":[0-9]+\}$' "$1" 2>/dev/null | tail -n 1)"
 echo "started $(stat -c %Y "$2" 2>/dev/null)"

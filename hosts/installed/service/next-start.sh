@@ -1,5 +1,6 @@
-# What the unit `$1` gives its program, with a zero byte after each word: as systemctl shows it, then of each file of its
-# environment the path, when it was changed (empty: that is not seen), its text, and whether that could be read.
+# Prints the start configuration of the systemd unit `$1` as NUL-terminated fields, for next-start.ts. The
+# first field is the output of `systemctl show`. Four fields follow for each environment file: its path, its
+# modification time (empty if unknown), its content, and `yes` or `no` for whether it was readable.
 shown=$(systemctl show -p ExecStart -p Environment -p EnvironmentFiles -p UnitFileState "$1") || exit
 printf '%s\0' "$shown"
 printf '%s\n' "$shown" | sed -n 's/^EnvironmentFiles=\(.*\) (ignore_errors=.*)$/\1/p' | while IFS= read -r pattern; do

@@ -2,28 +2,35 @@ import type { NextStart } from '../../../core/index.js';
 import { program } from '../../../shell/load-script.js';
 import type { Machine } from '../machine.js';
 
-const look = program(import.meta.url, './next-start.sh');
+const readUnitScript = program(import.meta.url, './next-start.sh');
 
-/** What systemd gives the program of a node at its next start, which its process may not have yet; `undefined`: others start it. */
-export async function nextStart(machine: Machine): Promise<NextStart | undefined> {
-  if (machine.service.kind !== 'systemd') return undefined;
-  const said = await machine.query('read the systemd unit configuration', look, [machine.service.unit]);
-  const [shown = '', ...words] = said.split('\0');
-  const env = shownVariables(/^Environment=(.*)$/m.exec(shown)?.[1] ?? '');
+/**
+ * Returns the command line and environment that systemd will use at the server's next start, which can differ
+ * from those of the running process. Returns undefined if systemd does not manage the server.
+ */
+export async function nextStart(host: Machine): Promise<NextStart | undefined> {
+  if (host.service.kind !== 'systemd') return undefined;
+  const output = await host.query('read the systemd unit configuration', readUnitScript, [host.service.unit]);
+  const [properties = '', ...fields] = output.split('\0');
+  const env = parseEnvProperty(/^Environment=(.*)$/m.exec(properties)?.[1] ?? '');
   const unread: { path: string; changedAt?: string }[] = [];
-  for (let at = 0; at + 4 <= words.length; at += 4) {
-    const [path = '', changed = '', text = '', isRead] = words.slice(at, at + 4);
-    // What a later file says counts.
-    if (isRead === 'yes') Object.assign(env, variablesIn(text));
+  for (let i = 0; i + 4 <= fields.length; i += 4) {
+    const [path = '', changed = '', text = '', isRead] = fields.slice(i, i + 4);
+    // Later files override earlier ones.
+    if (isRead === 'yes') Object.assign(env, parseEnvFile(text));
     else unread.push({ path, ...(changed && { changedAt: new Date(Number(changed) * 1000).toISOString() }) });
   }
-  const command = /^ExecStart=\{ path=.*? ; argv\[\]=(.*?) ; ignore_errors=/m.exec(shown)?.[1] ?? '';
-  const isAtBoot = /^UnitFileState=enabled$/m.test(shown);
-  return { command: expanded(command, env), env, unread, ...(isAtBoot && { isAtBoot }) };
+  const command = /^ExecStart=\{ path=.*? ; argv\[\]=(.*?) ; ignore_errors=/m.exec(properties)?.[1] ?? '';
+  const isAtBoot = /^UnitFileState=enabled$/m.test(properties);
+  return { command: expandCommand(command, env), env, unread, ...(isAtBoot && { isAtBoot }) };
 }
 
-/** Of a file, https://www.freedesktop.org/software/systemd/man/latest/systemd.exec.html#EnvironmentFile= */
-function variablesIn(text: string): Record<string, string> {
+/**
+ * Parses assignments whose values consist of quoted segments followed by unquoted text, with backslash
+ * escapes and line continuations. See
+ * https://www.freedesktop.org/software/systemd/man/latest/systemd.exec.html#EnvironmentFile=.
+ */
+function parseEnvFile(text: string): Record<string, string> {
   const line =
     /^[ \t]*([A-Za-z_]\w*)[ \t]*=((?:[ \t]*(?:'[^']*'|"(?:\\[^]|[^"\\])*"))*)[ \t]*((?:\\[^]|[^\n\\])*)$/gm;
   return Object.fromEntries(
@@ -36,31 +43,31 @@ function variablesIn(text: string): Record<string, string> {
   );
 }
 
-/** As systemctl shows variables: the whole of one is quoted where it has to be. */
-const shownVariables = (shown: string): Record<string, string> =>
+/** Parses the `Environment` property, in which systemctl quotes a whole `NAME=VALUE` pair if necessary. */
+const parseEnvProperty = (property: string): Record<string, string> =>
   Object.fromEntries(
-    [...shown.matchAll(/"((?:\\.|[^"\\])*)"|[^ ]+/g)].map(
+    [...property.matchAll(/"((?:\\.|[^"\\])*)"|[^ ]+/g)].map(
       ([bare, quoted]: readonly (string | undefined)[]) => {
-        const one = quoted?.replace(/\\(["\\`$])/g, '$1') ?? bare ?? '';
-        return [one.slice(0, one.indexOf('=')), one.slice(one.indexOf('=') + 1)];
+        const pair = quoted?.replace(/\\(["\\`$])/g, '$1') ?? bare ?? '';
+        return [pair.slice(0, pair.indexOf('=')), pair.slice(pair.indexOf('=') + 1)];
       },
     ),
   );
 
-/** A variable that is a word of its own becomes as many as it holds; in braces it is put in as it is. */
-const expanded = (command: string, env: Readonly<Record<string, string>>): string[] =>
+/** Expands variables as systemd does. A standalone `$NAME` is split into words, but `${NAME}` is not. */
+const expandCommand = (command: string, env: Readonly<Record<string, string>>): string[] =>
   command
     .split(' ')
     .flatMap((word) => {
       const name = /^\$([A-Za-z_]\w*)$/.exec(word)?.[1];
-      if (name !== undefined) return wordsIn(env[name] ?? '');
+      if (name !== undefined) return splitWords(env[name] ?? '');
       return word.replace(/\$(?:\$|\{(\w+)\})/g, (_, inner?: string) =>
         inner === undefined ? '$' : (env[inner] ?? ''),
       );
     })
     .filter((word) => word !== '');
 
-const wordsIn = (text: string): string[] =>
+const splitWords = (text: string): string[] =>
   (text.match(/(?:'[^']*'|"[^"]*"|\S)+/g) ?? []).map((word) =>
     word.replace(/'([^']*)'|"([^"]*)"/g, (_, single?: string, double?: string) => single ?? double ?? ''),
   );

@@ -21,235 +21,266 @@ import { isStarting, serviceObstacles, succeeds } from '../runs-node.js';
 import { must, unknownHost } from '../unknown.js';
 import type { Script } from './service.js';
 
+/*
+ * Finds, stops and starts the server process on an installed host. A supervisor, such as Patroni, may run
+ * between the service and the server. It is `active` if it controls the server, and `idle` if it is paused.
+ */
+
 const describeProcess = program(import.meta.url, './describe-process.sh');
 const byPidFile = program(import.meta.url, './by-pid-file.sh');
 const lastStop = program(import.meta.url, './last-stop.sh');
 
-/** @throws HOST_UNKNOWN when it cannot be decided */
-async function locate(machine: Machine, launch: LaunchSpec): Promise<ProcessIdentity | undefined> {
+/**
+ * Returns the server process, or undefined if it is stopped.
+ * @throws HOST_UNKNOWN if that cannot be determined.
+ */
+async function locate(host: Machine, launch: LaunchSpec): Promise<ProcessIdentity | undefined> {
   const { pidFile } = launch;
-  const { process } = machine.runs;
-  const answer =
+  const { printPid } = host.manager;
+  const result =
     pidFile === undefined
-      ? await machine.asLogin(`pid=$(${process.text}) || exit 1\n${describeProcess}`, process.args)
-      : await machine.asOwner(byPidFile, [machine.dataDir, pidFile]);
-  if (pidFile !== undefined && answer.code === 44) {
-    await requireIdle(machine, launch);
+      ? await host.asLogin(`pid=$(${printPid.text}) || exit 1\n${describeProcess}`, printPid.args)
+      : await host.asOwner(byPidFile, [host.dataDir, pidFile]);
+  if (pidFile !== undefined && result.code === 44) {
+    await requireIdle(host, launch);
     return undefined;
   }
-  return processIn(machine, launch, must(machine, 'look up the server process', answer).stdout.toString());
+  return parseProcess(host, launch, must(host, 'look up the server process', result).stdout.toString());
 }
 
 /** Returns the ID of the service's main process, or 0 if it has none. */
-export const servicePid = async ({ runs: { name, process }, query }: Machine): Promise<number> =>
-  Number(await query(`get the process ID of service ${name}`, process.text, process.args));
+export const servicePid = async ({ manager: { name, printPid }, query }: Machine): Promise<number> =>
+  Number(await query(`get the process ID of service ${name}`, printPid.text, printPid.args));
 
-/** No file tells of a node without a directory, so its service must: the cluster file may name the wrong one. */
-async function requireIdle(machine: Machine, { supervisor }: LaunchSpec): Promise<void> {
-  if ((await servicePid(machine)) === 0) return;
-  // A supervisor runs before it has made the directory of a node that joins.
-  const mode = supervisor && (await readMode(machine))?.mode;
+/** Requires that a node without a data directory has no running service, in case `host.dataDir` is wrong. */
+async function requireIdle(host: Machine, { supervisor }: LaunchSpec): Promise<void> {
+  if ((await servicePid(host)) === 0) return;
+  // On a joining node, the supervisor runs before it creates the data directory.
+  const mode = supervisor && (await readMode(host))?.mode;
   if (mode === 'preparing' || mode === 'seeded') return;
   throw unknownHost(
-    machine.node,
-    `service ${machine.runs.name} is running, but data directory ${machine.dataDir} does not exist`,
+    host.node,
+    `service ${host.manager.name} is running, but data directory ${host.dataDir} does not exist`,
   );
 }
 
-function processIn(machine: Machine, launch: LaunchSpec, output: string): ProcessIdentity | undefined {
+function parseProcess(host: Machine, launch: LaunchSpec, output: string): ProcessIdentity | undefined {
   const field = (key: string): string | undefined => taggedValues(output, key).at(-1);
   const stat = field('stat');
   if (stat === undefined) return undefined;
   const pid = Number(field('pid'));
   const [bootTime = '', bootId = ''] = (field('boot') ?? '').split(' ');
-  const found = parseProcStat(pid, stat, bootTime, bootId);
-  if (!found || launch.pidFile === undefined) return found;
+  const server = parseProcStat(pid, stat, bootTime, bootId);
+  if (!server || launch.pidFile === undefined) return server;
   const exe = basename((field('exe') ?? '').replace(/ \(deleted\)$/, ''));
   if (exe !== '' && exe !== basename(launch.executable)) return undefined;
-  if (field('cwd') === field('data')) return found;
+  if (field('cwd') === field('data')) return server;
   throw unknownHost(
-    machine.node,
-    `${launch.pidFile} refers to process ${pid}, which does not appear to use data directory ${machine.dataDir}`,
+    host.node,
+    `${launch.pidFile} refers to process ${pid}, which does not appear to use data directory ${host.dataDir}`,
   );
 }
 
-/** Whether the last thing that happened to a node that does not run was a stop of ours. */
-async function stoppedByUs(machine: Machine, launch: LaunchSpec): Promise<boolean> {
-  const startFile = `${machine.dataDir}/${launch.startFile ?? '-'}`;
-  const args = [besides(machine).journal, startFile];
-  const output = await machine.queryAsOwner('read the .rollgate-journal file', lastStop, args);
+/** Returns true if rollgate stopped the server and nothing has started it since. */
+async function wasStoppedByRollgate(host: Machine, launch: LaunchSpec): Promise<boolean> {
+  const startFile = `${host.dataDir}/${launch.startFile ?? '-'}`;
+  const args = [besides(host).journal, startFile];
+  const output = await host.queryAsOwner('read the .rollgate-journal file', lastStop, args);
   const [last] = taggedValues(output, 'last');
   const stoppedAt = last ? lastStopTime(parseJournal(`${last}\n`)) : undefined;
   return stoppedAt !== undefined && Number(taggedValues(output, 'started')[0] ?? '') * 1000 <= stoppedAt;
 }
 
-export async function statusOf(machine: Machine, launch: LaunchSpec): Promise<HostStatus> {
-  const [found, ours] = await Promise.all([locate(machine, launch), stoppedByUs(machine, launch)]);
-  if (!found) return { kind: 'stopped', ours };
-  return { kind: 'running', pid: found.pid, startedAt: found.startedAt.toISOString() };
+export async function statusOf(host: Machine, launch: LaunchSpec): Promise<HostStatus> {
+  const [server, ours] = await Promise.all([locate(host, launch), wasStoppedByRollgate(host, launch)]);
+  if (!server) return { kind: 'stopped', ours };
+  return { kind: 'running', pid: server.pid, startedAt: server.startedAt.toISOString() };
 }
 
-/** @throws HOST_UNKNOWN when it runs */
-export async function requireStopped(machine: Machine, launch: LaunchSpec, what: string): Promise<void> {
-  const found = await locate(machine, launch);
-  if (found) throw unknownHost(machine.node, stillRunning(what, found.pid));
+/** @throws HOST_UNKNOWN if the server is running. `action` completes the message "cannot ...". */
+export async function requireStopped(host: Machine, launch: LaunchSpec, action: string): Promise<void> {
+  const server = await locate(host, launch);
+  if (server) throw unknownHost(host.node, stillRunning(action, server.pid));
 }
 
-/** How often a process is looked for where `enough` says sooner that it has done its work, ms: a look is costly there. */
+/**
+ * Process lookups are expensive, so they are limited to this interval if `enough` can end the wait sooner.
+ */
 const locateMs = 100;
 
-/** By a signal to the process itself, which is quicker than its service, and by the service where that would start it again. */
+/**
+ * Stops the server. If the service would restart it, the service is stopped first. The process is then
+ * signaled directly, which is faster, unless stopping the service already terminates it. The function waits
+ * until the process exits or `enough` returns true.
+ */
 export async function stopNode(
-  machine: Machine,
+  host: Machine,
   launch: LaunchSpec,
   { timeoutMs, pollMs, enough }: StopOptions,
 ): Promise<void> {
   const deadline = performance.now() + timeoutMs;
-  const target = (await locate(machine, launch)) ?? (await endRestarts(machine, launch, timeoutMs));
+  const target = (await locate(host, launch)) ?? (await stopCrashLoop(host, launch, timeoutMs));
   if (!target) return;
-  const { runs } = machine;
+  const { manager } = host;
   const detail = { signal: launch.stopSignal, pid: target.pid, process: target.token };
-  const noted = (script: string, args: readonly string[]) =>
-    change(machine, { action: 'stop', detail }, script, args);
-  const note = 'note "$line" || exit';
-  // A supervisor stops what it runs with itself, in its own way.
-  const stopEnds = launch.supervisor === undefined ? runs.stopEnds : launch.supervisor === 'active';
-  const restarts = launch.supervisor === undefined ? await succeeds(machine, runs.restarts) : stopEnds;
-  // The line comes first, so that a stop that was cut off is known as ours.
-  if (restarts) await noted(note, []);
+  const runStopStep = (script: string, args: readonly string[]) =>
+    change(host, { action: 'stop', detail }, script, args);
+  const journalScript = 'note "$line" || exit';
+  // An active supervisor shuts the server down when its own service stops.
+  const stopTerminates =
+    launch.supervisor === undefined ? manager.stopTerminates : launch.supervisor === 'active';
+  const stopsService =
+    launch.supervisor === undefined ? await succeeds(host, manager.hasAutoRestart) : stopTerminates;
+  // Write the journal first, so that an interrupted stop is still attributed to rollgate.
+  if (stopsService) await runStopStep(journalScript, []);
   const failures: RollgateError[] = [];
-  const refused = (why: string) => unknownHost(machine.node, `could not stop the service: ${why}`);
-  const stopping = restarts
-    ? asLatest(machine, runs.stop, timeoutMs).then(
+  const stopFailed = (reason: string) => unknownHost(host.node, `could not stop the service: ${reason}`);
+  const stopping = stopsService
+    ? asLatest(host, manager.stop, timeoutMs).then(
         ({ code, stdout, stderr }) => {
-          const said = `${stdout.toString().trim()} ${stderr}`.trim();
-          if (code !== 0) failures.push(refused(said || `exit code ${code}`));
+          const output = `${stdout.toString().trim()} ${stderr}`.trim();
+          if (code !== 0) failures.push(stopFailed(output || `exit code ${code}`));
         },
         (error: unknown) => {
-          failures.push(error instanceof RollgateError ? error : refused(messageOf(error)));
+          failures.push(error instanceof RollgateError ? error : stopFailed(messageOf(error)));
         },
       )
     : undefined;
-  if (!stopEnds) {
+  if (!stopTerminates) {
     await stopping;
     if (failures[0]) throw failures[0];
-    const ticks = target.token.split('/')[1] ?? '';
-    const signal = `[ "$(sed 's/.*) //' "/proc/$1/stat" 2>/dev/null | cut -d ' ' -f 20)" != "$3" ] || kill -s "$2" "$1"`;
-    await noted(restarts ? signal : `${note}\n${signal}`, [
+    const startTicks = target.token.split('/')[1] ?? '';
+    const signalScript = `[ "$(sed 's/.*) //' "/proc/$1/stat" 2>/dev/null | cut -d ' ' -f 20)" != "$3" ] || kill -s "$2" "$1"`;
+    await runStopStep(stopsService ? signalScript : `${journalScript}\n${signalScript}`, [
       String(target.pid),
       launch.stopSignal.replace('SIG', ''),
-      ticks,
+      startTicks,
     ]);
   }
-  const request = stopEnds ? 'the service stop request' : launch.stopSignal;
-  const everyMs = enough ? locateMs : 0;
-  let lookAt = performance.now() + everyMs;
+  const request = stopTerminates ? 'the service stop request' : launch.stopSignal;
+  const intervalMs = enough ? locateMs : 0;
+  let nextLookupAt = performance.now() + intervalMs;
   const hasStopped = async (): Promise<boolean> => {
     if ((await enough?.()) === true) return true;
-    if (performance.now() < lookAt) return false;
-    // It counts where the process is still there afterwards.
+    if (performance.now() < nextLookupAt) return false;
+    // A failed stop command matters only if the process is still running afterward.
     const [failure] = failures;
-    const now = await locate(machine, launch);
-    if (!now) {
-      // A command that goes on would take what is started next for what it stops.
+    const current = await locate(host, launch);
+    if (!current) {
+      // Wait for the stop command, which could otherwise stop the next server that starts.
       await stopping;
       return true;
     }
-    if (now.token !== target.token) throw unknownHost(machine.node, restartedExternally(target, now));
+    if (current.token !== target.token) throw unknownHost(host.node, restartedExternally(target, current));
     if (failure) throw failure;
-    if (performance.now() >= deadline) throw stopTimedOut(machine.node, target.pid, timeoutMs, request);
-    machine.ctx.heartbeat({ node: machine.node, waitingFor: 'stop', pid: target.pid });
-    lookAt = performance.now() + everyMs;
+    if (performance.now() >= deadline) throw stopTimedOut(host.node, target.pid, timeoutMs, request);
+    host.ctx.heartbeat({ node: host.node, waitingFor: 'stop', pid: target.pid });
+    nextLookupAt = performance.now() + intervalMs;
     return false;
   };
-  await waitUntil(hasStopped, { pollMs }, { signal: machine.ctx.signal });
+  await waitUntil(hasStopped, { pollMs }, { signal: host.ctx.signal });
 }
 
-/** A node that ends at each start has no process most of the time. @returns the one that its service has started meanwhile */
-async function endRestarts(
-  machine: Machine,
+/**
+ * Stops the service of a server that is in a crash loop, and therefore usually has no process.
+ * @returns The process that the service has started in the meantime, if any.
+ */
+async function stopCrashLoop(
+  host: Machine,
   launch: LaunchSpec,
   timeoutMs: number,
 ): Promise<ProcessIdentity | undefined> {
-  // Only where the process of the service is the node itself.
+  // This applies only if the server is located through the service's main process.
   if (launch.pidFile !== undefined || launch.supervisor !== undefined) return undefined;
-  const { comesBack, stop } = machine.runs;
-  if (!(await succeeds(machine, comesBack))) return undefined;
-  must(machine, 'stop the service', await asLatest(machine, stop, timeoutMs));
-  return locate(machine, launch);
+  const { isActive, stop } = host.manager;
+  if (!(await succeeds(host, isActive))) return undefined;
+  must(host, 'stop the service', await asLatest(host, stop, timeoutMs));
+  return locate(host, launch);
 }
 
-/** By whoever logs in, if no newer effect has begun. @throws EFFECT_OVERTAKEN */
-export async function asLatest(machine: Machine, { text, args }: Script, timeoutMs: number): Promise<Answer> {
-  const words = [...loginClaims(machine), ...args];
-  return requireLatest(machine, await machine.asLogin(`${asOwnerClaims}\n${text}`, words, timeoutMs));
+/**
+ * Runs a script as the SSH user after checking the fencing token.
+ * @throws EFFECT_OVERTAKEN
+ */
+export async function asLatest(host: Machine, { text, args }: Script, timeoutMs: number): Promise<Answer> {
+  const allArgs = [...loginClaims(host), ...args];
+  return requireLatest(host, await host.asLogin(`${asOwnerClaims}\n${text}`, allArgs, timeoutMs));
 }
 
-/** A service may take its time before it runs anything. */
-const startMs = 60_000;
+/** A service can run lengthy preparation steps before it starts the server. */
+const startTimeoutMs = 60_000;
 const pollMs = 20;
 
-/** Outside of its supervisor a node that runs is none: a package may have started another service with the same data. */
-async function requireOwnService(machine: Machine, launch: LaunchSpec): Promise<void> {
+/**
+ * Rejects a server outside its supervisor. A package installation may have started another unit on the data.
+ */
+async function requireSupervised(host: Machine, launch: LaunchSpec): Promise<void> {
   if (launch.supervisor !== 'active') return;
-  const [wrong] = await serviceObstacles(machine, launch);
-  if (wrong && !(await isStarting(machine)))
+  const [obstacle] = await serviceObstacles(host, launch);
+  if (obstacle && !(await isStarting(host)))
     throw unknownHost(
-      machine.node,
-      `the server was started outside its configured service (${wrong.message})`,
+      host.node,
+      `the server was started outside its configured service (${obstacle.message})`,
     );
 }
 
-/** How long after its start a server may need to write its file, ms. */
-const tellsWithinMs = 5000;
+/** The time that a server may need to write its PID file. */
+const pidFileDelayMs = 5000;
 
-/** A unit of Type=simple is done with its start before the server has written its file. */
-async function hasProcess({ runs, asLogin }: Machine): Promise<boolean> {
-  if (runs.comesWithin > 0) return false;
-  const { stdout } = await asLogin(runs.process.text, runs.process.args);
+/** Detects a unit with `Type=simple`, which counts as started before the server has written its PID file. */
+async function hasProcess({ manager, asLogin }: Machine): Promise<boolean> {
+  if (manager.startDelayMs > 0) return false;
+  const { stdout } = await asLogin(manager.printPid.text, manager.printPid.args);
   return Number(stdout.toString('utf8')) > 0;
 }
 
-/** Returns when the process lives. */
-export async function startNode(machine: Machine, launch: LaunchSpec): Promise<void> {
-  if (await locate(machine, launch)) return requireOwnService(machine, launch);
-  requireStartable(machine, await readMode(machine));
-  const { runs } = machine;
-  // systemd merges our start into one that is in progress, which may fail for a cause that has since been removed.
-  const wasStarting = await succeeds(machine, runs.comesBack);
-  let begun = await asLatest(machine, runs.start, startMs);
-  const deadline = performance.now() + startMs;
-  const tellsBy = performance.now() + tellsWithinMs;
-  const comesWithin = launch.supervisor === undefined ? runs.comesWithin : startMs;
-  let mayCome = begun.code === 0 ? performance.now() + comesWithin : 0;
-  let mayRepeat =
-    launch.supervisor === undefined && (runs.comesWithin > 0 || wasStarting) && begun.code === 0;
+/**
+ * Starts the service unless the server is running, and polls until the process appears. An attempt has failed
+ * when the service is no longer starting and the grace periods have passed. The start is repeated once if it
+ * may have overlapped with an earlier start or stop.
+ * @throws HOST_START_FAILED
+ */
+export async function startNode(host: Machine, launch: LaunchSpec): Promise<void> {
+  if (await locate(host, launch)) return requireSupervised(host, launch);
+  requireStartable(host, await readMode(host));
+  const { manager } = host;
+  // systemd merges this start into one in progress, which may fail for a cause that has since been fixed.
+  const wasStarting = await succeeds(host, manager.isActive);
+  let attempt = await asLatest(host, manager.start, startTimeoutMs);
+  const deadline = performance.now() + startTimeoutMs;
+  const pidFileDeadline = performance.now() + pidFileDelayMs;
+  const graceMs = launch.supervisor === undefined ? manager.startDelayMs : startTimeoutMs;
+  let graceDeadline = attempt.code === 0 ? performance.now() + graceMs : 0;
+  let canRetry =
+    launch.supervisor === undefined && (manager.startDelayMs > 0 || wasStarting) && attempt.code === 0;
   for (;;) {
-    const found = await locate(machine, launch);
-    if (found) {
-      const detail = { pid: found.pid, process: found.token };
-      await change(machine, { action: 'start', detail }, 'note "$line"', []);
+    const server = await locate(host, launch);
+    if (server) {
+      const detail = { pid: server.pid, process: server.token };
+      await change(host, { action: 'start', detail }, 'note "$line"', []);
       return;
     }
-    const starts = await isStarting(machine);
-    const isOver =
-      !starts &&
-      performance.now() >= mayCome &&
-      !(performance.now() < tellsBy && (await hasProcess(machine))) &&
-      !(await locate(machine, launch));
-    if (isOver && mayRepeat) {
-      // A start command may also have taken the process that was just stopped for a running one.
-      mayRepeat = false;
-      begun = await asLatest(machine, runs.start, startMs);
-      mayCome = performance.now() + comesWithin;
-    } else if (isOver || performance.now() >= deadline) break;
-    await sleep(pollMs, machine.ctx.signal);
+    const starting = await isStarting(host);
+    const hasFailed =
+      !starting &&
+      performance.now() >= graceDeadline &&
+      !(performance.now() < pidFileDeadline && (await hasProcess(host))) &&
+      !(await locate(host, launch));
+    if (hasFailed && canRetry) {
+      // A custom start command may also have mistaken the exiting process for a running server.
+      canRetry = false;
+      attempt = await asLatest(host, manager.start, startTimeoutMs);
+      graceDeadline = performance.now() + graceMs;
+    } else if (hasFailed || performance.now() >= deadline) break;
+    await sleep(pollMs, host.ctx.signal);
   }
-  const words = await machine.asLogin(runs.words.text, runs.words.args);
-  const said = [begun.stdout.toString(), begun.stderr, words.stdout.toString()].map((w) => w.trim());
+  const diagnostics = await host.asLogin(manager.diagnostics.text, manager.diagnostics.args);
+  const output = [attempt.stdout.toString(), attempt.stderr, diagnostics.stdout.toString()].map((w) =>
+    w.trim(),
+  );
   throw new RollgateError(
     'HOST_START_FAILED',
-    `node ${machine.node}: no server process is running after starting ${runs.name}. Last output:\n${said.filter((w) => w !== '').join('\n')}`,
+    `node ${host.node}: no server process is running after starting ${manager.name}. Last output:\n${output.filter((w) => w !== '').join('\n')}`,
     `Check the server log on the host and, with systemd, the journal (sudo journalctl -u UNIT), which rollgate may not be able to read. Fix the problem and retry, or roll back.`,
   );
 }

@@ -4,31 +4,31 @@ import type { ServiceSettings } from '../settings.js';
 const startUnit = program(import.meta.url, './start-unit.sh');
 const runCommand = program(import.meta.url, './run-command.sh');
 
-/** A script of a POSIX shell and its arguments. It runs as the user who logs in, who has `as_root`. */
+/** A POSIX shell script and its arguments. It runs as the SSH user and can call `as_root`. */
 export interface Script {
   readonly text: string;
   readonly args: readonly string[];
 }
 
-/** What runs a node: each kind is these few scripts, and `run.ts` starts and stops by them. */
+/** The scripts that a service manager provides. `run.ts` uses them to start and stop the server. */
 export interface Service {
   readonly name: string;
-  /** Prints the process ID of the node, or 0 or nothing where it does not run. */
-  readonly process: Script;
+  /** Prints the ID of the main process. The output is 0 or empty if the service is not running. */
+  readonly printPid: Script;
   readonly start: Script;
-  /** Ends well as long as a start goes on that has no process yet. */
+  /** Succeeds while a start is in progress, even if there is no process yet. */
   readonly isStarting: Script;
-  /** How long after `start` has returned a process may come up, ms. */
-  readonly comesWithin: number;
-  /** Ends well where the service would start a node again that has ended by itself. */
-  readonly restarts: Script;
-  /** Ends well where it is about to do so, or has just done so. */
-  readonly comesBack: Script;
+  /** The time that the process may take to appear after `start` returns. */
+  readonly startDelayMs: number;
+  /** Succeeds if the service would restart a server that exits. */
+  readonly hasAutoRestart: Script;
+  /** Succeeds if the service is active or in transition, as it is during automatic restarts. */
+  readonly isActive: Script;
   readonly stop: Script;
-  /** Whether `stop` alone ends the process; else it only keeps the service from starting it again. */
-  readonly stopEnds: boolean;
-  /** The last words of a node that did not start. */
-  readonly words: Script;
+  /** True if `stop` is enough to terminate the server. Otherwise, it is used only to prevent a restart. */
+  readonly stopTerminates: boolean;
+  /** Prints the recent output of a server that failed to start. */
+  readonly diagnostics: Script;
 }
 
 export function serviceOf(settings: ServiceSettings): Service {
@@ -36,48 +36,48 @@ export function serviceOf(settings: ServiceSettings): Service {
     case 'systemd':
       return systemd(settings.unit);
     case 'command':
-      return ownCommands(settings);
+      return customService(settings);
   }
 }
 
-/** https://www.freedesktop.org/package/systemd/man/latest/systemctl.html */
+/** See https://www.freedesktop.org/software/systemd/man/latest/systemctl.html. */
 function systemd(unit: string): Service {
   const script = (text: string): Script => ({ text, args: [unit] });
   return {
     name: unit,
-    process: script('systemctl show -p MainPID --value "$1"'),
+    printPid: script('systemctl show -p MainPID --value "$1"'),
     start: script(startUnit),
-    comesWithin: 0,
-    // Without a job systemd is done with it.
+    startDelayMs: 0,
+    // A unit is starting if it has a pending job or one of the `start*` substates.
     isStarting: script(`systemctl show -p Job -p SubState --value "$1" | grep -qE '^([1-9][0-9]*|start.*)$'`),
-    restarts: script('[ "$(systemctl show -p Restart --value "$1")" != no ]'),
-    comesBack: script(
+    hasAutoRestart: script('[ "$(systemctl show -p Restart --value "$1")" != no ]'),
+    isActive: script(
       `systemctl show -p ActiveState --value "$1" | grep -qxE 'activating|active|deactivating'`,
     ),
-    // A unit that is masked would have lost the command that stops it well.
+    // The unit is not masked, because masking would discard its clean shutdown command.
     stop: script('as_root systemctl stop --no-block "$1"'),
-    stopEnds: false,
+    stopTerminates: false,
     // The login user often lacks permission to read the journal, but can always read the result.
-    words: script(
+    diagnostics: script(
       'journalctl -q --no-pager -o cat -n 20 -u "$1" 2>&1; systemctl show -p Result -p ExecMainStatus "$1"',
     ),
   };
 }
 
-function ownCommands({ start, stop, status }: Extract<ServiceSettings, { kind: 'command' }>): Service {
+function customService({ start, stop, status }: Extract<ServiceSettings, { kind: 'command' }>): Service {
   const run = (args: readonly string[]): Script => ({ text: runCommand, args });
   const never: Script = { text: 'false', args: [] };
   return {
     name: start.join(' '),
-    process: { text: '"$@"', args: status },
+    printPid: { text: '"$@"', args: status },
     start: run(start),
     isStarting: never,
-    // A shell that puts it into the background has not become it yet.
-    comesWithin: 5000,
-    restarts: { text: 'true', args: [] },
-    comesBack: never,
+    // The start command can return before its background process has executed the server.
+    startDelayMs: 5000,
+    hasAutoRestart: { text: 'true', args: [] },
+    isActive: never,
     stop: run(stop),
-    stopEnds: true,
-    words: { text: 'echo "(see the server log for details)"', args: [] },
+    stopTerminates: true,
+    diagnostics: { text: 'echo "(see the server log for details)"', args: [] },
   };
 }
