@@ -4,11 +4,12 @@
 # Exits with 45 if the action is currently running, and with 1 on failure.
 . ./lock-watchdog.sh
 . ./lasts.sh
-echo $(($(now) + $1)) >"$file.new" && mv "$file.new" "$file" || exit 1
-waiting=$2; shift 2
+echo $(($(uptime_ms) + $1)) >"$file.new" && mv "$file.new" "$file" || exit 1
+timer_script=$2; shift 2
+# If a timer process already holds this lock, it picks up the new deadline.
 exec 8>"$file.alive"; flock -n 8 || exit 0
 lasts || {
   rm -f "$file" "$file.alive"
   echo 'the watchdog process would be killed at SSH logout (set KillUserProcesses=no in logind.conf on this host)' >&2; exit 1
 }
-setsid /bin/sh -c "$waiting" rollgate "$file" "$@" 9>&- </dev/null >/dev/null 2>&1 &
+setsid /bin/sh -c "$timer_script" rollgate "$file" "$@" 9>&- </dev/null >/dev/null 2>&1 &

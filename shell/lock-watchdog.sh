@@ -1,7 +1,7 @@
 # Locks the state files of the watchdog named `$1` on descriptor 9, and shifts that argument. Included by
 # arm-watchdog.sh and cancel-watchdog.sh. Sets `$dir` and `$file`, the deadline file (see watchdog-files.sh).
 . ./watchdog-files.sh
-place; file=$dir/$1; shift
+set_watchdog_dir; file=$dir/$1; shift
 # Retry, because an exiting watchdog may remove the lock file or the directory at the same time.
 locked=
 for _ in 1 2 3 4 5 6 7 8 9; do

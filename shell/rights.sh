@@ -2,7 +2,7 @@
 # without a password prompt. scripts.ts prepends this file to every script that runs as the SSH user.
 . ./environment.sh
 as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo -n "$@"; fi; }
-# shellcheck disable=SC2154 # It stands before.
+# shellcheck disable=SC2154 # scripts.ts sets `$owner`.
 as_owner() {
   case "$(id -un)" in
     "$owner") "$@" ;;

@@ -7,12 +7,12 @@ file=$1; shift
 while :; do
   exec 9>"$file.lock"; flock 9
   [ -e "$file" ] || { rm -f "$file.alive" "$file.lock"; rmdir "${file%/*}" 2>/dev/null; exit; }
-  ! [ "$(now)" -ge "$(cat "$file")" ] || break
+  ! [ "$(uptime_ms)" -ge "$(cat "$file")" ] || break
   exec 9>&-; sleep 0.2
 done
 mv "$file" "$file.runs"; exec 9>&-
-text=$1; shift
-/bin/sh -c "$text" rollgate "$@" 8>&-
+action=$1; shift
+/bin/sh -c "$action" rollgate "$@" 8>&-
 # Clean up under the lock, so that arm-watchdog.sh cannot mistake this process for a waiting timer.
 exec 9>"$file.lock"; flock 9
 rm -f "$file.runs" "$file.alive" "$file.lock"; rmdir "${file%/*}" 2>/dev/null

@@ -4,11 +4,11 @@
 # - NAME.alive: a file that the timer process keeps locked until it exits.
 # - NAME.runs: a marker that exists while the action runs.
 
-place() {
+set_watchdog_dir() {
   home=$(getent passwd "$(id -u)" | cut -d : -f 6); [ -w "$home" ] || home=/var/tmp
   dir=$home/.rollgate-$(id -u)
 }
-now() { read -r up _ </proc/uptime; echo "${up%.*}${up#*.}0"; }
+uptime_ms() { read -r up _ </proc/uptime; echo "${up%.*}${up#*.}0"; }
 # `is_armed NAME` guards a change that only the watchdog would undo. A script from a suspended worker can
 # arrive after the watchdog has fired.
-waits() { place; [ -e "$dir/$1" ]; }
+is_armed() { set_watchdog_dir; [ -e "$dir/$1" ]; }

@@ -4,9 +4,9 @@
 # If a full disk truncated the previous entry, it starts a new line first.
 . ../../shell/flush.sh
 . ./claim.sh
-# shellcheck disable=SC2034 # It is for what follows.
+# shellcheck disable=SC2034 # The appended script uses these variables.
 journal=$3 line=$4; shift 4
-note() {
+append_journal() {
   [ -z "$(tail -c 1 "$journal" 2>/dev/null | tr -d '\0')" ] || echo >>"$journal"
   printf '%b,"clock":%s}\n' "${1%?}" "$(date +%s)" >>"$journal" && flush "$journal"
 }

@@ -23,7 +23,7 @@ const stateDirEntry = ({ dataDir, record }: Machine): string =>
 /** Creates the data directory with mode 0700, as database servers require. */
 export function makeDataDirectory(host: Machine): Promise<void> {
   const path = host.dataDir;
-  const script = '[ -d "$1" ] || { mkdir -m 700 "$1" && flush "${1%/*}/" && note "$line"; }';
+  const script = '[ -d "$1" ] || { mkdir -m 700 "$1" && flush "${1%/*}/" && append_journal "$line"; }';
   return change(host, { action: 'make-data', detail: { path } }, script, [path]);
 }
 

@@ -5,5 +5,5 @@
 cd "$1" || exit 1
 du -sb --exclude=./lost+found --exclude=./.rollgate . | cut -f 1
 df -B1 --output=avail . | tail -n 1
-# shellcheck disable=SC2010 # Only whether there is another one counts.
+# shellcheck disable=SC2010 # Only the existence of an entry matters.
 ls -A | grep -vxF -e "$2" -e .rollgate -e lost+found | head -n 1 | wc -l

@@ -44,7 +44,7 @@ const encodeBytes = (content: string | Buffer): string =>
 
 const claimScript = program(import.meta.url, './claim.sh');
 const changePrelude = program(import.meta.url, './change.sh');
-const removeFile = 'file=$1/$2; rm -f "$file" && flush "${file%/*}" && note "$line"';
+const removeFile = 'file=$1/$2; rm -f "$file" && flush "${file%/*}" && append_journal "$line"';
 const writeFile = program(import.meta.url, './write-file.sh');
 const readFirstBytes = program(import.meta.url, './read-head.sh');
 const swapScript = program(import.meta.url, './swap-holder.sh');

@@ -2,10 +2,10 @@
 # Arguments: the name of the watchdog that restores the routes, which must be armed, then the addresses.
 . ./routes.sh
 . ../../shell/watchdog-files.sh
-waits "$1" || { echo 'the routes were not changed, because the watchdog timer that would restore them is no longer active' >&2; exit 1; }
+is_armed "$1" || { echo 'the routes were not changed, because the watchdog timer that would restore them is no longer active' >&2; exit 1; }
 shift
 for address; do
   route=$(route_to "$address" '') || continue
-  # shellcheck disable=SC2086 # Each is a word.
+  # shellcheck disable=SC2086 # Word splitting is intended.
   as_root ip route change $route quickack 1 || exit 1
 done

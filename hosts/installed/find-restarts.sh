@@ -27,11 +27,11 @@ case $unit in
 esac
 [ -n "$package" ] || exit 0
 # An RPM package starts nothing, but restarts its own service if that is running.
-for own in $(rpm -ql "$package" 2>/dev/null | sed -n 's|.*/systemd/system/\([^/]*[^@/]\)\.service$|\1|p'); do
-  [ "$own" = "$unit" ] || ! systemctl is-active -q "$own" || echo "other $own"
+for packaged_unit in $(rpm -ql "$package" 2>/dev/null | sed -n 's|.*/systemd/system/\([^/]*[^@/]\)\.service$|\1|p'); do
+  [ "$packaged_unit" = "$unit" ] || ! systemctl is-active -q "$packaged_unit" || echo "other $packaged_unit"
 done
-for own in $(dpkg-query -L "$package" 2>/dev/null | sed -n 's|.*/systemd/system/\([^/]*[^@/]\)\.service$|\1|p'); do
-  [ "$own" = "$unit" ] || ! systemctl is-enabled -q "$own" || systemctl is-active -q "$own" || echo "starts $own"
+for packaged_unit in $(dpkg-query -L "$package" 2>/dev/null | sed -n 's|.*/systemd/system/\([^/]*[^@/]\)\.service$|\1|p'); do
+  [ "$packaged_unit" = "$unit" ] || ! systemctl is-enabled -q "$packaged_unit" || systemctl is-active -q "$packaged_unit" || echo "starts $packaged_unit"
 done
 command -v pg_lsclusters >/dev/null || exit 0
 pg_lsclusters -h | while read -r version name _ _ _ directory _; do

@@ -8,7 +8,7 @@ seen=''
 for address in $(for name; do getent ahostsv4 "$name"; done | awk '{ print $1 }' | sort -u); do
   route=$(route_to "$address" '') || continue
   case $seen in *"<$route>"*) continue ;; esac
-  # shellcheck disable=SC2086 # Each is a word.
+  # shellcheck disable=SC2086 # Word splitting is intended.
   [ "$(id -u)" = 0 ] || sudo -n -l ip route change $route quickack 1 >/dev/null 2>&1 || exit 77
   seen="$seen<$route>"; echo "$address"
 done

@@ -16,10 +16,10 @@ interface FloatingAddress {
 }
 
 /**
- * The virtual IP behind `address` or behind the SSH destination, if there is one on the host.
+ * Returns the virtual IP behind `address` or the SSH destination, or undefined if there is none.
  *
- * The kernel does not mark an address as floating. An address counts as floating if the configuration of keepalived or vip-manager
- * names it, or if it was added to an interface that already had one and the network configuration does not name it.
+ * The kernel does not mark an address as floating. An address counts as floating if the configuration of
+ * keepalived or vip-manager names it, or if it is a secondary address that the network configuration omits.
  */
 async function findFloatingAddress(
   run: Machine['asLogin'],

@@ -31,7 +31,9 @@ export interface Machine extends InstalledHostSettings {
   readonly queryAsOwner: Query;
 }
 
-/** Returns a factory whose results share one pool of shells for each host. */
+/**
+ * Returns a function that binds a node to an operation. Bound nodes share one pool of shells for each host.
+ */
 export function createMachines(): (node: NodeSpec, ctx: EffectContext) => Machine {
   const scriptsOn = createScripts();
   return (node, ctx) => {

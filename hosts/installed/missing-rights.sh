@@ -8,13 +8,13 @@
 # - `said MESSAGE`: sudo's error when switching to the owner.
 # - `rules`, followed by the output of `sudo -ll`, because a permitted command may still need a password.
 echo "login $(id -un)"
-said=$(as_owner /bin/sh -c true 2>&1) || echo "missing any command as $1"
+sudo_error=$(as_owner /bin/sh -c true 2>&1) || echo "missing any command as $1"
 as_owner test -w "$2" || as_owner test -w "$(dirname "$2")" || echo record
 # package/install.sh needs this lock file.
 [ -w "$HOME/.rollgate-lock" ] || { [ ! -e "$HOME/.rollgate-lock" ] && [ -w "$HOME" ]; } || echo "home $HOME"
 [ "$(id -u)" != 0 ] || exit 0
 shift 2
 for command; do eval "sudo -n -k -l $command" >/dev/null 2>&1 || echo "missing $command"; done
-echo "said $said" | head -n 1
+echo "said $sudo_error" | head -n 1
 echo rules
 sudo -n -k -ll | cat

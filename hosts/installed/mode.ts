@@ -9,6 +9,8 @@ import { must } from './unknown.js';
 /* Stores the mode file on an installed host. It records a node's progress in forming or joining a cluster. */
 
 const readScript = program(import.meta.url, './read-mode.sh');
+const absentCode = 44;
+const unreadableCode = 45;
 
 const modeLocation = (host: Machine) => ({ ...host, mode: besides(host).mode });
 
@@ -19,8 +21,8 @@ const modeLocation = (host: Machine) => ({ ...host, mode: besides(host).mode });
 export async function readMode(host: Machine): Promise<ModeRecord | undefined> {
   const location = modeLocation(host);
   const result = await host.asOwner(readScript, [location.mode, host.dataDir]);
-  if (result.code === 44) return undefined;
-  if (result.code === 45) throw notUnderstood(location, 'not a readable regular file');
+  if (result.code === absentCode) return undefined;
+  if (result.code === unreadableCode) throw notUnderstood(location, 'not a readable regular file');
   const { stdout } = must(host, "read rollgate's state file (.rollgate-mode.json)", result);
   return parseMode(location, stdout.toString());
 }

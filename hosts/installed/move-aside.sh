@@ -7,13 +7,13 @@
 data=$1 to=$2 part=$2.part record=$4 stays=$5
 entries() { find "$data/" -mindepth 1 -maxdepth 1 ! -name .rollgate ! -name lost+found ! -name "$record" ! -name "$stays" "$@"; }
 [ -e "$data" ] || exit 0
-found=$(entries -print -quit) || exit 1
-[ -n "$found" ] || [ -d "$part" ] || exit 0
+first_entry=$(entries -print -quit) || exit 1
+[ -n "$first_entry" ] || [ -d "$part" ] || exit 0
 [ ! -e "$to" ] && [ ! -L "$to" ] || exit 46
-if [ "$3" = whole ]; then mv -T "$data" "$to" && flush "${to%/*}/" && note "$line"; exit; fi
+if [ "$3" = whole ]; then mv -T "$data" "$to" && flush "${to%/*}/" && append_journal "$line"; exit; fi
 # The destination gets its final name only when it is complete. Top-level files move first, because a server
 # needs them to recognize its data directory and so cannot start on the remainder.
 umask 077
 mkdir -p "$part" && entries -type f -exec mv -n -t "$part" {} + && flush "$part" "$data/" && entries -exec mv -n -t "$part" {} + || exit 1
 [ -z "$(entries -print -quit)" ] || { echo "$data and $part contain entries with the same name" >&2; exit 1; }
-flush "$part" "$data/" && mv -T "$part" "$to" && flush "${to%/*}/" && note "$line"
+flush "$part" "$data/" && mv -T "$part" "$to" && flush "${to%/*}/" && append_journal "$line"

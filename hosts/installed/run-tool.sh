@@ -2,7 +2,7 @@
 # timeout is enforced here, because the tool would keep running after a lost connection.
 # Arguments: the data directory, the timeout in seconds, the standard input, NAME=VALUE pairs, `--`, the
 # command.
-place=$1; until [ -e "$place" ] || [ -L "$place" ]; do place=$(dirname "$place"); done
-cd "$place" && seconds=$2 && input=$3 && shift 3 || exit
+directory=$1; until [ -e "$directory" ] || [ -L "$directory" ]; do directory=$(dirname "$directory"); done
+cd "$directory" && seconds=$2 && input=$3 && shift 3 || exit
 while [ "$1" != -- ]; do export "${1?}"; shift; done; shift
 printf %s "$input" | timeout -k 1 "$seconds" "$@"

@@ -5,4 +5,4 @@ file=$1/$2; new=${file%/*}/.${file##*/}.rollgate-tmp; mode=600
 [ "$(stat -c %a "$1")" != 750 ] || mode=640
 # shellcheck disable=SC2154
 rm -f "$new" && umask 077 && printf '%b' "$3" >"$new" && chmod "$mode" "$new" && flush "$new" &&
-  mv -fT "$new" "$file" && flush "${file%/*}" && note "$line"
+  mv -fT "$new" "$file" && flush "${file%/*}" && append_journal "$line"

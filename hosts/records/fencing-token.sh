@@ -9,17 +9,17 @@ lock_token() {
 }
 # `check_token TOKEN` exits with 75 if a newer operation has started.
 check_token() {
-  seen=''; read -r seen <&3
-  [ "${seen:-0}" -le "$1" ] || exit 75
+  stored_token=''; read -r stored_token <&3
+  [ "${stored_token:-0}" -le "$1" ] || exit 75
 }
 # `advance_token TOKEN` also stores the token. Standard output must be the token file, opened without truncation. The fixed width
 # makes the new token overwrite the old one completely.
 advance_token() {
   check_token "$1"
-  [ "${seen:-0}" -eq "$1" ] || printf '%015d\n' "$1"
+  [ "${stored_token:-0}" -eq "$1" ] || printf '%015d\n' "$1"
 }
 # `require_content FILE CONTENT` is the comparison in a compare-and-swap of the run lock. It exits with 44 if the content differs.
 require_content() {
-  found=$([ ! -e "$1" ] || cat "$1") || exit 1
-  [ "$found" = "$(printf '%s' "$2")" ] || exit 44
+  actual=$([ ! -e "$1" ] || cat "$1") || exit 1
+  [ "$actual" = "$(printf '%s' "$2")" ] || exit 44
 }

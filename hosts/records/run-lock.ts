@@ -43,9 +43,9 @@ export const holderOf = async (file: LockFile): Promise<Holder | undefined> =>
   parseHolder(file, await file.read());
 
 /**
- * Locks the node for a run. A lock from an earlier run of the same cluster and Temporal namespace can be
- * taken over. This function is idempotent.
- * @throws DATA_HELD if the existing lock cannot be taken over.
+ * Locks the node for a run. {@link isAnothers} decides whether an existing lock conflicts or is taken over.
+ * This function is idempotent.
+ * @throws DATA_HELD if the existing lock conflicts.
  */
 export async function acquireLock(file: LockFile, wanted: Holder): Promise<void> {
   for (;;) {

@@ -1,5 +1,5 @@
 # Runs the `routing.hold` command, but only while the watchdog that would resume the clients is armed. Called
 # by router.ts. Arguments: the name of the watchdog, then the command.
 . ../../shell/watchdog-files.sh
-waits "$1" || { echo 'clients were not paused, because the watchdog timer that would resume them is no longer active' >&2; exit 1; }
+is_armed "$1" || { echo 'clients were not paused, because the watchdog timer that would resume them is no longer active' >&2; exit 1; }
 shift; "$@"

@@ -12,11 +12,11 @@
 . ./entries.sh
 # Bypass Debian's psql wrapper, which adds 0.1 seconds to every call.
 psql=$(command -v psql)
-case $(readlink -f "$psql") in '' | */pg_wrapper) for each in /usr/lib/postgresql/*/bin/psql; do ! [ -x "$each" ] || psql=$each; done ;; esac
+case $(readlink -f "$psql") in '' | */pg_wrapper) for candidate in /usr/lib/postgresql/*/bin/psql; do ! [ -x "$candidate" ] || psql=$candidate; done ;; esac
 set -f
 # Consume the common arguments, which `scriptArguments` in scripts.ts describes.
-# shellcheck disable=SC2034 # Not every one needs them all.
-sockets=$1 port=$2 admin=$3 files=$4 writes=$5 login=$6 nodes=$7 closed=$8 here=$9; shift 9
+# shellcheck disable=SC2034 # The including scripts use these variables.
+sockets=$1 port=$2 admin=$3 files=$4 writes=$5 login=$6 nodes=$7 rejects_writes_sql=$8 local_node=$9; shift 9
 has() { case " $1 " in *" $2 "*) ;; *) return 1 ;; esac; }
 console() { at=$1; shift; "$psql" -XAq -P footer=off -F '|' "host=$at port=$port user=$admin dbname=pgbouncer connect_timeout=2" "$@"; }
 # `query_process SOCKET [PSQL_OPTION...]` runs the given commands, and prints the resulting state as:
@@ -24,7 +24,7 @@ console() { at=$1; shift; "$psql" -XAq -P footer=off -F '|' "host=$at port=$port
 # - pool DATABASE USER POOL_MODE idle|busy (clients) free|used (server connections)
 # - process SOCKET SERVER_LOGIN_RETRY PID_FILE CONFIG_FILE
 # Unauthenticated clients can choose database names, so unsafe characters are replaced with `?`.
-say() {
+query_process() {
   console "$@" -0 -c 'SHOW DATABASES' -c 'SHOW POOLS' -c 'SHOW CONFIG' 2>/dev/null | tr '\n\000' '\001\n' | awk -F '|' -v socket="$1" '
     $1 == "key" && $2 == "value" { kind = "setting"; next }
     $1 == "database" && $3 == "cl_active" { kind = "pool" }
@@ -53,87 +53,87 @@ any=rollgate_any
 # because hidden entries have the same address and no waiting clients. During a pause (`$holding`), it is
 # sent for every hidden entry, so that no paused entry is missed.
 holding=
-lacks() { case $said in *"entry $1 "*) return 1 ;; esac; }
-look() {
-  shown=$(for s in $sockets; do {
-    said=$(say "$s" "$@")
+lacks() { case $output in *"entry $1 "*) return 1 ;; esac; }
+query_all() {
+  snapshot=$(for socket in $sockets; do {
+    output=$(query_process "$socket" "$@")
     for _ in 1 2 3 4; do
       set --
-      for d in $names; do
-        lacks "$d" || continue
-        [ -n "$holding" ] && [ "$d" != '*' ] || d=$any
-        ! lacks "$d" || has "$*" "\"$d\"" || set -- "$@" -c "RECONNECT \"$d\""
+      for db in $names; do
+        lacks "$db" || continue
+        [ -n "$holding" ] && [ "$db" != '*' ] || db=$any
+        ! lacks "$db" || has "$*" "\"$db\"" || set -- "$@" -c "RECONNECT \"$db\""
       done
-      [ -n "$said" ] && [ $# != 0 ] || break
-      said=$({ echo "$said"; say "$s" "$@"; } |
+      [ -n "$output" ] && [ $# != 0 ] || break
+      output=$({ echo "$output"; query_process "$socket" "$@"; } |
         awk '{ last[$1 == "process" ? $1 : $1 " " $2 ($1 == "pool" ? " " $3 : "")] = $0 } END { for (l in last) print last[l] }')
     done
-    flock 6; echo "$said"
-    for d in $names; do
-      [ "$d" = '*' ] || ! lacks "$d" || echo "$said" | awk -v any=$any -v d="$d" '$1 == "entry" && $2 == any { print $1, d, $3, 0, $5 }'
+    flock 6; echo "$output"
+    for db in $names; do
+      [ "$db" = '*' ] || ! lacks "$db" || echo "$output" | awk -v any=$any -v db="$db" '$1 == "entry" && $2 == any { print $1, db, $3, 0, $5 }'
     done
   } 6</bin/sh & done; wait)
-  table=$(echo "$shown" | awk -v names=" $names " '$1 == "entry" && index(names, " " $2 " ") { print $2, $3, $4, $5 }')
-  [ "$(echo "$shown" | grep -c '^process ')" -eq "$(echo "$sockets" | wc -w)" ]
+  table=$(echo "$snapshot" | awk -v names=" $names " '$1 == "entry" && index(names, " " $2 " ") { print $2, $3, $4, $5 }')
+  [ "$(echo "$snapshot" | grep -c '^process ')" -eq "$(echo "$sockets" | wc -w)" ]
 }
 # Prints the value of `$roots` for entries.sh. An unknown working directory defaults to /, as for a service.
-places() {
+config_roots() {
   for f in $files; do printf 'named\t/\t%s\n' "$f"; done
-  echo "$shown" | while read -r kind _ _ pid file; do
+  echo "$snapshot" | while read -r kind _ _ pid file; do
     [ "$kind" = process ] || continue
     from=$(readlink "/proc/$(cat "$pid" 2>/dev/null)/cwd" 2>/dev/null) || from=/
     case $file in /*) ;; *) file=$from/$file ;; esac
     ! [ -r "$file" ] || printf 'process\t%s\t%s\n' "$from" "$file"
   done
 }
-names=$writes own='' shared=''
-ask_all() {
-  look "$@" || return 1
-  if [ -z "$own" ]; then
-    roots=$(places); own=$(read_files own | tr '\n' ' ')
-    for d in $writes; do [ "$d" != '*' ] && has "$own" "$d" || shared=$own; done
-    has "$shared" '*' || shared=
+names=$writes declared='' uses_fallback=''
+try_refresh() {
+  query_all "$@" || return 1
+  if [ -z "$declared" ]; then
+    roots=$(config_roots); declared=$(read_files own | tr '\n' ' ')
+    for db in $writes; do [ "$db" != '*' ] && has "$declared" "$db" || uses_fallback=$declared; done
+    has "$uses_fallback" '*' || uses_fallback=
   fi
-  [ -n "$shared" ] || return 0
+  [ -n "$uses_fallback" ] || return 0
   before=$names names=; has "$writes" '*' && names=$any
-  for d in $writes $(echo "$shown" | awk '$1 != "process" { print $2 }' | sort -u); do
-    case $d in '*' | *'?'* | "$any") continue ;; esac
-    has "$names" "$d" || { has "$own" "$d" && ! has "$writes" "$d"; } || names="$names $d"
+  for db in $writes $(echo "$snapshot" | awk '$1 != "process" { print $2 }' | sort -u); do
+    case $db in '*' | *'?'* | "$any") continue ;; esac
+    has "$names" "$db" || { has "$declared" "$db" && ! has "$writes" "$db"; } || names="$names $db"
   done
-  [ "$names" = "$before" ] || look
+  [ "$names" = "$before" ] || query_all
 }
 # Unreachable processes are dropped from `$sockets`, so that the others can still resume their clients.
 # `require_all_reached` reports them afterward.
-ended='' silent=''
-leave_out() {
-  left=
-  for s in $sockets; do
-    if said=$(console "$s" -c 'SHOW VERSION' 2>&1 >/dev/null); then left="$left $s"; continue; fi
-    case $said in *'Connection refused'* | *'No such file'*) ended="$ended $s" ;; *) silent="$silent $s" ;; esac
+exited='' unresponsive=''
+drop_unreachable() {
+  reachable=
+  for socket in $sockets; do
+    if output=$(console "$socket" -c 'SHOW VERSION' 2>&1 >/dev/null); then reachable="$reachable $socket"; continue; fi
+    case $output in *'Connection refused'* | *'No such file'*) exited="$exited $socket" ;; *) unresponsive="$unresponsive $socket" ;; esac
   done
-  sockets=$left
+  sockets=$reachable
 }
-tell() { ask_all "$@" || { leave_out; ask_all "$@"; } || { echo "could not reach the admin console of every PgBouncer process: $sockets" >&2; exit 1; }; }
-all_told() { [ -z "$ended$silent" ] || { echo "could not reach the admin console at$ended$silent" >&2; exit 1; }; }
+refresh() { try_refresh "$@" || { drop_unreachable; try_refresh "$@"; } || { echo "could not reach the admin console of every PgBouncer process: $sockets" >&2; exit 1; }; }
+require_all_reached() { [ -z "$exited$unresponsive" ] || { echo "could not reach the admin console at$exited$unresponsive" >&2; exit 1; }; }
 paused() { echo "$table" | awk '$3 != 0 { print $1 }'; }
 # Resumes all entries. A pause can abort a new server connection, after which PgBouncer would delay clients
 # for `server_login_retry` (15 seconds by default), so that setting is temporarily 0. If this instance serves
 # a single node that is no longer `$primary`, its clients are disconnected so that they find the new primary.
-let_go() {
-  holding='' usual=$(echo "$shown" | grep '^process ')
+resume_clients() {
+  holding='' saved_settings=$(echo "$snapshot" | grep '^process ')
   set -- -c 'SET server_login_retry = 0'
-  [ -z "$here" ] || [ "${primary:-$here}" = "$here" ] || for d in $(paused | sort -u); do set -- "$@" -c "KILL \"$d\""; done
-  for d in $names; do set -- "$@" -c "RESUME \"$d\""; done
-  tell "$@"; [ -z "$(paused)" ]
+  [ -z "$local_node" ] || [ "${primary:-$local_node}" = "$local_node" ] || for db in $(paused | sort -u); do set -- "$@" -c "KILL \"$db\""; done
+  for db in $names; do set -- "$@" -c "RESUME \"$db\""; done
+  refresh "$@"; [ -z "$(paused)" ]
 }
 # Restores `server_login_retry` after connections have had time to open. RELOAD is used only if the previous
 # value is lost. Before PgBouncer 1.24, it closes every server connection, including those that are logging
 # in, unless server TLS is disabled (`sbuf_tls_setup` in `src/sbuf.c`).
-let_alone() {
+restore_login_retry() {
   sleep 0.3
-  for s in $sockets; do
-    seconds=$(echo "$usual" | awk -v s="$s" '$2 == s { print $3 }')
+  for socket in $sockets; do
+    seconds=$(echo "$saved_settings" | awk -v socket="$socket" '$2 == socket { print $3 }')
     if [ "${seconds:-0}" = 0 ]; then set -- RELOAD; else set -- "SET server_login_retry = $seconds"; fi
-    console "$s" -c "$1" >/dev/null || silent="$silent $s"
+    console "$socket" -c "$1" >/dev/null || unresponsive="$unresponsive $socket"
   done
 }

@@ -15,7 +15,7 @@ host_of() { set -- "${1%:*}"; set -- "${1#[}"; echo "${1%]}"; }
 #   the address, and `stuck ENTRY REASON` for each blocker, separated by tabs. ENTRY is `-` for a permission
 #   problem and `/` for a syntax error.
 # - `text NAMES ADDRESS FILE` prints the edited content of the file.
-# shellcheck disable=SC2154 # Whoever includes it sets `$roots`.
+# shellcheck disable=SC2154 # The including script sets `$roots`.
 read_files() {
   want=$1 names=$2 host=$(host_of "$3") port=${3##*:} file=$4 roots=$roots LC_ALL=C awk '
 function load(file,    line, n) {
@@ -25,7 +25,8 @@ function load(file,    line, n) {
   size[file] = n < 0 ? -1 : size[file] + 0
   return n == 0
 }
-function walk(file, level,    i, s, key, there) {
+# Records the file and line of each entry, following includes. q is a single quote.
+function walk(file, level,    i, s, key, location) {
   if (level > 10 || !load(file)) { bad[file] = level > 10 ? "is included more than 10 levels deep" : "is not readable"; return 0 }
   for (i = 1; i <= size[file]; i++) {
     s = text[file, i]; sub(/^[ \t\r\f\v]+/, "", s)
@@ -47,14 +48,14 @@ function walk(file, level,    i, s, key, there) {
     }
     if (section != "databases") continue
     key = substr(s, 1, RLENGTH); sub(/[ \t]*=[ \t]*$/, "", key); gsub(q, "", key)
-    there = file SUBSEP i; place[root, key] = there; own[key]
-    value[there] = length(text[file, i]) - length(s) + RLENGTH + 1
+    location = file SUBSEP i; entry_at[root, key] = location; declared[key]
+    value[location] = length(text[file, i]) - length(s) + RLENGTH + 1
   }
   return 1
 }
 # Returns the connection string v with a new host and port, or an empty string if it is invalid. Sets address
 # to the original HOST:PORT, and hosts to the number of host keys.
-function lead(v, host, port,    out, key, val, h, p, ports) {
+function retarget(v, host, port,    out, key, val, h, p, ports) {
   out = h = ""; p = 5432; hosts = ports = 0
   while (match(v, /[^ ]/)) {
     out = out substr(v, 1, RSTART - 1); v = substr(v, RSTART)
@@ -67,22 +68,23 @@ function lead(v, host, port,    out, key, val, h, p, ports) {
     if (key == "port") { p = val; ports++; if (port != "") val = port }
     out = out val
   }
-  gsub(q, "", h); gsub(q, "", p); leads = h ":" p
+  gsub(q, "", h); gsub(q, "", p); address = h ":" p
   return out (port != "" && !ports ? " port=" port : "")
 }
-function change(name, there,    at, line, v, end, now) {
-  split(there, at, SUBSEP); line = text[at[1], at[2]]
-  v = substr(line, value[there]); end = match(v, /[ \t\r\f\v]+$/) ? substr(v, RSTART) : ""
+# Computes the edited line of one entry, or records why it cannot be edited.
+function change(name, location,    at, line, v, end, edited) {
+  split(location, at, SUBSEP); line = text[at[1], at[2]]
+  v = substr(line, value[location]); end = match(v, /[ \t\r\f\v]+$/) ? substr(v, RSTART) : ""
   v = substr(v, 1, length(v) - length(end))
-  now = lead(v, ENVIRON["host"], ENVIRON["port"])
-  if (now == "") { stuck(name, "has invalid syntax in " at[1]); return }
+  edited = retarget(v, ENVIRON["host"], ENVIRON["port"])
+  if (edited == "") { stuck(name, "has invalid syntax in " at[1]); return }
   if (!hosts) { stuck(name, "has no host= in " at[1]); return }
-  lead(now, "", "")
-  if (leads != ENVIRON["host"] ":" ENVIRON["port"]) { stuck(name, "would still point to " leads " after editing " at[1]); return }
-  now = substr(line, 1, value[there] - 1) now end
-  if (now != line) { changed[at[1]]; becomes[there] = now }
+  retarget(edited, "", "")
+  if (address != ENVIRON["host"] ":" ENVIRON["port"]) { stuck(name, "would still point to " address " after editing " at[1]); return }
+  edited = substr(line, 1, value[location] - 1) edited end
+  if (edited != line) { changed[at[1]]; new_line[location] = edited }
 }
-function stuck(name, why) { said["stuck\t" name "\t" why] }
+function stuck(name, reason) { blockers["stuck\t" name "\t" reason] }
 BEGIN {
   q = sprintf("%c", 39); roots = split(ENVIRON["roots"], line, "\n")
   for (root = 1; root <= roots; root++) {
@@ -94,18 +96,18 @@ BEGIN {
   for (i = 1; i <= names; i++) {
     n = name[i]; found = 0
     for (r = 1; r <= roots; r++) {
-      there = (r, n) in place ? n : "*"
-      if ((r, there) in place && (there == n || kind[r] == "process")) { change(n, place[r, there]); found = 1 }
+      location = (r, n) in entry_at ? n : "*"
+      if ((r, location) in entry_at && (location == n || kind[r] == "process")) { change(n, entry_at[r, location]); found = 1 }
     }
-    for (r = 1; r <= roots && !found; r++) if ((r, "*") in place) { change(n, place[r, "*"]); found = 1 }
+    for (r = 1; r <= roots && !found; r++) if ((r, "*") in entry_at) { change(n, entry_at[r, "*"]); found = 1 }
     if (found) continue
     for (f in bad) { stuck(n, "was not found: " f " " bad[f]); found = 1 }
     if (!found) stuck(n, "was not found in any configuration file")
   }
-  if (ENVIRON["want"] == "own") { if (whole) print "/whole"; for (n in own) if (n !~ / /) print n }
-  if (ENVIRON["want"] == "changes") { for (s in said) print s; for (f in changed) print "change\t" f }
+  if (ENVIRON["want"] == "own") { if (whole) print "/whole"; for (n in declared) if (n !~ / /) print n }
+  if (ENVIRON["want"] == "changes") { for (s in blockers) print s; for (f in changed) print "change\t" f }
   f = ENVIRON["file"]
-  if (ENVIRON["want"] == "text") for (i = 1; i <= size[f]; i++) print (f, i) in becomes ? becomes[f, i] : text[f, i]
+  if (ENVIRON["want"] == "text") for (i = 1; i <= size[f]; i++) print (f, i) in new_line ? new_line[f, i] : text[f, i]
 }
   '
 }

@@ -5,12 +5,12 @@
 # failures, such as an expired watchdog. A failed pause is undone.
 . ./sending.sh
 . ../../shell/watchdog-files.sh
-within=$1 errand=$2
-tell; all_told
-why=$(rehearse | plainly); [ -z "$why" ] || { echo "$why" >&2; exit 76; }
+within=$1 watchdog=$2
+refresh; require_all_reached
+reason=$(check_redirect | format_reasons); [ -z "$reason" ] || { echo "$reason" >&2; exit 76; }
 # `has_active_pool session|transaction` succeeds if such a pool of `$names` has server connections in use.
-in_pools() {
-  echo "$shown" | awk -v names=" $names " -v mode="$1" '
+has_active_pool() {
+  echo "$snapshot" | awk -v names=" $names " -v mode="$1" '
     $1 == "pool" && index(names, " " $2 " ") && $6 == "used" && ($4 == "session") == (mode == "session") { found = 1 }
     END { exit !found }
   '
@@ -18,31 +18,31 @@ in_pools() {
 # A client of a session pool keeps its server connection, and PAUSE does not return while any paused entry
 # has such a client (`per_loop_maint` in PgBouncer's `src/janitor.c`). In that case, poll for the transaction
 # pools only. The sessions end when the primary stops, and their clients are paused when they reconnect.
-pids='' lasting='' busy="$writes $(echo "$shown" | awk '$1 == "pool" && $5 == "busy" { print $2 }' | tr '\n' ' ')"
-! in_pools session || lasting=1 busy=$names
+pids='' has_sessions='' busy="$writes $(echo "$snapshot" | awk '$1 == "pool" && $5 == "busy" { print $2 }' | tr '\n' ' ')"
+! has_active_pool session || has_sessions=1 busy=$names
 pause() {
-  s=$1; shift
-  timeout "$within" "$psql" -Xq "host=$s port=$port user=$admin dbname=pgbouncer connect_timeout=2" "$@" >/dev/null &
+  socket=$1; shift
+  timeout "$within" "$psql" -Xq "host=$socket port=$port user=$admin dbname=pgbouncer connect_timeout=2" "$@" >/dev/null &
   pids="$pids $!"
 }
-for s in $sockets; do
+for socket in $sockets; do
   # Busy entries are paused concurrently. Idle entries pause immediately, so they share one connection.
-  set --; for d in $names; do if has "$busy" "$d"; then pause "$s" -c "PAUSE \"$d\""; else set -- "$@" -c "PAUSE \"$d\""; fi; done
-  [ $# = 0 ] || pause "$s" "$@"
+  set --; for db in $names; do if has "$busy" "$db"; then pause "$socket" -c "PAUSE \"$db\""; else set -- "$@" -c "PAUSE \"$db\""; fi; done
+  [ $# = 0 ] || pause "$socket" "$@"
 done
 failed=0 holding=1
-if [ -n "$lasting" ]; then
-  end=$(awk -v from="$(now)" -v within="$within" 'BEGIN { printf "%d", from + within * 1000 }')
-  while sleep 0.02; tell; [ "$(paused | wc -l)" -lt "$(echo "$table" | wc -l)" ] || in_pools transaction; do
-    [ "$(now)" -lt "$end" ] || { failed=124; break; }
+if [ -n "$has_sessions" ]; then
+  end=$(awk -v from="$(uptime_ms)" -v within="$within" 'BEGIN { printf "%d", from + within * 1000 }')
+  while sleep 0.02; refresh; [ "$(paused | wc -l)" -lt "$(echo "$table" | wc -l)" ] || has_active_pool transaction; do
+    [ "$(uptime_ms)" -lt "$end" ] || { failed=124; break; }
   done
-  # shellcheck disable=SC2086 # One a word.
+  # shellcheck disable=SC2086 # Word splitting is intended.
   kill $pids 2>/dev/null
 else for pid in $pids; do wait "$pid" || failed=$?; done; fi
 if [ "$failed" = 0 ]; then
-  ! waits "$errand" || exit 0
+  ! is_armed "$watchdog" || exit 0
   echo 'the client pause was canceled because the watchdog timer that limits it had already expired' >&2
 fi
 # A pause outlives the console connection that requested it, so undo it explicitly.
-let_go; let_alone; all_told
+resume_clients; restore_login_retry; require_all_reached
 [ "$failed" != 124 ] || exit 75; exit 1

@@ -10,33 +10,33 @@
 # - `login NODE_ADDRESS ERROR` if this host cannot log in to a node.
 . ./sending.sh
 . ../../shell/watchdog-files.sh
-for s in $sockets; do
+for socket in $sockets; do
   # Test admin access without any effect. Only administrators receive "no such database".
-  said=$(console "$s" -c 'RESUME "no entry of rollgate"' -c 'SHOW VERSION' 2>&1 >/dev/null)
-  case $said in *'no such database'*) ;; *) echo "console $s $said" | tr '\n' ' '; echo; exit 0 ;; esac
+  output=$(console "$socket" -c 'RESUME "no entry of rollgate"' -c 'SHOW VERSION' 2>&1 >/dev/null)
+  case $output in *'no such database'*) ;; *) echo "console $socket $output" | tr '\n' ' '; echo; exit 0 ;; esac
 done
-! waits "$2" || echo holding
-tell; rehearse
+! is_armed "$2" || echo holding
+refresh; check_redirect
 # Also list the entries that a run would not pause. These include `*` unless it serves a write entry.
-held="$names $1" names="$names $1 $any"; look
-echo "$shown" | sort | while read -r kind d at more; do
+covered="$names $1" names="$names $1 $any"; query_all
+echo "$snapshot" | sort | while read -r kind db at rest; do
   [ "$kind" = entry ] || continue
   # PgBouncer keeps listing generated entries for a while after `*` is removed from the configuration.
-  [ "$d" != $any ] || ! has "$own" /whole || has "$own" '*' || continue
-  if has "$held" "$d" || { [ "$d" = $any ] && [ -n "$shared" ]; }; then kind=entry; else kind=other; fi
-  if [ "$d" = $any ]; then d='*'; elif [ "$kind" = other ] && has "$own" /whole && ! has "$own" "$d"; then
+  [ "$db" != $any ] || ! has "$declared" /whole || has "$declared" '*' || continue
+  if has "$covered" "$db" || { [ "$db" = $any ] && [ -n "$uses_fallback" ]; }; then kind=entry; else kind=other; fi
+  if [ "$db" = $any ]; then db='*'; elif [ "$kind" = other ] && has "$declared" /whole && ! has "$declared" "$db"; then
     # The line for `*` covers generated entries, except those whose names contain unsafe characters.
-    case $d in *'?'*) ;; *) continue ;; esac
+    case $db in *'?'*) ;; *) continue ;; esac
   fi
-  echo "$kind $d $at $more"
+  echo "$kind $db $at $rest"
 done
-echo "$shown" | awk '$1 == "pool" { print "pool", $2, $3, $4 }' | sort -u
+echo "$snapshot" | awk '$1 == "pool" { print "pool", $2, $3, $4 }' | sort -u
 # A user with an individual pool mode may currently have no pool.
-for s in $sockets; do console "$s" -c 'SHOW USERS'; done | awk -F '|' '
+for socket in $sockets; do console "$socket" -c 'SHOW USERS'; done | awk -F '|' '
   $1 == "name" { fields = NF; for (i = 1; i <= NF; i++) at[$i] = i; next }
   NF == fields && $at["pool_mode"] == "session" && $1 !~ /[^A-Za-z0-9_.+@$-]/ { print "user", $1, "session" }
 ' | sort -u
-for s in $sockets; do console "$s" -c 'SHOW VERSION' -c 'SHOW CONFIG'; done |
+for socket in $sockets; do console "$socket" -c 'SHOW VERSION' -c 'SHOW CONFIG'; done |
   awk -F '|' '$1 == "pool_mode" || $1 == "query_wait_timeout" { print "config", $1, $2 }' | sort -u
 # Detect aliases. An entry that uses one would be mistaken for a load balancer and never be redirected.
 addresses() {
@@ -45,17 +45,17 @@ addresses() {
     case $ip in 127.* | ::1) hostname -I ;; *) echo "$ip" ;; esac
   done
 }
-for at in $(echo "$shown" | awk '$1 == "entry" { print $3 }' | sort -u); do
+for at in $(echo "$snapshot" | awk '$1 == "entry" { print $3 }' | sort -u); do
   case " $nodes " in *" $at "*) continue ;; esac
-  seen=" $(addresses "$(host_of "$at")" | tr '\n' ' ') "
-  for n in $nodes; do
-    [ "${at##*:}" = "${n##*:}" ] || continue
-    for ip in $(addresses "$(host_of "$n")"); do case $seen in *" $ip "*) echo "alias $at $n"; break ;; esac; done
+  entry_ips=" $(addresses "$(host_of "$at")" | tr '\n' ' ') "
+  for node in $nodes; do
+    [ "${at##*:}" = "${node##*:}" ] || continue
+    for ip in $(addresses "$(host_of "$node")"); do case $entry_ips in *" $ip "*) echo "alias $at $node"; break ;; esac; done
   done
 done
-for n in $nodes; do
+for node in $nodes; do
   # This option bypasses the database fence of a major upgrade.
-  said=$(PGOPTIONS='-c local_preload_libraries=' "$psql" -XAtq "host=$(host_of "$n") port=${n##*:} $login connect_timeout=2" -c 'SELECT 1' 2>&1 >/dev/null) ||
-    { own_socket=$(socket_instead_of "$n") && (export PGOPTIONS='-c local_preload_libraries='; is_closed "$own_socket" >/dev/null); } ||
-    { echo "login $n $said" | tr '\n' ' '; echo; }
+  output=$(PGOPTIONS='-c local_preload_libraries=' "$psql" -XAtq "host=$(host_of "$node") port=${node##*:} $login connect_timeout=2" -c 'SELECT 1' 2>&1 >/dev/null) ||
+    { local_socket=$(socket_instead_of "$node") && (export PGOPTIONS='-c local_preload_libraries='; rejects_writes "$local_socket" >/dev/null); } ||
+    { echo "login $node $output" | tr '\n' ' '; echo; }
 done

@@ -3,5 +3,5 @@
 # `$primary` is not the local node.
 . ./console.sh
 primary=elsewhere
-tell; let_go || { echo "these PgBouncer entries are still paused: $(paused | tr '\n' ' ')" >&2; exit 1; }
-let_alone; all_told
+refresh; resume_clients || { echo "these PgBouncer entries are still paused: $(paused | tr '\n' ' ')" >&2; exit 1; }
+restore_login_retry; require_all_reached

@@ -7,28 +7,28 @@
 # sends RECONNECT only if a long transaction remains, whose open connection prevents that error.
 . ./console.sh
 entries=$1
-setting() { console "$s" -c 'SHOW CONFIG' | awk -F '|' -v key="$1" '$1 == key { print $2 }'; }
+setting() { console "$socket" -c 'SHOW CONFIG' | awk -F '|' -v key="$1" '$1 == key { print $2 }'; }
 connections() {
-  console "$s" -c 'SHOW SERVERS' | awk -F '|' -v entries=" $entries " '
+  console "$socket" -c 'SHOW SERVERS' | awk -F '|' -v entries=" $entries " '
     NR == 1 { for (i = 1; i <= NF; i++) at[$i] = i; next }
     index(entries, " " $at["database"] " ") { key = $at["ptr"] $at["connect_time"]; gsub(/ /, "", key); print key }
   '
 }
-left() { for c in $(connections); do ! has "$old" "$c" || return 0; done; return 1; }
+old_remain() { for c in $(connections); do ! has "$old" "$c" || return 0; done; return 1; }
 renew() {
   # Lock the socket directory, or a concurrent call would save the temporary values as the originals.
-  exec 7<"$s" && flock -w 10 7 || return 1
+  exec 7<"$socket" && flock -w 10 7 || return 1
   age=$(setting server_lifetime) idle=$(setting server_idle_timeout) old=$(connections | tr '\n' ' ')
   [ -n "$age" ] && [ -n "$idle" ] || return 1
   set -- -c "SET server_lifetime = $age" -c "SET server_idle_timeout = $idle"
   # Restore the settings even if this script is killed.
-  { sleep 10; console "$s" "$@"; } >/dev/null 2>&1 7<&- & late=$!
-  console "$s" -c 'SET server_lifetime = 0.3' -c 'SET server_idle_timeout = 0.05' >/dev/null
-  looks=0; while left && [ "$looks" -lt 30 ]; do looks=$((looks + 1)); sleep 0.1; done
-  ! left || for d in $entries; do set -- "$@" -c "RECONNECT \"$d\""; done
-  said=$(console "$s" "$@" 2>&1 >/dev/null)
-  kill "$late"
-  [ -z "$said" ] || { echo "$said" >&2; return 1; }
+  { sleep 10; console "$socket" "$@"; } >/dev/null 2>&1 7<&- & restore_pid=$!
+  console "$socket" -c 'SET server_lifetime = 0.3' -c 'SET server_idle_timeout = 0.05' >/dev/null
+  polls=0; while old_remain && [ "$polls" -lt 30 ]; do polls=$((polls + 1)); sleep 0.1; done
+  ! old_remain || for db in $entries; do set -- "$@" -c "RECONNECT \"$db\""; done
+  output=$(console "$socket" "$@" 2>&1 >/dev/null)
+  kill "$restore_pid"
+  [ -z "$output" ] || { echo "$output" >&2; return 1; }
 }
-all=''; for s in $sockets; do renew & all="$all $!"; done
-failed=0; for pid in $all; do wait "$pid" || failed=1; done; exit "$failed"
+pids=''; for socket in $sockets; do renew & pids="$pids $!"; done
+failed=0; for pid in $pids; do wait "$pid" || failed=1; done; exit "$failed"

@@ -6,11 +6,11 @@
 find_primary() {
   # Try the current target first, because a cluster that a major upgrade has permanently left no longer
   # reports itself as fenced.
-  ask_all; at=$(echo "$table" | awk -v nodes=" $nodes " 'index(nodes, " " $2 " ") { print $2 }' | sort -u)
-  for n in $at $nodes; do if takes_writes "$n"; then echo "$n"; return; fi; done
+  try_refresh; at=$(echo "$table" | awk -v nodes=" $nodes " 'index(nodes, " " $2 " ") { print $2 }' | sort -u)
+  for node in $at $nodes; do if accepts_writes "$node"; then echo "$node"; return; fi; done
 }
-seen=0
-while [ "$seen" -lt 3 ]; do
+successes=0
+while [ "$successes" -lt 3 ]; do
   primary=$(find_primary)
-  if [ -n "$primary" ] && (tell; [ -z "$(way)" ] && point && let_go && let_alone && [ -z "$silent" ]); then seen=$((seen + 1)); sleep 1; else seen=0; sleep 0.3; fi
+  if [ -n "$primary" ] && (refresh; [ -z "$(unwritable_targets)" ] && redirect && resume_clients && restore_login_retry && [ -z "$unresponsive" ]); then successes=$((successes + 1)); sleep 1; else successes=0; sleep 0.3; fi
 done

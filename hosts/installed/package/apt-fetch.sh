@@ -3,13 +3,13 @@
 # list, the command that installs dpkg-repack, then the download command.
 . ./install.sh
 . ./keep.sh
-# shellcheck disable=SC2329 # `logged` runs it.
+# shellcheck disable=SC2329 # `run_logged` calls this function.
 fetch() {
   installed=$1 packages=$2 repack_installer=$3; shift 3
-  # shellcheck disable=SC2046,SC2086 # None of these words has a blank.
-  [ -z "$installed" ] || set -- keep all $(printf '%s\n' $packages | sed 's/=.*//')
+  # shellcheck disable=SC2046,SC2086 # The individual words contain no spaces.
+  [ -z "$installed" ] || set -- cache_packages all $(printf '%s\n' $packages | sed 's/=.*//')
   [ -n "$installed" ] || set -- as_root "$@"
   # The package lists may be outdated, so update them and retry after a failure.
   "$@" || { as_root apt-get update && "$@"; }
 }
-logged fetch "$@"
+run_logged fetch "$@"

@@ -5,29 +5,29 @@
 # NAME=VERSION list, the command that installs dpkg-repack, then the installation command.
 . ./install.sh
 . ./keep.sh
-# shellcheck disable=SC2329 # `logged` runs it.
-by_apt() {
+# shellcheck disable=SC2329 # `run_logged` calls this function.
+apt_install() {
   repair=$1 restore=$2 packages=$3 repack_installer=$4; shift 4
-  # shellcheck disable=SC2086 # None of these words has a blank.
+  # shellcheck disable=SC2086 # The individual words contain no spaces.
   names=$(printf '%s\n' $packages | sed 's/=.*//')
-  # shellcheck disable=SC2086 # None of these words has a blank.
-  keep "" $names || return
-  # shellcheck disable=SC2086 # None of these words has a blank.
+  # shellcheck disable=SC2086 # The individual words contain no spaces.
+  cache_packages "" $names || return
+  # shellcheck disable=SC2086 # The individual words contain no spaces.
   held=$(apt-mark showhold $names)
-  if change "$@"; then code=0; else code=1; fi
+  if install_with_retry "$@"; then code=0; else code=1; fi
   for name in $held; do as_root apt-mark hold "$name"; done
   return "$code"
 }
-# shellcheck disable=SC2329 # See above.
-change() {
+# shellcheck disable=SC2329 # `apt_install` calls this function.
+install_with_retry() {
   as_root "$@" && return
   for package in $packages; do
-    # shellcheck disable=SC2086 # Its words have no blanks.
-    ! is_kept "$package" || { as_root $restore; as_root "$@"; return; }
+    # shellcheck disable=SC2086 # The individual words contain no spaces.
+    ! is_cached "$package" || { as_root $restore; as_root "$@"; return; }
   done
   grep -q 'dpkg --configure -a' "$log" || return 1
-  # shellcheck disable=SC2086 # Its words have no blanks.
+  # shellcheck disable=SC2086 # The individual words contain no spaces.
   as_root $repair
   as_root "$@"
 }
-logged by_apt "$@"
+run_logged apt_install "$@"

@@ -5,15 +5,15 @@
 # Exits with 44 if apt cannot install the packages and they are not all cached.
 . ./keep.sh
 . ./fresh-lists.sh
-look() {
+simulate() {
   apt-get install -y --no-remove --reinstall --allow-downgrades --allow-change-held-packages --no-install-recommends -o Debug::NoLocking=true --print-uris "$@"
 }
-all_kept() { for package; do is_kept "$package" || return 1; done; }
-! all_kept "$@" || echo kept
-look "$@" || {
-  ! all_kept "$@" || { printf 'sum %s\n' "$@"; exit; }
+all_cached() { for package; do is_cached "$package" || return 1; done; }
+! all_cached "$@" || echo kept
+simulate "$@" || {
+  ! all_cached "$@" || { printf 'sum %s\n' "$@"; exit; }
   # The host's package lists may predate the version.
-  fresh_lists && look "$@" || exit 44
+  fresh_lists && simulate "$@" || exit 44
   echo stale
 }
 apt-cache show --no-all-versions "$@" | sed -n 's/^SHA256: /sum /p; s/^Installed-Size: /size /p'

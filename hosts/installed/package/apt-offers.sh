@@ -4,7 +4,7 @@
 # installed package that requires the exact version of `$1`.
 . ./bound-to.sh
 . ./fresh-lists.sh
-bound_to "$1" | sed 's/^/bound /'
+deb_dependents "$1" | sed 's/^/bound /'
 dpkg-query -W -f '${db:Status-Status} ${Version}\n' "$1" 2>/dev/null | sed -n 's/^installed /offered /p'
 [ -z "$2" ] || fresh_lists || exit
 apt-cache madison "$1" | cut -d '|' -f 2 | tr -d ' ' | sed 's/^/offered /'

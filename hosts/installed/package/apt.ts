@@ -27,11 +27,12 @@ import {
 } from './exact-packages.js';
 import { installing, type Package } from './package.js';
 
-const listDependents = `${program(import.meta.url, './bound-to.sh')}\nbound_to "$1"`;
+const listDependents = `${program(import.meta.url, './bound-to.sh')}\ndeb_dependents "$1"`;
 const simulateScript = program(import.meta.url, './apt-look.sh');
 const versionsScript = program(import.meta.url, './apt-offers.sh');
 const fetchScript = program(import.meta.url, './apt-fetch.sh');
 const installScript = program(import.meta.url, './apt-install.sh');
+const notInstallableCode = 44;
 
 /** Extracts the upstream version, such as `17.10` from `1:17.10-1.pgdg12+1`. */
 const upstreamVersion = (version: string): string | undefined =>
@@ -98,7 +99,7 @@ async function inspect(
   const incomplete = checkDependents(name, outputLines(dependents), artifact);
   if (incomplete) return incomplete;
   const result = await host.asLogin(simulateScript, wanted, 120_000);
-  if (result.code === 44) {
+  if (result.code === notInstallableCode) {
     return unavailable(
       `apt cannot install ${wanted.join(' ')} on the host: ${result.stderr}`,
       'Add a repository that provides these packages to the host, or correct the package versions in spec.artifacts',

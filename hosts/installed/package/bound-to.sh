@@ -1,6 +1,6 @@
 # Defines `deb_dependents NAME`, which prints the installed Debian packages that require the exact version of
 # a package, and must therefore be upgraded with it.
-bound_to() {
+deb_dependents() {
   dpkg-query -W -f '${db:Status-Status} ${Package} ${Pre-Depends}, ${Depends}\n' |
     grep -F " $1 (= " | sed -n 's/^installed \([^ ]*\) .*/\1/p'
 }

@@ -3,14 +3,14 @@
 # then the installation command.
 . ./install.sh
 . ./locked.sh
-# shellcheck disable=SC2329 # `logged` runs it.
-by_dnf() {
+# shellcheck disable=SC2329 # `run_logged` calls this function.
+dnf_install() {
   names=$1 offline=$2; shift 2
-  # shellcheck disable=SC2086 # None of these words has a blank.
+  # shellcheck disable=SC2086 # The individual words contain no spaces.
   locked=$(locked $names)
   as_root "$@" || return
   for name in $locked; do
     for change in delete add; do as_root dnf versionlock "$offline" "$change" "$name"; done
   done
 }
-logged by_dnf "$@"
+run_logged dnf_install "$@"

@@ -213,7 +213,7 @@ async function findPackages(
 
 async function listSiblings(host: Machine, name: string): Promise<string[]> {
   const action = `list the packages that must match the version of ${name}`;
-  return (await host.query(action, `${siblingsScript}\nbelongs_to "$1"`, [name])).trim().split('\n');
+  return (await host.query(action, `${siblingsScript}\nrpm_siblings "$1"`, [name])).trim().split('\n');
 }
 
 /** Returns the distinct `NAME=VERSION` pairs of the given packages that are installed. */

@@ -11,7 +11,7 @@ shift
 . ../as-owner-claims.sh
 # Write to a file, because a broken pipe would terminate the installation midway.
 log=$(mktemp) || exit 1
-logged() {
+run_logged() {
   if ("$@") >"$log" 2>&1 4<&-; then code=0; else code=1; fi
   tail -n 20 "$log"; rm -f "$log"; exit $code
 }

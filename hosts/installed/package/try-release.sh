@@ -2,9 +2,9 @@
 # without root. Arguments: the URL and the directory name. Prints the resulting path.
 release=$HOME/.cache/rollgate/$2
 if [ ! -e "$release" ]; then
-  mkdir -p "${release%/*}" && made=$(mktemp -d "$release.XXXXXX") && mkdir "$made/release" || exit 1
-  curl -fsSL -o "$made/archive" "$1" && tar -xzf "$made/archive" --strip-components=1 -C "$made/release" &&
-    mv -T "$made/release" "$release"
-  rm -rf "$made"
+  mkdir -p "${release%/*}" && staging=$(mktemp -d "$release.XXXXXX") && mkdir "$staging/release" || exit 1
+  curl -fsSL -o "$staging/archive" "$1" && tar -xzf "$staging/archive" --strip-components=1 -C "$staging/release" &&
+    mv -T "$staging/release" "$release"
+  rm -rf "$staging"
 fi
 [ -e "$release" ] && echo "$release"

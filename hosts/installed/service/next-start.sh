@@ -1,9 +1,9 @@
 # Prints the start configuration of the systemd unit `$1` as NUL-terminated fields, for next-start.ts. The
 # first field is the output of `systemctl show`. Four fields follow for each environment file: its path, its
 # modification time (empty if unknown), its content, and `yes` or `no` for whether it was readable.
-shown=$(systemctl show -p ExecStart -p Environment -p EnvironmentFiles -p UnitFileState "$1") || exit
-printf '%s\0' "$shown"
-printf '%s\n' "$shown" | sed -n 's/^EnvironmentFiles=\(.*\) (ignore_errors=.*)$/\1/p' | while IFS= read -r pattern; do
+properties=$(systemctl show -p ExecStart -p Environment -p EnvironmentFiles -p UnitFileState "$1") || exit
+printf '%s\0' "$properties"
+printf '%s\n' "$properties" | sed -n 's/^EnvironmentFiles=\(.*\) (ignore_errors=.*)$/\1/p' | while IFS= read -r pattern; do
   IFS=
   for file in $pattern; do
     if [ -x "${file%/*}/" ] && ! [ -e "$file" ]; then continue; fi

@@ -29,6 +29,7 @@ import type { Script } from './service.js';
 const describeProcess = program(import.meta.url, './describe-process.sh');
 const byPidFile = program(import.meta.url, './by-pid-file.sh');
 const lastStop = program(import.meta.url, './last-stop.sh');
+const noDataDirCode = 44;
 
 /**
  * Returns the server process, or undefined if it is stopped.
@@ -41,7 +42,7 @@ async function locate(host: Machine, launch: LaunchSpec): Promise<ProcessIdentit
     pidFile === undefined
       ? await host.asLogin(`pid=$(${printPid.text}) || exit 1\n${describeProcess}`, printPid.args)
       : await host.asOwner(byPidFile, [host.dataDir, pidFile]);
-  if (pidFile !== undefined && result.code === 44) {
+  if (pidFile !== undefined && result.code === noDataDirCode) {
     await requireIdle(host, launch);
     return undefined;
   }
@@ -125,7 +126,7 @@ export async function stopNode(
   const detail = { signal: launch.stopSignal, pid: target.pid, process: target.token };
   const runStopStep = (script: string, args: readonly string[]) =>
     change(host, { action: 'stop', detail }, script, args);
-  const journalScript = 'note "$line" || exit';
+  const journalScript = 'append_journal "$line" || exit';
   // An active supervisor shuts the server down when its own service stops.
   const stopTerminates =
     launch.supervisor === undefined ? manager.stopTerminates : launch.supervisor === 'active';
@@ -149,6 +150,7 @@ export async function stopNode(
   if (!stopTerminates) {
     await stopping;
     if (failures[0]) throw failures[0];
+    // Field 20 after the command name is the start time. Comparing it avoids signaling a reused process ID.
     const startTicks = target.token.split('/')[1] ?? '';
     const signalScript = `[ "$(sed 's/.*) //' "/proc/$1/stat" 2>/dev/null | cut -d ' ' -f 20)" != "$3" ] || kill -s "$2" "$1"`;
     await runStopStep(stopsService ? signalScript : `${journalScript}\n${signalScript}`, [
@@ -257,7 +259,7 @@ export async function startNode(host: Machine, launch: LaunchSpec): Promise<void
     const server = await locate(host, launch);
     if (server) {
       const detail = { pid: server.pid, process: server.token };
-      await change(host, { action: 'start', detail }, 'note "$line"', []);
+      await change(host, { action: 'start', detail }, 'append_journal "$line"', []);
       return;
     }
     const starting = await isStarting(host);
