@@ -25,6 +25,7 @@ const texts = [
   'test/RULES.md',
   'systems/README.md',
   'hosts/README.md',
+  'routers/README.md',
   ...below('docs', /\.md$/),
 ];
 const sources = sourceDirectories
