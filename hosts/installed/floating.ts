@@ -36,7 +36,8 @@ async function findFloatingAddress(
   const floating = assigned.filter(({ device, family, ip, line }) => {
     if (isListed('virtual', ip) || device.startsWith('vrrp')) return true;
     if (isListed('static', ip) || line.includes(' dynamic ')) return false;
-    // Several IPv6 addresses on an interface are usual. keepalived adds its own without duplicate address detection.
+    // Returns true if a name such as `primary.db.service.consul` suggests a role and is not one of the host's
+    // names. This is a heuristic, because DNS does not show whether a name moves between hosts.
     if (family === 'inet6') return line.includes(' nodad ');
     return assigned.find((a) => a.device === device && a.family === family)?.ip !== ip;
   });

@@ -86,7 +86,8 @@ export function createInstalledHost({
         nextStart: (ctx) => retryOnce(() => nextStart(bind(ctx))),
         async identify(ctx) {
           const host = bind(ctx);
-          // Such a node is usually a container, which its own commands may recreate at every start.
+          // A node with a custom connection and service is usually a container, which each start may
+          // recreate.
           if (host.machine.kind === 'command' && host.service.kind === 'command') return undefined;
           return (
             await retryOnce(() => host.queryAsOwner('read the host identity', printIdentity, []))
