@@ -6,14 +6,20 @@ import { sleepUnlessAborted } from '../util/poll.js';
 import { type ProbeLayout, textOf } from './files.js';
 import type { Journal, Saw } from './journal.js';
 
-/** Of a read of a register, also what it saw. */
+/*
+ * The request loop of a probe client, and the heartbeat file and clock of the probe process. The probe writes
+ * to and reads from the cluster throughout a run, to measure downtime and detect lost writes (see
+ * process.ts).
+ */
+
+/** The result of a request. A successful register read also includes the value that it returned. */
 export type AttemptOutcome = WriteOutcome | { readonly kind: 'acknowledged'; readonly saw: Saw };
 
 export interface ClientLoop {
   readonly name: string;
   readonly journal: Journal;
   readonly now: () => number;
-  /** Pause after an acknowledgement, ms. */
+  /** The delay after each acknowledged request, in milliseconds. */
   readonly interval: number;
   readonly timeout: number;
   readonly stop: AbortSignal;
@@ -23,15 +29,15 @@ export interface ClientLoop {
   readonly acknowledged: () => void;
 }
 
-/** While nothing is answered, the next attempt comes after 10 ms, then later, at most after 50 ms. */
-const firstBackoff = 10;
-const longestBackoff = 50;
-/** What a client may take beyond its timeout before it counts as stuck and is replaced, ms. */
-const grace = 1000;
+/** The delay between failed attempts grows from 10 ms to 50 ms. */
+const minBackoffMs = 10;
+const maxBackoffMs = 50;
+/** A client that exceeds its own timeout by this much counts as stuck and is replaced. */
+const graceMs = 1000;
 
 /**
- * One client: the intent is in the journal before the request is sent, the outcome before the next one. Ends after
- * the attempt in progress when told to stop.
+ * Sends one request at a time until `stop` is aborted, and then completes the request in progress. Each
+ * request is journaled before it is sent, and its outcome before the next request.
  */
 export async function runClient(loop: ClientLoop): Promise<void> {
   const { journal, now, stop, log } = loop;
@@ -41,19 +47,19 @@ export async function runClient(loop: ClientLoop): Promise<void> {
   while (!stop.aborted) {
     const sentAt = now();
     const seq = journal.intent(sentAt);
-    const outcome = await withinTime(loop.attempt(client, seq), loop.timeout + grace);
-    const at = now();
+    const outcome = await withinTime(loop.attempt(client, seq), loop.timeout + graceMs);
+    const endedAt = now();
     if (outcome === 'stuck') {
-      journal.outcome('unknown', seq, at);
+      journal.outcome('unknown', seq, endedAt);
       closeQuietly(client, loop);
       client = loop.connect();
     } else {
-      journal.outcome(outcome.kind, seq, at, 'saw' in outcome ? outcome.saw : undefined);
+      journal.outcome(outcome.kind, seq, endedAt, 'saw' in outcome ? outcome.saw : undefined);
     }
     if (outcome !== 'stuck' && outcome.kind === 'acknowledged') {
       loop.acknowledged();
       if (waitingSince !== undefined) {
-        log.info({ client: loop.name, ms: Math.round(at - waitingSince) }, 'probe client recovered');
+        log.info({ client: loop.name, ms: Math.round(endedAt - waitingSince) }, 'probe client recovered');
       }
       waitingSince = undefined;
       backoff = 0;
@@ -64,7 +70,7 @@ export async function runClient(loop: ClientLoop): Promise<void> {
         log.warn({ client: loop.name, reason }, 'probe request failed; retrying');
       }
       waitingSince ??= sentAt;
-      backoff = backoff === 0 ? firstBackoff : Math.min(backoff * 1.5, longestBackoff);
+      backoff = backoff === 0 ? minBackoffMs : Math.min(backoff * 1.5, maxBackoffMs);
       await sleepUnlessAborted(backoff, stop);
     }
   }
@@ -72,15 +78,15 @@ export async function runClient(loop: ClientLoop): Promise<void> {
   closeQuietly(client, loop);
 }
 
-/** A client that throws has not said what became of its request. */
+/** Awaits a request for at most `ms`. If the client throws, the outcome of the request is unknown. */
 export async function withinTime(
   attempt: Promise<AttemptOutcome>,
   ms: number,
 ): Promise<AttemptOutcome | 'stuck'> {
   const timer = new AbortController();
-  const late = sleepUnlessAborted(ms, timer.signal).then(() => 'stuck' as const);
+  const timeout = sleepUnlessAborted(ms, timer.signal).then(() => 'stuck' as const);
   try {
-    return await Promise.race([attempt, late]);
+    return await Promise.race([attempt, timeout]);
   } catch (error) {
     return { kind: 'unknown', reason: messageOf(error) };
   } finally {
@@ -94,40 +100,52 @@ function closeQuietly(client: ProbeClient, { log, name }: ClientLoop): void {
   });
 }
 
-/** `opens`: some group has acknowledged no write yet; `works`; `ended`: it has finished its journals. */
+/**
+ * The stage of a probe session, as stored in its heartbeat file.
+ *
+ * - `opens`: At least one replication group has not acknowledged a write yet.
+ * - `works`: Every group has acknowledged a write.
+ * - `ended`: The journals are complete.
+ */
 export type Stage = 'opens' | 'works' | 'ended';
 
-/** A session's last sign of life. */
+/** The latest heartbeat of a session, which is one lifetime of the probe process. */
 export interface Beat {
   readonly stage: Stage;
-  /** ms since 1970. */
+  /** The time in epoch milliseconds. */
   readonly at: number;
 }
 
-/** Between two signs of life, ms. */
 export const beatEvery = 250;
 
-const beatPath = (layout: ProbeLayout, session: number): string => join(layout.sessions, `${session}.beat`);
+const heartbeatPath = (layout: ProbeLayout, session: number): string =>
+  join(layout.sessions, `${session}.beat`);
 
-/** Overwritten in place: the words and the times have one length, so that a reader never sees a mixture. */
+/**
+ * Opens the heartbeat file, which is overwritten in place. All heartbeats have the same length, so no part of
+ * the previous one remains.
+ */
 export function openBeat(layout: ProbeLayout, session: number) {
   const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW;
-  const file = openSync(beatPath(layout, session), flags, 0o600);
+  const file = openSync(heartbeatPath(layout, session), flags, 0o600);
   return {
-    write: (stage: Stage, at: number): void => void writeSync(file, `${stage} ${at.toFixed(3)}\n`, 0),
+    write: (stage: Stage, time: number): void => void writeSync(file, `${stage} ${time.toFixed(3)}\n`, 0),
     close: (): void => closeSync(file),
   };
 }
 
-/** @returns `undefined` when the session never came as far as its journals */
+/** Returns the session's latest heartbeat, or `undefined` if the session never opened its journals. */
 export async function readBeat(layout: ProbeLayout, session: number): Promise<Beat | undefined> {
-  const match = /^(opens|works|ended) (\d+\.\d{3})\n/.exec((await textOf(beatPath(layout, session))) ?? '');
+  const match = /^(opens|works|ended) (\d+\.\d{3})\n/.exec(
+    (await textOf(heartbeatPath(layout, session))) ?? '',
+  );
   return match ? { stage: match[1] as Stage, at: Number(match[2]) } : undefined;
 }
 
 /**
- * ms since 1970, with fractions. It is the wall clock of the moment at which it was made, and goes on by the monotonic
- * clock: a step of the wall clock can neither make nor hide a gap. After such a step its times are off by the step.
+ * Returns a clock in fractional epoch milliseconds. It reads the wall clock once and then advances
+ * monotonically, so a wall clock adjustment can neither create nor hide a gap. After an adjustment, the two
+ * clocks differ by that amount.
  */
 export function anchoredClock(): () => number {
   const anchor = Date.now() - performance.now();

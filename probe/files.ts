@@ -7,24 +7,29 @@ import { ClusterSpec } from '../core/spec.js';
 import { ifExists } from '../util/errors.js';
 import type { Assignment } from './groups.js';
 
-/** Where the probe of one run keeps what it is told and what it has seen. */
+/*
+ * The files through which workers communicate with the probe, a separate process that writes to the cluster
+ * throughout a run to measure downtime and detect lost writes.
+ */
+
+/** The paths of the probe's files for one run. */
 export interface ProbeLayout {
   readonly directory: string;
   readonly config: string;
   readonly log: string;
-  /** Until when the probe may live without being asked for again. */
+  /** Contains the time at which the probe exits unless a worker renews the lease. */
   readonly lease: string;
-  /** Its presence ends the probe, also one that signals do not reach. */
+  /** The probe exits if this file exists, which also works where signals cannot reach the process. */
   readonly stop: string;
-  /** When the probe was stopped. */
+  /** Contains the time at which a worker first requested the stop. */
   readonly stopped: string;
   readonly sessions: string;
   readonly writer: (writer: number) => string;
-  /** One for each group, in their order; without groups, one. */
+  /** Returns one journal path per replication group, or a single path if there are no groups. */
   readonly readers: (assigned: Pick<Assignment, 'groups'>) => string[];
 }
 
-/** @throws INTERNAL for a run id that is no plain file name */
+/** @throws INTERNAL if the run ID is not safe to use as a file name. */
 export function probeLayout(artifacts: string, runId: string): ProbeLayout {
   if (!/^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$/.test(runId)) {
     throw new RollgateError(
@@ -51,11 +56,11 @@ export function probeLayoutAt(directory: string): ProbeLayout {
   };
 }
 
-/** What the probe's process is told. Secrets are in it as references only. */
+/** The configuration of the probe process. It contains references to secrets, never their values. */
 export const ProbeConfig = z.object({
   runId: z.string().min(1),
   cluster: ClusterSpec,
-  /** A second cluster, to which the writes may move. */
+  /** The target cluster of a major upgrade, which receives the writes after the cutover. */
   also: ClusterSpec.optional(),
   writers: z.int().min(1),
   /** See {@link Assignment}. */
@@ -68,18 +73,18 @@ export type ProbeConfig = z.infer<typeof ProbeConfig>;
 export const writeConfig = (layout: ProbeLayout, config: ProbeConfig): Promise<void> =>
   replaceFile(layout.config, `${JSON.stringify(config, null, 2)}\n`);
 
-/** @param until ms since 1970 */
-export const writeLease = (layout: ProbeLayout, until: number): Promise<void> =>
-  replaceFile(layout.lease, String(until));
+/** @param expiresAt The time in epoch milliseconds. */
+export const writeLease = (layout: ProbeLayout, expiresAt: number): Promise<void> =>
+  replaceFile(layout.lease, String(expiresAt));
 
-/** A probe that runs reads the file at any moment: it must never find half of one. */
+/** Replaces a file atomically, because a running probe may read it at any time. */
 async function replaceFile(path: string, text: string): Promise<void> {
-  const draft = `${path}.${randomUUID()}.tmp`;
-  await writeFile(draft, text, { mode: 0o600 });
-  await rename(draft, path);
+  const tempPath = `${path}.${randomUUID()}.tmp`;
+  await writeFile(tempPath, text, { mode: 0o600 });
+  await rename(tempPath, path);
 }
 
-/** @throws PROBE_FAILED when it is absent or not what {@link writeConfig} writes */
+/** @throws PROBE_FAILED if the file is missing or invalid. */
 export async function readConfig(layout: ProbeLayout): Promise<ProbeConfig> {
   try {
     return ProbeConfig.parse(JSON.parse(await readFile(layout.config, 'utf8')));

@@ -1,13 +1,19 @@
 import { type ClusterSpec, type GroupId, groupsIn, type ProbeFacet } from '../core/index.js';
 
-/** Who writes and reads where. It is stored with the journals, which mean nothing without it. */
+/**
+ * Assigns the write probe's clients to replication groups (shards). It is stored with the journals, which
+ * cannot be interpreted without it.
+ */
 export interface Assignment {
   readonly writers: number;
-  /** Writer `w` keeps to `groups[w % groups.length]`, and each has a reader. Absent: one crowd, with one reader. */
+  /**
+   * Writer `w` uses only `groups[w % groups.length]`, and each group has one reader. If absent, all writers
+   * and a single reader use the whole cluster.
+   */
   readonly groups?: readonly GroupId[];
 }
 
-/** Each of several groups gets a writer at least, where clients can keep to one. */
+/** Gives each group at least one writer, if the system can bind a client to a group. */
 export function assign(
   probe: Pick<ProbeFacet, 'byGroup'>,
   cluster: ClusterSpec,
@@ -20,8 +26,9 @@ export function assign(
 }
 
 /**
- * The register of a read. A reader goes round those that writers of its own group set.
- * @param registers a multiple of `readers`
+ * Returns the register (a key used to check linearizability) for read number `seq`. Each reader cycles
+ * through the registers that the writers of its group update.
+ * @param registers The number of registers, which must be a multiple of `readers`.
  */
 export const registerOf = (reader: number, seq: number, readers: number, registers: number): number =>
   reader + readers * (seq % (registers / readers));

@@ -7,72 +7,80 @@ import { jsonIn } from '../util/json.js';
 import type { History, HistoryChecker, Operation } from './history.js';
 
 interface HistoryCheckerOptions {
-  /** Path of the built `lab/programs/linearizability`; absent: nothing is checked, and the ledger says so. */
+  /**
+   * The path of the binary built from `lab/programs/linearizability`. Without it, the verdict is `unchecked`.
+   */
   readonly program?: string;
-  /** How long it may search, ms; default 60 s. */
+  /** The time limit for the search. It defaults to 60 seconds. */
   readonly timeoutMs?: number;
 }
 
-/** What the program may take beyond its search, to read the history and to end, ms. */
-const grace = 60_000;
-/** Of the history that is switched over at once, characters. */
-const pieceLength = 16 * 1024;
-const longestOutput = 64 * 1024;
+/** The additional time that the checker gets to read the history and exit. */
+const graceMs = 60_000;
+/** The number of characters per write to the checker's standard input. */
+const chunkLength = 16 * 1024;
+const maxOutputLength = 64 * 1024;
 
-const Answer = z.object({
+const CheckerOutput = z.object({
   verdict: z.enum(['linearizable', 'violated', 'unknown']),
   operations: z.int().min(0),
   detail: z.string().optional(),
 });
 
 /**
- * Checks a history with the program in `lab/programs/linearizability`, which uses porcupine
- * (https://github.com/anishathalye/porcupine). Whatever keeps the program from a verdict on the whole history makes
- * it `unchecked`, with the reason.
+ * Creates a function that checks whether the reads and writes of the probe were linearizable. It pipes them
+ * as JSON lines to a binary that uses Porcupine (https://github.com/anishathalye/porcupine). If the binary
+ * gives no verdict on the entire history, the result is `unchecked` with the reason.
  */
 export function createHistoryChecker(options: HistoryCheckerOptions = {}): HistoryChecker {
-  const { program, timeoutMs = 60_000 } = options;
+  const { program: binary, timeoutMs = 60_000 } = options;
   return async (history, ctx) => {
     ctx.signal.throwIfAborted();
     const unchecked = async (reason: string): Promise<Linearizability> => ({
       verdict: 'unchecked',
-      operations: await count(history),
+      operations: await countOperations(history),
       registers: history.registers,
       reason,
     });
-    if (program === undefined) return unchecked('no linearizability checker is configured');
+    if (binary === undefined) return unchecked('no linearizability checker is configured');
     ctx.heartbeat({ probe: 'checking linearizability' });
-    const ended = await runOn(program, { timeoutMs, history, signal: ctx.signal });
-    if (ended.kind === 'failed') return unchecked(`${program} ${ended.reason}`);
-    const answer = Answer.safeParse(jsonIn(ended.output)).data;
-    if (!answer) return unchecked(`could not parse the output of ${program}`);
-    if (answer.operations !== ended.sent) {
-      return unchecked(`${program} checked ${answer.operations} of ${ended.sent} operations`);
+    const result = await runChecker(binary, { timeoutMs, history, signal: ctx.signal });
+    if (result.kind === 'failed') return unchecked(`${binary} ${result.reason}`);
+    const output = CheckerOutput.safeParse(jsonIn(result.output)).data;
+    if (!output) return unchecked(`could not parse the output of ${binary}`);
+    if (output.operations !== result.sent) {
+      return unchecked(`${binary} checked ${output.operations} of ${result.sent} operations`);
     }
-    if (answer.verdict === 'unknown')
-      return unchecked(answer.detail ?? `${program} returned an inconclusive result`);
+    if (output.verdict === 'unknown')
+      return unchecked(output.detail ?? `${binary} returned an inconclusive result`);
     return {
-      verdict: answer.verdict,
-      operations: ended.sent,
+      verdict: output.verdict,
+      operations: result.sent,
       registers: history.registers,
-      reason: answer.detail,
+      reason: output.detail,
     };
   };
 }
 
-type Ended =
+type CheckerResult =
   | { readonly kind: 'answered'; readonly output: string; readonly sent: number }
   | { readonly kind: 'failed'; readonly reason: string };
 
-interface Search {
+interface CheckerInput {
   readonly timeoutMs: number;
   readonly history: History;
   readonly signal: AbortSignal;
 }
 
-/** @throws what keeps the history from being read, or the reason of the abort; the program has ended then */
-async function runOn(program: string, { timeoutMs, history, signal }: Search): Promise<Ended> {
-  const child = started(program, timeoutMs);
+/**
+ * Runs the checker binary until it exits or is killed.
+ * @throws The error from reading the history, or the abort reason, after the process has exited.
+ */
+async function runChecker(
+  binary: string,
+  { timeoutMs, history, signal }: CheckerInput,
+): Promise<CheckerResult> {
+  const child = spawnChecker(binary, timeoutMs);
   if (child instanceof Error) return { kind: 'failed', reason: `could not be started: ${child.message}` };
   let sent = 0;
   let unreadable: { error: unknown } | undefined;
@@ -85,26 +93,26 @@ async function runOn(program: string, { timeoutMs, history, signal }: Search): P
     }
   }
   async function* lines() {
-    // In a generator of its own, so that an error of the pipe does not come out as one of the history.
+    // `operations` is a separate generator so that a pipe error is not mistaken for an unreadable history.
     let text = '';
     for await (const operation of operations()) {
       sent += 1;
       text += `${JSON.stringify(operation)}\n`;
-      if (text.length < pieceLength) continue;
+      if (text.length < chunkLength) continue;
       yield text;
       text = '';
     }
     yield text;
   }
-  const late = new AbortController();
+  const timeout = new AbortController();
   const kill = (): void => void child.kill('SIGKILL');
-  late.signal.addEventListener('abort', kill, { once: true });
-  const timer = setTimeout(() => late.abort(), timeoutMs + grace);
+  timeout.signal.addEventListener('abort', kill, { once: true });
+  const timer = setTimeout(() => timeout.abort(), timeoutMs + graceMs);
   signal.addEventListener('abort', kill, { once: true });
   try {
-    const ending = endOf(child);
-    // A program that ends before it has read everything says why by its exit.
-    const fed = await pipeline(Readable.from(lines()), child.stdin).then(
+    const ending = waitForExit(child);
+    // Ignore a broken pipe here, because the exit status explains why the checker stopped reading.
+    const sentAll = await pipeline(Readable.from(lines()), child.stdin).then(
       () => true,
       () => false,
     );
@@ -112,10 +120,10 @@ async function runOn(program: string, { timeoutMs, history, signal }: Search): P
     const end = await ending;
     signal.throwIfAborted();
     if (unreadable) throw unreadable.error;
-    if (late.signal.aborted)
-      return { kind: 'failed', reason: `did not finish within ${timeoutMs + grace} ms` };
+    if (timeout.signal.aborted)
+      return { kind: 'failed', reason: `did not finish within ${timeoutMs + graceMs} ms` };
     if (end.kind === 'failed') return end;
-    return fed
+    return sentAll
       ? { kind: 'answered', output: end.output, sent }
       : { kind: 'failed', reason: 'exited before reading all operations' };
   } finally {
@@ -124,13 +132,13 @@ async function runOn(program: string, { timeoutMs, history, signal }: Search): P
   }
 }
 
-type Program = ChildProcessByStdio<Writable, Readable, Readable>;
+type CheckerProcess = ChildProcessByStdio<Writable, Readable, Readable>;
 
-/** Some reasons for which a program cannot run are thrown, others come with the event `error`. */
-function started(program: string, timeoutMs: number): Program | Error {
+/** Returns the error if `spawn` throws. Other startup failures arrive through the `error` event. */
+function spawnChecker(binary: string, timeoutMs: number): CheckerProcess | Error {
   try {
-    return spawn(program, ['-timeout', `${timeoutMs}ms`], {
-      // It needs nothing of the environment of the worker, which may hold secrets.
+    return spawn(binary, ['-timeout', `${timeoutMs}ms`], {
+      // The worker's environment may contain secrets, and the checker does not need it.
       env: {},
       stdio: ['pipe', 'pipe', 'pipe'],
     });
@@ -139,13 +147,13 @@ function started(program: string, timeoutMs: number): Program | Error {
   }
 }
 
-function endOf(
-  child: Program,
+function waitForExit(
+  child: CheckerProcess,
 ): Promise<{ kind: 'answered'; output: string } | { kind: 'failed'; reason: string }> {
   const output = { stdout: '', stderr: '' };
   for (const name of ['stdout', 'stderr'] as const) {
     child[name].setEncoding('utf8').on('data', (text: string) => {
-      output[name] = (output[name] + text).slice(0, longestOutput);
+      output[name] = (output[name] + text).slice(0, maxOutputLength);
     });
   }
   return new Promise((resolve) => {
@@ -154,16 +162,16 @@ function endOf(
     );
     child.once('close', (code, signal) => {
       if (code === 0) resolve({ kind: 'answered', output: output.stdout });
-      const how = signal ? `was terminated by ${signal}` : `exited with code ${String(code)}`;
-      const said = output.stderr.trim().split('\n')[0] ?? '';
-      resolve({ kind: 'failed', reason: said === '' ? how : `${how}: ${said}` });
+      const status = signal ? `was terminated by ${signal}` : `exited with code ${String(code)}`;
+      const firstLine = output.stderr.trim().split('\n')[0] ?? '';
+      resolve({ kind: 'failed', reason: firstLine === '' ? status : `${status}: ${firstLine}` });
     });
   });
 }
 
-async function count({ operations }: History): Promise<number> {
-  let number = 0;
+async function countOperations({ operations }: History): Promise<number> {
+  let count = 0;
   const iterator = operations[Symbol.asyncIterator]();
-  while ((await iterator.next()).done !== true) number += 1;
-  return number;
+  while ((await iterator.next()).done !== true) count += 1;
+  return count;
 }

@@ -3,44 +3,47 @@ import { registerOf } from './groups.js';
 import type { Step } from './journal.js';
 import type { StepBatches } from './keys.js';
 
-/** One write or read of one register. Times are µs by one clock. */
+/*
+ * Converts the journals of the write probe into the input for a linearizability check. A register is a key
+ * that probe clients overwrite and read concurrently.
+ */
+
+/** A write or read of one register. `call` and `return` are times in microseconds on a common clock. */
 export interface Operation {
   readonly client: number;
   readonly register: number;
   readonly kind: 'write' | 'read';
-  /** `writer:seq` of what was written or seen; empty: the register had never been written. */
+  /** The value written or read, as `writer:seq`. It is empty if the register had never been written. */
   readonly value: string;
   readonly call: number;
-  /** Absent: a write of which nobody knows whether and when it took effect. */
+  /** Absent for a write with an unknown outcome, which may take effect at any later time or never. */
   readonly return?: number;
 }
 
 export interface History {
   readonly registers: number;
-  /** In no particular order; can be gone through more than once. */
+  /** The operations are unordered and can be iterated repeatedly. */
   readonly operations: AsyncIterable<Operation>;
 }
 
-/** Says whether a history is linearizable; `unchecked` with a reason when it cannot say. */
+/** Decides whether a history is linearizable, or returns `unchecked` with a reason. */
 export type HistoryChecker = (history: History, ctx: EffectContext) => Promise<Linearizability>;
 
-/** What the clients of the probe have written down. Can be gone through more than once. */
+/** The journals of all probe clients. Each can be iterated repeatedly. */
 export interface Journals {
   readonly writers: readonly StepBatches[];
-  /** One for each group; without groups, one. */
+  /** One journal per replication group, or a single journal if there are no groups. */
   readonly readers: readonly StepBatches[];
 }
 
 /**
- * The history that the journals tell of, read anew each time that it is gone through: one attempt of each client is
- * held in memory.
+ * Builds a history that streams from the journals on each iteration, to limit memory use.
  *
- * - a write is called when its intent is in the journal, and returns when its acknowledgement is
- * - no answer, or no outcome at all: open-ended
- * - refused: it is not there, so it is left out; a read that sees it all the same has no explanation
- * - a read that failed has seen nothing and is left out
- *
- * @param timeOf ms of a step on a clock that all sessions share
+ * - A write lasts from its journaled intent to its journaled acknowledgment.
+ * - A write with an unknown or missing outcome never returns.
+ * - A rejected write is omitted, so reading its value is a violation.
+ * - A failed read is omitted.
+ * @param timeOf Returns the time of a step in milliseconds, on a clock that all sessions share.
  */
 export function historyOf(journals: Journals, registers: number, timeOf: (step: Step) => number): History {
   const { writers, readers } = journals;
@@ -51,14 +54,14 @@ export function historyOf(journals: Journals, registers: number, timeOf: (step: 
       async *[Symbol.asyncIterator]() {
         for (const [writer, batches] of writers.entries()) {
           const base = { client: writer, register: writer % registers, kind: 'write' } as const;
-          for await (const { intent, outcome } of attemptsOf(batches)) {
+          for await (const { intent, outcome } of readAttempts(batches)) {
             if (outcome?.kind === 'refused') continue;
             const write = { ...base, value: `${writer}:${intent.seq}`, call: micros(intent) };
             yield outcome?.kind === 'acknowledged' ? { ...write, return: micros(outcome) } : write;
           }
         }
         for (const [reader, batches] of readers.entries()) {
-          for await (const { intent, outcome } of attemptsOf(batches)) {
+          for await (const { intent, outcome } of readAttempts(batches)) {
             if (outcome?.kind !== 'acknowledged' || outcome.saw === undefined) continue;
             yield {
               client: writers.length + reader,
@@ -77,11 +80,11 @@ export function historyOf(journals: Journals, registers: number, timeOf: (step: 
 
 interface Attempt {
   readonly intent: Step;
-  /** `undefined`: the probe died before it. */
+  /** `undefined` if the probe died before it recorded the outcome. */
   readonly outcome: Step | undefined;
 }
 
-async function* attemptsOf(batches: StepBatches): AsyncGenerator<Attempt> {
+async function* readAttempts(batches: StepBatches): AsyncGenerator<Attempt> {
   let intent: Step | undefined;
   for await (const batch of batches) {
     for (const step of batch) {
@@ -98,23 +101,23 @@ async function* attemptsOf(batches: StepBatches): AsyncGenerator<Attempt> {
   if (intent) yield { intent, outcome: undefined };
 }
 
-/** Between the last step of a session and the first of the next, ms, when the clocks say that it came before. */
-const between = 1;
+/** The interval that is inserted between two sessions whose timestamps overlap. */
+const sessionGapMs = 1;
 
 /**
- * One clock for all sessions of the probe. Each session is anchored at the wall clock, and the wall clock may have
- * been put back in between; but a session begins only when the process of the one before is gone, so everything in it
- * is later.
+ * Creates a common clock for all sessions (lifetimes of the probe process). The wall clock may have been set
+ * back between sessions. Because a session starts only after the previous process has exited, its times are
+ * shifted to preserve that order.
  */
 export function createSessionClock() {
   const offsets = new Map<number, number>();
   let latest = -Infinity;
   const timeOf = ({ session, at }: Step): number => at + (offsets.get(session) ?? 0);
   return {
-    /** Steps in the order in which they happened: by session, then by time. */
-    see(step: Step): void {
+    /** Steps must be added in order of session, then time. */
+    addStep(step: Step): void {
       if (!offsets.has(step.session)) {
-        offsets.set(step.session, step.at > latest ? 0 : latest - step.at + between);
+        offsets.set(step.session, step.at > latest ? 0 : latest - step.at + sessionGapMs);
       }
       latest = Math.max(latest, timeOf(step));
     },

@@ -2,24 +2,30 @@ import { closeSync, constants, fstatSync, openSync, readSync, writeSync } from '
 import { open } from 'node:fs/promises';
 import { RollgateError } from '../core/index.js';
 
-/** What a client of the probe did. Times are ms since 1970, with fractions, by the clock of the probe. */
+/*
+ * The append-only journal of a write probe client. The client records an intent before each request and the
+ * outcome after it, so that ledger.ts can detect lost writes. Every start of the probe process begins a new
+ * session in the same file. A crash can leave a torn (partially written) line at the end of a session.
+ */
+
+/** A journal line. `at` is in fractional epoch milliseconds on the probe's clock. */
 export type JournalEntry =
   | { readonly kind: 'session'; readonly session: number; readonly next: number; readonly at: number }
   | {
       readonly kind: AttemptKind;
       readonly seq: number;
       readonly at: number;
-      /** Of an acknowledged read of a register. */
+      /** The value that a successful register read returned. */
       readonly saw?: Saw;
     }
-  /** The client was told to stop, and its last attempt has ended. */
+  /** The client has completed its last request after a stop request. */
   | { readonly kind: 'end'; readonly at: number };
 
 export type AttemptKind = 'intent' | 'acknowledged' | 'refused' | 'unknown';
 
 /**
- * The write that a read saw, as `writer:seq`, or `-`: none of this run. Not written down of a write, nor of a system
- * without registers.
+ * The value read from a register (a key used to check linearizability): `writer:seq`, or `-` if this run has
+ * not written to the register.
  */
 export type Saw = `${number}:${number}` | '-';
 
@@ -32,9 +38,8 @@ const kinds: Readonly<Record<string, AttemptKind>> = {
 };
 
 /**
- * One line a step, e.g. `a 42 1763700000000.125;`, and of a read of a register with what it saw:
- * `a 42 1763700000000.125 3:17;`. The `;` is what tells a whole line from one that was cut off in the middle of a
- * number.
+ * Formats an entry, such as `a 42 1763700000000.125;`, or `a 42 1763700000000.125 3:17;` for a register read.
+ * The semicolon distinguishes a complete line from one that is torn within a number.
  */
 export function formatLine(entry: JournalEntry): string {
   const at = entry.at.toFixed(3);
@@ -52,15 +57,15 @@ export function formatLine(entry: JournalEntry): string {
   }
 }
 
-/** @returns `undefined` for a line that is not whole */
+/** Returns `undefined` for a torn or invalid line. */
 export function parseLine(line: string): JournalEntry | undefined {
   const attempt = /^([iaru]) (\d+) (\d+\.\d{3});$/.exec(line);
   const kind = kinds[attempt?.[1] ?? ''];
   if (attempt && kind) return { kind, seq: Number(attempt[2]), at: Number(attempt[3]) };
-  const seen = /^a (\d+) (\d+\.\d{3}) (-|(\d+):(\d+));$/.exec(line);
-  if (seen) {
-    const saw = seen[3] === '-' ? '-' : (`${Number(seen[4])}:${Number(seen[5])}` as const);
-    return { kind: 'acknowledged', seq: Number(seen[1]), at: Number(seen[2]), saw };
+  const read = /^a (\d+) (\d+\.\d{3}) (-|(\d+):(\d+));$/.exec(line);
+  if (read) {
+    const value = read[3] === '-' ? '-' : (`${Number(read[4])}:${Number(read[5])}` as const);
+    return { kind: 'acknowledged', seq: Number(read[1]), at: Number(read[2]), saw: value };
   }
   const session = /^s (\d+) (\d+) (\d+\.\d{3});$/.exec(line);
   if (session) {
@@ -75,61 +80,57 @@ export function parseLine(line: string): JournalEntry | undefined {
   return end ? { kind: 'end', at: Number(end[1]) } : undefined;
 }
 
-/**
- * Whether lines that were cut off hold an intent. Its number is then the one after the last whole intent; that
- * the write was sent cannot be ruled out.
- */
-const holdsTornIntent = (torn: readonly string[]): boolean => torn.some((l) => l.startsWith('i'));
+/** A torn intent consumes the next sequence number, because its request may have been sent. */
+const hasTornIntent = (torn: readonly string[]): boolean => torn.some((l) => l.startsWith('i'));
 
-/** The journal of one client of the probe. */
 export interface Journal {
-  /** Enter the next attempt; it is in the file when this returns. @returns its number, from 1 */
+  /** Records the next request synchronously, and returns its sequence number, which starts at 1. */
   intent(at: number): number;
-  /** @param saw of an acknowledged read of a register */
-  outcome(kind: Exclude<AttemptKind, 'intent'>, seq: number, at: number, saw?: Saw): void;
+  /** @param value The value that a successful register read returned. */
+  outcome(kind: Exclude<AttemptKind, 'intent'>, seq: number, at: number, value?: Saw): void;
   end(at: number): void;
   close(): void;
 }
 
 /**
- * Open a journal to go on with it: numbers continue after the last one, whatever became of it.
+ * Opens a journal for appending. Sequence numbers continue after the last request, regardless of its outcome.
  *
- * Each line is handed to the operating system before this process goes on, so that it survives the death of the
- * process by any signal. It is not flushed to the disk (a flush costs a hundred times as much, and on the disk of a
- * node it would slow down the commits that are measured): when the host itself dies, the last seconds may be missing.
- * The ledger notices when the cluster holds keys that the journal does not.
- *
- * @throws PROBE_FAILED when the end of an existing journal cannot be understood
+ * Lines are written synchronously, so they survive if the process is killed. They are not flushed to disk: a
+ * flush costs about 100 times as much, and on a node's disk it would slow down the measured commits. A host
+ * crash can therefore lose the last few seconds, which the ledger detects as keys that are missing from the
+ * journal.
+ * @throws PROBE_FAILED if the end of an existing journal cannot be parsed.
  */
 export function openJournal(path: string, session: number, at: number): Journal {
   const flags = constants.O_RDWR | constants.O_CREAT | constants.O_APPEND | constants.O_NOFOLLOW;
   const file = openSync(path, flags, 0o600);
-  const end = endOf(path, file);
-  let next = end.next;
-  const append = (entry: JournalEntry, before = ''): void => {
-    const text = before + formatLine(entry);
+  const tail = readTail(path, file);
+  let next = tail.next;
+  const append = (entry: JournalEntry, prefix = ''): void => {
+    const text = prefix + formatLine(entry);
     const written = writeSync(file, text);
-    // The rest would be refused for the same reason; what is cut off is recognised as such.
+    // Writing the remainder would fail for the same reason. Readers recognize the torn line.
     if (written !== text.length)
       throw new Error(`could write only ${written} of ${text.length} bytes to ${path}`);
   };
-  append({ kind: 'session', session, next, at }, end.torn ? '\n' : '');
+  append({ kind: 'session', session, next, at }, tail.torn ? '\n' : '');
   return {
     intent(time) {
       const seq = next++;
       append({ kind: 'intent', seq, at: time });
       return seq;
     },
-    outcome: (kind, seq, time, saw) => append({ kind, seq, at: time, saw }),
+    outcome: (kind, seq, time, value) => append({ kind, seq, at: time, saw: value }),
     end: (time) => append({ kind: 'end', at: time }),
     close: () => closeSync(file),
   };
 }
 
-/** Many times the longest line, so that the last whole line is in it. */
+/** This is far longer than any line, so the tail includes the last complete line. */
 const tailBytes = 4096;
 
-function endOf(path: string, file: number): { next: number; torn: boolean } {
+/** Returns the next sequence number, and whether the file ends in a torn line. */
+function readTail(path: string, file: number): { next: number; torn: boolean } {
   const { size } = fstatSync(file);
   if (size === 0) return { next: 1, torn: false };
   const buffer = Buffer.alloc(Math.min(size, tailBytes));
@@ -144,11 +145,11 @@ function endOf(path: string, file: number): { next: number; torn: boolean } {
     if (entry?.kind === 'end') continue;
     if (entry) {
       const next = entry.kind === 'session' ? entry.next : entry.seq + 1;
-      return { next: next + (holdsTornIntent(torn) ? 1 : 0), torn: unfinished !== '' };
+      return { next: next + (hasTornIntent(torn) ? 1 : 0), torn: unfinished !== '' };
     }
     torn.push(line);
   }
-  // Only the first lines of sessions were begun: nothing had been sent.
+  // The file contains only torn session headers, so no request has been sent.
   if (size <= tailBytes && torn.every((line) => line.startsWith('s'))) {
     return { next: 1, torn: unfinished !== '' };
   }
@@ -159,110 +160,111 @@ function endOf(path: string, file: number): { next: number; torn: boolean } {
   );
 }
 
-/** One step of one client, in the session of the probe in which it happened. */
+/** A journal entry together with the session that wrote it. */
 export interface Step {
   readonly kind: AttemptKind | 'end';
   readonly session: number;
-  /** 0 for `end`. */
+  /** The sequence number of the request, or 0 for `end`. */
   readonly seq: number;
   readonly at: number;
-  /** Of an acknowledged read of a register. */
+  /** The value that a successful register read returned. */
   readonly saw?: Saw;
 }
 
-const couldBeCutOff = /^[siarue][ 0-9.:-]*;?$/;
+const tornLinePattern = /^[siarue][ 0-9.:-]*;?$/;
 
 const chunkBytes = 256 * 1024;
 
 /**
- * Read a journal from its start up to `size` bytes, some thousands of steps at a time. A line cut off by the death of
- * the probe is an intent without an outcome, or the missing outcome of an intent.
- * @throws PROBE_FAILED for anything else that is not a journal written by {@link openJournal}
+ * Reads the first `size` bytes of a journal in batches of several thousand steps. A torn intent or a torn
+ * outcome yields an intent without an outcome.
+ * @throws PROBE_FAILED for any other content that {@link openJournal} cannot have written.
  */
 export async function* readJournal(path: string, size: number): AsyncGenerator<readonly Step[]> {
   const file = await open(path, 'r');
   try {
-    const check = checkedSteps(path);
+    const parser = createParser(path);
     const buffer = Buffer.alloc(chunkBytes);
     let rest = '';
     let position = 0;
     while (position < size) {
       const { bytesRead } = await file.read(buffer, 0, Math.min(chunkBytes, size - position), position);
-      if (bytesRead === 0) throw unreadable(path, `the file shrank from ${size} to ${position} bytes`);
+      if (bytesRead === 0) throw corruptJournal(path, `the file shrank from ${size} to ${position} bytes`);
       position += bytesRead;
       const lines = (rest + buffer.toString('latin1', 0, bytesRead)).split('\n');
       rest = lines.pop() ?? '';
-      yield lines.flatMap(check.line);
+      yield lines.flatMap(parser.line);
     }
-    yield check.ending(rest);
+    yield parser.ending(rest);
   } finally {
     await file.close();
   }
 }
 
-/** Holds every line to the only order in which a client can have written it. */
-function checkedSteps(path: string) {
+/** Creates a line parser that rejects entries in an order that no client could have written. */
+function createParser(path: string) {
   let session = 0;
   let seq = 0;
   let pending = false;
   let at = 0;
   let torn: string[] = [];
-  let number = 0;
-  const refuse = (seen: string): RollgateError => unreadable(path, `line ${number} ${seen}`);
+  let lineNumber = 0;
+  const lineError = (problem: string): RollgateError => corruptJournal(path, `line ${lineNumber} ${problem}`);
 
-  const afterTornLines = (): Step[] => {
+  const takeTornIntent = (): Step[] => {
     const lines = torn;
     torn = [];
-    if (!holdsTornIntent(lines)) return [];
-    if (pending) throw refuse('starts a request before the previous request has a result');
+    if (!hasTornIntent(lines)) return [];
+    if (pending) throw lineError('starts a request before the previous request has a result');
     return [{ kind: 'intent', session, seq: ++seq, at }];
   };
 
   const line = (text: string): Step[] => {
-    number += 1;
+    lineNumber += 1;
     const entry = parseLine(text);
     if (!entry) {
-      if (!couldBeCutOff.test(text)) throw refuse('is not a journal entry');
+      if (!tornLinePattern.test(text)) throw lineError('is not a journal entry');
       torn.push(text);
       return [];
     }
     if (entry.kind === 'session') {
-      const steps = afterTornLines();
-      if (entry.session <= session) throw refuse(`starts session ${entry.session} after session ${session}`);
-      if (entry.next !== seq + 1) throw refuse(`resumes at request ${entry.next} after request ${seq}`);
+      const steps = takeTornIntent();
+      if (entry.session <= session)
+        throw lineError(`starts session ${entry.session} after session ${session}`);
+      if (entry.next !== seq + 1) throw lineError(`resumes at request ${entry.next} after request ${seq}`);
       ({ session, at } = entry);
       pending = false;
       return steps;
     }
-    if (torn.length > 0) throw refuse('follows a truncated line');
-    if (session === 0) throw refuse('precedes the first session');
+    if (torn.length > 0) throw lineError('follows a truncated line');
+    if (session === 0) throw lineError('precedes the first session');
     at = entry.at;
     if (entry.kind === 'end') return [{ kind: 'end', session, seq: 0, at }];
     if (entry.kind === 'intent') {
       if (pending || entry.seq !== seq + 1)
-        throw refuse(`unexpectedly starts request ${entry.seq} after request ${seq}`);
+        throw lineError(`unexpectedly starts request ${entry.seq} after request ${seq}`);
       seq = entry.seq;
     } else if (!pending || entry.seq !== seq) {
-      throw refuse(`has an unexpected result for request ${entry.seq} after request ${seq}`);
+      throw lineError(`has an unexpected result for request ${entry.seq} after request ${seq}`);
     }
     pending = entry.kind === 'intent';
     return [{ kind: entry.kind, session, seq, at, saw: entry.saw }];
   };
 
   const ending = (rest: string): Step[] => {
-    // A line that is cut off gets its line end from the session after it, so there is none without a session.
+    // Only the next session adds a newline to a torn line, so a session header must follow.
     if (torn.length > 0 && !rest.startsWith('s'))
-      throw refuse('is truncated and is not followed by a new session');
-    if (rest !== '' && !couldBeCutOff.test(rest)) throw refuse('is not a journal entry');
+      throw lineError('is truncated and is not followed by a new session');
+    if (rest !== '' && !tornLinePattern.test(rest)) throw lineError('is not a journal entry');
     if (rest !== '') torn.push(rest);
-    return afterTornLines();
+    return takeTornIntent();
   };
   return { line, ending };
 }
 
-const unreadable = (path: string, seen: string): RollgateError =>
+const corruptJournal = (path: string, problem: string): RollgateError =>
   new RollgateError(
     'PROBE_FAILED',
-    `probe journal ${path} is corrupt: ${seen}`,
+    `probe journal ${path} is corrupt: ${problem}`,
     'Keep the journal file for analysis. rollgate cannot check this run for lost writes.',
   );

@@ -1,14 +1,19 @@
 import { type ProbeKey, RollgateError } from '../core/index.js';
 import type { AttemptKind, Step } from './journal.js';
 
-/** What became of each write, one byte a write: ten million writes take 10 MB. */
+/*
+ * Data structures with which ledger.ts evaluates the write probe's journals in little memory: a table of
+ * write outcomes, and a chronological merge of the journals.
+ */
+
+/** Stores the outcome of each write in one byte, so ten million writes take 10 MB. */
 export interface KeyTable {
   record(writer: number, seq: number, kind: AttemptKind): void;
-  /** The cluster holds it. @returns false for a key that no journal knows */
+  /** Marks a key as present in the cluster. Returns false if no journal contains the key. */
   present(key: ProbeKey): boolean;
-  /** @param counts which writers; absent: all */
-  tally(counts?: (writer: number) => boolean): Tally;
-  /** Acknowledged and not there, once everything that is there is known. */
+  /** @param includes Selects the writers to count. The default is all writers. */
+  tally(includes?: (writer: number) => boolean): Tally;
+  /** Whether a write was acknowledged but is missing. Call this only after marking all present keys. */
   isLost(writer: number, seq: number): boolean;
 }
 
@@ -16,15 +21,16 @@ export interface Tally {
   readonly acknowledged: number;
   readonly lost: number;
   readonly unknown: number;
+  /** The number of writes that were rejected but are present in the cluster. */
   readonly resurrected: number;
   readonly lostKeys: readonly string[];
 }
 
 const codes = { intent: 1, acknowledged: 2, refused: 3, unknown: 4 } as const;
 const presentBit = 8;
-const shownKeys = 100;
-/** A bound on memory, far above what a probe can write in the lifetime of its lease. */
-const mostKeys = 2 ** 30;
+const maxListedKeys = 100;
+/** Limits memory use. A probe writes far fewer keys before its lease expires. */
+const maxKeys = 2 ** 30;
 
 export function createKeyTable(runId: string, writers: number): KeyTable {
   const tables = Array.from({ length: writers }, () => ({ codes: new Uint8Array(1024), last: 0 }));
@@ -32,14 +38,14 @@ export function createKeyTable(runId: string, writers: number): KeyTable {
   return {
     record(writer, seq, kind) {
       const table = tables[writer];
-      if (!table || seq < 1 || seq > mostKeys) {
+      if (!table || seq < 1 || seq > maxKeys) {
         throw new RollgateError(
           'PROBE_FAILED',
-          `write ${seq} from probe writer ${writer} is outside the range that can be verified (${writers} writers, ${mostKeys} writes each)`,
+          `write ${seq} from probe writer ${writer} is outside the range that can be verified (${writers} writers, ${maxKeys} writes each)`,
           'For long runs, increase spec.probe.interval so that the probe writes less often.',
         );
       }
-      while (seq >= table.codes.length) table.codes = grown(table.codes);
+      while (seq >= table.codes.length) table.codes = doubleCapacity(table.codes);
       table.codes[seq] = codes[kind];
       table.last = Math.max(table.last, seq);
     },
@@ -50,11 +56,11 @@ export function createKeyTable(runId: string, writers: number): KeyTable {
       table.codes[seq] = code | presentBit;
       return true;
     },
-    tally(counts = () => true) {
+    tally(includes = () => true) {
       let [acknowledged, lost, unknown, resurrected] = [0, 0, 0, 0];
       const lostKeys: string[] = [];
       tables.forEach((table, writer) => {
-        if (!counts(writer)) return;
+        if (!includes(writer)) return;
         for (let seq = 1; seq <= table.last; seq++) {
           const code = table.codes[seq] ?? 0;
           const isPresent = (code & presentBit) !== 0;
@@ -63,7 +69,7 @@ export function createKeyTable(runId: string, writers: number): KeyTable {
               acknowledged += 1;
               if (isPresent) break;
               lost += 1;
-              if (lostKeys.length < shownKeys) lostKeys.push(`${runId}/${writer}/${seq}`);
+              if (lostKeys.length < maxListedKeys) lostKeys.push(`${runId}/${writer}/${seq}`);
               break;
             case codes.refused:
               if (isPresent) resurrected += 1;
@@ -79,7 +85,7 @@ export function createKeyTable(runId: string, writers: number): KeyTable {
   };
 }
 
-function grown(codesSoFar: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
+function doubleCapacity(codesSoFar: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
   const larger = new Uint8Array(codesSoFar.length * 2);
   larger.set(codesSoFar);
   return larger;
@@ -87,15 +93,12 @@ function grown(codesSoFar: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
 
 export type StepBatches = AsyncIterable<readonly Step[]>;
 
-/**
- * Switch over the steps of all clients in the order in which they happened: by session, then by time. Holds one batch of
- * each client in memory.
- */
+/** Visits the steps of all clients in order of session, then time. Only one batch per client is in memory. */
 export async function inOrder(
   clients: readonly StepBatches[],
   visit: (client: number, step: Step) => void,
 ): Promise<void> {
-  const cursors = clients.map((batches) => cursorOf(batches));
+  const cursors = clients.map((batches) => createCursor(batches));
   for (const cursor of cursors) await cursor.fill();
   for (;;) {
     let first: Cursor | undefined;
@@ -117,14 +120,14 @@ const isBefore = (a: Step, b: Step): boolean =>
   a.session === b.session ? a.at < b.at : a.session < b.session;
 
 interface Cursor {
-  /** `undefined`: there are no more. */
+  /** The current step, or `undefined` at the end of the journal. */
   readonly step: Step | undefined;
-  /** @returns whether the batch is used up */
+  /** Moves to the next step. Returns true if the batch is exhausted and `fill` must be called. */
   advance(): boolean;
   fill(): Promise<void>;
 }
 
-function cursorOf(batches: StepBatches): Cursor {
+function createCursor(batches: StepBatches): Cursor {
   const iterator = batches[Symbol.asyncIterator]();
   let batch: readonly Step[] = [];
   let index = 0;

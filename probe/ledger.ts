@@ -12,39 +12,52 @@ import type { Step } from './journal.js';
 import { createKeyTable, inOrder, type KeyTable, type Tally } from './keys.js';
 import { createBuckets, createPauses, gapOf, kept, lengthOf, type Span } from './pauses.js';
 
-/** What the probe has left behind, and what the cluster holds. */
+/*
+ * Evaluates the journals of the probe, the process that writes to and reads from the cluster throughout a
+ * run. The result is the write ledger, which lists lost writes and the downtime that clients experienced. A
+ * session is one lifetime of the probe process.
+ */
+
+/** The probe's journals, and access to the keys that the cluster contains. */
 export interface ProbeRecord extends Journals {
   readonly runId: string;
-  /** Writer `w` kept to `groups[w % groups.length]`, reader `r` to `groups[r]`. Absent: all clients were one crowd. */
+  /**
+   * Writer `w` used only `groups[w % groups.length]`, and reader `r` only `groups[r]`. If absent, all clients
+   * count as one group.
+   */
   readonly groups?: readonly GroupId[];
-  /** Session → the last moment at which it was seen alive, ms since 1970. */
+  /** The time of each session's last heartbeat, in epoch milliseconds. */
   readonly seenAlive: ReadonlyMap<number, number>;
-  /** When the probe was told to stop, or now: until then it should have been alive. ms since 1970. */
+  /**
+   * The time until which the probe should have run, in epoch milliseconds: the stop request, or else the
+   * current time.
+   */
   readonly until: number;
-  /** The probe goes on: the record is a prefix, and the cluster may hold later writes. */
+  /** Whether the probe is still running, in which case the cluster may contain later writes. */
   readonly running: boolean;
-  /** Asked only after the journals have been read, so that it is later than every acknowledgement in them. */
+  /**
+   * Reads the keys from the cluster. It is called after the journals are read, so it follows every
+   * acknowledgment in them.
+   */
   readonly readBack: () => AsyncIterable<ProbeKey>;
-  /** Absent: the system's probe has no registers. */
+  /** Absent if the system's probe has no registers (keys used to check linearizability). */
   readonly history?: {
     readonly registers: number;
     readonly check: (history: History) => Promise<Linearizability>;
   };
 }
 
-/** Between two signs of life of a probe that is well less time passes than this, ms. */
-const aliveTolerance = 500;
+/** A healthy probe writes heartbeats at shorter intervals than this. */
+const heartbeatToleranceMs = 500;
 
 /**
- * The write ledger: every write of the record, compared with what the cluster holds.
+ * Compares every journaled write with the contents of the cluster, and checks linearizability if the system
+ * supports it.
  *
- * - acknowledged, absent → lost
- * - no answer (also: the probe died before it) → unknown, whether present or not
- * - refused, present → resurrected
- *
- * Of a system with registers, also whether the history of all writes and reads is linearizable.
- *
- * @throws PROBE_FAILED when the cluster holds keys that the record does not know: it is not complete then
+ * - An acknowledged write that is missing is lost.
+ * - A write without a recorded response is unknown, whether or not it is present.
+ * - A rejected write that is present is resurrected.
+ * @throws PROBE_FAILED if the probe has stopped and the cluster contains keys that the journals lack.
  */
 export async function computeLedger(record: ProbeRecord): Promise<WriteLedger> {
   const keys = createKeyTable(record.runId, record.writers.length);
@@ -52,20 +65,20 @@ export async function computeLedger(record: ProbeRecord): Promise<WriteLedger> {
   const clock = createSessionClock();
   await inOrder([...record.writers, ...record.readers], (client, step) => {
     if (client < record.writers.length && step.kind !== 'end') keys.record(client, step.seq, step.kind);
-    view.see(client, step);
-    clock.see(step);
+    view.addStep(client, step);
+    clock.addStep(step);
   });
   view.endOfRecord();
 
-  let foreign = 0;
+  let unrecorded = 0;
   for await (const key of record.readBack()) {
     if (key.runId !== record.runId) continue;
-    if (!keys.present(key)) foreign += 1;
+    if (!keys.present(key)) unrecorded += 1;
   }
-  if (foreign > 0 && !record.running) {
+  if (unrecorded > 0 && !record.running) {
     throw new RollgateError(
       'PROBE_FAILED',
-      `the probe journal of run ${record.runId} is incomplete: the cluster contains ${counted(foreign, 'unrecorded probe write')}`,
+      `the probe journal of run ${record.runId} is incomplete: the cluster contains ${counted(unrecorded, 'unrecorded probe write')}`,
       'Check whether the probe host crashed, which can truncate the journal. rollgate cannot check this run for lost writes.',
     );
   }
@@ -76,40 +89,47 @@ export async function computeLedger(record: ProbeRecord): Promise<WriteLedger> {
   return {
     ...tally,
     ...(tally.lost > 0 && { lostBetween: await lostBetween(record, keys) }),
-    ...view.seen(),
-    ...(record.groups && { groups: groupsOf(record.groups, record.writers.length, keys, view.crowds) }),
+    ...view.summary(),
+    ...(record.groups && {
+      groups: summarizeGroups(record.groups, record.writers.length, keys, view.groupStats),
+    }),
     linearizability,
   };
 }
 
-/** Write gaps of all groups together. The ledger is part of the state of a run, which must stay small. */
-const gapsOfGroups = 200;
-const fewestGaps = 3;
+/**
+ * The number of write gaps that all groups share. The ledger is part of the run state, which must stay small.
+ */
+const gapBudget = 200;
+const minGapsPerGroup = 3;
 
-function groupsOf(
+function summarizeGroups(
   ids: readonly GroupId[],
   writers: number,
   keys: KeyTable,
-  crowds: readonly Crowd[],
+  groupStats: readonly GroupStats[],
 ): WriteLedger['groups'] {
-  const most = Math.max(fewestGaps, Math.floor(gapsOfGroups / ids.length));
+  const maxGaps = Math.max(minGapsPerGroup, Math.floor(gapBudget / ids.length));
   return ids.map((id, i) => {
     const { acknowledged, lost, unknown } = keys.tally((writer) => writer % ids.length === i);
-    const { writes, reads, longestWait } = crowdOf(crowds, i);
+    const { writes, reads, longestWait } = statsFor(groupStats, i);
     return {
       id,
       writers: Math.ceil((writers - i) / ids.length),
       acknowledged,
       lost,
       unknown,
-      writeGaps: writes.longest.slice(0, most).map(gapOf),
+      writeGaps: writes.longest.slice(0, maxGaps).map(gapOf),
       readGaps: reads.longest.slice(0, 1).map(gapOf),
-      longestWait: longestWait && waitOf(longestWait),
+      longestWait: longestWait && formatWait(longestWait),
     };
   });
 }
 
-/** Gone through once more: when every write was acknowledged is not kept, and seldom is one lost. */
+/**
+ * Returns the period in which the lost writes were acknowledged. Losses are rare, so this rereads the
+ * journals instead of keeping all times in memory.
+ */
 async function lostBetween(
   { writers }: ProbeRecord,
   keys: KeyTable,
@@ -129,41 +149,46 @@ async function lostBetween(
 
 type Wait = Span & { readonly client: number };
 
-/** Clients that stand in for each other: while one of them is answered, there is no pause. */
-interface Crowd {
+/**
+ * The downtime of one replication group. A gap is a period in which none of the group's clients succeeded.
+ */
+interface GroupStats {
   readonly group: GroupId | undefined;
   readonly writes: ReturnType<typeof createPauses>;
   readonly reads: ReturnType<typeof createPauses>;
   longestWait?: Wait;
 }
 
-/** @param client the number of a writer, or that of a reader */
-function crowdOf(crowds: readonly Crowd[], client: number): Crowd {
-  const crowd = crowds[client % crowds.length];
-  if (!crowd) throw new RangeError("the journal file that records the probe's reads is missing");
-  return crowd;
+/** @param client The index of a writer among the writers, or of a reader among the readers. */
+function statsFor(groupStats: readonly GroupStats[], client: number): GroupStats {
+  const stats = groupStats[client % groupStats.length];
+  if (!stats) throw new RangeError("the journal file that records the probe's reads is missing");
+  return stats;
 }
 
-const waitOf = (wait: Wait) => ({ ...gapOf(wait), client: `writer-${wait.client}` });
-const named = ({ group }: Crowd): Pick<Gap, 'group'> => (group === undefined ? {} : { group });
+const formatWait = (wait: Wait) => ({ ...gapOf(wait), client: `writer-${wait.client}` });
+const groupLabel = ({ group }: GroupStats): Pick<Gap, 'group'> => (group === undefined ? {} : { group });
 
-/** The longest pauses that any one crowd saw, the longest first. */
-const longestOf = (crowds: readonly Crowd[], what: 'writes' | 'reads'): Gap[] =>
-  crowds
-    .flatMap((crowd) => crowd[what].longest.map((span) => ({ span, crowd })))
+/** Returns the longest gaps across all groups, longest first. */
+const longestGaps = (groupStats: readonly GroupStats[], kind: 'writes' | 'reads'): Gap[] =>
+  groupStats
+    .flatMap((stats) => stats[kind].longest.map((span) => ({ span, stats })))
     .sort((a, b) => lengthOf(b.span) - lengthOf(a.span))
     .slice(0, kept)
-    .map(({ span, crowd }) => ({ ...gapOf(span), ...named(crowd) }));
+    .map(({ span, stats }) => ({ ...gapOf(span), ...groupLabel(stats) }));
 
-/** What the clients saw: pauses, waits and seconds, session by session. */
+/**
+ * Accumulates gaps, the waits of individual writers and per-second counts from steps in chronological order.
+ * Time between sessions is reported as unobserved instead of as downtime.
+ */
 function createClientView({ writers, readers, groups, seenAlive, until, running }: ProbeRecord) {
-  const crowds = readers.map((_, i): Crowd => ({
+  const groupStats = readers.map((_, i): GroupStats => ({
     group: groups?.[i],
     writes: createPauses(),
     reads: createPauses(),
   }));
   const buckets = createBuckets();
-  const waiting: (number | undefined)[] = writers.map(() => undefined);
+  const waitingSince: (number | undefined)[] = writers.map(() => undefined);
   const observed: Span[] = [];
   let longestWait: Wait | undefined;
   let reads = 0;
@@ -172,23 +197,23 @@ function createClientView({ writers, readers, groups, seenAlive, until, running 
   let last = 0;
   let stopping = false;
 
-  const waited = (client: number, to: number): void => {
-    const from = waiting[client];
-    waiting[client] = undefined;
+  const endWait = (client: number, to: number): void => {
+    const from = waitingSince[client];
+    waitingSince[client] = undefined;
     if (from === undefined) return;
-    const crowd = crowdOf(crowds, client);
-    if (!crowd.longestWait || to - from > lengthOf(crowd.longestWait))
-      crowd.longestWait = { client, from, to };
+    const stats = statsFor(groupStats, client);
+    if (!stats.longestWait || to - from > lengthOf(stats.longestWait))
+      stats.longestWait = { client, from, to };
     if (!longestWait || to - from > lengthOf(longestWait)) longestWait = { client, from, to };
   };
 
-  const stop = (at: number): void => {
+  const stop = (time: number): void => {
     if (stopping) return;
     stopping = true;
-    for (const crowd of crowds) {
-      const ms = crowd.writes.over(at);
-      if (ms > 0) buckets.paused(at, ms);
-      crowd.reads.over(at);
+    for (const stats of groupStats) {
+      const ms = stats.writes.close(time);
+      if (ms > 0) buckets.paused(time, ms);
+      stats.reads.close(time);
     }
   };
 
@@ -196,7 +221,7 @@ function createClientView({ writers, readers, groups, seenAlive, until, running 
     if (first === undefined) return;
     const to = Math.max(last, seenAlive.get(session) ?? 0);
     stop(to);
-    writers.forEach((_, client) => waited(client, to));
+    writers.forEach((_, client) => endWait(client, to));
     observed.push({ from: first, to });
     buckets.observed({ from: first, to });
   };
@@ -209,30 +234,31 @@ function createClientView({ writers, readers, groups, seenAlive, until, running 
     stopping = false;
   };
 
-  const seeWriter = (client: number, step: Step): void => {
-    const { writes } = crowdOf(crowds, client);
+  const addWriterStep = (client: number, step: Step): void => {
+    const { writes } = statsFor(groupStats, client);
     switch (step.kind) {
       case 'intent':
-        waiting[client] ??= step.at;
+        waitingSince[client] ??= step.at;
         if (!stopping) writes.attempted(step.at);
         break;
       case 'acknowledged':
         buckets.acknowledged(step.at);
         buckets.paused(step.at, writes.acknowledged(step.at));
-        waited(client, step.at);
+        endWait(client, step.at);
         break;
       case 'refused':
       case 'unknown':
         buckets.failed(step.at);
         break;
       case 'end':
-        // Clients that were told to stop do not pause because of the cluster; the others end their last attempt.
+        // Gaps after a stop request are not caused by the cluster. The other clients only complete their last
+        // request.
         stop(step.at);
     }
   };
 
-  const seeReader = (reader: number, step: Step): void => {
-    const reading = crowdOf(crowds, reader).reads;
+  const addReaderStep = (reader: number, step: Step): void => {
+    const reading = statsFor(groupStats, reader).reads;
     if (step.kind === 'intent' && !stopping) reading.attempted(step.at);
     if (step.kind === 'end') stop(step.at);
     if (step.kind !== 'acknowledged') return;
@@ -245,23 +271,27 @@ function createClientView({ writers, readers, groups, seenAlive, until, running 
       .slice(1)
       .map((next, i) => ({ from: observed[i]?.to ?? next.from, to: next.from }));
     const end = observed.at(-1)?.to;
-    if (end !== undefined && !running && until - end > aliveTolerance) between.push({ from: end, to: until });
+    if (end !== undefined && !running && until - end > heartbeatToleranceMs)
+      between.push({ from: end, to: until });
     return between.filter((span) => span.to > span.from);
   };
 
   return {
-    see(client: number, step: Step): void {
+    addStep(client: number, step: Step): void {
       if (step.session !== session) beginSession(step);
       last = Math.max(last, step.at);
-      if (client < writers.length) seeWriter(client, step);
-      else seeReader(client - writers.length, step);
+      if (client < writers.length) addWriterStep(client, step);
+      else addReaderStep(client - writers.length, step);
     },
     endOfRecord: endSession,
-    crowds,
-    seen: (): Omit<WriteLedger, keyof Tally | 'lostBetween'> => ({
-      writeGaps: longestOf(crowds, 'writes'),
-      readGaps: longestOf(crowds, 'reads'),
-      longestWait: longestWait && { ...waitOf(longestWait), ...named(crowdOf(crowds, longestWait.client)) },
+    groupStats,
+    summary: (): Omit<WriteLedger, keyof Tally | 'lostBetween'> => ({
+      writeGaps: longestGaps(groupStats, 'writes'),
+      readGaps: longestGaps(groupStats, 'reads'),
+      longestWait: longestWait && {
+        ...formatWait(longestWait),
+        ...groupLabel(statsFor(groupStats, longestWait.client)),
+      },
       reads,
       writers: writers.length,
       startedAt: new Date(observed[0]?.from ?? until).toISOString(),

@@ -3,6 +3,8 @@ import { loadPlugins } from '../registry/plugins.js';
 import { createSecretResolver } from '../registry/secrets.js';
 import { runProbe, stopSignal } from './process.js';
 
+/* The entry point of the write probe (see process.ts), which runner.ts starts as a detached process. */
+
 const [config, ...modules] = process.argv.slice(2);
 if (config === undefined) {
   process.stderr.write(
@@ -11,7 +13,7 @@ if (config === undefined) {
   process.exit(2);
 }
 const secrets = createSecretResolver();
-// What nobody caught would be printed as it is.
+// The default handler would print the error without redacting secrets.
 process.on('uncaughtException', (error) => {
   process.stderr.write(`${secrets.redact(error.stack ?? error.message)}\n`);
   process.exit(1);

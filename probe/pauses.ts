@@ -1,7 +1,12 @@
 import type { Gap, ProbeBucket } from '../core/index.js';
 
+/*
+ * Accumulators with which ledger.ts derives downtime and a throughput timeline from the write probe's
+ * journals.
+ */
+
 export interface Span {
-  /** ms since 1970. */
+  /** Both times are in epoch milliseconds. */
   readonly from: number;
   readonly to: number;
 }
@@ -16,7 +21,7 @@ export const lengthOf = ({ from, to }: Span): number => to - from;
 
 export const kept = 20;
 
-/** The longest spans seen, the longest first, at most twenty. */
+/** Collects the {@link maxReportedGaps} longest spans, longest first. */
 export function createLongest() {
   const spans: Span[] = [];
   return {
@@ -32,40 +37,43 @@ export function createLongest() {
 }
 
 /**
- * Pauses between acknowledgements of all clients together, within one session of the probe at a time. A session
- * begins with its first attempt. A pause that no acknowledgement ended counts up to the last moment at which the
- * probe was seen alive: an outage that outlasts the probe is not hidden, and time without a probe is not counted.
+ * Tracks the gaps between acknowledgments across a group of clients. Measurement starts at the first request
+ * of a session (one lifetime of the probe process). An unfinished gap counts until the probe was last known
+ * to be alive, so an outage that outlasts the probe is reported, but time without a probe is not.
  */
 export function createPauses() {
   const longest = createLongest();
   let since: number | undefined;
-  const pause = (to: number): number => {
+  const recordGap = (to: number): number => {
     if (since === undefined) return 0;
     if (to > since) longest.offer({ from: since, to });
     return to - since;
   };
   return {
     longest: longest.spans,
-    /** Ignored within a session. */
-    attempted(at: number): void {
-      since ??= at;
+    /** Starts the measurement unless it is already running. */
+    attempted(time: number): void {
+      since ??= time;
     },
-    /** @returns the pause that it ends, ms */
-    acknowledged(at: number): number {
-      const ms = pause(at);
-      if (since !== undefined) since = at;
+    /** Returns the length of the gap that this acknowledgment ends, in milliseconds. */
+    acknowledged(time: number): number {
+      const ms = recordGap(time);
+      if (since !== undefined) since = time;
       return ms;
     },
-    /** The session is over, or its clients were told to stop. @returns the pause that was open, ms */
-    over(at: number): number {
-      const ms = pause(Math.max(at, since ?? at));
+    /**
+     * Ends the measurement when the session ends or is stopped. Returns the length of the open gap in
+     * milliseconds.
+     */
+    close(time: number): number {
+      const ms = recordGap(Math.max(time, since ?? time));
       since = undefined;
       return ms;
     },
   };
 }
 
-const most = 1000;
+const maxBuckets = 1000;
 
 interface Counts {
   acknowledged: number;
@@ -73,32 +81,35 @@ interface Counts {
   longestGapMs: number;
 }
 
-/** The record by seconds. When a run has more than a thousand, neighbours are merged, again and again. */
+/**
+ * Counts writes in one-second buckets. The bucket width doubles whenever there would be more than
+ * {@link maxBuckets}.
+ */
 export function createBuckets() {
   let width = 1000;
   let buckets = new Map<number, Counts>();
 
   const widen = (): void => {
     width *= 2;
-    const former = buckets;
+    const previous = buckets;
     buckets = new Map();
-    for (const [index, counts] of former) {
-      const merged = at(Math.floor(index / 2));
+    for (const [index, counts] of previous) {
+      const merged = bucketAt(Math.floor(index / 2));
       merged.acknowledged += counts.acknowledged;
       merged.failed += counts.failed;
       merged.longestGapMs = Math.max(merged.longestGapMs, counts.longestGapMs);
     }
   };
-  const at = (index: number): Counts => {
+  const bucketAt = (index: number): Counts => {
     const counts = buckets.get(index) ?? { acknowledged: 0, failed: 0, longestGapMs: 0 };
     buckets.set(index, counts);
     return counts;
   };
   const bucket = (time: number): Counts => {
-    const found = buckets.get(Math.floor(time / width));
-    if (found) return found;
-    while (buckets.size >= most) widen();
-    return at(Math.floor(time / width));
+    const existing = buckets.get(Math.floor(time / width));
+    if (existing) return existing;
+    while (buckets.size >= maxBuckets) widen();
+    return bucketAt(Math.floor(time / width));
   };
 
   return {
@@ -112,7 +123,9 @@ export function createBuckets() {
       const counts = bucket(time);
       counts.longestGapMs = Math.max(counts.longestGapMs, Math.round(ms));
     },
-    /** The probe was alive in all of it: seconds in which nothing was answered are seconds with zeros. */
+    /**
+     * Creates buckets for a period in which the probe ran, so that seconds without responses appear as zeros.
+     */
     observed(span: Span): void {
       for (let time = span.from; time < span.to; time += width) bucket(time);
       bucket(span.to);

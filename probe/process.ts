@@ -26,22 +26,28 @@ import { registerOf } from './groups.js';
 import { type Journal, openJournal, type Saw } from './journal.js';
 import { claimSession } from './sessions.js';
 
+/*
+ * The probe is a process that writes to and reads from the cluster throughout a run, and journals every
+ * request. It is independent of the worker, so it keeps measuring downtime if the worker crashes. Each
+ * lifetime of the process is a session, which claims the journals, runs the clients and writes heartbeats.
+ */
+
 interface ProbeProcess {
-  /** Path of the `config.json` that the runner wrote. */
+  /** The path of the `config.json` that runner.ts wrote. */
   readonly config: string;
   readonly system: (name: string) => Pick<DataSystem, 'probe'>;
   readonly secrets: Pick<SecretResolver, 'redact'>;
-  /** Told to stop by a signal. */
+  /** Aborted when the process receives a termination signal. */
   readonly stop: AbortSignal;
 }
 
-/** How long the clients may take to close after their journals are complete, ms. */
-const closingGrace = 100;
+/** The time that clients get to close their connections after the journals are complete. */
+const closeGraceMs = 100;
 
 /**
- * The probe's process: writers and a reader for each group, until it is told to stop (by the signal or the stop file), its
- * lease runs out, or its directory is removed.
- * @returns the exit code
+ * Runs the writers and one reader per replication group until a signal or the stop file requests a stop, the
+ * lease expires, or the probe's directory is removed.
+ * @returns The exit code.
  */
 export async function runProbe({ config: path, system, secrets, stop }: ProbeProcess): Promise<number> {
   const layout = probeLayoutAt(dirname(path));
@@ -58,7 +64,7 @@ export async function runProbe({ config: path, system, secrets, stop }: ProbePro
       log.info('another probe process is already running for this run');
       return 0;
     }
-    await refuseLostJournals(layout, session, config.writers);
+    await requireJournals(layout, session, config.writers);
     await runSession({ layout, config, probe, session, stop, log });
     return 0;
   } catch (error) {
@@ -85,42 +91,42 @@ async function runSession({ layout, config, probe, session, stop, log }: Session
     journals.push(journal);
     return journal;
   };
-  const writing = Array.from({ length: writers }, (_, writer) => open(layout.writer(writer)));
-  const reading = layout.readers(config).map(open);
+  const writerJournals = Array.from({ length: writers }, (_, writer) => open(layout.writer(writer)));
+  const readerJournals = layout.readers(config).map(open);
 
   const registers = await probe.registers?.(cluster);
-  if (registers !== undefined && registers % reading.length !== 0) {
+  if (registers !== undefined && registers % readerJournals.length !== 0) {
     throw new Error(
-      `the ${cluster.system} probe has ${registers} registers (keys used to check linearizability), but the count must be a multiple of the number of replication groups (${reading.length})`,
+      `the ${cluster.system} probe has ${registers} registers (keys used to check linearizability), but the count must be a multiple of the number of replication groups (${readerJournals.length})`,
     );
   }
-  /** The groups, by their number, that have not acknowledged a write in this session. */
-  const silent = new Set(reading.keys());
+  /** The indexes of the groups that have not acknowledged a write in this session. */
+  const pendingGroups = new Set(readerJournals.keys());
   let stage: Stage = 'opens';
-  const beat = openBeat(layout, session);
-  beat.write(stage, now());
-  const over = new AbortController();
-  const end = (why: string): void => {
-    if (!over.signal.aborted) log.info({ why }, 'probe stopping');
-    over.abort();
+  const heartbeat = openBeat(layout, session);
+  heartbeat.write(stage, now());
+  const shutdown = new AbortController();
+  const end = (reason: string): void => {
+    if (!shutdown.signal.aborted) log.info({ why: reason }, 'probe stopping');
+    shutdown.abort();
   };
   const timer = setInterval(() => {
-    beat.write(stage, now());
-    const why = reasonToStop(layout);
-    if (why !== undefined) end(why);
+    heartbeat.write(stage, now());
+    const reason = reasonToStop(layout);
+    if (reason !== undefined) end(reason);
   }, beatEvery);
-  const stopped = (): void => end('received a stop signal');
-  stop.addEventListener('abort', stopped, { once: true });
-  const early = stop.aborted ? 'received a stop signal' : reasonToStop(layout);
-  if (early !== undefined) end(early);
+  const onSignal = (): void => end('received a stop signal');
+  stop.addEventListener('abort', onSignal, { once: true });
+  const earlyStopReason = stop.aborted ? 'received a stop signal' : reasonToStop(layout);
+  if (earlyStopReason !== undefined) end(earlyStopReason);
   log.info({ session, pid: process.pid, writers, interval }, 'probe started');
 
-  const client = (
+  const loopOptions = (
     name: string,
     journal: Journal,
-    number: number,
+    index: number,
   ): Omit<ClientLoop, 'attempt' | 'acknowledged'> => {
-    const group = groups?.[number % groups.length];
+    const group = groups?.[index % groups.length];
     return {
       name,
       journal,
@@ -128,69 +134,72 @@ async function runSession({ layout, config, probe, session, stop, log }: Session
       interval,
       timeout,
       log: log.child({ group }),
-      stop: over.signal,
+      stop: shutdown.signal,
       connect: () => probe.connect(cluster, { name: `probe ${name}`, also, group }),
     };
   };
-  const writes = writing.map((journal, writer) =>
+  const writes = writerJournals.map((journal, writer) =>
     runClient({
-      ...client(`writer-${writer}`, journal, writer),
-      attempt: (connected, seq) => connected.write({ runId, writer, seq }, timeout),
+      ...loopOptions(`writer-${writer}`, journal, writer),
+      attempt: (client, seq) => client.write({ runId, writer, seq }, timeout),
       acknowledged: () => {
-        silent.delete(writer % reading.length);
-        if (stage !== 'opens' || silent.size > 0) return;
+        pendingGroups.delete(writer % readerJournals.length);
+        if (stage !== 'opens' || pendingGroups.size > 0) return;
         stage = 'works';
-        beat.write(stage, now());
+        heartbeat.write(stage, now());
       },
     }),
   );
-  const reads = reading.map((journal, reader) =>
+  const reads = readerJournals.map((journal, reader) =>
     runClient({
-      ...client(groups ? `reader-${reader}` : 'reader', journal, reader),
-      attempt: async (connected, seq): Promise<AttemptOutcome> => {
+      ...loopOptions(groups ? `reader-${reader}` : 'reader', journal, reader),
+      attempt: async (client, seq): Promise<AttemptOutcome> => {
         if (registers === undefined) {
-          await connected.read(timeout, 0);
+          await client.read(timeout, 0);
           return { kind: 'acknowledged' };
         }
-        const seen = await connected.read(timeout, registerOf(reader, seq, reading.length, registers));
-        return { kind: 'acknowledged', saw: sawOf(seen, runId) };
+        const key = await client.read(timeout, registerOf(reader, seq, readerJournals.length, registers));
+        return { kind: 'acknowledged', saw: toRegisterValue(key, runId) };
       },
       acknowledged: () => undefined,
     }),
   );
   const loops = [...writes, ...reads];
-  // Every client listens to it while it pauses.
-  setMaxListeners(loops.length + 1, over.signal);
-  // When one client cannot go on (its journal cannot be written), the others end in order.
+  // Every client listens to this signal while it sleeps.
+  setMaxListeners(loops.length + 1, shutdown.signal);
+  // If a client fails, such as on an unwritable journal, stop the others cleanly.
   for (const loop of loops) loop.catch((error: unknown) => end(messageOf(error)));
   const results = await Promise.allSettled(loops);
   clearInterval(timer);
-  stop.removeEventListener('abort', stopped);
+  stop.removeEventListener('abort', onSignal);
   const failed = results.find((result) => result.status === 'rejected');
   if (failed) throw failed.reason;
-  beat.write('ended', now());
-  beat.close();
+  heartbeat.write('ended', now());
+  heartbeat.close();
   for (const journal of journals) journal.close();
   log.info('probe stopped');
-  await sleep(closingGrace);
+  await sleep(closeGraceMs);
 }
 
-/** What another run has left in a register was there before this one began. */
-const sawOf = (seen: ProbeKey | undefined, runId: string): Saw =>
-  seen?.runId === runId ? `${seen.writer}:${seen.seq}` : '-';
+/** A value that another run left in a register counts as the initial value. */
+const toRegisterValue = (key: ProbeKey | undefined, runId: string): Saw =>
+  key?.runId === runId ? `${key.writer}:${key.seq}` : '-';
 
 function reasonToStop(layout: ProbeLayout): string | undefined {
   if (existsSync(layout.stop)) return 'found the stop file';
   try {
-    // The lease goes with the directory; whoever removes either wants no probe.
+    // Removing the lease file or the whole directory also stops the probe.
     return Number(readFileSync(layout.lease, 'utf8')) > Date.now() ? undefined : 'the probe lease expired';
   } catch (error) {
     return `could not read the lease file that keeps the probe running: ${messageOf(error)}`;
   }
 }
 
-/** Numbers must not start again at 1: keys of the earlier sessions are in the cluster. */
-async function refuseLostJournals(layout: ProbeLayout, session: number, writers: number): Promise<void> {
+/**
+ * Fails if an earlier session's journal is missing. Sequence numbers would restart at 1 and collide with keys
+ * in the cluster.
+ */
+async function requireJournals(layout: ProbeLayout, session: number, writers: number): Promise<void> {
   const journals = Array.from({ length: writers }, (_, writer) => layout.writer(writer));
   const absent = journals.filter((path) => !existsSync(path));
   if (absent.length === 0) return;
@@ -204,7 +213,10 @@ async function refuseLostJournals(layout: ProbeLayout, session: number, writers:
   }
 }
 
-/** Aborted at the first SIGTERM or SIGINT. The terminal of whoever started the probe may go away. */
+/**
+ * Returns a signal that SIGTERM or SIGINT aborts. SIGHUP is ignored so that the probe survives a closed
+ * terminal.
+ */
 export function stopSignal(): AbortSignal {
   const controller = new AbortController();
   for (const name of ['SIGTERM', 'SIGINT'] as const) process.on(name, () => controller.abort());

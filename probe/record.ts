@@ -9,8 +9,9 @@ import type { ProbeRecord } from './ledger.js';
 import { latestSession, sessionNumbers } from './sessions.js';
 
 /**
- * What the probe of a run has written so far. Of a living probe it is the record up to this moment.
- * @throws PROBE_FAILED when a part of it is absent or unreadable
+ * Collects the journals and heartbeats that the write probe has recorded so far, as input for ledger.ts. The
+ * probe may still be running.
+ * @throws PROBE_FAILED if a file is missing or unreadable.
  */
 export async function readRecord(
   layout: ProbeLayout,
@@ -31,31 +32,34 @@ export async function readRecord(
       `Check ${layout.log} for the cause.`,
     );
   }
-  // All lengths before anything is read: what is appended later is not part of this record. Those of the readers first:
-  // what a read saw was sent before, and so its intent is in the record as well.
-  const readers = await Promise.all(layout.readers({ groups }).map(journalOf));
+  // Fix all file sizes before reading, to exclude later entries. Measure the readers first, so that the
+  // writers' journals include the intent for every value that was read.
+  const readers = await Promise.all(layout.readers({ groups }).map(snapshotJournal));
   const paths = Array.from({ length: writers }, (_, writer) => layout.writer(writer));
-  const journals = await Promise.all(paths.map(journalOf));
+  const journals = await Promise.all(paths.map(snapshotJournal));
   const stopped = Number(await textOf(layout.stopped)) || now;
   return { writers: journals, readers, groups, seenAlive, running, until: stopped };
 }
 
-/** The groups that have acknowledged no write in a session which has opened its journals. */
+/**
+ * Returns the replication groups that have acknowledged no write in a session. The session must have opened
+ * its journals.
+ */
 export async function silentGroups(layout: ProbeLayout, session: number): Promise<GroupId[]> {
   const { writers, groups } = await readConfig(layout);
   if (!groups) return [];
-  const heard = new Set<number>();
+  const acknowledged = new Set<number>();
   for (let writer = 0; writer < writers; writer++) {
-    for await (const steps of await journalOf(layout.writer(writer))) {
+    for await (const steps of await snapshotJournal(layout.writer(writer))) {
       if (steps.some((s) => s.session === session && s.kind === 'acknowledged'))
-        heard.add(writer % groups.length);
+        acknowledged.add(writer % groups.length);
     }
   }
-  return groups.filter((_, i) => !heard.has(i));
+  return groups.filter((_, i) => !acknowledged.has(i));
 }
 
-/** The journal as long as it is now, however often it is read. */
-async function journalOf(path: string): Promise<StepBatches> {
+/** Returns an iterable that always reads the journal up to its current size. */
+async function snapshotJournal(path: string): Promise<StepBatches> {
   try {
     const { size } = await stat(path);
     return { [Symbol.asyncIterator]: () => readJournal(path, size) };

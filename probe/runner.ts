@@ -25,53 +25,59 @@ import { readRecord, silentGroups } from './record.js';
 import { latestSession, type Session } from './sessions.js';
 import { stalledGroups, tryWrites } from './stalls.js';
 
+/*
+ * Controls the probe from the worker. The probe is a detached process that writes to the cluster throughout a
+ * run to measure downtime and detect lost writes. Its state is in files, so any worker on the same host can
+ * adopt it, stop it or evaluate its journals.
+ */
+
 export interface ProbeRunnerDependencies {
   readonly system: (name: string) => Pick<DataSystem, 'probe'>;
-  /** Of artifacts: what the probe of a run keeps is in `<directory>/<run id>/probe/`. */
+  /** The artifacts directory. The probe's files are in `<directory>/<run id>/probe/`. */
   readonly directory: string;
-  /** Path of the built `probe/main.js`. */
+  /** The path of the built `probe/main.js`. */
   readonly entry: string;
-  /** Modules that it loads. */
+  /** The plugin modules that the probe process loads. */
   readonly plugins?: readonly string[];
-  /** ms since 1970; default: the wall clock. */
+  /** Returns the time in epoch milliseconds. It defaults to the wall clock. */
   readonly now?: () => number;
-  /** How long the probe may live without being asked for again, ms; default 24 hours. */
+  /** How long the probe runs after the latest call to `start`. It defaults to 24 hours. */
   readonly leaseMs?: number;
-  /** How long `start` waits for the first acknowledged write, ms; default 30 s. */
+  /** How long `start` waits for the first acknowledged write. It defaults to 30 seconds. */
   readonly readyWithinMs?: number;
-  /** For systems whose probe has registers; default: one that checks nothing and says so. */
+  /** The linearizability checker. The default reports every history as `unchecked`. */
   readonly history?: HistoryChecker;
 }
 
 const pollMs = 50;
-/** What a probe may take beyond the timeout of its last write until it is killed, ms. */
-const stopGrace = 5000;
+/** A stopping probe is killed if it exceeds the timeout of its last write by this much. */
+const stopGraceMs = 5000;
 
-/** Runs the probe on the host of the worker. The contracts of {@link ProbeRunner} apply. */
+/** Implements {@link ProbeRunner} on the worker's host. */
 export function createProbeRunner(deps: ProbeRunnerDependencies): ProbeRunner {
   const now = deps.now ?? Date.now;
   const checkHistory = deps.history ?? createHistoryChecker();
   return {
     async start(cluster, runId, options, ctx) {
-      const told = (ctx.resumed as Told | undefined)?.place;
-      const place = options.place ?? told ?? { host: hostname(), directory: resolve(deps.directory) };
-      const layout = layoutAt(place, runId);
+      const previous = (ctx.resumed as HeartbeatDetails | undefined)?.place;
+      const place = options.place ?? previous ?? { host: hostname(), directory: resolve(deps.directory) };
+      const layout = localLayout(place, runId);
       await mkdir(layout.sessions, { recursive: true, mode: 0o700 });
       await writeLease(layout, now() + (deps.leaseMs ?? 86_400_000));
       await rm(layout.stop, { force: true });
       await rm(layout.stopped, { force: true });
-      await untilWriting(deps, layout, { cluster, runId, options, place, ctx });
+      await startAndWait(deps, layout, { cluster, runId, options, place, ctx });
       return place;
     },
 
     async stop(runId, ctx, place) {
-      const layout = layoutAt(place ?? deps, runId);
-      if (!(await mark(layout.stopped, String(now())))) return;
-      await mark(layout.stop, '');
-      await untilGone(layout, ctx);
+      const layout = localLayout(place ?? deps, runId);
+      if (!(await createFile(layout.stopped, String(now())))) return;
+      await createFile(layout.stop, '');
+      await stopAndWait(layout, ctx);
     },
 
-    stalled: async (runId, place, forMs) => stalledGroups(layoutAt(place, runId), forMs),
+    stalled: async (runId, place, forMs) => stalledGroups(localLayout(place, runId), forMs),
 
     async tryWrites(cluster, timeoutMs, { signal }) {
       const { probe } = deps.system(cluster.system);
@@ -80,8 +86,8 @@ export function createProbeRunner(deps: ProbeRunnerDependencies): ProbeRunner {
 
     async ledger(cluster, runId, ctx, place) {
       const { probe } = deps.system(cluster.system);
-      if (!probe) throw withoutProbe(cluster);
-      const layout = layoutAt(place ?? deps, runId);
+      if (!probe) throw unsupportedError(cluster);
+      const layout = localLayout(place ?? deps, runId);
       const record = await readRecord(layout, now());
       const registers = await probe.registers?.(cluster);
       return computeLedger({
@@ -95,13 +101,13 @@ export function createProbeRunner(deps: ProbeRunnerDependencies): ProbeRunner {
   };
 }
 
-/** What an attempt that died has told of itself. */
-interface Told {
+/** The heartbeat details of a previous activity attempt. `place` is the probe's host and directory. */
+interface HeartbeatDetails {
   readonly place: ProbePlace;
 }
 
-/** @throws PROBE_FAILED when it is on another host */
-function layoutAt({ host, directory }: { host?: string; directory: string }, runId: string): ProbeLayout {
+/** @throws PROBE_FAILED if the probe's files are on another host. */
+function localLayout({ host, directory }: { host?: string; directory: string }, runId: string): ProbeLayout {
   if (host === undefined || host === hostname()) return probeLayout(directory, runId);
   throw new RollgateError(
     'PROBE_FAILED',
@@ -110,7 +116,7 @@ function layoutAt({ host, directory }: { host?: string; directory: string }, run
   );
 }
 
-interface Wanted {
+interface StartRequest {
   readonly place: ProbePlace;
   readonly cluster: ClusterSpec;
   readonly runId: string;
@@ -118,27 +124,29 @@ interface Wanted {
   readonly ctx: EffectContext;
 }
 
-/** Adopt the living probe or start one, and wait until each group has acknowledged a write of it. */
-async function untilWriting(
+/**
+ * Adopts the running probe or starts one, and waits until every replication group has acknowledged a write.
+ */
+async function startAndWait(
   deps: ProbeRunnerDependencies,
   layout: ProbeLayout,
-  wanted: Wanted,
+  request: StartRequest,
 ): Promise<void> {
-  const { cluster, runId, options, place, ctx } = wanted;
+  const { cluster, runId, options, place, ctx } = request;
   const { probe } = deps.system(cluster.system);
-  if (!probe) throw withoutProbe(cluster);
+  if (!probe) throw unsupportedError(cluster);
   const { interval, timeout, also } = options;
   const readyWithin = deps.readyWithinMs ?? 30_000;
   let launched: LaunchedProbe | undefined;
   const ensureRunning = async (): Promise<Session | undefined> => {
     ctx.signal.throwIfAborted();
     const session = await latestSession(layout);
-    if (session?.state === 'elsewhere') throw livesElsewhere(session);
+    if (session?.state === 'elsewhere') throw otherHostError(session);
     const alive = session?.state === 'alive' && session.beat?.stage !== 'ended';
     const ended = launched?.ended();
-    if (!alive && ended !== undefined) throw await failed(layout, ended);
+    if (!alive && ended !== undefined) throw await startError(layout, ended);
     if (session?.state !== 'alive' && !launched) {
-      // Journals that are there go on as they were begun, whichever release began them.
+      // Existing journals keep their assignment of writers, even if another release created them.
       const { writers, groups } = existsSync(layout.config)
         ? await readConfig(layout)
         : assign(probe, cluster, options.writers);
@@ -156,8 +164,8 @@ async function untilWriting(
   );
   if (isWriting(last)) return;
   const silent = last?.beat ? await silentGroups(layout, last.session) : [];
-  const where = silent.length === 0 ? '' : ` by ${plural(silent.length, 'shard')} ${silent.join(', ')}`;
-  throw await failed(layout, `no write was acknowledged${where} within ${readyWithin} ms`);
+  const shards = silent.length === 0 ? '' : ` by ${plural(silent.length, 'shard')} ${silent.join(', ')}`;
+  throw await startError(layout, `no write was acknowledged${shards} within ${readyWithin} ms`);
 }
 
 const isWriting = (session?: Session): boolean =>
@@ -168,33 +176,33 @@ const heartbeatOnly = (ctx: EffectContext): PollContext => ({
   heartbeat: (details) => ctx.heartbeat(details),
 });
 
-async function untilGone(layout: ProbeLayout, ctx: EffectContext): Promise<void> {
+async function stopAndWait(layout: ProbeLayout, ctx: EffectContext): Promise<void> {
   const startedAt = performance.now();
   const tryStop = async (): Promise<boolean> => {
     ctx.signal.throwIfAborted();
     const session = await latestSession(layout);
     if (!session || session.state === 'gone') return true;
-    const isOverdue = performance.now() - startedAt > stopGrace + session.timeout;
+    const isOverdue = performance.now() - startedAt > stopGraceMs + session.timeout;
     if (session.state === 'alive') signalProbe(session, isOverdue ? 'SIGKILL' : 'SIGTERM');
-    else if (isOverdue) throw livesElsewhere(session);
+    else if (isOverdue) throw otherHostError(session);
     return false;
   };
   await waitUntil(tryStop, { pollMs, details: () => ({ probe: 'stopping' }) }, heartbeatOnly(ctx));
 }
 
-/** Its journal stays sound either way; a killed probe only leaves its last writes without an outcome. */
+/** Either signal leaves valid journals. After SIGKILL, the last writes merely lack an outcome. */
 function signalProbe({ pid }: Session, signal: 'SIGTERM' | 'SIGKILL'): void {
   try {
     process.kill(pid, signal);
   } catch (error) {
-    // Gone since it was looked at: the next look tells.
+    // The process has already exited, which the next poll detects.
     if (errorCode(error) === 'ESRCH') return;
     throw error;
   }
 }
 
-/** Write a file unless it is there. @returns false when there is not even the directory */
-async function mark(path: string, content: string): Promise<boolean> {
+/** Creates a file unless it exists. Returns false if its directory is missing. */
+async function createFile(path: string, content: string): Promise<boolean> {
   try {
     await writeFile(path, content, { flag: 'wx', mode: 0o600 });
     return true;
@@ -212,21 +220,21 @@ async function* unlessAborted<T>(items: AsyncIterable<T>, ctx: EffectContext): A
   }
 }
 
-const failed = async (layout: ProbeLayout, seen: string): Promise<RollgateError> =>
+const startError = async (layout: ProbeLayout, reason: string): Promise<RollgateError> =>
   new RollgateError(
     'PROBE_FAILED',
-    `the probe could not start writing: ${seen}\n${await lastLines(layout)}`,
+    `the probe could not start writing: ${reason}\n${await readLogTail(layout)}`,
     `Check ${layout.log}, and verify that the cluster accepts writes from the worker host.`,
   );
 
-const livesElsewhere = ({ pid, host }: Session): RollgateError =>
+const otherHostError = ({ pid, host }: Session): RollgateError =>
   new RollgateError(
     'PROBE_FAILED',
     `the write probe is running on ${host} (PID ${pid}), where this worker cannot control it`,
     `Continue the run with a worker on ${host}, or stop the probe process on that host.`,
   );
 
-const withoutProbe = (cluster: ClusterSpec): RollgateError =>
+const unsupportedError = (cluster: ClusterSpec): RollgateError =>
   new RollgateError(
     'PROBE_FAILED',
     `system ${cluster.system} does not support the write probe`,
@@ -234,13 +242,13 @@ const withoutProbe = (cluster: ClusterSpec): RollgateError =>
   );
 
 interface LaunchedProbe {
-  /** How it ended; `undefined` as long as it runs. */
+  /** Describes how the process ended, or returns `undefined` while it is running. */
   readonly ended: () => string | undefined;
 }
 
 /**
- * Start the probe as a session of its own, so that it outlives the worker. It gets the environment of the worker,
- * because the references to secrets in it must resolve as they do there.
+ * Starts the probe detached, so that it outlives the worker. It inherits the worker's environment to resolve
+ * references to secrets.
  */
 async function launchProbe(
   { entry, plugins = [] }: ProbeRunnerDependencies,
@@ -271,8 +279,8 @@ async function launchProbe(
 
 const shownLines = 5;
 
-/** The end of the probe's log, for an error message. */
-async function lastLines(layout: ProbeLayout): Promise<string> {
+/** Returns the end of the probe's log for an error message. */
+async function readLogTail(layout: ProbeLayout): Promise<string> {
   const text = (await textOf(layout.log)) ?? '';
   return text.trimEnd().split('\n').slice(-shownLines).join('\n');
 }

@@ -8,29 +8,34 @@ import { errorCode, ifExists } from '../util/errors.js';
 import { type Beat, readBeat } from './client.js';
 import type { ProbeLayout } from './files.js';
 
+/*
+ * Ensures that only one write probe process per run appends to the journals. Each process claims the next
+ * session number with a file, from which workers also determine whether it is still alive.
+ */
+
 const Claim = z.object({
   session: z.int().min(1),
   pid: z.int().min(1),
-  /** Tells this process from any other that has had the same id: made of its start time. */
+  /** Derived from the start time of the process, to detect a reused PID. */
   token: z.string().min(1),
   host: z.string(),
-  /** How long its last write may take when it is told to stop, ms. */
+  /** How long the last write may take after a stop request, in milliseconds. */
   timeout: z.number(),
 });
 
-/** One life of the probe's process, from its claim on the journals to its end. */
+/** One lifetime of the probe process, with its latest heartbeat. */
 export interface Session extends z.infer<typeof Claim> {
   readonly beat: Beat | undefined;
-  /** `elsewhere`: it lives on another host (or in another container), by its beats. */
+  /** `elsewhere` means that heartbeats show a process running on another host or in another container. */
   readonly state: 'alive' | 'elsewhere' | 'gone';
 }
 
-/** A process that cannot be looked at from here counts as alive this long after its last sign of life, ms. */
-const foreignPatience = 10_000;
+/** A process on another host counts as alive for this long after its last heartbeat. */
+const remoteTimeoutMs = 10_000;
 
 const claimPath = (layout: ProbeLayout, session: number): string => join(layout.sessions, `${session}.json`);
 
-/** Every session of the run, oldest first. */
+/** Returns the numbers of all sessions, oldest first. */
 export async function sessionNumbers(layout: ProbeLayout): Promise<number[]> {
   const names = (await ifExists(readdir(layout.sessions))) ?? [];
   return names
@@ -39,25 +44,28 @@ export async function sessionNumbers(layout: ProbeLayout): Promise<number[]> {
     .sort((a, b) => a - b);
 }
 
-/** The latest session: the only one that can be alive. */
+/** Returns the only session that can be alive, or `undefined` if no probe has started. */
 export async function latestSession(layout: ProbeLayout): Promise<Session | undefined> {
   const latest = (await sessionNumbers(layout)).at(-1);
   if (latest === undefined) return undefined;
   const claim = Claim.parse(JSON.parse(await readFile(claimPath(layout, latest), 'utf8')));
   const beat = await readBeat(layout, latest);
-  return { ...claim, beat, state: await stateOf(claim, beat) };
+  return { ...claim, beat, state: await checkLiveness(claim, beat) };
 }
 
-async function stateOf(claim: z.infer<typeof Claim>, beat: Beat | undefined): Promise<Session['state']> {
+async function checkLiveness(
+  claim: z.infer<typeof Claim>,
+  beat: Beat | undefined,
+): Promise<Session['state']> {
   if (claim.host !== hostname()) {
-    const recent = beat !== undefined && Date.now() - beat.at < foreignPatience;
+    const recent = beat !== undefined && Date.now() - beat.at < remoteTimeoutMs;
     return recent && beat.stage !== 'ended' ? 'elsewhere' : 'gone';
   }
-  return (await lookAt(claim.pid))?.token === claim.token ? 'alive' : 'gone';
+  return (await inspectProcess(claim.pid))?.token === claim.token ? 'alive' : 'gone';
 }
 
-/** @throws PROBE_FAILED when the process cannot be examined: neither alive nor gone is known then */
-async function lookAt(pid: number) {
+/** @throws PROBE_FAILED if the process cannot be inspected, so that its state is unknown. */
+async function inspectProcess(pid: number) {
   try {
     return await processFacts(pid);
   } catch (error) {
@@ -71,31 +79,31 @@ async function lookAt(pid: number) {
 }
 
 /**
- * Make this process the one that writes the journals. Of several processes that try, one gets it: a claim is a
- * file that is linked into place whole, under the number after that of a session which is gone.
- * @returns the number of the session; `undefined` while another process holds the journals
+ * Claims the journals for this process. The claim file is hard-linked atomically under the next session
+ * number, so only one of several competing processes succeeds.
+ * @returns The session number, or `undefined` if another process still owns the journals.
  */
 export async function claimSession(layout: ProbeLayout, timeout: number): Promise<number | undefined> {
-  const self = await lookAt(process.pid);
+  const self = await inspectProcess(process.pid);
   if (!self) throw new Error('the probe could not read its own process information');
-  const draft = join(layout.sessions, `claim-${process.pid}.tmp`);
+  const tempPath = join(layout.sessions, `claim-${process.pid}.tmp`);
   try {
     for (;;) {
       const latest = await latestSession(layout);
       if (latest && latest.state !== 'gone') return undefined;
       const session = (latest?.session ?? 0) + 1;
       const claim = { session, pid: process.pid, token: self.token, host: hostname(), timeout };
-      await writeFile(draft, `${JSON.stringify(claim)}\n`, { mode: 0o600 });
-      if (await linkInto(draft, claimPath(layout, session))) return session;
+      await writeFile(tempPath, `${JSON.stringify(claim)}\n`, { mode: 0o600 });
+      if (await tryLink(tempPath, claimPath(layout, session))) return session;
     }
   } finally {
-    await rm(draft, { force: true });
+    await rm(tempPath, { force: true });
   }
 }
 
-async function linkInto(draft: string, path: string): Promise<boolean> {
+async function tryLink(tempPath: string, path: string): Promise<boolean> {
   try {
-    await link(draft, path);
+    await link(tempPath, path);
     return true;
   } catch (error) {
     if (errorCode(error) === 'EEXIST') return false;

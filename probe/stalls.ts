@@ -9,13 +9,21 @@ import { assign } from './groups.js';
 import { parseLine } from './journal.js';
 import { latestSession } from './sessions.js';
 
+/*
+ * Detects replication groups that do not accept writes: during a run from the write probe's journals, and at
+ * its end with a final test write.
+ */
+
 /** Holds about 30 seconds of rejected writes at the probe's retry rate. */
 const tailBytes = 32 * 1024;
 const retryMs = 200;
 /** A write to a hung node must leave time to try the other nodes. */
-const fewestAttempts = 3;
+const minAttempts = 3;
 
-/** Reads stalls from the journals. They are measured by the probe's own clock, so a frozen probe shows none. */
+/**
+ * Returns the groups whose writers have all been failing for at least `forMs`, or `undefined` if no probe is
+ * running. Stalls are measured on the probe's clock, so a frozen probe shows none.
+ */
 export async function stalledGroups(
   layout: ProbeLayout,
   forMs: number,
@@ -65,11 +73,8 @@ export async function tryWrites(
     const client = probe.connect(cluster, { name: 'final write', group });
     let seq = 0;
     const write = (): ReturnType<typeof withinTime> =>
-      withinTime(
-        client.write({ runId, writer, seq: ++seq }, Math.ceil(timeoutMs / fewestAttempts)),
-        timeoutMs,
-      );
-    const isExhausted = (): boolean => seq >= fewestAttempts && performance.now() >= deadline;
+      withinTime(client.write({ runId, writer, seq: ++seq }, Math.ceil(timeoutMs / minAttempts)), timeoutMs);
+    const isExhausted = (): boolean => seq >= minAttempts && performance.now() >= deadline;
     try {
       const outcome = await poll(
         write,

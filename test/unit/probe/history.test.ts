@@ -73,7 +73,7 @@ describe('R-PROOF-2: the history of the writes and reads of the probe', () => {
 describe('R-SAGA-1: one clock for all sessions of the probe', () => {
   const times = (steps: Step[]): number[] => {
     const clock = createSessionClock();
-    for (const s of steps) clock.see(s);
+    for (const s of steps) clock.addStep(s);
     return steps.map(clock.timeOf);
   };
 
