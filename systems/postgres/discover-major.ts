@@ -7,39 +7,50 @@ import { columnOf } from './server/query.js';
 import { causeMessageOf, createSessions, type Sessions } from './server/sessions.js';
 import { PostgresSettings } from './settings.js';
 
-/** A machine that somebody has named for the destination of a major upgrade. */
+/*
+ * Implements `rollgate discover --major`, which proposes the source and target cluster files for a major
+ * upgrade.
+ */
+
+/** A host that the operator listed in `--target-hosts`. */
 export interface NewMachine {
   readonly id?: string | undefined;
-  /** Of IPv6 in brackets. */
+  /** The host name or IP address. An IPv6 address is in brackets. */
   readonly host: string;
-  /** Default: that of the source. */
+  /** Defaults to the source's port. */
   readonly port?: number | undefined;
 }
 
 export interface FoundMajor {
-  /** With the database that is to be carried. */
+  /** The source cluster, whose `settings.database` is the database to migrate. */
   readonly source: FoundCluster;
   readonly destination: Omit<FoundCluster, 'name'>;
-  /** `rows`: the destination runs already. */
+  /**
+   * `rows` if the target cluster is already running, or `standby` if rollgate must create it from a physical
+   * standby.
+   */
   readonly from: 'rows' | 'standby';
+  /** Notes about the choices that the operator must review. */
   readonly decide: readonly string[];
 }
 
 /**
- * The two sides of a major upgrade of a cluster that was found. Changes nothing.
- * @throws USAGE; SYSTEM_REFUSED when a server on one of the machines does not tell its version
+ * Discovers the target cluster if one of the hosts already runs the new major version, and otherwise derives
+ * its configuration from the source. This is read-only.
+ * @throws USAGE if the version or the hosts are invalid.
+ * @throws SYSTEM_REFUSED if a server on a target host responds but its version cannot be read.
  */
 export async function discoverMajor(
-  found: FoundCluster,
-  { major, machines }: { readonly major: number; readonly machines: readonly NewMachine[] },
+  cluster: FoundCluster,
+  { major, machines: hosts }: { readonly major: number; readonly machines: readonly NewMachine[] },
   secrets: SecretResolver,
 ): Promise<FoundMajor> {
   const sessions = createSessions(secrets);
-  const known = requireEarlier(found, major);
-  const nodes = newNodes(found, machines, portOf(known.address));
-  const { databases, replicators } = await usageOf(sessions, found.settings, known.address);
-  const given = found.settings['database'];
-  const database = typeof given === 'string' ? given : (databases[0] ?? 'postgres');
+  const reachable = requireOlderVersion(cluster, major);
+  const nodes = nameTargetNodes(cluster, hosts, portOf(reachable.address));
+  const { databases, replicators } = await queryUsage(sessions, cluster.settings, reachable.address);
+  const configured = cluster.settings['database'];
+  const database = typeof configured === 'string' ? configured : (databases[0] ?? 'postgres');
   const others = databases.filter((name) => name !== database && name !== 'postgres');
   const decide =
     others.length === 0
@@ -47,26 +58,25 @@ export async function discoverMajor(
       : [
           `only database ${database} will be migrated, but the source cluster also has ${listed(others)}. To migrate a different database, change settings.database in both clusters`,
         ];
-  const source = { ...found, settings: { ...found.settings, database } };
+  const source = { ...cluster, settings: { ...cluster.settings, database } };
 
-  // The database of the source may still have to be made there.
-  // The virtual IP belongs to the source.
-  const shared = omit(found.settings, 'primaryAddress');
+  // The source's database may not exist on the target yet, and the virtual IP belongs to the source.
+  const shared = omit(cluster.settings, 'primaryAddress');
   const login = { ...shared, database: 'postgres' };
-  const versions = await Promise.all(nodes.map(({ address }) => versionAt(sessions, login, address)));
+  const versions = await Promise.all(nodes.map(({ address }) => queryVersion(sessions, login, address)));
   const running = nodes.find((_, i) => parseInt(versions[i] ?? '', 10) === major);
   if (running) {
-    const there = await runningAt(sessions, login, running.address, secrets);
-    const unseen = nodes.filter(
-      (n, i) => versions[i] === undefined || !isAmong(there, n.address, n === running),
+    const target = await discoverTarget(sessions, login, running.address, secrets);
+    const omitted = nodes.filter(
+      (n, i) => versions[i] === undefined || !mayBeMember(target, n.address, n === running),
     );
     return {
       source,
       from: 'rows',
-      destination: { ...there, settings: { ...there.settings, database } },
+      destination: { ...target, settings: { ...target.settings, database } },
       decide: [
         ...decide,
-        ...unseen.map(
+        ...omitted.map(
           ({ address }) =>
             `${address} was omitted because it was not found among the nodes of the cluster at ${running.address}`,
         ),
@@ -74,7 +84,7 @@ export async function discoverMajor(
     };
   }
 
-  const { manager, user, patroni } = PostgresSettings.parse(found.settings);
+  const { manager, user, patroni } = PostgresSettings.parse(cluster.settings);
   const [replicator] = manager === undefined ? replicators.filter((name) => name !== user) : [];
   const api = Object.values(patroni.addresses)[0];
   const settings = {
@@ -83,7 +93,7 @@ export async function discoverMajor(
     ...(replicator !== undefined && {
       replication: { user: replicator, password: 'env:REPLICATOR_PASSWORD' },
     }),
-    ...(api !== undefined && { patroni: atPort(found.settings['patroni'], portOf(api)) }),
+    ...(api !== undefined && { patroni: withApiPort(cluster.settings['patroni'], portOf(api)) }),
   };
   if (replicator !== undefined) {
     decide.push(
@@ -99,7 +109,7 @@ export async function discoverMajor(
         : [
             `PostgreSQL ${versions[i]} is already running at this address. Stop that server, or choose a different port for this node`,
           ]),
-      ...(manager !== undefined && machines[i]?.id === undefined
+      ...(manager !== undefined && hosts[i]?.id === undefined
         ? [
             'the node ID must match the member name in the Patroni configuration. Correct the ID, or specify it with --target-hosts name=host',
           ]
@@ -114,15 +124,24 @@ const portOf = (address: string): number => Number(address.slice(address.lastInd
 const omit = (settings: object, ...keys: readonly string[]): Record<string, unknown> =>
   Object.fromEntries(Object.entries(settings).filter(([key]) => !keys.includes(key)));
 
-/** Nodes know each other by addresses where somebody has typed names: then it is not known, and nothing is said. */
-const isAmong = ({ nodes }: FoundCluster, address: string, isAsked: boolean): boolean =>
-  isAsked || nodes.some((n) => n.address === address) || (nodes.length > 1 && /^[a-z]/i.test(address));
+/**
+ * Discovery reports replicas by IP address. A host name cannot be compared with those, so it is assumed to
+ * match.
+ */
+const mayBeMember = ({ nodes }: FoundCluster, address: string, isSeed: boolean): boolean =>
+  isSeed || nodes.some((n) => n.address === address) || (nodes.length > 1 && /^[a-z]/i.test(address));
 
-/** The addresses of the source's members are not those of the new ones. */
-const atPort = (patroni: unknown, port: number): object => ({ ...omit(patroni ?? {}, 'addresses'), port });
+/** Replaces the REST API addresses of the source's members with a port that applies to all target nodes. */
+const withApiPort = (patroni: unknown, port: number): object => ({
+  ...omit(patroni ?? {}, 'addresses'),
+  port,
+});
 
-/** @returns a node that has answered */
-function requireEarlier({ name, system, nodes }: FoundCluster, major: number): { readonly address: string } {
+/** Requires PostgreSQL older than `major`, and returns a node that reported its version. */
+function requireOlderVersion(
+  { name, system, nodes }: FoundCluster,
+  major: number,
+): { readonly address: string } {
   if (system !== 'postgres') {
     throw new RollgateError(
       'USAGE',
@@ -130,36 +149,36 @@ function requireEarlier({ name, system, nodes }: FoundCluster, major: number): {
       'Omit --major and specify the target version with --to.',
     );
   }
-  const known = nodes.find((node) => node.version !== undefined);
-  if (known?.version === undefined) {
+  const reachable = nodes.find((node) => node.version !== undefined);
+  if (reachable?.version === undefined) {
     throw new RollgateError(
       'SYSTEM_UNREACHABLE',
       `could not read the PostgreSQL version from any node of ${name}: ${nodes[0]?.decide[0] ?? 'the cluster has no nodes'}`,
       'Allow the superuser to connect from this host, then run the command again.',
     );
   }
-  if (parseInt(known.version, 10) < major) return known;
+  if (parseInt(reachable.version, 10) < major) return reachable;
   throw new RollgateError(
     'USAGE',
-    `major version ${major} is not newer than ${known.version}, which ${name} already runs`,
+    `major version ${major} is not newer than ${reachable.version}, which ${name} already runs`,
     'Specify a newer major version. For a minor upgrade, omit --major and specify the version with --to.',
   );
 }
 
-function newNodes(
+function nameTargetNodes(
   source: FoundCluster,
-  machines: readonly NewMachine[],
-  usual: number,
+  hosts: readonly NewMachine[],
+  defaultPort: number,
 ): { id: string; address: string }[] {
   const nodes: { id: string; address: string }[] = [];
-  for (const { id, host, port = usual } of machines) {
+  for (const { id, host, port = defaultPort } of hosts) {
     const address = `${host}:${port}`;
     const taken = [...source.nodes, ...nodes];
-    const twin = taken.find((node) => node.address === address || node.id === id);
-    if (twin) {
+    const duplicate = taken.find((node) => node.address === address || node.id === id);
+    if (duplicate) {
       throw new RollgateError(
         'USAGE',
-        `${twin.address === address ? address : twin.id} is ${nodes.includes(twin) ? 'listed twice' : `already a node of ${source.name}`}`,
+        `${duplicate.address === address ? address : duplicate.id} is ${nodes.includes(duplicate) ? 'listed twice' : `already a node of ${source.name}`}`,
         'Give each target node a unique name and address with --target-hosts name=host:port,…',
       );
     }
@@ -170,10 +189,10 @@ function newNodes(
 }
 
 /**
- * Its databases, the largest first, and the roles that its standbys stream as. Every server has `postgres`, which may be a
- * little larger than a new one although it is empty.
+ * Returns the databases, largest first, and the roles with which standbys stream. The size of `postgres` is
+ * halved, because even when empty it can be slightly larger than a new application database.
  */
-function usageOf(sessions: Sessions, settings: FoundCluster['settings'], address: string) {
+function queryUsage(sessions: Sessions, settings: FoundCluster['settings'], address: string) {
   return sessions.on(
     singleNode(settings, address),
     'node',
@@ -193,11 +212,11 @@ function usageOf(sessions: Sessions, settings: FoundCluster['settings'], address
   );
 }
 
-/** What the system and the client say where no server listens, or none is reached. */
-const silence = /ECONNREFUSED|EHOSTUNREACH|ENETUNREACH|ETIMEDOUT|timeout/;
+/** Matches the errors that mean that no server is listening or reachable. */
+const noServerPattern = /ECONNREFUSED|EHOSTUNREACH|ENETUNREACH|ETIMEDOUT|timeout/;
 
-/** `undefined`: nobody answers there. */
-async function versionAt(
+/** Returns the server version, or `undefined` if no server responds at the address. */
+async function queryVersion(
   sessions: Sessions,
   login: FoundCluster['settings'],
   address: string,
@@ -205,7 +224,7 @@ async function versionAt(
   try {
     return (await ask(sessions, login, address)).version;
   } catch (error) {
-    if (silence.test(causeMessageOf(error))) return undefined;
+    if (noServerPattern.test(causeMessageOf(error))) return undefined;
     throw new RollgateError(
       'SYSTEM_REFUSED',
       `could not determine whether the target version is already running at ${address}: ${messageOf(error)}`,
@@ -215,8 +234,11 @@ async function versionAt(
   }
 }
 
-/** By its Patroni where the source has one, and one answers at the same port. */
-async function runningAt(
+/**
+ * Discovers a running target cluster. It uses Patroni if the source does and the target's REST API responds
+ * on the same port.
+ */
+async function discoverTarget(
   sessions: Sessions,
   login: FoundCluster['settings'],
   address: string,
@@ -236,5 +258,5 @@ async function runningAt(
     if (await isPatroni(url, tls, secrets)) return discoverPatroni(url, tls, secrets);
   }
   const settings = omit(login, 'manager', 'patroni');
-  return clusterAt(sessions, { address, settings, said: await ask(sessions, settings, address) });
+  return clusterAt(sessions, { address, settings, info: await ask(sessions, settings, address) });
 }

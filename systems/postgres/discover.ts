@@ -11,7 +11,13 @@ import { causeMessageOf, createSessions, type Sessions } from './server/sessions
 import { toName } from './upgrade/obstacles.js';
 import { parseStandbyNames } from './server/standby-names.js';
 
-interface Said {
+/*
+ * Implements `rollgate discover` for PostgreSQL without Patroni. Starting from any node, it locates the
+ * primary, finds the replicas in `pg_stat_replication`, and chooses node IDs. A node's `decide` list contains
+ * the points that the operator must review in the generated cluster file.
+ */
+
+interface ServerInfo {
   readonly inRecovery: boolean;
   readonly version: string;
   readonly identity: string;
@@ -26,7 +32,7 @@ interface Said {
   readonly followers: readonly { readonly name: string; readonly address: string | null }[];
 }
 
-/** https://www.postgresql.org/docs/17/monitoring-stats.html */
+/** Selects a {@link ServerInfo}. See https://www.postgresql.org/docs/17/monitoring-stats.html */
 const statement = `
   SELECT pg_is_in_recovery() AS "inRecovery", split_part(current_setting('server_version'), ' ', 1) AS version,
          (SELECT system_identifier::text FROM pg_control_system()) AS identity,
@@ -43,12 +49,12 @@ const statement = `
              AND slot_type IS DISTINCT FROM 'logical') AS followers
     FROM (SELECT) one LEFT JOIN pg_stat_wal_receiver w ON true`;
 
-const portable = 5432;
+const defaultPort = 5432;
 
 /**
- * The cluster that a server belongs to, whichever of its nodes that is.
- * @param text a connection string as libpq takes it, also of several hosts: the first that answers is asked; a password in it is found
- *   by `secrets` as `env:PGPASSWORD`
+ * Discovers the cluster to which a server belongs.
+ * @param text A libpq connection string. Its hosts are tried in order. If it contains a password, `secrets`
+ * must provide that password as `env:PGPASSWORD`.
  * @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED
  */
 export async function discoverPostgres(
@@ -58,59 +64,67 @@ export async function discoverPostgres(
 ): Promise<FoundCluster> {
   const conninfo = connectionIn(text);
   const sessions = createSessions(secrets);
-  return clusterAt(sessions, await firstAnswer(sessions, conninfo), findOwnAddress);
+  return clusterAt(sessions, await findSeed(sessions, conninfo), findOwnAddress);
 }
 
-/** A server that has let us in. */
-interface Answer {
+/** The server from which discovery starts, with the settings that connected successfully. */
+interface SeedServer {
   readonly address: string;
-  readonly said: Said;
+  readonly info: ServerInfo;
   readonly settings: Record<string, unknown>;
 }
 
-/** @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED */
+/**
+ * Discovers a cluster from a server that has already been queried.
+ * @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED
+ */
 export async function clusterAt(
   sessions: Sessions,
-  first: Answer,
+  seed: SeedServer,
   findOwnAddress?: FindOwnAddress,
 ): Promise<FoundCluster> {
-  const { settings } = first;
-  let { address, said } = first;
-  if (said.inRecovery) {
-    if (said.senderHost === null) {
+  const { settings } = seed;
+  let { address, info } = seed;
+  if (info.inRecovery) {
+    if (info.senderHost === null) {
       throw new RollgateError(
         'SYSTEM_REFUSED',
         `${address} is a replica that is not currently streaming from a primary`,
         'Specify the address of the primary, or restore replication on this replica.',
       );
     }
-    const { identity } = said;
-    address = upstreamOf(said, address);
-    said = await ask(sessions, settings, address);
-    if (said.inRecovery || said.identity !== identity) {
+    const { identity } = info;
+    address = upstreamOf(info, address);
+    info = await ask(sessions, settings, address);
+    if (info.inRecovery || info.identity !== identity) {
       throw new RollgateError(
         'SYSTEM_REFUSED',
-        `${first.address} streams from ${address}, which is not the primary of the same cluster`,
+        `${seed.address} streams from ${address}, which is not the primary of the same cluster`,
         'Specify the address of the primary. Cascading replicas are not discovered, so add them to the cluster file manually.',
       );
     }
   }
   const replicas: Replica[] = [];
-  for (const follower of said.followers)
+  for (const follower of info.followers)
     replicas.push(
-      await replica(sessions, settings, { address, said, nodes: replicas.map((r) => r.node) }, follower),
+      await discoverReplica(
+        sessions,
+        settings,
+        { address, info, nodes: replicas.map((r) => r.node) },
+        follower,
+      ),
     );
-  // What is given may lead to the primary from here alone, or by another name than the replicas have.
-  const used = [...new Set(replicas.flatMap((r) => r.upstream ?? []))];
+  // The given address may work only from this host, or differ from the address that the replicas use.
+  const upstreams = [...new Set(replicas.flatMap((r) => r.upstream ?? []))];
   address = (await findOwnAddress?.(address, address)) ?? address;
   let primaryAddress: string | undefined;
-  for (const upstream of used.filter((each) => each !== address && !isLoopback(each))) {
-    const there = await ask(sessions, settings, upstream).catch(() => undefined);
-    if (there?.identity !== said.identity || there.inRecovery) continue;
+  for (const upstream of upstreams.filter((other) => other !== address && !isLoopback(other))) {
+    const server = await ask(sessions, settings, upstream).catch(() => undefined);
+    if (server?.identity !== info.identity || server.inRecovery) continue;
     // SSH may reject the virtual IP, whose host key changes, so try the known address first.
     if ((await findOwnAddress?.(upstream, address)) !== undefined) {
       primaryAddress = upstream;
-    } else if (used.length === 1) {
+    } else if (upstreams.length === 1) {
       address = (await findOwnAddress?.(upstream, upstream)) ?? upstream;
       if (address !== upstream) primaryAddress = upstream;
     }
@@ -118,26 +132,26 @@ export async function clusterAt(
   const repmgr = await findRepmgr(sessions, singleNode(settings, address), 'node');
   const nodes = replicas.map((r) => r.node);
   const primary: FoundNode = {
-    ...nodeAt(address, said),
-    ...idOfPrimary(
-      said,
+    ...nodeAt(address, info),
+    ...choosePrimaryId(
+      info,
       address,
       nodes.map((r) => r.id),
       repmgr?.records.find(({ type, active }) => type === 'primary' && active)?.name,
     ),
   };
   return {
-    // Two clusters of one name could not be upgraded at the same time.
-    name: Name.safeParse(said.clusterName).success ? said.clusterName : `postgres-${said.identity.slice(-6)}`,
+    // Make the default name unique, because clusters with the same name cannot be upgraded concurrently.
+    name: Name.safeParse(info.clusterName).success ? info.clusterName : `postgres-${info.identity.slice(-6)}`,
     system: 'postgres',
     settings: primaryAddress === undefined ? settings : { ...settings, primaryAddress },
     nodes: [primary, ...nodes],
   };
 }
 
-/** @throws USAGE */
+/** @throws USAGE if the connection string is invalid. */
 export function connectionIn(text: string): Conninfo {
-  const conninfo = parsed(() => parseConninfo(text));
+  const conninfo = tryParse(() => parseConninfo(text));
   if (conninfo) return conninfo;
   throw new RollgateError(
     'USAGE',
@@ -146,30 +160,32 @@ export function connectionIn(text: string): Conninfo {
   );
 }
 
-/** `upstream`: where it finds its primary. */
+/** A discovered replica. `upstream` is the address at which it reaches the primary. */
 interface Replica {
   readonly node: FoundNode;
   readonly upstream?: string;
 }
 
-/** @throws what the last of them has said */
-async function firstAnswer(sessions: Sessions, conninfo: Conninfo): Promise<Answer> {
-  let last: unknown;
+/** Queries the first host that accepts a connection. If none does, this throws the last error. */
+async function findSeed(sessions: Sessions, conninfo: Conninfo): Promise<SeedServer> {
+  let lastError: unknown;
   for (const { host, hostaddr, port } of targetsOf(conninfo)) {
-    // A directory is that of a socket, which only programs of this machine see.
-    const at = (hostaddr || host || process.env['PGHOST'] || 'localhost').replace(/^\/.*/, 'localhost');
-    const address = `${at.includes(':') ? `[${at}]` : at}:${port || process.env['PGPORT'] || portable}`;
+    // A path is a Unix socket directory, which only local processes can use.
+    const name = (hostaddr || host || process.env['PGHOST'] || 'localhost').replace(/^\/.*/, 'localhost');
+    const address = `${name.includes(':') ? `[${name}]` : name}:${port || process.env['PGPORT'] || defaultPort}`;
     try {
-      const settings = await settingsFor(sessions, settingsIn(conninfo), address, sslModeIn(conninfo));
-      return { address, settings, said: await ask(sessions, settings, address) };
+      const settings = await settingsFor(sessions, toSettings(conninfo), address, sslModeIn(conninfo));
+      return { address, settings, info: await ask(sessions, settings, address) };
     } catch (error) {
-      last = error;
+      lastError = error;
     }
   }
-  throw last;
+  throw lastError;
 }
 
-/** As libpq does without `sslmode`: encrypted where the server wants it. */
+/**
+ * Returns connection settings that work. Like libpq without `sslmode`, it uses TLS if the server requires it.
+ */
 export async function settingsFor(
   sessions: Sessions,
   settings: Record<string, unknown>,
@@ -185,7 +201,7 @@ export async function settingsFor(
     if (!(error instanceof Error && sqlState(error.cause) === invalidAuthorization)) throw error;
     const encrypted = { ...settings, tls: { rejectUnauthorized: false } };
     await ask(sessions, encrypted, address).catch((other: unknown): never => {
-      // It says the same of whoever has no rule at all.
+      // If the server has no TLS, the original rejection by pg_hba.conf is the relevant error.
       throw /does not support SSL/.test(causeMessageOf(other)) ? error : other;
     });
     return encrypted;
@@ -195,8 +211,11 @@ export async function settingsFor(
 const sslModeIn = (conninfo: Conninfo): string =>
   conninfo.get('sslmode') ?? process.env['PGSSLMODE'] ?? 'prefer';
 
-/** Keywords of libpq, and its environment where they are not there: https://www.postgresql.org/docs/17/libpq-envars.html */
-function settingsIn(conninfo: Conninfo): Record<string, unknown> {
+/**
+ * Converts libpq keywords to cluster settings, with libpq's environment variables as defaults.
+ * https://www.postgresql.org/docs/17/libpq-envars.html
+ */
+function toSettings(conninfo: Conninfo): Record<string, unknown> {
   const mode = sslModeIn(conninfo);
   const ca = conninfo.get('sslrootcert') ?? process.env['PGSSLROOTCERT'];
   // libpq also verifies with `sslmode=require` if it has a CA file, and always with `sslrootcert=system`.
@@ -215,11 +234,13 @@ function settingsIn(conninfo: Conninfo): Record<string, unknown> {
 
 const isLoopback = (address: string): boolean => /^(localhost|127\.|\[?::1\b)/.test(address);
 
-/** Where a standby finds its primary; a socket or a loopback address is on its own machine. */
-function upstreamOf({ senderHost, senderPort }: Said, address: string): string {
+/**
+ * Returns the address of a standby's upstream. A socket or loopback address refers to the standby's own host.
+ */
+function upstreamOf({ senderHost, senderPort }: ServerInfo, address: string): string {
   const host =
     senderHost === null || senderHost.startsWith('/') || isLoopback(senderHost) ? undefined : senderHost;
-  return `${host ?? hostOf(address)}:${senderPort ?? portable}`;
+  return `${host ?? hostOf(address)}:${senderPort ?? defaultPort}`;
 }
 
 export const singleNode = (settings: Record<string, unknown>, address: string): ClusterSpec => ({
@@ -231,10 +252,17 @@ export const singleNode = (settings: Record<string, unknown>, address: string): 
   routing: { kind: 'none' },
 });
 
-/** What a server says of itself. @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED */
-export function ask(sessions: Sessions, settings: Record<string, unknown>, address: string): Promise<Said> {
+/**
+ * Queries a server's identity and replication state.
+ * @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED
+ */
+export function ask(
+  sessions: Sessions,
+  settings: Record<string, unknown>,
+  address: string,
+): Promise<ServerInfo> {
   return sessions
-    .on(singleNode(settings, address), 'node', (client) => queryRow<Said>(client, statement))
+    .on(singleNode(settings, address), 'node', (client) => queryRow<ServerInfo>(client, statement))
     .catch((error: unknown): never => {
       if (error instanceof RollgateError) throw error;
       throw new RollgateError(
@@ -245,30 +273,33 @@ export function ask(sessions: Sessions, settings: Record<string, unknown>, addre
     });
 }
 
-export const nodeAt = (address: string, said: Said): Omit<FoundNode, 'id' | 'decide'> => ({
+export const nodeAt = (address: string, info: ServerInfo): Omit<FoundNode, 'id' | 'decide'> => ({
   address,
-  version: said.version,
-  clients: said.clients,
-  process: { program: 'postgres', pid: said.pid, dataDir: said.dataDir, file: 'postmaster.pid' },
+  version: info.version,
+  clients: info.clients,
+  process: { program: 'postgres', pid: info.pid, dataDir: info.dataDir, file: 'postmaster.pid' },
 });
 
-/** The server tells where a replica connects from, not where it listens: mostly at the port of its primary. */
-async function replica(
+/**
+ * The primary reports only a replica's client address, so this assumes that the replica listens on the
+ * primary's port.
+ */
+async function discoverReplica(
   sessions: Sessions,
   settings: Record<string, unknown>,
-  primary: { readonly address: string; readonly said: Said; readonly nodes: readonly FoundNode[] },
-  follower: Said['followers'][number],
+  primary: { readonly address: string; readonly info: ServerInfo; readonly nodes: readonly FoundNode[] },
+  follower: ServerInfo['followers'][number],
 ): Promise<Replica> {
-  const { identity } = primary.said;
-  const at = primary.address.lastIndexOf(':');
+  const { identity } = primary.info;
+  const colon = primary.address.lastIndexOf(':');
   const host =
     follower.address === null || isLoopback(follower.address)
-      ? primary.address.slice(0, at)
+      ? primary.address.slice(0, colon)
       : follower.address;
-  const address = `${host.includes(':') && !host.startsWith('[') ? `[${host}]` : host}${primary.address.slice(at)}`;
+  const address = `${host.includes(':') && !host.startsWith('[') ? `[${host}]` : host}${primary.address.slice(colon)}`;
   const decide: string[] = [];
   let id = follower.name;
-  const isShared = primary.said.followers.filter((f) => f.name === id).length > 1;
+  const isShared = primary.info.followers.filter((f) => f.name === id).length > 1;
   if (!NodeName.safeParse(id).success || id === 'walreceiver' || isShared) {
     const taken = [nameFrom(primary.address), ...primary.nodes.map((n) => n.id)];
     id = unusedName(address, taken);
@@ -277,9 +308,9 @@ async function replica(
     );
   }
   try {
-    const said = await ask(sessions, settings, address);
-    if (said.inRecovery && said.identity === identity)
-      return { node: { id, decide, ...nodeAt(address, said) }, upstream: upstreamOf(said, address) };
+    const info = await ask(sessions, settings, address);
+    if (info.inRecovery && info.identity === identity)
+      return { node: { id, decide, ...nodeAt(address, info) }, upstream: upstreamOf(info, address) };
     decide.push('the server at this address is not a replica of the primary. Correct the address');
   } catch (error) {
     decide.push(`check the address of this node: ${messageOf(error)}`);
@@ -287,40 +318,41 @@ async function replica(
   return { node: { id, address, decide, process: { program: 'postgres', file: 'postmaster.pid' } } };
 }
 
-/** Its own name is the one that it will have as a replica. */
-function idOfPrimary(
-  said: Said,
+/** Chooses the primary's node ID, which becomes its `application_name` when it rejoins as a replica. */
+function choosePrimaryId(
+  info: ServerInfo,
   address: string,
   taken: readonly string[],
   nameInRepmgr: string | undefined,
 ): Pick<FoundNode, 'id' | 'decide'> {
   const isFree = (name: string | undefined): name is string =>
     name !== undefined && !taken.includes(name) && NodeName.safeParse(name).success && name !== 'walreceiver';
-  const own = parsed(() => parseConninfo(said.conninfo).get('application_name'));
-  const listed = parsed(() => parseStandbyNames(said.standbyNames)?.names.map((n) => n.toLowerCase())) ?? [];
-  const left = listed.filter(isFree);
-  const id = [nameInRepmgr, own, left.length === 1 ? left[0] : undefined].find(isFree);
+  const configured = tryParse(() => parseConninfo(info.conninfo).get('application_name'));
+  const listed =
+    tryParse(() => parseStandbyNames(info.standbyNames)?.names.map((n) => n.toLowerCase())) ?? [];
+  const unused = listed.filter(isFree);
+  const id = [nameInRepmgr, configured, unused.length === 1 ? unused[0] : undefined].find(isFree);
   if (id !== undefined) return { id, decide: [] };
-  const made = nameFrom(address);
-  if (listed.every((name) => name === '*')) return { id: made, decide: [] };
+  const derived = nameFrom(address);
+  if (listed.every((name) => name === '*')) return { id: derived, decide: [] };
   return {
-    id: made,
+    id: derived,
     decide: [
-      `this node will use "${made}" as its application_name when it becomes a replica. Choose a node ID that is listed in synchronous_standby_names`,
+      `this node will use "${derived}" as its application_name when it becomes a replica. Choose a node ID that is listed in synchronous_standby_names`,
     ],
   };
 }
 
-function parsed<T>(read: () => T): T | undefined {
+function tryParse<T>(read: () => T): T | undefined {
   try {
     return read();
   } catch {
-    // The user's own text, in a form that is not understood, gives no name.
+    // Callers report or ignore text that cannot be parsed.
     return undefined;
   }
 }
 
-/** `10.0.0.5:5432` → `pg-10-0-0-5`, `db-1.example:5432` → `db-1` */
+/** Derives a node ID, such as `pg-10-0-0-5` from `10.0.0.5:5432`, or `db-1` from `db-1.example:5432`. */
 const nameFrom = (address: string): string => {
   const host = hostOf(address);
   const name = /^[\d.:[\]a-f]+$/i.test(host)

@@ -2,6 +2,8 @@ import { z } from 'zod';
 import { Address, Duration, SecretRef } from '../../core/spec.js';
 import { tlsFiles } from '../tls-settings.js';
 
+/* The schema of the PostgreSQL settings in a cluster file. */
+
 const tlsSettings = {
   ...tlsFiles,
   rejectUnauthorized: z
@@ -10,7 +12,7 @@ const tlsSettings = {
     .describe('Reject a server whose certificate cannot be verified. Default: true.'),
 };
 
-/** How the REST API of Patroni is reached: https://patroni.readthedocs.io/en/latest/rest_api.html */
+/** The settings for Patroni and its REST API. https://patroni.readthedocs.io/en/latest/rest_api.html */
 const PatroniSettings = z.strictObject({
   port: z
     .int()
@@ -54,7 +56,7 @@ export type PatroniSettings = z.infer<typeof PatroniSettings>;
 
 /** `spec.settings` of a cluster whose system is `postgres`. */
 export const PostgresSettings = z.strictObject({
-  // docs/systems/postgres-switchover.md has the privileges that it needs.
+  // docs/systems/postgres-switchover.md lists the privileges that this role needs.
   user: z.string().min(1).describe('The role rollgate connects as.'),
   password: SecretRef.optional().describe(
     'A reference to the password, as env:NAME or file:/absolute/path. Literal passwords are not allowed.',

@@ -37,11 +37,15 @@ import { liftGuard } from './upgrade/switchover/guard.js';
 import { createSwitchover } from './upgrade/switchover/switchover.js';
 import { waiting } from './upgrade/waiting.js';
 
-/** PostgreSQL 13 to 18 with streaming replication, over SQL and the files that its documentation names. */
+/**
+ * Assembles the adapter for PostgreSQL 13 to 18 with streaming replication. It uses only SQL and documented
+ * files. `rehearse` runs the preflight checks, and `withPatroni` replaces the operations that differ for
+ * clusters that Patroni manages.
+ */
 export function createPostgresSystem(deps: SystemDependencies): DataSystem {
   const sessions = createSessions(deps.secrets, deps.effect && { effect: deps.effect, host: deps.host });
   const usesIcu = createIcuUse(sessions);
-  const own = {
+  const unmanaged = {
     name: 'postgres',
     positionUnit: 'bytes',
     versionRules,
@@ -57,17 +61,17 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
         throw error;
       }
     },
-    async rehearse(cluster: ClusterSpec, of: Rehearsed, ctx: EffectContext) {
+    async rehearse(cluster: ClusterSpec, scope: Rehearsed, ctx: EffectContext) {
       // This check comes first, because the others use several connections concurrently.
-      const shortages = await connectionObstacles(sessions, cluster, of.nodes);
-      const found = await Promise.all([
+      const shortages = await connectionObstacles(sessions, cluster, scope.nodes);
+      const obstacles = await Promise.all([
         tryScratch(sessions, cluster),
-        tryStarts({ sessions, host: deps.host, launch }, cluster, of, ctx),
-        foreignTimelines({ sessions, host: deps.host }, cluster, of.nodes, ctx),
+        tryStarts({ sessions, host: deps.host, launch }, cluster, scope, ctx),
+        foreignTimelines({ sessions, host: deps.host }, cluster, scope.nodes, ctx),
         // Patroni reports pending restarts itself.
-        isManaged(cluster) ? [] : pendingRestarts(sessions, cluster, of.nodes),
+        isManaged(cluster) ? [] : pendingRestarts(sessions, cluster, scope.nodes),
       ]);
-      return distinctObstacles([...shortages, ...found.flat()]);
+      return distinctObstacles([...shortages, ...obstacles.flat()]);
     },
     async dependents(cluster: ClusterSpec) {
       const [archives, ...notes] = await Promise.all([
@@ -98,10 +102,13 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
     probe: createProbe(sessions),
     migration: createMigration(sessions, deps.host),
   } satisfies DataSystem;
-  return withPatroni(own, { ...deps, sessions });
+  return withPatroni(unmanaged, { ...deps, sessions });
 }
 
-/** https://www.postgresql.org/docs/17/server-start.html; SIGINT is the fast shutdown. */
+/**
+ * Describes how a host starts and stops the server. SIGINT requests a fast shutdown.
+ * https://www.postgresql.org/docs/17/server-start.html
+ */
 function launch(cluster: ClusterSpec, id: string): LaunchSpec {
   const directory = DataDirectory.parse(nodeSpec(cluster, id).host);
   if (directory === undefined) {
@@ -118,7 +125,8 @@ function launch(cluster: ClusterSpec, id: string): LaunchSpec {
     versionArgs: ['--version'],
     stopSignal: 'SIGINT',
     pidFile: 'postmaster.pid',
-    // Its last line, which pg_ctl waits for: LOCK_FILE_LINE_PM_STATUS in src/include/utils/pidfile.h
+    // `pg_ctl` also waits for this last line of the PID file. See LOCK_FILE_LINE_PM_STATUS in
+    // src/include/utils/pidfile.h.
     readyMark: '\nready   \n',
     startFile: 'postmaster.opts',
   };
@@ -126,15 +134,14 @@ function launch(cluster: ClusterSpec, id: string): LaunchSpec {
 
 const notes = (version: string): string => `https://www.postgresql.org/docs/release/${version}/`;
 
-const abi = 'an ABI change in this release breaks extensions that were built for earlier minor releases';
-const replay =
+const abiBug = 'an ABI change in this release breaks extensions that were built for earlier minor releases';
+const replayBug =
   'a replica on this release can fail to replay WAL from a primary on an earlier minor release, as it must during a rolling upgrade';
-const index = 'CREATE INDEX CONCURRENTLY and REINDEX CONCURRENTLY can silently corrupt the index';
+const indexBug = 'CREATE INDEX CONCURRENTLY and REINDEX CONCURRENTLY can silently corrupt the index';
 
 /**
- * Minor releases of one major version share their storage format and their replication protocol, so a rolling
- * upgrade stays within a major version; another one needs a migration.
- * Source: https://www.postgresql.org/support/versioning/ and
+ * A rolling upgrade stays within one major version, whose minor releases share the storage format and
+ * replication protocol. See https://www.postgresql.org/support/versioning/ and
  * https://www.postgresql.org/docs/current/upgrading.html
  */
 export const versionRules: VersionRules = {
@@ -151,46 +158,49 @@ export const versionRules: VersionRules = {
   },
   asOf: { day: '2026-02-26', notes: 'https://www.postgresql.org/docs/release/' },
   rows: [
-    { kind: 'known-bad', from: '18.2', to: '18.2', reason: replay, source: notes('18.3') },
-    { kind: 'known-bad', from: '17.8', to: '17.8', reason: replay, source: notes('17.9') },
-    { kind: 'known-bad', from: '16.12', to: '16.12', reason: replay, source: notes('16.13') },
-    { kind: 'known-bad', from: '15.16', to: '15.16', reason: replay, source: notes('15.17') },
-    { kind: 'known-bad', from: '14.21', to: '14.21', reason: replay, source: notes('14.22') },
-    { kind: 'known-bad', from: '17.1', to: '17.1', reason: abi, source: notes('17.2') },
-    { kind: 'known-bad', from: '16.5', to: '16.5', reason: abi, source: notes('16.6') },
-    { kind: 'known-bad', from: '15.9', to: '15.9', reason: abi, source: notes('15.10') },
-    { kind: 'known-bad', from: '14.14', to: '14.14', reason: abi, source: notes('14.15') },
-    { kind: 'known-bad', from: '13.17', to: '13.17', reason: abi, source: notes('13.18') },
-    { kind: 'known-bad', from: '14.0', to: '14.3', reason: index, source: notes('14.4') },
+    { kind: 'known-bad', from: '18.2', to: '18.2', reason: replayBug, source: notes('18.3') },
+    { kind: 'known-bad', from: '17.8', to: '17.8', reason: replayBug, source: notes('17.9') },
+    { kind: 'known-bad', from: '16.12', to: '16.12', reason: replayBug, source: notes('16.13') },
+    { kind: 'known-bad', from: '15.16', to: '15.16', reason: replayBug, source: notes('15.17') },
+    { kind: 'known-bad', from: '14.21', to: '14.21', reason: replayBug, source: notes('14.22') },
+    { kind: 'known-bad', from: '17.1', to: '17.1', reason: abiBug, source: notes('17.2') },
+    { kind: 'known-bad', from: '16.5', to: '16.5', reason: abiBug, source: notes('16.6') },
+    { kind: 'known-bad', from: '15.9', to: '15.9', reason: abiBug, source: notes('15.10') },
+    { kind: 'known-bad', from: '14.14', to: '14.14', reason: abiBug, source: notes('14.15') },
+    { kind: 'known-bad', from: '13.17', to: '13.17', reason: abiBug, source: notes('13.18') },
+    { kind: 'known-bad', from: '14.0', to: '14.3', reason: indexBug, source: notes('14.4') },
   ],
 };
 
-/** The only settings that rollgate ever changes for a while. */
-const borrowable: readonly string[] = ['synchronous_standby_names'];
+/** The settings that a workflow may override temporarily. */
+const overridable: readonly string[] = ['synchronous_standby_names'];
 
-/** "Set" means set in postgresql.auto.conf, so that giving back can tell a former value from none. */
+/**
+ * Reads and writes only postgresql.auto.conf, so that restoring a setting can distinguish a previous value
+ * from no entry.
+ */
 function createSettings(sessions: Sessions): SettingsFacet {
   return {
     read: (cluster, node, setting) =>
       sessions.on(cluster, node, async (client) => {
-        requireBorrowable(setting);
+        requireOverridable(setting);
         return writtenSetting(client, setting);
       }),
 
     write: (cluster, node, setting, value, ctx) =>
       sessions.on(cluster, node, async (client) => {
-        requireBorrowable(setting);
+        requireOverridable(setting);
         await requireCommits(client, node, value, ctx);
         await writeSettings(client, node, { [setting]: value }, ctx);
       }),
   };
 }
 
-function requireBorrowable(setting: string): void {
-  if (borrowable.includes(setting)) return;
+function requireOverridable(setting: string): void {
+  if (overridable.includes(setting)) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
     `rollgate does not support temporarily overriding ${setting}`,
-    `Only ${borrowable.join(', ')} can be overridden.`,
+    `Only ${overridable.join(', ')} can be overridden.`,
   );
 }

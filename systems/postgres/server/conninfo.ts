@@ -1,38 +1,46 @@
 import type { NodeSpec } from '../../../core/index.js';
 
-/** A libpq connection string as its keywords, in order. It may hold a password: never log or return one. */
+/* Parses, formats and rewrites libpq connection strings, such as a replica's `primary_conninfo`. */
+
+/**
+ * The keywords and values of a connection string, in order. It may contain a password, so never log it or
+ * return it from an activity.
+ */
 export type Conninfo = ReadonlyMap<string, string>;
 
-/** https://www.postgresql.org/docs/17/libpq-connect.html#LIBPQ-CONNSTRING */
+/**
+ * Parses a URI, or `keyword=value` pairs with optional single quotes and backslash escapes.
+ * https://www.postgresql.org/docs/17/libpq-connect.html#LIBPQ-CONNSTRING
+ */
 export function parseConninfo(text: string): Conninfo {
   if (/^postgres(ql)?:\/\//.test(text)) return parseUri(text);
-  const found = new Map<string, string>();
+  const entries = new Map<string, string>();
   const pair = /\s*([A-Za-z_]+)\s*=\s*(?:'((?:[^'\\]|\\.)*)'|(?!')((?:[^\s\\]|\\.)*))/sy;
   while (text.slice(pair.lastIndex).trim() !== '') {
     const match = pair.exec(text);
     if (!match) throw new SyntaxError('primary_conninfo is not a list of keyword=value pairs');
-    found.set(match[1] ?? '', (match[2] ?? match[3] ?? '').replace(/\\(.)/gs, '$1'));
+    entries.set(match[1] ?? '', (match[2] ?? match[3] ?? '').replace(/\\(.)/gs, '$1'));
   }
-  return found;
+  return entries;
 }
 
-/** `postgresql://user:password@host:port,host:port/dbname?keyword=value&keyword=value` */
+/** Parses `postgresql://user:password@host:port,host:port/dbname?keyword=value&keyword=value`. */
 function parseUri(text: string): Conninfo {
   const parts = /^\w+:\/\/(?:([^:@/]*)(?::([^@/]*))?@)?([^/?]*)(?:\/([^?]*))?(?:\?(.*))?$/s.exec(text);
-  const [user, password, hosts = '', dbname, more = ''] = parts?.slice(1) ?? [];
-  const each = hosts.split(',').map((host) => /^\[?(.*?)\]?(?::(\d*))?$/.exec(host) ?? []);
-  const options = more.replace(/(^|&)ssl=true(?=&|$)/, '$1sslmode=require');
+  const [user, password, hosts = '', dbname, query = ''] = parts?.slice(1) ?? [];
+  const endpoints = hosts.split(',').map((host) => /^\[?(.*?)\]?(?::(\d*))?$/.exec(host) ?? []);
+  const options = query.replace(/(^|&)ssl=true(?=&|$)/, '$1sslmode=require');
   const named = options.split('&').map((option) => option.split('=', 2));
-  const found = Object.entries({
+  const entries = Object.entries({
     user,
     password,
     dbname,
-    host: each.map(([, host = '']) => host).join(','),
-    port: each.map(([, , port = '']) => port).join(','),
+    host: endpoints.map(([, host = '']) => host).join(','),
+    port: endpoints.map(([, , port = '']) => port).join(','),
     ...Object.fromEntries(named.map(([keyword = '', value = '']) => [keyword, value])),
   });
   return new Map(
-    found.flatMap(([keyword, value = '']) =>
+    entries.flatMap(([keyword, value = '']) =>
       /^,*$/.test(value) ? [] : [[decodeURIComponent(keyword), decodeURIComponent(value)]],
     ),
   );
@@ -41,24 +49,27 @@ function parseUri(text: string): Conninfo {
 export const formatConninfo = (conninfo: Conninfo): string =>
   [...conninfo].map(([key, value]) => `${key}='${value.replace(/[\\']/g, '\\$&')}'`).join(' ');
 
-/** One server of a connection string; what it does not say is empty. */
+/** One server in a connection string. Unspecified fields are empty. */
 export interface Target {
   readonly host: string;
   readonly hostaddr: string;
   readonly port: string;
 }
 
-/** The servers that are tried in turn: https://www.postgresql.org/docs/17/libpq-connect.html#LIBPQ-MULTIPLE-HOSTS */
+/**
+ * Returns the servers in the order in which libpq tries them.
+ * https://www.postgresql.org/docs/17/libpq-connect.html#LIBPQ-MULTIPLE-HOSTS
+ */
 export function targetsOf(conninfo: Conninfo): readonly Target[] {
   const [hosts, addresses, ports] = ['host', 'hostaddr', 'port'].map((k) =>
     (conninfo.get(k) ?? '').split(','),
   );
   const count = Math.max(hosts?.length ?? 1, addresses?.length ?? 1);
-  return Array.from({ length: count }, (_, at) => ({
-    host: hosts?.[at] ?? '',
-    hostaddr: addresses?.[at] ?? '',
-    // One port counts for all.
-    port: ports?.[ports.length === 1 ? 0 : at] ?? '',
+  return Array.from({ length: count }, (_, i) => ({
+    host: hosts?.[i] ?? '',
+    hostaddr: addresses?.[i] ?? '',
+    // A single port applies to all hosts.
+    port: ports?.[ports.length === 1 ? 0 : i] ?? '',
   }));
 }
 
@@ -66,55 +77,56 @@ export function withTargets(conninfo: Conninfo, targets: readonly Target[]): Con
   const changed = new Map(conninfo);
   for (const key of ['host', 'hostaddr', 'port'] as const) {
     const values = targets.map((t) => t[key]);
-    const isOne = key === 'port' && new Set(values).size === 1;
+    const isSharedPort = key === 'port' && new Set(values).size === 1;
     if (values.every((v) => v === '')) changed.delete(key);
-    else changed.set(key, isOne ? (values[0] ?? '') : values.join(','));
+    else changed.set(key, isSharedPort ? (values[0] ?? '') : values.join(','));
   }
   return changed;
 }
 
 /**
- * The connection of a replica to `upstream`. Options of the user's own stay as they are, and so does a list of hosts, by which
- * the replica finds somebody else at the next failover: `upstream` comes first in it. With `target_session_attrs` the others
- * would do as well, but one that has died without a word is waited for.
+ * Points a replica's connection at `upstream`. The operator's options are preserved, including a host list
+ * that the replica needs for the next failover. `upstream` moves to the front of that list:
+ * `target_session_attrs` would also find it, but only after waiting for any unresponsive host.
  */
 export function redirect(conninfo: Conninfo, replica: NodeSpec, upstream: NodeSpec): Conninfo {
   const targets = targetsOf(conninfo);
-  const found = targets.find((t) => leadsTo(t, replica, upstream));
+  const existing = targets.find((t) => leadsTo(t, replica, upstream));
   const { host, port } = endpointOf(upstream);
-  const others = targets.length === 1 ? [] : targets.filter((t) => t !== found);
-  const changed = withTargets(conninfo, [found ?? { host, hostaddr: '', port: String(port) }, ...others]);
+  const others = targets.length === 1 ? [] : targets.filter((t) => t !== existing);
+  const changed = withTargets(conninfo, [existing ?? { host, hostaddr: '', port: String(port) }, ...others]);
   return new Map([...changed, ['application_name', replica.id]]);
 }
 
 /**
- * Which of the servers of a connection string it is connected to. PostgreSQL shows `host` where there is an address as well:
+ * Returns the entry of a connection string to which a WAL receiver is connected. PostgreSQL reports only
+ * `host`, even if `hostaddr` is set.
  * https://www.postgresql.org/docs/17/monitoring-stats.html#MONITORING-PG-STAT-WAL-RECEIVER-VIEW
  */
-export const connectedTo = (seen: Pick<Target, 'host' | 'port'>, conninfo: string): Partial<Target> =>
+export const connectedTo = (sender: Pick<Target, 'host' | 'port'>, conninfo: string): Partial<Target> =>
   targetsOf(parseConninfo(conninfo)).find(
-    ({ host, port }) => host === seen.host && (port || '5432') === seen.port,
-  ) ?? seen;
+    ({ host, port }) => host === sender.host && (port || '5432') === sender.port,
+  ) ?? sender;
 
-/** Whether `from` reaches `node` by this target. */
+/** Whether the target refers to `node` when it is used on the host of `from`. */
 export function leadsTo(
   { host = '', hostaddr = '', port }: Partial<Target>,
   from: NodeSpec,
   node: NodeSpec,
 ): boolean {
-  const [at, own] = [endpointOf(node), endpointOf(from)];
-  if ((port || '5432') !== String(at.port)) return false;
-  if ([host, hostaddr].includes(at.host)) return true;
-  return isOwnMachine(hostaddr || host) && (isOwnMachine(at.host) || at.host === own.host);
+  const [endpoint, origin] = [endpointOf(node), endpointOf(from)];
+  if ((port || '5432') !== String(endpoint.port)) return false;
+  if ([host, hostaddr].includes(endpoint.host)) return true;
+  return isLocal(hostaddr || host) && (isLocal(endpoint.host) || endpoint.host === origin.host);
 }
 
-/** No host, and a directory, are a socket of the machine itself. */
-const isOwnMachine = (host: string): boolean => /^($|[/@]|localhost$|127\.0\.0\.1$|::1$)/.test(host);
+/** Matches loopback addresses and Unix sockets (an empty host, a directory or an abstract `@` name). */
+const isLocal = (host: string): boolean => /^($|[/@]|localhost$|127\.0\.0\.1$|::1$)/.test(host);
 
 export function endpointOf(node: Pick<NodeSpec, 'address'>): { host: string; port: number } {
-  const at = node.address.lastIndexOf(':');
+  const colon = node.address.lastIndexOf(':');
   return {
-    host: node.address.slice(0, at).replace(/^\[|\]$/g, ''),
-    port: Number(node.address.slice(at + 1)),
+    host: node.address.slice(0, colon).replace(/^\[|\]$/g, ''),
+    port: Number(node.address.slice(colon + 1)),
   };
 }

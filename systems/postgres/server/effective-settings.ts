@@ -1,6 +1,11 @@
 import type { ClientBase } from 'pg';
 import { queryRow } from './query.js';
 
+/*
+ * Reads the effective settings of a server, so that preflight checks can compare nodes and detect pending
+ * restarts.
+ */
+
 export interface Setting {
   readonly value: string;
   /** The value for messages. `null` for free text, which may contain credentials. */

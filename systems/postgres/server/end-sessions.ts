@@ -2,28 +2,27 @@ import type { ClientBase } from 'pg';
 import { columnOf, pollUntilEmpty } from './query.js';
 
 /**
- * End the sessions `a` of pg_stat_activity that meet a condition, and wait until none does any more. The server waits by
- * itself only since 14, and then looks every 100 ms.
+ * Terminates the sessions that match an SQL condition on `pg_stat_activity a`, and waits until none is left.
+ * It polls because `pg_terminate_backend` can wait only from version 14, and only in steps of 100 ms.
  * https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-ADMIN-SIGNAL
- *
- * @returns the pids of those that were still there at the last look
+ * @returns The PIDs that remained at the timeout.
  */
 export function endSessions(
   client: ClientBase,
   condition: string,
   values: readonly unknown[],
-  withinMs: number,
+  timeoutMs: number,
 ): Promise<number[]> {
-  const end = `SELECT a.pid, pg_terminate_backend(a.pid) FROM pg_stat_activity a WHERE ${condition}`;
+  const statement = `SELECT a.pid, pg_terminate_backend(a.pid) FROM pg_stat_activity a WHERE ${condition}`;
   let attempts = 0;
   const terminate = async (): Promise<number[]> => {
     if (attempts++ > 0) await forgetActivity(client);
-    return columnOf(client, end, values);
+    return columnOf(client, statement, values);
   };
-  return pollUntilEmpty(terminate, { timeoutMs: withinMs, pollMs: 2 }, {});
+  return pollUntilEmpty(terminate, { timeoutMs, pollMs: 2 }, {});
 }
 
-/** A transaction sees pg_stat_activity as it was at its first look, until it says this. */
+/** Refreshes `pg_stat_activity`, which a transaction otherwise caches from its first access. */
 export async function forgetActivity(client: ClientBase): Promise<void> {
   await client.query('SELECT pg_stat_clear_snapshot()');
 }

@@ -1,3 +1,6 @@
+# Included by the scripts that run a node's `archive_command` or `restore_command`. The `sed` script turns
+# each variable of the postmaster into a quoted `export`.
+#
 # `as_server COMMAND` runs a shell command with the environment of the server in the current directory. Archive tools read their
 # configuration from it.
 as_server() (

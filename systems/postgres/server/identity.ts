@@ -4,6 +4,11 @@ import { type EffectContext, type NodeHost, type NodeSpec, RollgateError } from 
 import { queryRow } from './query.js';
 import { describeProcess, processOnHost, readPidFile, whyNotOnHost } from './same-server.js';
 
+/*
+ * A run records (pins) the identity of each server when it is planned. Sessions verify that identity before
+ * they make changes, in case a DNS name or virtual IP now leads to another server.
+ */
+
 interface Server {
   readonly systemIdentifier: string;
   readonly pidFile: string;
@@ -24,7 +29,10 @@ export async function identifyServer(
   return { systemIdentifier, runsInDataDir: (await whyNotOnHost(host, pidFile, ctx)) === undefined };
 }
 
-/** By node: the run and the postmaster that were last verified. The host is queried again only after a restart. */
+/**
+ * The run and postmaster that were last verified for each node. The host is queried again only after a
+ * restart.
+ */
 const verified = new Map<string, string>();
 
 /**
@@ -46,16 +54,16 @@ export async function requirePinnedServer(
       host.node,
       `its system identifier is ${systemIdentifier}, expected ${pinned.systemIdentifier}`,
     );
-  const answering = describeProcess(pidFile);
-  const proof = `${ctx.runId} ${answering}`;
+  const connected = describeProcess(pidFile);
+  const proof = `${ctx.runId} ${connected}`;
   if (!pinned.runsInDataDir || verified.get(key) === proof) return;
   const expected = await processOnHost(host, ctx);
-  if (expected !== answering) {
+  if (expected !== connected) {
     // A server that has just shut down has removed its file. This statement then fails, and the node counts as unreachable.
     await client.query('SELECT');
     throw wrongServer(
       host.node,
-      `the connection reached ${answering}, but the host runs ${expected ?? 'no server'}`,
+      `the connection reached ${connected}, but the host runs ${expected ?? 'no server'}`,
     );
   }
   verified.set(key, proof);

@@ -9,12 +9,17 @@ import {
 import { program } from '../../../shell/load-script.js';
 import { poll } from '../../../util/poll.js';
 
-const control = program(import.meta.url, './job.sh');
+/*
+ * Runs shell scripts on a node's host, either in the foreground or as background jobs that outlive the
+ * worker. job.sh controls the jobs and defines their states.
+ */
 
-/** For a POSIX shell on the machine of a node, as the node's user. */
+const controlScript = program(import.meta.url, './job.sh');
+
+/** A POSIX shell script that runs as the PostgreSQL system user. */
 export interface Script {
   readonly script: string;
-  /** `$1`, `$2` ... Every user of the machine can read them: a secret belongs in `env`. */
+  /** The positional parameters. Every user of the host can read them, so pass secrets in `env`. */
   readonly args: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -26,11 +31,15 @@ export interface ShortScript extends Script {
 }
 
 /**
- * A script that may take days. It works in `/`, and may be run again after it has ended or was cut off. A server that it starts
- * in a session of its own, as pg_ctl does, is not ended with it and must not get its lock: `8>&-`.
+ * A script that may run for days. It starts in `/`, and must be safe to repeat after completion or
+ * interruption. A server that it starts in a separate session, as `pg_ctl` does, outlives the job and must
+ * close the job's lock with `8>&-`.
  */
 export interface Job extends Script {
-  /** Absolute, and for nothing else: it is there as long as the job, in a directory that is. One job runs there at a time. */
+  /**
+   * The absolute path of a dedicated directory, which exists only as long as the job. Its parent must exist.
+   * Only one job runs there at a time.
+   */
   readonly directory: string;
   /**
    * The arguments alone distinguish this job from all others in its directory. If the same run has started it with
@@ -39,7 +48,10 @@ export interface Job extends Script {
   readonly isIdentifiedByArgs?: boolean;
 }
 
-/** Run a short script to its end. @throws HOST_UNKNOWN */
+/**
+ * Runs a script and waits for it to exit.
+ * @throws HOST_UNKNOWN
+ */
 export const runScript = (
   host: NodeHost,
   { script, args, env = {}, input = '', timeoutMs = 40_000 }: ShortScript,
@@ -51,14 +63,16 @@ export const runScript = (
   );
 
 /**
- * Runs a job to completion. The job survives the worker, and the next attempt waits for it or collects its result.
- * Canceling the activity terminates it.
+ * Runs a job to completion. The job survives the worker, and the next attempt waits for it or collects its
+ * result. Canceling the activity terminates it.
  *
- * A job's ID is a hash of the run ID, the script and the arguments. A running job with another ID is terminated first,
- * and the result of a finished one is discarded. A worker upgrade that changes the script therefore has the same effect
- * as a crash of the job, from which every script must be able to resume. See {@link Job.isIdentifiedByArgs}.
- * @returns its exit code, its output, and the end of its errors
- * @throws EFFECT_OVERTAKEN; HOST_UNKNOWN, also when it has vanished, as with a restart of the machine
+ * A job's ID is a hash of the run ID, the script and the arguments. A running job with another ID is
+ * terminated first, and the result of a finished one is discarded. A worker upgrade that changes the script
+ * therefore has the same effect as a crash of the job, from which every script must be able to resume. See
+ * {@link Job.isIdentifiedByArgs}.
+ * @returns The exit code, the standard output and the end of the error output.
+ * @throws EFFECT_OVERTAKEN if a newer attempt has superseded this one.
+ * @throws HOST_UNKNOWN if the job cannot be controlled or has disappeared, such as after a reboot.
  */
 export async function runJob(host: NodeHost, job: Job, ctx: EffectContext): Promise<ToolResult> {
   const { directory, script, args, env } = job;
@@ -66,34 +80,35 @@ export async function runJob(host: NodeHost, job: Job, ctx: EffectContext): Prom
     createHash('sha256')
       .update(JSON.stringify([ctx.runId, text, args]))
       .digest('hex');
-  const begin = () => ask(host, ['begin', directory, idOf(script), script, ...args], ctx, env);
+  const begin = () => controlJob(host, ['begin', directory, idOf(script), script, ...args], ctx, env);
   const awaitResult = (text: string) =>
     poll(
-      () => ask(host, ['look', directory, idOf(text)], ctx),
+      () => controlJob(host, ['look', directory, idOf(text)], ctx),
       ({ state }) => state !== 'runs',
       { pollMs: 2000, soon: true, details: () => ({ node: host.node.id, job: directory }) },
       ctx,
     );
   try {
     await host.lock.claim(ctx);
-    let seen = await begin();
+    let status = await begin();
     // The hash of the other job's script matches its ID only if the run and the arguments are the same.
-    if (seen.state === 'other' && job.isIdentifiedByArgs) seen = await awaitResult(scriptOf(seen.stdout));
-    if (seen.state === 'other' || seen.state === 'none') {
+    if (status.state === 'other' && job.isIdentifiedByArgs)
+      status = await awaitResult(scriptOf(status.stdout));
+    if (status.state === 'other' || status.state === 'none') {
       await endJob(host, directory, ctx);
-      seen = await begin();
+      status = await begin();
     }
-    if (seen.state === 'runs') seen = await awaitResult(script);
+    if (status.state === 'runs') status = await awaitResult(script);
     await endJob(host, directory, ctx);
-    if (/^\d+$/.test(seen.state))
-      return { code: Number(seen.state), stdout: seen.stdout, stderr: seen.stderr };
+    if (/^\d+$/.test(status.state))
+      return { code: Number(status.state), stdout: status.stdout, stderr: status.stderr };
     throw new RollgateError(
       'HOST_UNKNOWN',
       `the background job in ${directory} on ${host.node.id} ended without an exit code`,
       'Check whether the host rebooted or its disk is full. A retry restarts the job.',
     );
   } catch (error) {
-    if (isCalledOff(ctx)) await endJob(host, directory, { ...ctx, signal: new AbortController().signal });
+    if (isCanceled(ctx)) await endJob(host, directory, { ...ctx, signal: new AbortController().signal });
     ctx.signal.throwIfAborted();
     throw error;
   }
@@ -102,25 +117,30 @@ export async function runJob(host: NodeHost, job: Job, ctx: EffectContext): Prom
 /** In every release, the command line of a job is `sh -c WRAPPER rollgate DIRECTORY SCRIPT ARGUMENT...`. */
 const scriptOf = (commandLine: string): string => commandLine.split('\0')[5] ?? '';
 
-/** End whichever job runs there, with its processes, and forget it. Idempotent. @throws EFFECT_OVERTAKEN, HOST_UNKNOWN */
+/**
+ * Terminates any job in the directory and removes its files. This is idempotent.
+ * @throws EFFECT_OVERTAKEN, HOST_UNKNOWN
+ */
 export async function endJob(host: NodeHost, directory: string, ctx: EffectContext): Promise<void> {
   await host.lock.claim(ctx);
-  await ask(host, ['end', directory, ''], ctx);
+  await controlJob(host, ['end', directory, ''], ctx);
 }
 
-/** Temporal's reasons for ending an attempt that another one follows: `CancelReason` of @temporalio/worker. */
-const handedOn = ['WORKER_SHUTDOWN', 'TIMED_OUT', 'NOT_FOUND', 'PAUSED', 'RESET'];
+/**
+ * The values of Temporal's `CancelReason` after which another attempt follows, so the job must keep running.
+ */
+const retriedReasons = ['WORKER_SHUTDOWN', 'TIMED_OUT', 'NOT_FOUND', 'PAUSED', 'RESET'];
 
-const isCalledOff = ({ signal }: EffectContext): boolean =>
-  signal.aborted && !handedOn.includes(messageOf(signal.reason));
+const isCanceled = ({ signal }: EffectContext): boolean =>
+  signal.aborted && !retriedReasons.includes(messageOf(signal.reason));
 
-async function ask(
+async function controlJob(
   host: NodeHost,
   args: readonly [verb: string, directory: string, ...string[]],
   ctx: EffectContext,
   env: Script['env'] = {},
 ) {
-  const { code, stdout, stderr } = await runScript(host, { script: control, args, env }, ctx);
+  const { code, stdout, stderr } = await runScript(host, { script: controlScript, args, env }, ctx);
   const end = stdout.indexOf('\n');
   if (code === 0) return { state: stdout.slice(0, end), stdout: stdout.slice(end + 1), stderr };
   throw new RollgateError(

@@ -1,20 +1,25 @@
 import type { Direction } from '../../../core/index.js';
 
 /*
- * Names of what is ours on a server, where more than one part of rollgate asks for them: an upgrade sees that a storage
- * migration is under way, and PgBouncer's machine which side of it is closed.
+ * The names of database objects that several parts of rollgate need to recognize. For example, a rolling
+ * upgrade detects a major upgrade in progress, and the PgBouncer host checks which cluster is fenced.
  */
 
-/** The schema in which a storage migration keeps its books, on both sides. */
+/** The schema that stores the state of a major upgrade on both clusters. */
 export const bookkeeping = 'rollgate_migration';
 
-/** Publication, slot and subscription of one direction share a name; the publication and slot are on its sender. */
+/**
+ * The name shared by the publication, slot and subscription of one replication direction. The sending cluster
+ * has the first two.
+ */
 export const streamName = (direction: Direction): string => `rollgate_${direction}`;
 
-/** Beside it on the sender, and never mute: the publication of the marker alone, which is subscribed to as well. */
+/**
+ * A second publication for the same subscription. It contains only the marker table, and is never disabled.
+ */
 export const markerPublication = (direction: Direction): string => `${streamName(direction)}_marker`;
 
-/** Publication and slot by which a closed side is looked at for writes; nobody subscribes to them. */
+/** The publication and slot with which a fenced cluster is audited for writes. They have no subscriber. */
 export const lookPublication = (direction: Direction): string => `${streamName(direction)}_look`;
 export const lookSlot = 'rollgate_look';
 
@@ -24,17 +29,20 @@ export const publicationsOf = (direction: Direction): string[] => [
   lookPublication(direction),
 ];
 
-/** All that a migration may have on a side. */
+/** All publications and slots that a major upgrade may create on a cluster. */
 export const ourPublications: readonly string[] = [...publicationsOf('forward'), ...publicationsOf('back')];
 export const ourSlots: readonly string[] = [streamName('forward'), streamName('back'), lookSlot];
 
-/** The role of the probe during a migration: an ordinary client, which a fence shuts out like every other. */
+/**
+ * The role of the write probe during a major upgrade. It is unprivileged, so a fence blocks it like any other
+ * client.
+ */
 export const probeRole = 'rollgate_probe';
 
-/** The setting by which a superuser's session passes the guard of a migration: ours have it `on`, by `-c` or SET LOCAL. */
+/** A superuser session with this setting `on` bypasses the guard that blocks DDL during a major upgrade. */
 export const guardPass = 'rollgate.migration';
 
-/** Let the DDL of this transaction through the guard. */
+/** Lets the current transaction bypass the DDL guard. */
 export const passGuard = `SET LOCAL ${guardPass} = 'on'`;
 
 /** The schema of the trigger function that fences a database, and the database setting that activates it. */
@@ -44,8 +52,8 @@ export const fencedSetting = 'rollgate.fenced';
 /** Startup options with which a session passes the database fence of a major upgrade. */
 export const fenceBypass = `-c local_preload_libraries= -c ${fencedSetting}=off -c default_transaction_read_only=off`;
 
-/** The slot and the application_name of the second server that a node has during a change of its storage. */
+/** The slot name and `application_name` of the shadow, a node's temporary standby during a storage change. */
 export const shadowName = 'rollgate_storage';
 
-/** pg_stat_replication without that server, which is no replica of the cluster. */
+/** `pg_stat_replication` without the shadow, which is not a replica of the cluster. */
 export const senders = `(SELECT * FROM pg_stat_replication WHERE application_name <> '${shadowName}') senders`;

@@ -1,49 +1,57 @@
 import { Client, type ClientConfig } from 'pg';
 
-/** How long this process is taken to be awake between two looks, ms. */
-const stepMs = 50;
+/*
+ * Timeouts that exclude time in which the worker's event loop is stalled. A worker that spawns processes or
+ * lacks CPU can stall for seconds. Ordinary timers then fire before pending responses are read, and a healthy
+ * server appears unreachable.
+ */
+
+/** Each timer tick counts as this much time, however late it fires. */
+const tickMs = 50;
 
 /**
- * Calls when so many ms have gone by in which an answer could have been read. A worker that starts other programs, or gets no
- * processor, stands still for seconds, and then its timers come before what has arrived meanwhile.
- * @returns what calls it off
+ * Calls `callback` after the event loop has been active for `ms` and has processed pending I/O.
+ * @returns A function that cancels the timeout.
  */
-export function afterAwake(ms: number, call: () => void): () => void {
-  let left = ms;
-  let isOff = false;
+export function afterAwake(ms: number, callback: () => void): () => void {
+  let remainingMs = ms;
+  let isCanceled = false;
   const timer = setInterval(
     () => {
-      left -= stepMs;
-      if (left > 0) return;
+      remainingMs -= tickMs;
+      if (remainingMs > 0) return;
       clearInterval(timer);
-      setImmediate(() => isOff || call());
+      setImmediate(() => isCanceled || callback());
     },
-    Math.min(ms, stepMs),
+    Math.min(ms, tickMs),
   );
   timer.unref();
   return () => {
-    isOff = true;
+    isCanceled = true;
     clearInterval(timer);
   };
 }
 
-type PatientConfig = ClientConfig & { readonly patienceMs?: number };
+type StallTolerantConfig = ClientConfig & { readonly activeTimeoutMs?: number };
 
-/** Its own timer would take a worker that stood still for a server that is silent. */
-export const patiently = (options: ClientConfig): PatientConfig => ({
+/**
+ * Moves the connection timeout to {@link StallTolerantClient}. The driver's own timer remains as a fallback,
+ * one minute later.
+ */
+export const patiently = (options: ClientConfig): StallTolerantConfig => ({
   ...options,
-  patienceMs: options.connectionTimeoutMillis ?? 0,
+  activeTimeoutMs: options.connectionTimeoutMillis ?? 0,
   connectionTimeoutMillis: (options.connectionTimeoutMillis ?? 0) + 60_000,
 });
 
 export class PatientClient extends Client {
-  constructor(options: PatientConfig = {}) {
+  constructor(options: StallTolerantConfig = {}) {
     super(options);
-    const { patienceMs = 0 } = options;
-    if (patienceMs === 0) return;
-    const late = (): void => void this.connection.stream.destroy(new Error('timeout expired'));
-    const stop = afterAwake(patienceMs, late);
-    this.once('connect', stop);
-    this.once('end', stop);
+    const { activeTimeoutMs = 0 } = options;
+    if (activeTimeoutMs === 0) return;
+    const onTimeout = (): void => void this.connection.stream.destroy(new Error('timeout expired'));
+    const cancel = afterAwake(activeTimeoutMs, onTimeout);
+    this.once('connect', cancel);
+    this.once('end', cancel);
   }
 }

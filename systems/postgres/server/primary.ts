@@ -5,7 +5,9 @@ import { scalar } from './query.js';
 import { type OpenOptions, type SessionOptions, type Sessions, testConnection } from './sessions.js';
 import { applicationName } from './sessions.js';
 
-/** One node of a cluster, and sessions on it. */
+/* Locates the primary and the reachable nodes of a cluster, and reads timelines and LSNs. */
+
+/** Provides database sessions on one node. */
 export interface Server {
   readonly cluster: ClusterSpec;
   readonly node: string;
@@ -22,7 +24,10 @@ export const serverOf = (sessions: Sessions, cluster: ClusterSpec, node: string)
   open: (options) => sessions.open(cluster, node, options),
 });
 
-/** The node that takes writes now. @throws SYSTEM_UNREACHABLE unless it is exactly one */
+/**
+ * Queries all nodes and returns the current primary.
+ * @throws SYSTEM_UNREACHABLE unless exactly one reachable node is a primary.
+ */
 export async function primaryOf(sessions: Sessions, cluster: ClusterSpec): Promise<Server> {
   const primaries = await filterNodes(cluster, ({ id }) =>
     ifReachable(sessions.on(cluster, id, takesWrites)),
@@ -45,7 +50,10 @@ export const onPrimary = async <T>(
   body: (client: ClientBase) => Promise<T>,
 ): Promise<T> => (await primaryOf(sessions, cluster)).on(body);
 
-/** The primary, or why there is none to be had. Every other error is thrown. */
+/**
+ * Returns the primary, or the SYSTEM_UNREACHABLE error that explains why there is none. Other errors are
+ * thrown.
+ */
 export const primaryIfThere = (sessions: Sessions, cluster: ClusterSpec): Promise<Server | RollgateError> =>
   primaryOf(sessions, cluster).catch((error: unknown) => {
     if (isUnreachable(error)) return error;
@@ -72,19 +80,22 @@ export async function filterNodes(
 }
 
 /**
- * Nodes whose server says anything at all. A standby may be promoted at any moment, and one that refuses a session, because it
- * starts up or has too many, may take the writes of others.
+ * Returns the nodes whose server responds at all, even with an error. Any of them could accept writes: a
+ * standby may be promoted, and a server that is starting or out of connections may still serve other clients.
  */
 export const answeringNodes = (sessions: Sessions, cluster: ClusterSpec): Promise<string[]> =>
   filterNodes(cluster, async (node) =>
     testConnection(await sessions.config(cluster, node, applicationName)).then(
       () => true,
-      (error: unknown) => !isSilent(error),
+      (error: unknown) => !isNoResponse(error),
     ),
   );
 
-/** Whether no server has answered. Other errors, such as a certificate that we do not trust, are a server's word. */
-const isSilent = (error: unknown): boolean =>
+/**
+ * Whether no server responded. Any other error, such as an untrusted certificate, shows that a server is
+ * running.
+ */
+const isNoResponse = (error: unknown): boolean =>
   error instanceof Error &&
   (error.message === 'timeout expired' ||
     ['ECONNREFUSED', 'EHOSTUNREACH', 'ENETUNREACH', 'ETIMEDOUT', 'ENOTFOUND'].includes(
@@ -94,14 +105,16 @@ const isSilent = (error: unknown): boolean =>
 export const takesWrites = async (client: ClientBase): Promise<boolean> =>
   (await scalar<boolean>(client, 'SELECT NOT pg_is_in_recovery()')) === true;
 
-/** The timeline of a primary, in SQL: the name of the WAL file that it writes begins with it. */
+/**
+ * An SQL expression for a primary's timeline, which is the first eight digits of the current WAL file name.
+ */
 export const readTimeline = "('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::int";
 
 export const timelineOf = (client: ClientBase): Promise<number | undefined> =>
   scalar(client, `SELECT ${readTimeline}`);
 
 /**
- * A WAL location such as `0/3000148` as a position; its offset is in bytes and exact up to 2^53 (8 PiB of WAL).
+ * Parses an LSN such as `0/3000148`. The byte offset is exact up to 2^53 (8 PiB of WAL).
  * https://www.postgresql.org/docs/17/datatype-pg-lsn.html
  */
 export function parseLsn(text: string): Position {

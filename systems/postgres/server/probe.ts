@@ -8,12 +8,18 @@ import { hasScratchDatabase, locateScratch, scratchDatabase } from './scratch-da
 import { probeConfig } from './scratch.js';
 import { connect, type Sessions, settingsOf } from './sessions.js';
 
+/*
+ * The PostgreSQL client of the write probe, which measures downtime and detects lost writes during a run.
+ * Each write inserts a key into the temporary `ledger` table (see scratch.ts), and `readBack` lists the keys
+ * that survived.
+ */
+
 /**
- * Errors after which a write may be there all the same: the server was ending (class 57), the connection broke
- * (class 08), or the server says itself that it does not know (40003):
+ * The SQLSTATEs after which a write may still have committed: operator intervention (class 57), connection
+ * exception (class 08) and `statement_completion_unknown` (40003).
  * https://www.postgresql.org/docs/17/errcodes-appendix.html
  */
-const outcomeOpen = /^(57|08|40003)/;
+const unknownOutcomeStates = /^(57|08|40003)/;
 
 export function createProbe(sessions: Sessions): ProbeFacet {
   return {
@@ -23,32 +29,32 @@ export function createProbe(sessions: Sessions): ProbeFacet {
     async *readBack(cluster, runId): AsyncIterable<ProbeKey> {
       const schema = settingsOf(cluster).scratchSchema;
       const primary = await primaryOf(sessions, cluster);
-      const place = await locateScratch(cluster, primary);
-      const page = 20_000;
+      const scratch = await locateScratch(cluster, primary);
+      const pageSize = 20_000;
       let last = { writer: -1, seq: '-1' };
       for (;;) {
         const after = last;
         const { rows } = await sessions.on(
-          place,
+          scratch,
           primary.node,
           (client) =>
             client.query<{ writer: number; seq: string }>(
               `SELECT l.writer, l.seq::text AS seq FROM ${schema}.ledger l
-                WHERE l.run_id = $1 AND (l.writer, l.seq) > ($2::int, $3::bigint) ORDER BY l.writer, l.seq LIMIT ${page}`,
+                WHERE l.run_id = $1 AND (l.writer, l.seq) > ($2::int, $3::bigint) ORDER BY l.writer, l.seq LIMIT ${pageSize}`,
               [runId, after.writer, after.seq],
             ),
           { statementTimeoutMs: 60_000 },
         );
         for (const row of rows) yield { runId, writer: row.writer, seq: Number(row.seq) };
         const final = rows.at(-1);
-        if (!final || rows.length < page) return;
+        if (!final || rows.length < pageSize) return;
         last = final;
       }
     },
   };
 }
 
-/** How a client gets to one node. */
+/** The connection parameters for one node. */
 interface ProbedNode {
   readonly node: string;
   readonly schema: string;
@@ -64,81 +70,87 @@ const subjectToFence = (config: ClientConfig): ClientConfig => ({
   options: config.options?.replace(fenceBypass, '-c default_transaction_read_only=off'),
 });
 
-/** The probe has rollgate's own role; where the writes may move, it has an ordinary one of both clusters. */
+/**
+ * Lists the nodes to probe. The probe uses rollgate's role, except in a major upgrade to `target`, where it
+ * uses an unprivileged role on both clusters.
+ */
 const probedNodes = (
   sessions: Sessions,
   cluster: ClusterSpec,
-  also: ClusterSpec | undefined,
+  target: ClusterSpec | undefined,
   name: string,
 ): ProbedNode[] =>
-  [cluster, ...(also ? [also] : [])].flatMap((of) =>
-    of.nodes.map((node) => ({
-      node: `${of.name}/${node.id}`,
+  [cluster, ...(target ? [target] : [])].flatMap((owner) =>
+    owner.nodes.map((node) => ({
+      node: `${owner.name}/${node.id}`,
       schema: settingsOf(cluster).scratchSchema,
-      connectTimeout: settingsOf(of).connectTimeout,
+      connectTimeout: settingsOf(owner).connectTimeout,
       config: async () =>
         subjectToFence(
-          await (also ? probeConfig(sessions, cluster, of, node, name) : sessions.config(of, node, name)),
+          await (target
+            ? probeConfig(sessions, cluster, owner, node, name)
+            : sessions.config(owner, node, name)),
         ),
     })),
   );
 
 /**
- * A client that finds the primary by itself, as an application with several hosts in its connection string does.
- * While there is no primary it keeps its sessions and asks again: to authenticate dozens of times a second would
- * slow the switchover that it measures.
+ * Creates a client that locates the primary like an application with a multi-host connection string. While
+ * there is no primary, it polls over open sessions, because authenticating dozens of times per second would
+ * slow down the switchover that it measures.
  */
 function createProbeClient(nodes: readonly ProbedNode[]): ProbeClient {
   const schema = nodes[0]?.schema ?? '';
   const insert = `INSERT INTO ${schema}.ledger (run_id, writer, seq) VALUES ($1, $2, $3)`;
-  let writing: Session | undefined;
-  let reading: Session | undefined;
-  const waiting = new Map<string, Session>();
-  const forget = (): void => {
-    for (const session of waiting.values()) session.end();
-    waiting.clear();
+  let writeSession: Session | undefined;
+  let readSession: Session | undefined;
+  const candidates = new Map<string, Session>();
+  const closeCandidates = (): void => {
+    for (const session of candidates.values()) session.end();
+    candidates.clear();
   };
   const findPrimary = async (timeoutMs: number): Promise<Session> => {
-    const found = await firstOf(
-      nodes.map(async (one) => {
-        const kept = waiting.get(one.node);
-        const session = kept && !kept.lost() ? kept : await open(one, timeoutMs);
-        waiting.set(one.node, session);
+    const primary = await firstSuccess(
+      nodes.map(async (endpoint) => {
+        const existing = candidates.get(endpoint.node);
+        const session = existing && !existing.lost() ? existing : await open(endpoint, timeoutMs);
+        candidates.set(endpoint.node, session);
         try {
-          if (await takesWrites(session.client)) return { node: one.node, session };
+          if (await takesWrites(session.client)) return { node: endpoint.node, session };
         } catch (error) {
           session.end();
           throw error;
         }
-        throw new Error(`${one.node} is a replica`);
+        throw new Error(`${endpoint.node} is a replica`);
       }),
     );
-    waiting.delete(found.node);
-    return found.session;
+    candidates.delete(primary.node);
+    return primary.session;
   };
   return {
     async write(key, timeoutMs): Promise<WriteOutcome> {
-      if (!writing || writing.lost()) {
-        writing?.end();
-        writing = undefined;
+      if (!writeSession || writeSession.lost()) {
+        writeSession?.end();
+        writeSession = undefined;
         try {
-          writing = await findPrimary(timeoutMs);
-          forget();
+          writeSession = await findPrimary(timeoutMs);
+          closeCandidates();
         } catch (error) {
           return { kind: 'refused', reason: messageOf(error) };
         }
       }
-      const session = writing;
+      const session = writeSession;
       session.warned = false;
       try {
         await session.client.query(insert, [key.runId, key.writer, key.seq]);
-        // "canceling the wait for synchronous replication": committed here, but perhaps nowhere else.
+        // The notice "canceling the wait for synchronous replication" means that the commit may exist only on
+        // this node.
         if (wasWarned(session))
           return { kind: 'unknown', reason: 'the wait for synchronous replication was canceled' };
         return { kind: 'acknowledged' };
       } catch (error) {
         const code = error instanceof DatabaseError ? error.code : undefined;
-        if (code !== undefined && !outcomeOpen.test(code)) {
+        if (code !== undefined && !unknownOutcomeStates.test(code)) {
           if (hasSqlState(error, 'read_only_sql_transaction')) session.end();
           return { kind: 'refused', reason: messageOf(error) };
         }
@@ -148,24 +160,24 @@ function createProbeClient(nodes: readonly ProbedNode[]): ProbeClient {
     },
 
     async read(timeoutMs) {
-      if (!reading || reading.lost()) {
-        reading?.end();
-        reading = undefined;
-        reading = await anyNode(nodes, timeoutMs);
+      if (!readSession || readSession.lost()) {
+        readSession?.end();
+        readSession = undefined;
+        readSession = await openAny(nodes, timeoutMs);
       }
       try {
-        await reading.client.query(`SELECT count(*) FROM ${schema}.canary`);
+        await readSession.client.query(`SELECT count(*) FROM ${schema}.canary`);
       } catch (error) {
-        reading.end();
+        readSession.end();
         throw error;
       }
       return undefined;
     },
 
     close() {
-      writing?.end();
-      reading?.end();
-      forget();
+      writeSession?.end();
+      readSession?.end();
+      closeCandidates();
       return Promise.resolve();
     },
   };
@@ -175,36 +187,36 @@ const wasWarned = (session: Session): boolean => session.warned;
 
 interface Session {
   readonly client: Client;
-  /** Whether the session has ended, by us or by itself. */
+  /** Whether the session has been closed or has failed. */
   lost(): boolean;
   warned: boolean;
   end(): void;
 }
 
-/** A session on the first node that accepts one; the others are closed again. */
-async function anyNode(nodes: readonly ProbedNode[], timeoutMs: number): Promise<Session> {
-  const attempts = nodes.map((one) => open(one, timeoutMs));
-  const chosen = await firstOf(attempts);
+/** Returns a session on the first node that accepts one, and closes the others. */
+async function openAny(nodes: readonly ProbedNode[], timeoutMs: number): Promise<Session> {
+  const attempts = nodes.map((endpoint) => open(endpoint, timeoutMs));
+  const chosen = await firstSuccess(attempts);
   for (const attempt of attempts) {
     attempt.then((other) => other !== chosen && other.end()).catch(() => undefined);
   }
   return chosen;
 }
 
-async function open(one: ProbedNode, timeoutMs: number): Promise<Session> {
+async function open(endpoint: ProbedNode, timeoutMs: number): Promise<Session> {
   const { client, lost, end } = await connect({
-    ...(await one.config()),
-    ...(one.usesScratchDatabase === true && { database: scratchDatabase }),
-    connectionTimeoutMillis: Math.min(timeoutMs, one.connectTimeout),
+    ...(await endpoint.config()),
+    ...(endpoint.usesScratchDatabase === true && { database: scratchDatabase }),
+    connectionTimeoutMillis: Math.min(timeoutMs, endpoint.connectTimeout),
     query_timeout: timeoutMs,
   });
-  if (one.usesScratchDatabase === undefined) {
+  if (endpoint.usesScratchDatabase === undefined) {
     try {
-      one.usesScratchDatabase = await hasScratchDatabase(client);
+      endpoint.usesScratchDatabase = await hasScratchDatabase(client);
     } finally {
-      if (one.usesScratchDatabase !== false) await end();
+      if (endpoint.usesScratchDatabase !== false) await end();
     }
-    if (one.usesScratchDatabase) return open(one, timeoutMs);
+    if (endpoint.usesScratchDatabase) return open(endpoint, timeoutMs);
   }
   let ended = false;
   const session: Session = {
@@ -222,8 +234,8 @@ async function open(one: ProbedNode, timeoutMs: number): Promise<Session> {
   return session;
 }
 
-/** The first that succeeds; if none does, an error with every reason. */
-async function firstOf<T>(attempts: readonly Promise<T>[]): Promise<T> {
+/** Like `Promise.any`, but the error message lists every reason. */
+async function firstSuccess<T>(attempts: readonly Promise<T>[]): Promise<T> {
   try {
     return await Promise.any(attempts);
   } catch (error) {

@@ -3,15 +3,17 @@ import { RollgateError } from '../../../core/index.js';
 import { errorCode } from '../../../util/errors.js';
 import { poll, type PollContext, type PollOptions } from '../../../util/poll.js';
 
-/** One transaction: its effect and the record of it are there together or not at all. */
+/* Helpers for running SQL with the `pg` driver and classifying its errors. */
+
+/** Runs `body` in a transaction, which is rolled back if `body` throws. */
 export async function transaction<T>(client: ClientBase, body: () => Promise<T>): Promise<T> {
   await client.query('BEGIN');
   try {
-    const answer = await body();
+    const result = await body();
     await client.query('COMMIT');
-    return answer;
+    return result;
   } catch (error) {
-    // A silent server would not answer to that either; it ends the transaction with the session.
+    // An unresponsive server would not answer ROLLBACK either. Closing the session aborts the transaction.
     if (!isSilence(error)) await client.query('ROLLBACK').catch(() => undefined);
     throw error;
   }
@@ -35,7 +37,7 @@ export async function queryRow<T extends QueryResultRow>(
   return row;
 }
 
-/** The first column of every row. */
+/** Returns the first column of every row. */
 export async function columnOf<T>(
   client: ClientBase,
   statement: string,
@@ -45,18 +47,18 @@ export async function columnOf<T>(
   return rows.map(([value]) => value);
 }
 
-/** The first column of the first row; `undefined`: there is no row. */
+/** Returns the first column of the first row, or `undefined` if there are no rows. */
 export const scalar = async <T>(
   client: ClientBase,
   statement: string,
   values?: readonly unknown[],
 ): Promise<T | undefined> => (await columnOf<T>(client, statement, values))[0];
 
-/** The major version of a server, e.g. 17. */
+/** Returns the server's major version, such as 17. */
 export const majorVersion = async (client: ClientBase): Promise<number> =>
   (await scalar<number>(client, "SELECT current_setting('server_version_num')::int / 10000")) ?? 0;
 
-/** Whether the statement gives a row, or changes one. */
+/** Whether the statement returns or changes at least one row. */
 export const finds = async (
   client: ClientBase,
   statement: string,
@@ -87,7 +89,7 @@ export const currentDatabaseOid = '(SELECT oid FROM pg_database WHERE datname = 
 export const isSilence = (error: unknown): boolean =>
   error instanceof Error && error.message === 'Query read timeout';
 
-/** The SQLSTATE of an error: https://www.postgresql.org/docs/17/errcodes-appendix.html */
+/** Returns the SQLSTATE of an error. https://www.postgresql.org/docs/17/errcodes-appendix.html */
 export const sqlState = (error: unknown): string => errorCode(error) ?? '';
 
 const sqlStates = {
@@ -119,11 +121,14 @@ export const hasSqlState = (error: unknown, ...conditions: readonly (keyof typeo
 /** The SQLSTATE of a connection that `pg_hba.conf` rejects. */
 export const invalidAuthorization = '28000';
 
-/** Whether a schema of ours is there, known by its comment. @throws SYSTEM_REFUSED when one of that name is not ours */
+/**
+ * Whether rollgate's schema exists. It must be owned by a superuser and have `marker` as its comment.
+ * @throws SYSTEM_REFUSED if a different schema has the same name.
+ */
 export async function isOurSchema(
   client: ClientBase,
   schema: string,
-  mark: string,
+  marker: string,
   remedy: string,
 ): Promise<boolean> {
   const comments = await columnOf<string | null>(
@@ -133,7 +138,7 @@ export async function isOurSchema(
     [schema],
   );
   if (comments.length === 0) return false;
-  if (comments[0] === mark) return true;
+  if (comments[0] === marker) return true;
   throw new RollgateError(
     'SYSTEM_REFUSED',
     `schema ${schema} already exists and was not created by rollgate`,

@@ -2,32 +2,37 @@ import { type ClusterSpec, messageOf, type NodeId, nodeSpec } from '../../../cor
 import { afterAwake } from './patience.js';
 import { settingsOf } from './sessions.js';
 
+/*
+ * Adaptive timeouts for status queries during a switchover. Writes may be blocked, so a dead node must be
+ * detected quickly, but a distant or busy node must not be mistaken for a dead one.
+ */
+
 /** A node gets this multiple of its slowest recent response. Opening a session takes several round trips. */
 const margin = 4;
-/** A response counts as recent for one to two periods, ms. */
+/** A response counts as recent for one to two periods. */
 const periodMs = 60_000;
-/** The limit of a derived timeout, ms. Without it, one response from a frozen server would delay every later check. */
+/** Caps a derived timeout. Otherwise, one response from a frozen server would delay every later check. */
 export const longestMs = 10_000;
 
-/** The slowest response of a node in the current period and in the one before it, ms. */
+/** A node's slowest response times in the current and the previous period, in milliseconds. */
 interface Slowest {
   readonly period: number;
   readonly current: number;
   readonly previous: number;
 }
 
-/** By address. Each worker measures for itself, because response times depend on where it runs. */
+/** The measurements by address. Each worker has its own, because response times depend on where it runs. */
 const measured = new Map<string, Slowest>();
 
 function slowestOf(address: string): Slowest {
   const period = Math.floor(performance.now() / periodMs);
-  const found = measured.get(address);
-  if (found?.period === period) return found;
-  return { period, current: 0, previous: found?.period === period - 1 ? found.current : 0 };
+  const entry = measured.get(address);
+  if (entry?.period === period) return entry;
+  return { period, current: 0, previous: entry?.period === period - 1 ? entry.current : 0 };
 }
 
 /**
- * Run a short status query, and stop waiting when the node is much slower than it has recently been.
+ * Runs a short status query, and stops waiting when the node is much slower than it has recently been.
  *
  * The query continues after the timeout, and a late response is measured too. A node that is slow but alive therefore
  * gets a longer timeout at the next check, while a dead one keeps its short timeout.
@@ -49,13 +54,13 @@ export function queryInTime<T extends object>(
   );
 }
 
-/** The timeout that the recent responses from `address` justify, ms. */
+/** Derives a timeout in milliseconds from the recent response times of `address`. */
 export function derivedTimeout(address: string, shortestMs: number): number {
   const { current, previous } = slowestOf(address);
   return Math.max(shortestMs, Math.min(longestMs, Math.ceil(margin * Math.max(current, previous))));
 }
 
-/** @returns the result of `query`, or the reason why there is none within `timeoutMs` */
+/** Records the response time of `query`. Returns its result, or a message if it fails or times out. */
 export async function measureResponse<T extends object>(
   address: string,
   timeoutMs: number,

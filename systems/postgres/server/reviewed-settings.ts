@@ -50,7 +50,7 @@ const isPerCluster = matcher(perCluster);
 export const mayDifferBetweenClusters = (name: string): boolean =>
   isPerCluster.test(name) || treatmentOf(name) !== 'block';
 
-/** What a difference in this setting means for a plan. */
+/** Returns how the plan treats a difference in this setting. */
 export function treatmentOf(name: string): 'ignore' | 'note' | 'block' {
   if (mayDiffer.test(name)) return 'ignore';
   return isTuning.test(name) ? 'note' : 'block';

@@ -1,34 +1,38 @@
 import { type EffectContext, type NodeHost, messageOf } from '../../../core/index.js';
 import { hostUnreadable } from '../../../core/plan/refusals.js';
 
+/*
+ * Verifies that a node's address and its host configuration refer to the same server. Otherwise, rollgate
+ * would query one server but stop or modify another.
+ */
+
 const pidFile = 'postmaster.pid';
 
-/** The file as the server that answers reads it, in SQL; a superuser may. */
+/** An SQL expression that reads the connected server's PID file. It requires superuser privileges. */
 export const readPidFile = `pg_read_file('${pidFile}')`;
 
 /**
- * The first lines of postmaster.pid are process, data directory, start and port. The server reads the file in the
- * directory that it works in, the host in the one that the cluster file names.
+ * Compares the connected server's postmaster.pid with the one in the data directory from the cluster file.
+ * The first lines contain the PID, data directory, start time and port.
  * https://www.postgresql.org/docs/17/storage-file-layout.html
- *
- * @param seen what the server has read
- * @returns why the host would not stop the server that answers, or write its data; `undefined`: it would
+ * @param serverPidFile The contents of the file as read through SQL.
+ * @returns The mismatch or read failure, or `undefined` if both files describe the same process.
  */
 export async function findHostMismatch(
   host: NodeHost,
-  seen: string,
+  serverPidFile: string,
   ctx: EffectContext,
 ): Promise<{ readonly message: string; readonly cause?: string } | undefined> {
-  const answers = `the server at ${host.node.address} is ${describeProcess(seen)}`;
+  const prefix = `the server at ${host.node.address} is ${describeProcess(serverPidFile)}`;
   try {
-    const found = await processOnHost(host, ctx);
-    if (found === describeProcess(seen)) return undefined;
-    const there = found === undefined ? `has no ${pidFile}` : `belongs to ${found}`;
-    return { message: `${answers}, but the data directory of ${host.node.id} ${there}` };
+    const hostProcess = await processOnHost(host, ctx);
+    if (hostProcess === describeProcess(serverPidFile)) return undefined;
+    const detail = hostProcess === undefined ? `has no ${pidFile}` : `belongs to ${hostProcess}`;
+    return { message: `${prefix}, but the data directory of ${host.node.id} ${detail}` };
   } catch (error) {
     ctx.signal.throwIfAborted();
     return {
-      message: `${answers}, but rollgate could not verify that this process uses the data directory of ${host.node.id}: ${messageOf(error)}`,
+      message: `${prefix}, but rollgate could not verify that this process uses the data directory of ${host.node.id}: ${messageOf(error)}`,
       cause: hostUnreadable,
     };
   }

@@ -14,8 +14,8 @@ import { applicationName, inDatabase, type Sessions, settingsOf, testConnection 
 export const scratchDatabase = 'rollgate_temporary';
 
 /** `CREATE DATABASE` and `DROP DATABASE` can wait for a checkpoint. */
-const untilCheckpoint = { statementTimeoutMs: 300_000 };
-/** A class of SQLSTATEs. */
+const checkpointTimeout = { statementTimeoutMs: 300_000 };
+/** The SQLSTATE class for rejected logins. */
 const invalidAuthorization = '28';
 
 /**
@@ -31,29 +31,29 @@ export const publicationsOfAllTables = (client: ClientBase): Promise<string[]> =
     ourPublications,
   ]);
 
-/** The cluster with its sessions in the database that has the scratch tables, according to `server`. */
+/** Returns a cluster spec that connects to the database with the scratch tables, according to `server`. */
 export const locateScratch = async (cluster: ClusterSpec, server: Server): Promise<ClusterSpec> =>
   (await server.on(hasScratchDatabase)) ? inDatabase(cluster, scratchDatabase) : cluster;
 
-/** Idempotent. */
+/** Creates the database for rollgate's temporary test tables unless it exists. */
 export const createScratchDatabase = (primary: Server): Promise<void> =>
   primary.on(async (client) => {
     if (await hasScratchDatabase(client)) return;
     await client.query(`CREATE DATABASE ${scratchDatabase} TEMPLATE template0 CONNECTION LIMIT 0`);
-  }, untilCheckpoint);
+  }, checkpointTimeout);
 
-/** Idempotent. */
+/** Drops the database if it exists, and terminates its sessions. */
 export const dropScratchDatabase = (primary: Server): Promise<void> =>
   primary.on(async (client) => {
     if (await hasScratchDatabase(client)) await client.query(`DROP DATABASE ${scratchDatabase} WITH (FORCE)`);
-  }, untilCheckpoint);
+  }, checkpointTimeout);
 
 /** Whether `pg_hba.conf` of every node admits rollgate to the database. The server checks that before it looks the database up. */
 export async function scratchDatabaseObstacles(
   sessions: Sessions,
   cluster: ClusterSpec,
 ): Promise<Obstacle[]> {
-  const found = cluster.nodes.map(async (node): Promise<Obstacle[]> => {
+  const checks = cluster.nodes.map(async (node): Promise<Obstacle[]> => {
     try {
       const config = await sessions.config(inDatabase(cluster, scratchDatabase), node, applicationName);
       await testConnection(config);
@@ -72,5 +72,5 @@ export async function scratchDatabaseObstacles(
       ];
     }
   });
-  return (await Promise.all(found)).flat();
+  return (await Promise.all(checks)).flat();
 }

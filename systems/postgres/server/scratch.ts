@@ -24,8 +24,14 @@ import {
 } from './scratch-database.js';
 import { type Sessions, settingsOf } from './sessions.js';
 
-/** By this comment on the schema we know that it is ours to use and to drop. */
-const mark = 'rollgate scratch';
+/*
+ * Manages the scratch schema, which contains a run's temporary test tables. `prove` writes a token to
+ * `canary` and waits for it on other nodes to verify replication. The write probe, which measures downtime
+ * and detects lost writes, inserts into `ledger`.
+ */
+
+/** The comment that identifies the schema as rollgate's, and therefore as safe to use and drop. */
+const schemaMarker = 'rollgate scratch';
 
 export function createScratch(sessions: Sessions): ScratchFacet {
   return {
@@ -34,13 +40,13 @@ export function createScratch(sessions: Sessions): ScratchFacet {
       const primary = await primaryOf(sessions, cluster);
       if (await primary.on((client) => needsOwnDatabase(client, schema)))
         await createScratchDatabase(primary);
-      const place = await locateScratch(cluster, primary);
-      await sessions.on(place, primary.node, async (client) => {
-        if (await exists(client, schema)) return;
-        await client.query(`BEGIN; ${creation(schema)}; COMMIT`);
+      const scratch = await locateScratch(cluster, primary);
+      await sessions.on(scratch, primary.node, async (client) => {
+        if (await schemaExists(client, schema)) return;
+        await client.query(`BEGIN; ${createSchemaSql(schema)}; COMMIT`);
       });
       const options = { timeoutMs: 30_000, pollMs: 50 };
-      const lagging = await pollUntilEmpty(() => missing(sessions, cluster, place), options, ctx);
+      const lagging = await pollUntilEmpty(() => findLaggingNodes(sessions, cluster, scratch), options, ctx);
       if (lagging.length === 0) return;
       throw new RollgateError(
         'CANARY_MISSING',
@@ -53,52 +59,65 @@ export function createScratch(sessions: Sessions): ScratchFacet {
       const schema = settingsOf(cluster).scratchSchema;
       const primary = await primaryOf(sessions, cluster);
       await primary.on(async (client) => {
-        if (await exists(client, schema)) await client.query(`DROP SCHEMA ${schema} CASCADE`);
+        if (await schemaExists(client, schema)) await client.query(`DROP SCHEMA ${schema} CASCADE`);
         await dropProbeRole(client);
       });
       await dropScratchDatabase(primary);
     },
 
-    async prove(cluster, { token, from, on, timeoutMs, pollMs }, ctx) {
+    async prove(cluster, { token, from, on: nodes, timeoutMs, pollMs }, ctx) {
       const canary = `${settingsOf(cluster).scratchSchema}.canary`;
-      const began = Date.now();
-      const bound = { statementTimeoutMs: timeoutMs };
-      const place = await locateScratch(cluster, serverOf(sessions, cluster, from));
-      const written = await sessions.on(place, from, (client) => write(client, canary, token), bound);
-      if (!written) return { seenOn: [], ms: Date.now() - began };
+      const startedAt = Date.now();
+      const options = { statementTimeoutMs: timeoutMs };
+      const scratch = await locateScratch(cluster, serverOf(sessions, cluster, from));
+      const written = await sessions.on(
+        scratch,
+        from,
+        (client) => writeCanary(client, canary, token),
+        options,
+      );
+      if (!written) return { seenOn: [], ms: Date.now() - startedAt };
       const seenOn = new Set<string>();
-      const isOn = (client: ClientBase): Promise<boolean> =>
+      const hasToken = (client: ClientBase): Promise<boolean> =>
         finds(client, `SELECT FROM ${canary} WHERE token = $1`, [token]);
-      const isOnAll = async (): Promise<boolean> => {
-        const looks = on.map(async (node) => {
-          if (!seenOn.has(node) && (await sessions.on(place, node, isOn))) seenOn.add(node);
+      const isReplicated = async (): Promise<boolean> => {
+        const checks = nodes.map(async (node) => {
+          if (!seenOn.has(node) && (await sessions.on(scratch, node, hasToken))) seenOn.add(node);
         });
-        await Promise.all(looks);
-        return seenOn.size === on.length;
+        await Promise.all(checks);
+        return seenOn.size === nodes.length;
       };
-      await waitUntil(isOnAll, { timeoutMs: began + timeoutMs - Date.now(), pollMs, soon: true }, ctx);
-      return { seenOn: on.filter((node) => seenOn.has(node)), ms: Date.now() - began };
+      await waitUntil(
+        isReplicated,
+        { timeoutMs: startedAt + timeoutMs - Date.now(), pollMs, soon: true },
+        ctx,
+      );
+      return { seenOn: nodes.filter((node) => seenOn.has(node)), ms: Date.now() - startedAt };
     },
   };
 }
 
-const creation = (schema: string): string => `
+const createSchemaSql = (schema: string): string => `
   CREATE SCHEMA ${schema};
-  COMMENT ON SCHEMA ${schema} IS '${mark}';
+  COMMENT ON SCHEMA ${schema} IS '${schemaMarker}';
   CREATE TABLE ${schema}.canary (token text PRIMARY KEY, at timestamptz NOT NULL DEFAULT clock_timestamp());
   CREATE TABLE ${schema}.ledger (run_id text, writer int, seq bigint, PRIMARY KEY (run_id, writer, seq))`;
 
-/** Make the scratch objects and take them back in one transaction: triggers of the user's may forbid them, or the disk. */
+/**
+ * A preflight check that creates the schema and rolls back, because an event trigger or a full disk could
+ * prevent its creation.
+ */
 export async function tryScratch(sessions: Sessions, cluster: ClusterSpec): Promise<readonly Obstacle[]> {
   const schema = settingsOf(cluster).scratchSchema;
   const primary = await primaryIfThere(sessions, cluster);
-  // A cluster without a primary is refused for that.
+  // Another check reports a missing primary.
   if (primary instanceof RollgateError) return [];
   try {
     if (await primary.on((client) => needsOwnDatabase(client, schema)))
       return await scratchDatabaseObstacles(sessions, cluster);
     await primary.on(async (client) => {
-      if (!(await exists(client, schema))) await client.query(`BEGIN; ${creation(schema)}; ROLLBACK`);
+      if (!(await schemaExists(client, schema)))
+        await client.query(`BEGIN; ${createSchemaSql(schema)}; ROLLBACK`);
     });
     return [];
   } catch (error) {
@@ -110,12 +129,17 @@ export async function tryScratch(sessions: Sessions, cluster: ClusterSpec): Prom
   }
 }
 
-const exists = (client: ClientBase, schema: string): Promise<boolean> =>
-  isOurSchema(client, schema, mark, 'Set settings.scratchSchema in the cluster file to an unused name.');
+const schemaExists = (client: ClientBase, schema: string): Promise<boolean> =>
+  isOurSchema(
+    client,
+    schema,
+    schemaMarker,
+    'Set settings.scratchSchema in the cluster file to an unused name.',
+  );
 
 /** Tables that an earlier run or release created in `settings.database` stay there. */
 const needsOwnDatabase = async (client: ClientBase, schema: string): Promise<boolean> =>
-  (await publicationsOfAllTables(client)).length > 0 && !(await exists(client, schema));
+  (await publicationsOfAllTables(client)).length > 0 && !(await schemaExists(client, schema));
 
 /** A note for the plan if the run creates a database. */
 export async function scratchNotes(sessions: Sessions, cluster: ClusterSpec): Promise<string[]> {
@@ -130,30 +154,33 @@ export async function scratchNotes(sessions: Sessions, cluster: ClusterSpec): Pr
 }
 
 /**
- * The nodes that do not have the scratch tables yet, except delayed replicas.
- * @param place see {@link locateScratch}
+ * Returns the nodes that do not have the scratch tables yet, except delayed replicas.
+ * @param scratch The result of {@link locateScratch}.
  */
-function missing(sessions: Sessions, cluster: ClusterSpec, place: ClusterSpec): Promise<string[]> {
+function findLaggingNodes(sessions: Sessions, cluster: ClusterSpec, scratch: ClusterSpec): Promise<string[]> {
   const ledger = `${settingsOf(cluster).scratchSchema}.ledger`;
   const isDelayed = `SELECT FROM pg_settings WHERE name = 'recovery_min_apply_delay' AND setting <> '0' AND pg_is_in_recovery()`;
   const isReady = async (id: string): Promise<boolean> => {
     if (await sessions.on(cluster, id, (client) => finds(client, isDelayed))) return true;
-    if (place !== cluster && !(await sessions.on(cluster, id, hasScratchDatabase))) return false;
-    return sessions.on(place, id, (client) => relationExists(client, ledger));
+    if (scratch !== cluster && !(await sessions.on(cluster, id, hasScratchDatabase))) return false;
+    return sessions.on(scratch, id, (client) => relationExists(client, ledger));
   };
   return filterNodes(cluster, async ({ id }) => !(await isReady(id)));
 }
 
-/** False when the write was not acknowledged in time: no quorum, most likely. */
-async function write(client: ClientBase, canary: string, token: string): Promise<boolean> {
-  let cancelled = false;
+/**
+ * Returns false if the write was not acknowledged in time, usually for lack of synchronous standbys. The
+ * server reports a canceled wait for them only as a notice.
+ */
+async function writeCanary(client: ClientBase, canary: string, token: string): Promise<boolean> {
+  let canceled = false;
   const cancel = (): void => {
-    cancelled = true;
+    canceled = true;
   };
   client.on('notice', cancel);
   try {
     await client.query(`INSERT INTO ${canary} (token) VALUES ($1) ON CONFLICT DO NOTHING`, [token]);
-    return !cancelled;
+    return !canceled;
   } catch (error) {
     if (hasSqlState(error, 'query_canceled')) return false;
     throw error;
@@ -163,15 +190,15 @@ async function write(client: ClientBase, canary: string, token: string): Promise
 }
 
 /**
- * The password of the probe's role is made from that of rollgate's own role, so that it need not be kept anywhere; it is
- * copied to the other side as roles are.
+ * Derives the probe role's password from rollgate's, so that it does not need to be stored. It reaches the
+ * target cluster with the other roles.
  */
-const passwordOf = (own: ClientConfig): string | undefined =>
-  typeof own.password === 'string'
-    ? createHmac('sha256', own.password).update('rollgate probe').digest('base64url')
+const derivePassword = (adminConfig: ClientConfig): string | undefined =>
+  typeof adminConfig.password === 'string'
+    ? createHmac('sha256', adminConfig.password).update('rollgate probe').digest('base64url')
     : undefined;
 
-/** How the probe of a migration from `source` logs in on a node of either cluster. */
+/** Returns the probe's connection settings for a node of either cluster in a major upgrade from `source`. */
 export async function probeConfig(
   sessions: Sessions,
   source: ClusterSpec,
@@ -180,22 +207,22 @@ export async function probeConfig(
   name: string,
 ): Promise<ClientConfig> {
   const [first] = source.nodes;
-  const own = first ? await sessions.config(source, first, name) : {};
+  const adminConfig = first ? await sessions.config(source, first, name) : {};
   return {
     ...(await sessions.config(cluster, node, name)),
     user: probeRole,
-    password: passwordOf(own),
+    password: derivePassword(adminConfig),
   };
 }
 
 const hasProbeRole = (client: ClientBase): Promise<boolean> =>
   finds(client, 'SELECT FROM pg_roles WHERE rolname = $1', [probeRole]);
 
-/** Make the role with what it needs on the scratch objects, which are there. Idempotent. */
+/** Creates or updates the probe's role, and grants access to the scratch tables, which must exist. */
 export async function createProbeRole(sessions: Sessions, cluster: ClusterSpec): Promise<void> {
   const [first] = cluster.nodes;
   if (!first) return;
-  const password = passwordOf(await sessions.config(cluster, first, 'rollgate'));
+  const password = derivePassword(await sessions.config(cluster, first, 'rollgate'));
   const schema = settingsOf(cluster).scratchSchema;
   await onPrimary(sessions, cluster, async (client) =>
     client.query(
@@ -210,7 +237,7 @@ export async function createProbeRole(sessions: Sessions, cluster: ClusterSpec):
   );
 }
 
-/** Drop the role, and end its sessions. Idempotent. */
+/** Drops the probe's role if it exists, and terminates its sessions. */
 async function dropProbeRole(client: ClientBase): Promise<void> {
   if (!(await hasProbeRole(client))) return;
   await client.query(

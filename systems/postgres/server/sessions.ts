@@ -16,9 +16,15 @@ import { requirePinnedServer } from './identity.js';
 import { patiently, PatientClient } from './patience.js';
 import { finds, hasSqlState, isSilence } from './query.js';
 
+/*
+ * Opens and pools rollgate's database sessions. An activity that makes changes has a fencing token, which
+ * increases with every attempt. Its sessions verify that token and the server's identity before use, so that
+ * a delayed worker cannot interfere with its successor.
+ */
+
 /**
- * Every session of rollgate has this in its application_name, because its transactions are not the user's. A session
- * of an effect that changes something has the token of that as well.
+ * The prefix of `application_name` that distinguishes rollgate's sessions from application sessions.
+ * Activities that make changes append their fencing token.
  */
 export const applicationName = 'rollgate';
 
@@ -29,7 +35,7 @@ export const settingsOf = (cluster: ClusterSpec): PostgresSettings =>
 export const causeMessageOf = (error: unknown): string =>
   error instanceof Error && error.cause !== undefined ? messageOf(error.cause) : '';
 
-/** The same cluster, with its sessions in another database. */
+/** Returns a copy of the cluster spec whose sessions connect to another database. */
 export const inDatabase = (cluster: ClusterSpec, database: string): ClusterSpec => ({
   ...cluster,
   settings: { ...cluster.settings, database },
@@ -38,13 +44,14 @@ export const inDatabase = (cluster: ClusterSpec, database: string): ClusterSpec 
 /** Whether Patroni manages the cluster: it starts, stops and promotes the servers. */
 export const isManaged = (cluster: ClusterSpec): boolean => settingsOf(cluster).manager === 'patroni';
 
-/** Sessions on nodes of a cluster, as rollgate's own role. */
+/** Provides sessions on the nodes of a cluster, with rollgate's role. */
 export interface Sessions {
   /**
-   * Run `body` with a session that is its own meanwhile; a moment later it is closed, unless it is used again.
-   * The body leaves no state in it; after an error the session is ended.
-   * @throws SYSTEM_UNREACHABLE when no session can be had, or the node falls silent; NOT_PRIMARY when it is a standby and was to
-   * write; other errors of statements as `pg` raises them
+   * Runs `body` with exclusive use of a pooled session. `body` must leave no session state behind. The
+   * session is closed after an error or a short idle period. Statement errors not listed here are rethrown
+   * unchanged.
+   * @throws SYSTEM_UNREACHABLE if the connection fails or the node stops responding.
+   * @throws NOT_PRIMARY if `body` writes to a standby.
    */
   on<T>(
     cluster: ClusterSpec,
@@ -52,52 +59,62 @@ export interface Sessions {
     body: (client: ClientBase) => Promise<T>,
     options?: SessionOptions,
   ): Promise<T>;
-  /** Open a session for work that goes on over several calls, or for long. @throws SYSTEM_UNREACHABLE */
+  /**
+   * Opens a dedicated session for long-running work, or for work that spans several calls.
+   * @throws SYSTEM_UNREACHABLE
+   */
   open(cluster: ClusterSpec, node: string, options?: OpenOptions): Promise<OwnSession & { pid: number }>;
   config(cluster: ClusterSpec, node: NodeSpec, name: string): Promise<ClientConfig>;
 }
 
 export interface SessionOptions {
-  /** Bound on each statement, ms; default 10 s. */
+  /** The timeout for each statement. It defaults to 10 seconds. */
   readonly statementTimeoutMs?: number;
-  /** Connect anew: what is asked includes whether the node accepts sessions, and who is behind its address now. */
+  /**
+   * Bypasses the pool, to test whether the node accepts connections and which server its address now reaches.
+   */
   readonly fresh?: boolean;
   /** With `fresh`: skip the check of the pinned identity, because the caller only reads and reports a wrong server itself. */
   readonly anyServer?: true;
 }
 
 export interface OpenOptions {
-  /** The application_name of the session; default: `rollgate`. */
+  /** The `application_name`, which defaults to `rollgate`. */
   readonly name?: string;
-  /** More for the connection, such as bounds that the client keeps, or that it is one for replication. */
+  /** Additional driver options, such as client-side timeouts or replication mode. */
   readonly config?: ClientConfig & { readonly replication?: string };
-  /** Settings of the session by name, such as bounds that the server keeps. Those that it does not know are left out. */
+  /**
+   * Session settings, such as server-side timeouts. Settings that the server does not recognize are skipped.
+   */
   readonly settings?: Readonly<Record<string, string>>;
-  /** Aborted, it ends the session, whatever that does. */
+  /** Aborting this signal closes the session, even during a statement. */
   readonly signal?: AbortSignal;
 }
 
-/** A session that whoever opens it ends. */
+/** A session that the caller must close. */
 export interface OwnSession {
   readonly client: Client;
-  /** Why it has ended by itself, e.g. at a bound of the server; the next statement fails. `undefined`: it has not. */
+  /**
+   * Returns the error that ended the session, such as a server-side timeout, or `undefined` if none has
+   * occurred.
+   */
   lost(): (Error & { readonly code?: string }) | undefined;
-  /** Locks of the session are free when this returns or, if the server hangs, by the server's timeouts. */
+  /** Closes the session and releases its locks. If the server hangs, its own timeouts release them later. */
   end(): Promise<void>;
 }
 
-/** How long a session is kept for the next call, ms: most of what a short look costs is its authentication. */
-const keptMs = 1000;
-/** The most sessions of one worker on one node; more than the activities that it runs at once. */
-const atOnce = 200;
-/** How long a server may take for the settings of a new session, ms. */
-const answerMs = 10_000;
+/** Idle sessions are kept briefly, because authentication dominates the cost of a short query. */
+const idleTimeoutMs = 1000;
+/** This exceeds the number of activities that a worker runs concurrently. */
+const maxPoolSize = 200;
+/** The timeout for each step that initializes a dedicated session. */
+const setupTimeoutMs = 10_000;
 
 /**
- * Settings of our sessions, whatever the role, the database or the server has. Whoever may create functions must not have
- * our sessions call them, with the rights of a superuser.
+ * Overrides for role, database and server defaults. The fixed `search_path` prevents users from having their
+ * functions called with rollgate's superuser privileges.
  */
-const ownSettings = Object.entries({
+const startupOptions = Object.entries({
   search_path: 'pg_catalog',
   datestyle: 'ISO',
   default_transaction_isolation: 'read committed',
@@ -118,7 +135,7 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
       password: settings.password === undefined ? undefined : await secrets.resolve(settings.password),
       database: settings.database,
       application_name: name,
-      options: `${ownSettings} ${fenceBypass}`,
+      options: `${startupOptions} ${fenceBypass}`,
       connectionTimeoutMillis: settings.connectTimeout,
       ssl:
         tls === undefined
@@ -132,11 +149,11 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
     };
   };
   const unreachable = (id: string, address: string, error: unknown): RollgateError => {
-    const why = secrets.redact(messageOf(error));
-    // In the words of the library nobody recognises that.
-    const isAsked = why.includes('client password must be a string');
-    // It takes none of the parameters by which ours are limited.
-    if (why.includes('unsupported startup parameter')) {
+    const reason = secrets.redact(messageOf(error));
+    // The driver's message for a missing password is hard to understand.
+    const needsPassword = reason.includes('client password must be a string');
+    // PgBouncer rejects the startup parameters that rollgate sends.
+    if (reason.includes('unsupported startup parameter')) {
       return new RollgateError(
         'SYSTEM_UNREACHABLE',
         `could not connect to ${id} (${address}): the address belongs to PgBouncer, not to a PostgreSQL server`,
@@ -145,45 +162,45 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
     }
     return new RollgateError(
       'SYSTEM_UNREACHABLE',
-      `could not connect to ${id} (${address}): ${isAsked ? 'the server requires a password, but none is configured' : why}`,
-      isAsked
+      `could not connect to ${id} (${address}): ${needsPassword ? 'the server requires a password, but none is configured' : reason}`,
+      needsPassword
         ? 'For rollgate discover, set PGPASSWORD. For other commands, set settings.password in the cluster file.'
         : `Check that ${id} is running and accepts connections from the worker, and that the role and password are correct.`,
       { cause: error },
     );
   };
-  const borrow = createPools();
+  const acquire = createPools();
   return {
     config,
 
     async on(cluster, id, body, options = {}) {
       const node = nodeSpec(cluster, id);
       const timeout = options.statementTimeoutMs ?? 10_000;
-      const effect = fencing?.effect();
+      const ctx = fencing?.effect();
       const settings = {
-        ...(await config(cluster, node, ofEffect(applicationName, effect))),
+        ...(await config(cluster, node, ofEffect(applicationName, ctx))),
         statement_timeout: timeout,
-        // A server that vanishes without a word must not keep an effect waiting for ever.
+        // The client-side timeout covers a server that disappears without closing the connection.
         query_timeout: timeout + 5000,
       };
       const { client, lost, end } = await (
-        options.fresh === true ? connect(settings) : borrow(settings)
+        options.fresh === true ? connect(settings) : acquire(settings)
       ).catch((error: unknown) => {
         throw unreachable(id, node.address, error);
       });
       let failed = true;
       try {
-        if (fencing && effect && !alone.has(client)) {
+        if (fencing && ctx && !verifiedSessions.has(client)) {
           const host = fencing.host(node);
           await Promise.all([
-            host.lock.claim(effect),
-            options.anyServer ?? requirePinnedServer(client, host, effect),
+            host.lock.claim(ctx),
+            options.anyServer ?? requirePinnedServer(client, host, ctx),
           ]);
-          await overtakeOlder(client, effect);
+          await terminateSuperseded(client, ctx);
         }
-        const answer = await body(client);
+        const result = await body(client);
         failed = false;
-        return answer;
+        return result;
       } catch (error) {
         const isLost = isSilence(error) || hasSqlState(error, 'admin_shutdown', 'crash_shutdown');
         const cause = lost() ?? (isLost ? error : undefined);
@@ -198,14 +215,14 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
             )
           : error;
       } finally {
-        // A session in which a failed body has left something is not used again.
+        // A failed body may have left state behind, so its session is not reused.
         await end(failed);
       }
     },
 
-    async open(cluster, id, { name = applicationName, config: more, settings = {}, signal } = {}) {
+    async open(cluster, id, { name = applicationName, config: overrides, settings = {}, signal } = {}) {
       const node = nodeSpec(cluster, id);
-      const options = { ...(await config(cluster, node, name)), keepAlive: true, ...more };
+      const options = { ...(await config(cluster, node, name)), keepAlive: true, ...overrides };
       try {
         const { client, lost } = await connect(options);
         const end = (): Promise<void> => {
@@ -216,11 +233,11 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
         signal?.addEventListener('abort', abort);
         try {
           signal?.throwIfAborted();
-          const pid = await answeredWithin(answerMs, client, () => applySettings(client, settings));
-          const effect = fencing?.effect();
-          if (fencing && effect)
-            await answeredWithin(answerMs, client, () =>
-              requirePinnedServer(client, fencing.host(node), effect),
+          const pid = await answeredWithin(setupTimeoutMs, client, () => applySettings(client, settings));
+          const ctx = fencing?.effect();
+          if (fencing && ctx)
+            await answeredWithin(setupTimeoutMs, client, () =>
+              requirePinnedServer(client, fencing.host(node), ctx),
             );
           return { client, pid, lost, end };
         } catch (error) {
@@ -236,46 +253,55 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
   };
 }
 
-/** How a session learns whether its effect may change something, see {@link EffectContext.token}. */
+/**
+ * Provides the current activity, and the host that validates its fencing token. See
+ * {@link EffectContext.token}.
+ */
 interface Fencing {
   readonly effect: () => EffectContext | undefined;
   readonly host: HostLookup;
 }
 
-/** The name of a session that ends as soon as a newer effect has begun, see {@link overtakeOlder}. */
-export const ofEffect = (name: string, effect: Pick<EffectContext, 'token'> | undefined): string =>
-  effect?.token === undefined ? name : `${name} ${effect.token}`;
-
-/** Sessions of a fence, which lock and close: those with a token in their name end like all others of their effect. */
-export const fenceSessionName = `${applicationName} fence`;
-
-/** Sessions for which `overtakeOlder` has ended the older ones. */
-const alone = new WeakSet<ClientBase>();
-/** How long a session of an older effect may take to end, ms. */
-const endMs = 5000;
+/**
+ * Appends the fencing token to a session name, so that a newer activity terminates the session. See
+ * {@link terminateSuperseded}.
+ */
+export const ofEffect = (name: string, ctx: Pick<EffectContext, 'token'> | undefined): string =>
+  ctx?.token === undefined ? name : `${name} ${ctx.token}`;
 
 /**
- * Before a session of an effect changes anything, the node's host is asked whether it still may, and the sessions of
- * older effects are ended. So one whose worker was frozen has lost the session that it had, and the one that it opens
- * later is refused. https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-ADMIN-SIGNAL
+ * The name of the sessions that lock and fence a cluster. With a token appended, they are superseded like any
+ * other session.
  */
-async function overtakeOlder(client: ClientBase, { token = 0 }: EffectContext): Promise<void> {
-  const tokenOf = `substring(application_name FROM '^(?:${applicationName}|${fenceSessionName}) ([0-9]+)$')`;
+export const fenceSessionName = `${applicationName} fence`;
+
+/** The sessions for which {@link terminateSuperseded} has completed. */
+const verifiedSessions = new WeakSet<ClientBase>();
+const terminateTimeoutMs = 5000;
+
+/**
+ * Terminates all sessions with an older fencing token. A frozen worker that resumes has therefore lost its
+ * session, and the host rejects its token when it opens another.
+ * https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-ADMIN-SIGNAL
+ */
+async function terminateSuperseded(client: ClientBase, { token = 0 }: EffectContext): Promise<void> {
+  const tokenSql = `substring(application_name FROM '^(?:${applicationName}|${fenceSessionName}) ([0-9]+)$')`;
   const terminate = `SELECT pg_terminate_backend(pid) FROM pg_stat_activity
-        WHERE usename = current_user AND ${tokenOf}::numeric < $1`;
+        WHERE usename = current_user AND ${tokenSql}::numeric < $1`;
   const areGone = async (): Promise<boolean> => !(await finds(client, terminate, [token]));
-  if (!(await waitUntil(areGone, { timeoutMs: endMs, pollMs: 2 })))
+  if (!(await waitUntil(areGone, { timeoutMs: terminateTimeoutMs, pollMs: 2 })))
     throw new Error(
       'could not terminate a database session left by an earlier attempt of a rollgate operation',
     );
-  alone.add(client);
+  verifiedSessions.add(client);
 }
 
-/** The one place where a session is made. @throws what `pg` raises */
+/** Opens an unpooled session. Rejects with the driver's error if that fails. */
 export async function connect(options: ClientConfig): Promise<OwnSession> {
   const client: Client = new PatientClient(patiently(options));
   let lost: Error | undefined;
-  // Without a listener a session that the server ends would end this process. One may also fail after `connect` has.
+  // Without a listener, a terminated session would crash this process. Errors can arrive even after `connect`
+  // has failed.
   client.on('error', (error) => {
     lost ??= error;
   });
@@ -286,28 +312,31 @@ export async function connect(options: ClientConfig): Promise<OwnSession> {
 /** Opens a session and closes it again. Rejects with the driver's error if the login fails. */
 export const testConnection = async (options: ClientConfig): Promise<void> => (await connect(options)).end();
 
-/** Sessions that are kept for a moment; one that is ended as broken is closed at once. */
+/**
+ * Returns a function that acquires a pooled session. A session that is released as broken is closed
+ * immediately.
+ */
 function createPools() {
   const pools = new Map<string, Pool>();
-  const losses = new WeakMap<ClientBase, Error>();
+  const errors = new WeakMap<ClientBase, Error>();
   const poolOf = (options: ClientConfig): Pool => {
-    // Everything is in the key: a changed password or certificate makes a new pool.
+    // The key includes all options, so a changed password or certificate gets a new pool.
     const key = JSON.stringify(options);
-    const found = pools.get(key);
-    if (found) return found;
+    const existing = pools.get(key);
+    if (existing) return existing;
     const pool = new Pool({
       ...patiently(options),
       Client: PatientClient,
-      max: atOnce,
-      idleTimeoutMillis: keptMs,
+      max: maxPoolSize,
+      idleTimeoutMillis: idleTimeoutMs,
       allowExitOnIdle: true,
     });
-    // A kept session that the server ends is dropped by the pool; the next call connects anew.
+    // The pool discards an idle session that the server terminates, and the next call reconnects.
     pool.on('error', () => undefined);
-    // Listen from the first moment: the end of a session may arrive together with the word that it has begun.
+    // Listen immediately, because the termination can arrive together with the end of the handshake.
     pool.on('connect', (client) => {
       client.on('error', (error) => {
-        if (!losses.has(client)) losses.set(client, error);
+        if (!errors.has(client)) errors.set(client, error);
       });
     });
     pool.on('remove', () => {
@@ -318,7 +347,7 @@ function createPools() {
   };
   return async (options: ClientConfig) => {
     const client = await poolOf(options).connect();
-    const lost = (): Error | undefined => losses.get(client);
+    const lost = (): Error | undefined => errors.get(client);
     const end = (broken: boolean): Promise<void> => {
       client.release(broken || lost() !== undefined);
       return Promise.resolve();
@@ -328,8 +357,8 @@ function createPools() {
 }
 
 /**
- * Set them in one statement without parameters, which a connection for replication takes too.
- * @returns the server's number of the session
+ * Applies the settings and returns the backend PID. The statement has no parameters, which replication
+ * connections do not support.
  */
 async function applySettings(client: Client, settings: Readonly<Record<string, string>>): Promise<number> {
   const { rows } = await client.query<{ pid: number | string }>(
@@ -340,17 +369,16 @@ async function applySettings(client: Client, settings: Readonly<Record<string, s
   return Number(rows[0]?.pid);
 }
 
-/** How long a server may take to a goodbye, ms. */
-const goodbyeMs = 1000;
+const closeTimeoutMs = 1000;
 
 /**
- * End a session, also one whose server has fallen silent: a goodbye that is not answered would be waited for until the
- * operating system gives the connection up, which takes a quarter of an hour or longer.
- * https://man7.org/linux/man-pages/man7/tcp.7.html (tcp_retries2)
+ * Closes a session with a timeout. With an unresponsive server, a graceful close would otherwise take 15
+ * minutes or more. See `tcp_retries2` in https://man7.org/linux/man-pages/man7/tcp.7.html
  */
-const endSession = (client: Client): Promise<void> => answeredWithin(goodbyeMs, client, () => client.end());
+const endSession = (client: Client): Promise<void> =>
+  answeredWithin(closeTimeoutMs, client, () => client.end());
 
-/** Cut the connection when `body` takes longer: the statement in progress fails by it. */
+/** Destroys the connection if `body` takes longer than `ms`, which fails the current statement. */
 export async function answeredWithin<T>(ms: number, client: Client, body: () => Promise<T>): Promise<T> {
   const timer = setTimeout(() => client.connection.stream.destroy(), ms);
   try {
@@ -361,8 +389,8 @@ export async function answeredWithin<T>(ms: number, client: Client, body: () => 
 }
 
 /**
- * By these settings a server finds out that its client is gone without a word: otherwise it keeps what a session has
- * locked, or sees, for hours. https://www.postgresql.org/docs/17/runtime-config-connection.html#RUNTIME-CONFIG-TCP-SETTINGS
+ * Lets the server detect a vanished client. Otherwise, the session keeps its locks and snapshot for hours.
+ * https://www.postgresql.org/docs/17/runtime-config-connection.html#RUNTIME-CONFIG-TCP-SETTINGS
  */
 export const keepalives: Readonly<Record<string, string>> = {
   tcp_keepalives_idle: '10',
@@ -371,8 +399,9 @@ export const keepalives: Readonly<Record<string, string>> = {
 };
 
 /**
- * Timeouts of the server that must not end a session with long work, or one that sleeps in a transaction. Not every
- * version has each. https://www.postgresql.org/docs/17/runtime-config-client.html#RUNTIME-CONFIG-CLIENT-STATEMENT
+ * Disables the server's timeouts for long-running work or idle transactions. Older versions lack some of
+ * these settings.
+ * https://www.postgresql.org/docs/17/runtime-config-client.html#RUNTIME-CONFIG-CLIENT-STATEMENT
  */
 export const withoutTimeouts: Readonly<Record<string, string>> = {
   statement_timeout: '0',

@@ -27,7 +27,7 @@ const retainedBytes = `
                      - min(restart_lsn))::float8
     FROM pg_replication_slots`;
 
-/** Limit the WAL that the slots of a node retain, unless the operator has chosen a value. Idempotent. */
+/** Limits the WAL that a node's slots retain, unless the operator has chosen a value. This is idempotent. */
 export async function limitSlots(
   host: HostLookup,
   { cluster, node, on }: Pick<Server, 'cluster' | 'node' | 'on'>,
@@ -52,14 +52,14 @@ export const hasRemovableSlotLimit = async (client: ClientBase): Promise<boolean
   (await writtenSetting(client, setting))?.startsWith('+') === true &&
   !(await finds(client, 'SELECT FROM pg_replication_slots WHERE slot_name = $1', [shadowName]));
 
-/** Revert {@link limitSlots}. Idempotent. */
+/** Reverts {@link limitSlots}. This is idempotent. */
 export async function removeSlotLimit(client: ClientBase): Promise<void> {
   if (!(await hasRemovableSlotLimit(client))) return;
   await client.query(`ALTER SYSTEM RESET ${setting}`);
   await client.query('SELECT pg_reload_conf()');
 }
 
-/** Revert {@link limitSlots} on every running node. A node that is down must not prevent a rollback. */
+/** Reverts {@link limitSlots} on every running node. A node that is down must not prevent a rollback. */
 export async function removeSlotLimits(sessions: Sessions, cluster: ClusterSpec): Promise<void> {
   for (const { id } of cluster.nodes) {
     await sessions.on(cluster, id, removeSlotLimit).catch(ifUnreachable(undefined));

@@ -1,17 +1,17 @@
-/** What `synchronous_standby_names` asks for. */
+/** The parsed value of `synchronous_standby_names`. */
 export interface StandbyRule {
   readonly method: 'ANY' | 'FIRST';
-  /** How many standbys must confirm a commit. */
+  /** The number of standbys that must acknowledge a commit. */
   readonly count: number;
-  /** Names in order; `*` stands for every standby. */
+  /** The standby names in priority order. `*` matches every standby. */
   readonly names: readonly string[];
 }
 
 /**
- * Parse `synchronous_standby_names`; `undefined` for the empty value, which means asynchronous.
- * Grammar: https://www.postgresql.org/docs/17/runtime-config-replication.html#GUC-SYNCHRONOUS-STANDBY-NAMES
- *
- * @throws SyntaxError for what the grammar does not have
+ * Parses `[ANY|FIRST] count (names)` or a plain list of names. Returns `undefined` for an empty value, which
+ * means asynchronous replication.
+ * https://www.postgresql.org/docs/17/runtime-config-replication.html#GUC-SYNCHRONOUS-STANDBY-NAMES
+ * @throws SyntaxError if the value is invalid.
  */
 export function parseStandbyNames(text: string): StandbyRule | undefined {
   const trimmed = text.trim();
@@ -35,7 +35,7 @@ function parseNames(list: string): string[] {
   return names;
 }
 
-/** The standbys of `streaming` that this rule counts; comparison ignores case, as the server's does. */
+/** Returns the streaming standbys that the rule lists. Like PostgreSQL, it ignores case. */
 export function counted(rule: StandbyRule, streaming: readonly string[]): string[] {
   if (rule.names.includes('*')) return [...streaming];
   const names = rule.names.map((n) => n.toLowerCase());

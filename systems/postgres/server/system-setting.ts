@@ -3,7 +3,9 @@ import { type EffectContext, RollgateError } from '../../../core/index.js';
 import { waitUntil } from '../../../util/poll.js';
 import { currentSettings, scalar } from './query.js';
 
-/** The value of a setting in postgresql.auto.conf; `undefined`: it is not there. */
+/* Reads and changes the settings that `ALTER SYSTEM` stores in postgresql.auto.conf. */
+
+/** Returns a setting's value in postgresql.auto.conf, or `undefined` if it has no entry there. */
 export const writtenSetting = (client: ClientBase, name: string): Promise<string | undefined> =>
   scalar(
     client,
@@ -12,7 +14,9 @@ export const writtenSetting = (client: ClientBase, name: string): Promise<string
     [name],
   );
 
-/** The value that would be in effect without postgresql.auto.conf; `undefined`: the default. */
+/**
+ * Returns a setting's value in the other configuration files, or `undefined` if they leave it at the default.
+ */
 export const settingBelow = (client: ClientBase, name: string): Promise<string | undefined> =>
   scalar(
     client,
@@ -22,9 +26,9 @@ export const settingBelow = (client: ClientBase, name: string): Promise<string |
   );
 
 /**
- * Write settings to postgresql.auto.conf, or remove them there (`undefined`), and wait until that is in effect.
- * Values are written as the server shows them. https://www.postgresql.org/docs/17/sql-altersystem.html
- * @throws SYSTEM_REFUSED when something overrides one
+ * Sets the values, or resets those that are `undefined`, and waits until the reload takes effect. Values must
+ * be formatted as `SHOW` prints them. https://www.postgresql.org/docs/17/sql-altersystem.html
+ * @throws SYSTEM_REFUSED if another source overrides a setting.
  */
 export async function writeSettings(
   client: ClientBase,
@@ -32,9 +36,9 @@ export async function writeSettings(
   settings: Readonly<Record<string, string | undefined>>,
   ctx: EffectContext,
 ): Promise<void> {
-  const loaded = await scalar<string>(client, 'SELECT pg_conf_load_time()::text');
-  const all = Object.entries(settings);
-  for (const [name, value] of all) {
+  const loadedAt = await scalar<string>(client, 'SELECT pg_conf_load_time()::text');
+  const entries = Object.entries(settings);
+  for (const [name, value] of entries) {
     await client.query(
       value === undefined
         ? `ALTER SYSTEM RESET ${name}`
@@ -42,15 +46,15 @@ export async function writeSettings(
     );
   }
   await client.query('SELECT pg_reload_conf()');
-  let other: readonly [string, string | undefined] | undefined;
+  let mismatch: readonly [string, string | undefined] | undefined;
   const isInEffect = async (): Promise<boolean> => {
-    if ((await scalar<string>(client, 'SELECT pg_conf_load_time()::text')) === loaded) return false;
+    if ((await scalar<string>(client, 'SELECT pg_conf_load_time()::text')) === loadedAt) return false;
     const shown = await currentSettings(client, ...Object.keys(settings));
-    other = all.find(([, value], i) => value !== undefined && value !== shown[i]);
-    return other === undefined;
+    mismatch = entries.find(([, value], i) => value !== undefined && value !== shown[i]);
+    return mismatch === undefined;
   };
   if (await waitUntil(isInEffect, { timeoutMs: 10_000, pollMs: 20 }, ctx)) return;
-  const [name, value] = other ?? all[0] ?? ['the configuration', undefined];
+  const [name, value] = mismatch ?? entries[0] ?? ['the configuration', undefined];
   throw new RollgateError(
     'SYSTEM_REFUSED',
     `${value === undefined ? `resetting ${name}` : `setting ${name} to "${value}"`} on ${node} did not take effect`,
