@@ -1,5 +1,5 @@
-# Copies the WAL of the stopped node (`$data`) to the inactive storage (`$other`). The WAL contains every commit that the node has
-# acknowledged, including commits that the shadow has not received. The including script provides places.sh.
+# Copies the WAL of the stopped node (`$data`) to the inactive storage (`$inactive`). The WAL contains every commit that the node has
+# acknowledged, including commits that the shadow has not received. The including script provides layout.sh.
 # shellcheck disable=SC2154
 
 # Prints the LSN, in bytes, at which a segment starts. Its name has three groups of eight hexadecimal digits: the timeline, the upper
@@ -14,14 +14,14 @@ count_records() { "$bin/pg_waldump" "$1" 2>/dev/null | grep -c '^rmgr'; }
 
 # The inactive storage keeps its copy of a segment if recovery starts after it, if it is identical, or if the node's copy is damaged.
 has_usable_copy() {
-  original=$data/pg_wal/$1 copy=$other/pg_wal/$1
+  original=$data/pg_wal/$1 copy=$inactive/pg_wal/$1
   is_written "$copy" || return
   [ "$(segment_start "$1")" -lt "$redo_start" ] || cmp -s "$original" "$copy" || [ "$(count_records "$original")" -lt "$(count_records "$copy")" ]
 }
 
 copy_wal_file() {
-  temporary=$other/pg_wal/xlogtemp.rollgate
-  cp -p "$data/pg_wal/$1" "$temporary" && flush "$temporary" && mv "$temporary" "$other/pg_wal/$1" || exit
+  temporary=$inactive/pg_wal/xlogtemp.rollgate
+  cp -p "$data/pg_wal/$1" "$temporary" && flush "$temporary" && mv "$temporary" "$inactive/pg_wal/$1" || exit
 }
 
 # `require_contiguous_wal FIRST LAST` takes the start LSNs of two segments. The segments between them may be on any timeline.
@@ -29,14 +29,14 @@ require_contiguous_wal() {
   lsn=$1
   while [ "$lsn" -le "$2" ]; do
     name=$(printf %08X%08X $((lsn >> 32)) $(((lsn & 0xFFFFFFFF) / segment_size)))
-    is_any_written "$other"/pg_wal/????????"$name" || fail "$other cannot catch up because WAL segment $name is missing from both the old and the new storage"
+    is_any_written "$inactive"/pg_wal/????????"$name" || fail "$inactive cannot catch up because WAL segment $name is missing from both the old and the new storage"
     lsn=$((lsn + segment_size))
   done
 }
 
 copy_wal() {
-  segment_size=$(control_value "$bin" "$other" 'Bytes per WAL segment') || exit
-  redo_segment=$(control_value "$bin" "$other" "Latest checkpoint's REDO WAL file") || exit
+  segment_size=$(control_value "$bin" "$inactive" 'Bytes per WAL segment') || exit
+  redo_segment=$(control_value "$bin" "$inactive" "Latest checkpoint's REDO WAL file") || exit
   redo_start=$(segment_start "$redo_segment"); last_start=$redo_start
   names=$(ls "$data/pg_wal/") || exit
   for name in $(echo "$names" | grep -xE '[0-9A-F]{24}'); do
@@ -52,7 +52,7 @@ copy_wal() {
 # The archiver must neither repeat nor skip a segment after the cutover.
 copy_archive_status() {
   for file in "$data"/pg_wal/archive_status/*; do
-    name=${file##*/}; status=$other/pg_wal/archive_status/${name%.*}
+    name=${file##*/}; status=$inactive/pg_wal/archive_status/${name%.*}
     [ ! -e "$file" ] || { rm -f "$status.done" "$status.ready" && cp -p "$file" "${status%/*}"; } || exit
   done
 }

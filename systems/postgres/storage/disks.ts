@@ -15,6 +15,11 @@ import { serverOf } from '../server/primary.js';
 import { settingsOf } from '../server/sessions.js';
 import type { ReplicaDependencies } from '../upgrade/replica.js';
 
+/*
+ * Runs the shell scripts of a storage change on a node's host, and reads the state of the node's old and new
+ * storage. storage.ts describes the procedure. The script names appear in heartbeats and error messages.
+ */
+
 export type StorageDependencies = Pick<ReplicaDependencies, 'sessions' | 'host'>;
 
 const scripts = {
@@ -32,21 +37,25 @@ const scripts = {
   drop: program(import.meta.url, './drop.sh'),
   forget: program(import.meta.url, './forget.sh'),
 };
-type Name = keyof typeof scripts;
-type More = Omit<ShortScript, 'script' | 'args'>;
+type ScriptName = keyof typeof scripts;
+type ScriptOptions = Omit<ShortScript, 'script' | 'args'>;
 
-/** One node during one effect: its server, and the scripts of this folder on its machine. Each gets the data directory first. */
+/**
+ * A node's database sessions and scripts during one activity. Each script receives the data directory as its
+ * first argument. `attempt` returns the raw result, `read` returns the output lines or throws, and `change`
+ * also checks the fencing token.
+ */
 export type Site = ReturnType<typeof siteOf>;
 
 export function siteOf(deps: StorageDependencies, cluster: ClusterSpec, node: string, ctx: EffectContext) {
   const spec = nodeSpec(cluster, node);
   const host = deps.host(spec);
-  const machine = machineOf(host, ctx);
-  const data = resolve(machine.dataDir);
+  const hostCtx = machineOf(host, ctx);
+  const data = resolve(hostCtx.dataDir);
   const { user, database } = settingsOf(cluster);
-  const attempt = (name: Name, args: readonly string[], more: More = {}) =>
-    runOn(machine, { script: scripts[name], args: [data, ...args], ...more });
-  const linesOf = (name: Name, { code, stdout, stderr }: ToolResult): string[] => {
+  const attempt = (name: ScriptName, args: readonly string[], options: ScriptOptions = {}) =>
+    runOn(hostCtx, { script: scripts[name], args: [data, ...args], ...options });
+  const requireOutput = (name: ScriptName, { code, stdout, stderr }: ToolResult): string[] => {
     if (code === 0) return stdout.split('\n').slice(0, -1);
     throw new RollgateError(
       'SYSTEM_REFUSED',
@@ -54,8 +63,8 @@ export function siteOf(deps: StorageDependencies, cluster: ClusterSpec, node: st
       `Fix the error on the host of ${node}, then retry.`,
     );
   };
-  const read = async (name: Name, args: readonly string[], more?: More) =>
-    linesOf(name, await attempt(name, args, more));
+  const read = async (name: ScriptName, args: readonly string[], options?: ScriptOptions) =>
+    requireOutput(name, await attempt(name, args, options));
   return {
     ...serverOf(deps.sessions, cluster, node),
     spec,
@@ -63,19 +72,19 @@ export function siteOf(deps: StorageDependencies, cluster: ClusterSpec, node: st
     ctx,
     attempt,
     read,
-    async change(name: Name, args: readonly string[], more?: More) {
+    async change(name: ScriptName, args: readonly string[], options?: ScriptOptions) {
       ctx.heartbeat({ node, kind: name });
       await host.lock.claim(ctx);
-      return read(name, args, more);
+      return read(name, args, options);
     },
-    /** A change that takes as long as there is data. */
-    async job(name: Name, args: readonly string[]) {
+    /** Runs a script as a background job, for work whose duration depends on the amount of data. */
+    async job(name: ScriptName, args: readonly string[]) {
       ctx.heartbeat({ node, kind: name });
       const env = { PGUSER: user, PGDATABASE: database };
       const job = { script: scripts[name], args, env, isIdentifiedByArgs: name === 'copy' };
-      return linesOf(
+      return requireOutput(
         name,
-        await runCloneJob({ ...machine, dataDir: data }, `${data}.rollgate-storage-job`, job),
+        await runCloneJob({ ...hostCtx, dataDir: data }, `${data}.rollgate-storage-job`, job),
       );
     },
   };
@@ -84,43 +93,46 @@ export function siteOf(deps: StorageDependencies, cluster: ClusterSpec, node: st
 export const directoryOf = ({ directory }: WantedStorage): string =>
   directory === undefined ? '' : resolve(directory);
 
-/** As the control file has it; empty: as they are. */
+/** Returns the requested checksum version as `pg_controldata` prints it, or an empty string for no change. */
 export const checksumsOf = ({ checksums }: WantedStorage): string =>
   checksums === undefined ? '' : String(Number(checksums));
 
-/** What tells one change from another. */
+/** Returns the stored identifier of a storage change. */
 export const wantedOf = (to: WantedStorage): string =>
   JSON.stringify({ directory: directoryOf(to) || undefined, checksums: to.checksums });
 
-interface Disks {
+interface DiskState {
   readonly view: StorageView;
   readonly isCutOver: boolean;
-  /** Of the change that is under way, as are the next two; empty without one. */
+  /**
+   * The {@link storageChangeId} of the change in progress. Like `run` and `position`, it is empty if there is
+   * none.
+   */
   readonly wanted: string;
   readonly run: string;
-  /** Where the node was read last. */
+  /** The LSN at which the node's table checksums were last recorded. */
   readonly position: string;
 }
 
-export async function readDisks(site: Site, to: WantedStorage): Promise<Disks> {
-  const lines = await site.read('look', [directoryOf(to)]);
-  const [real = '', checksums = '', where, stage, wanted = '', run = '', position = '', made = ''] = lines;
+export async function readDisks(server: Site, to: WantedStorage): Promise<DiskState> {
+  const lines = await server.read('look', [directoryOf(to)]);
+  const [path = '', checksums = '', location, stage, wanted = '', run = '', position = '', made = ''] = lines;
   const isCutOver = stage === 'cut-over';
   if (checksums === '' && !isCutOver) {
     throw new RollgateError(
       'HOST_UNKNOWN',
-      `could not read ${real} with pg_controldata on ${site.node}`,
+      `could not read ${path} with pg_controldata on ${server.node}`,
       'Install pg_controldata in the same directory as the postgres binary, and check the data directory in the cluster file.',
     );
   }
-  const isWanted = where === 'there' && ['', checksums].includes(checksumsOf(to));
+  const isWanted = location === 'there' && ['', checksums].includes(checksumsOf(to));
   const pages = { '': 'not readable', '0': 'without checksums' }[checksums] ?? 'with checksums';
   const serves = isWanted || (isCutOver && wanted === wantedOf(to)) ? 'new' : 'old';
   const hasOther = stage !== 'none';
-  // The first thing that a removal takes is the note that both storages are whole.
+  // drop.sh first removes the state file `made`, which records that both storages are complete.
   const isOldPartial = serves === 'new' && hasOther && made === '';
   return {
-    view: { serves, name: `${real}, ${pages}`, hasOther, ...(isOldPartial && { isOldPartial }) },
+    view: { serves, name: `${path}, ${pages}`, hasOther, ...(isOldPartial && { isOldPartial }) },
     isCutOver,
     wanted,
     run,

@@ -1,13 +1,18 @@
-# Remove the storage that does not serve, which has to be `$2`, old or new. Its checkpoints stay until the slot is gone as well.
+# Usage: drop.sh DATA_DIRECTORY old|new
+#
+# Removes the given storage when a storage change is finalized or rolled back, and fails if that storage is
+# active. The working directory remains until storage.ts has also dropped the replication slot. layout.sh
+# defines the paths.
 . ./shadow.sh
 [ -n "$pivot" ] || exit 0
-is_cut_over && serves=new || serves=old
-place=$(readlink -m "$other")
-[ "$serves" != "$1" ] && [ "$place" != "$real" ] || fail "cannot remove the $1 storage because the node is using it"
-rm -f "$work/made" "$work/copied" "$work/run" && touch "$data/rollgate-$serves" && flush "$work" "$data/" || exit
-stop_server "$other" QUIT
-# Without its control file nobody can start what is left.
-[ ! -d "$place" ] || { rm -f "$place/global/pg_control" && find "$place" -xdev -mindepth 1 -delete; } || exit
-# A directory that was given to us stays, and so does one that is not ours to remove.
-[ ! -d "$place" ] || [ "$place" = "$(readlink -m "$(read_state found)/")" ] || rmdir "$place" || [ -L "$other" ] || exit
-rm -f "$other"
+is_cut_over && active=new || active=old
+storage=$(readlink -m "$inactive")
+[ "$active" != "$1" ] && [ "$storage" != "$real_data" ] || fail "cannot remove the $1 storage because the node is using it"
+rm -f "$work/made" "$work/copied" "$work/run" && touch "$data/rollgate-$active" && flush "$work" "$data/" || exit
+stop_server "$inactive" QUIT
+# Remove the control file first, so that no server can start on partially deleted data.
+[ ! -d "$storage" ] || { rm -f "$storage/global/pg_control" && find "$storage" -xdev -mindepth 1 -delete; } || exit
+# Keep a directory that existed before the change (`found`), and tolerate a link target that cannot be
+# removed.
+[ ! -d "$storage" ] || [ "$storage" = "$(readlink -m "$(read_state found)/")" ] || rmdir "$storage" || [ -L "$inactive" ] || exit
+rm -f "$inactive"

@@ -13,49 +13,62 @@ import { directoryOf, readDisks, type Site, siteOf, type StorageDependencies, wa
 import { groupsOf, withReaders } from './read-node.js';
 import { factsOf, logIn, type ServerFacts } from './shadow.js';
 
+/*
+ * The preflight checks for a storage change, which moves a node to another directory or changes its data
+ * checksums (see storage.ts).
+ */
+
 const notes = [
   slotLimitNote,
   "do not run pg_rewind until the storage change is finalized. It could mix pages with and without checksums, and the node's old storage would diverge from the new one",
   'until the old storage is removed, a temporary standby server with 128 MB of shared buffers runs on each host to keep the old storage up to date',
 ];
 
-/** @param isStrict the manager of the cluster may let any replica confirm commits */
+/**
+ * Returns the blockers of all nodes. `cures` lists the codes of blockers that an interrupted change causes
+ * and this run resolves.
+ * @param isStrict Whether Patroni's strict synchronous mode may let any standby acknowledge commits.
+ */
 export async function inspect(
   deps: StorageDependencies,
   cluster: ClusterSpec,
   { nodes, isStrict }: { readonly nodes: readonly ChangingNode[]; readonly isStrict: boolean },
   ctx: EffectContext,
 ): Promise<StorageProspect> {
-  const at = (node: string): Site => siteOf(deps, cluster, node, ctx);
+  const serverFor = (node: string): Site => siteOf(deps, cluster, node, ctx);
   const cures = new Set<string>();
-  const ofNode = async ({ node, to }: ChangingNode): Promise<Obstacle[]> => {
-    const site = at(node);
-    const placeOf = (n: ChangingNode): string => `${endpointOf(at(n.node).spec).host} ${directoryOf(n.to)}`;
-    const wrong = wrongWish(to, nodes.filter((n) => placeOf(n) === placeOf({ node, to })).length > 1);
-    if (wrong) return [{ code: 'PG_STORAGE_WANTED', ...wrong }];
-    const { view, isCutOver, wanted } = await readDisks(site, to);
+  const checkNode = async ({ node, to }: ChangingNode): Promise<Obstacle[]> => {
+    const server = serverFor(node);
+    const locationKey = (n: ChangingNode): string =>
+      `${endpointOf(serverFor(n.node).spec).host} ${directoryOf(n.to)}`;
+    const invalid = validateRequest(
+      to,
+      nodes.filter((n) => locationKey(n) === locationKey({ node, to })).length > 1,
+    );
+    if (invalid) return [{ code: 'PG_STORAGE_WANTED', ...invalid }];
+    const { view, isCutOver, wanted } = await readDisks(server, to);
     if (view.hasOther && !isCutOver) cures.add('PG_REPLAY_PAUSED').add('PG_BACKUP_IN_PROGRESS');
     if (view.hasOther && wanted !== '' && wanted !== wantedOf(to) && (isCutOver || view.serves === 'new'))
       return [unfinished(node, wanted)];
     if (view.serves === 'new') return [];
-    const facts = await factsOf(site);
+    const facts = await factsOf(server);
     return [
-      ...(await ofDatabases(site)),
-      ...(await ofDisks(site, to, facts)),
-      ...(await ofSettings(site, facts)),
-      ...(await ofLogIn(site, facts, at)),
-      ...(isStrict || acceptsAnyStandby(facts.settings) ? [rests(node)] : []),
+      ...(await checkDatabases(server)),
+      ...(await checkDisks(server, to, facts)),
+      ...(await checkSettings(server, facts)),
+      ...(await checkLogin(server, facts, serverFor)),
+      ...(isStrict || acceptsAnyStandby(facts.settings) ? [wildcardRisk(node)] : []),
     ];
   };
-  const found = nodes.map(async (of) => {
-    const ofThisNode = await ofNode(of).catch((error: unknown) => [asObstacle(error)]);
-    return ofThisNode.map((obstacle) => ({ ...obstacle, node: of.node }));
+  const checks = nodes.map(async (change) => {
+    const blockers = await checkNode(change).catch((error: unknown) => [asObstacle(error)]);
+    return blockers.map((obstacle) => ({ ...obstacle, node: change.node }));
   });
-  const obstacles = (await Promise.all(found)).flat();
+  const obstacles = (await Promise.all(checks)).flat();
   return { obstacles, cures: [...cures], notes, stopsNode: true };
 }
 
-function wrongWish({ engine, directory }: WantedStorage, isShared: boolean) {
+function validateRequest({ engine, directory }: WantedStorage, isShared: boolean) {
   if (engine !== undefined)
     return {
       message: `storage engine ${engine} is not supported for PostgreSQL`,
@@ -81,7 +94,7 @@ const unfinished = (node: string, wanted: string): Obstacle => ({
   remedy: 'Start the unfinished storage change again, then finalize it or roll it back.',
 });
 
-const rests = (node: string): Obstacle => ({
+const wildcardRisk = (node: string): Obstacle => ({
   code: 'PG_STORAGE_ANY_STANDBY',
   message: `with * in synchronous_standby_names, the temporary standby on the old storage of ${node} could count as a synchronous standby. rollgate therefore stops the temporary standby after the cutover, and ${node} retains WAL until the storage change is finalized`,
   remedy:
@@ -89,112 +102,115 @@ const rests = (node: string): Obstacle => ({
   acceptAs: 'old-storage-rests',
 });
 
-/** By the first word of a line of inspect.sh. */
-const findings: Readonly<Record<string, (node: string, seen: string) => Obstacle>> = {
-  program: (node, seen) => ({
+/** Maps each keyword that inspect.sh prints to a blocker. */
+const findings: Readonly<Record<string, (node: string, detail: string) => Obstacle>> = {
+  program: (node, detail) => ({
     code: 'PG_STORAGE_PROGRAMS',
-    message: `${seen} is not installed on the host of ${node}`,
-    remedy: `Install ${seen} on ${node}.`,
+    message: `${detail} is not installed on the host of ${node}`,
+    remedy: `Install ${detail} on ${node}.`,
   }),
   ends: (node) => ({
     code: 'HOST_ENDS_PROCESSES',
     message: `the host of ${node} kills background processes when the worker disconnects (KillUserProcesses)`,
     remedy: 'Set KillUserProcesses=no in logind.conf, then run "systemctl restart systemd-logind".',
   }),
-  apart: (node, seen) => ({
+  apart: (node, detail) => ({
     code: 'PG_STORAGE_LAYOUT',
-    message: `a storage change supports only a single directory, but ${node} also stores data in ${seen}`,
+    message: `a storage change supports only a single directory, but ${node} also stores data in ${detail}`,
     remedy: 'Move the tablespaces and pg_wal into the data directory first.',
   }),
-  mounted: (node, seen) => ({
+  mounted: (node, detail) => ({
     code: 'PG_STORAGE_LAYOUT',
-    message: `the data directory ${seen} on ${node} is a mount point, which cannot be renamed`,
+    message: `the data directory ${detail} on ${node} is a mount point, which cannot be renamed`,
     remedy: 'Move the data into a subdirectory of the mount point first.',
   }),
-  unreadable: (node, seen) => ({
+  unreadable: (node, detail) => ({
     code: 'PG_STORAGE_LAYOUT',
-    message: `a base backup would fail because the server on ${node} cannot read ${seen}`,
-    remedy: `Move ${seen} out of the data directory.`,
+    message: `a base backup would fail because the server on ${node} cannot read ${detail}`,
+    remedy: `Move ${detail} out of the data directory.`,
   }),
-  left: (node, seen) => ({
+  left: (node, detail) => ({
     code: 'PG_STORAGE_LAYOUT',
-    message: `the configuration of ${node} refers directly to the old location ${seen} instead of the symbolic link that points to it`,
+    message: `the configuration of ${node} refers directly to the old location ${detail} instead of the symbolic link that points to it`,
     remedy:
       'Use the data directory path from the cluster file in both the service definition and the PostgreSQL configuration.',
   }),
-  exchange: (node, seen) => ({
+  exchange: (node, detail) => ({
     code: 'PG_STORAGE_LAYOUT',
-    message: `could not atomically swap two directory entries in ${seen} on ${node}`,
+    message: `could not atomically swap two directory entries in ${detail} on ${node}`,
     remedy:
       'Use a file system that supports RENAME_EXCHANGE, such as ext4 or XFS. Also install one of perl, python3, or coreutils 9.5 or later.',
   }),
-  closed: (node, seen) => ({
+  closed: (node, detail) => ({
     code: 'PG_STORAGE_DIRECTORY',
-    message: `the PostgreSQL system user on ${node} cannot create, does not own or cannot write to ${seen}`,
-    remedy: `Run as root on ${node}, replacing postgres if the server runs as a different user: install -d -o postgres ${seen}`,
+    message: `the PostgreSQL system user on ${node} cannot create, does not own or cannot write to ${detail}`,
+    remedy: `Run as root on ${node}, replacing postgres if the server runs as a different user: install -d -o postgres ${detail}`,
   }),
-  inside: (node, seen) => ({
+  inside: (node, detail) => ({
     code: 'PG_STORAGE_DIRECTORY',
-    message: `${seen} is inside the current data directory of ${node}, which will be removed`,
+    message: `${detail} is inside the current data directory of ${node}, which will be removed`,
     remedy: 'Specify a directory outside the current data directory.',
   }),
-  taken: (node, seen) => ({
+  taken: (node, detail) => ({
     code: 'PG_STORAGE_DIRECTORY',
-    message: `${seen} on ${node} contains files that this storage change did not create`,
+    message: `${detail} on ${node} contains files that this storage change did not create`,
     remedy:
       'Specify a directory that is empty or does not exist. On a new disk, use a subdirectory of the mount point.',
   }),
-  room: (node, seen) => ({
+  room: (node, detail) => ({
     code: 'PG_STORAGE_DIRECTORY',
-    message: `not enough disk space for the new storage of ${node}: ${seen}`,
+    message: `not enough disk space for the new storage of ${node}: ${detail}`,
     remedy: 'Free up disk space, or specify a directory on another disk.',
   }),
 };
 
-/** Other runs need one database only, so that the worker is often let into no other. */
-async function ofDatabases(site: Site): Promise<Obstacle[]> {
+/**
+ * Checks that the worker can connect to every database. Other runs need only one, so pg_hba.conf often allows
+ * no others.
+ */
+async function checkDatabases(server: Site): Promise<Obstacle[]> {
   try {
-    for (const group of await site.on((client) => groupsOf(site, client)))
-      await withReaders(site, group, () => Promise.resolve());
+    for (const group of await server.on((client) => groupsOf(server, client)))
+      await withReaders(server, group, () => Promise.resolve());
     return [];
   } catch (error) {
     const rule = "SELECT format('host all %I %s scram-sha-256', current_user, inet_client_addr()::text)";
-    const line = await site.on((client) => scalar<string>(client, rule));
-    const remedy = `The worker must connect to every database to validate the copy. Add this line to pg_hba.conf on ${site.node} and reload: ${line ?? ''}`;
+    const line = await server.on((client) => scalar<string>(client, rule));
+    const remedy = `The worker must connect to every database to validate the copy. Add this line to pg_hba.conf on ${server.node} and reload: ${line ?? ''}`;
     const obstacle = asObstacle(error);
     const isRejected = error instanceof Error && sqlState(error.cause) === invalidAuthorization;
     return [isRejected ? { ...obstacle, remedy } : obstacle];
   }
 }
 
-async function ofDisks(site: Site, to: WantedStorage, { settings }: ServerFacts): Promise<Obstacle[]> {
-  const lines = await site.read('inspect', [directoryOf(to)], { timeoutMs: 600_000 });
+async function checkDisks(server: Site, to: WantedStorage, { settings }: ServerFacts): Promise<Obstacle[]> {
+  const lines = await server.read('inspect', [directoryOf(to)], { timeoutMs: 600_000 });
   return [...new Set(lines)].flatMap((line) => {
-    const [, word = '', seen = ''] = /^(\w+) (.*)$/.exec(line) ?? [];
-    if (word === 'left' && !Object.values(settings).some((v) => `${v}/`.includes(`${seen}/`))) return [];
-    const finding = findings[word];
-    if (!finding) throw new Error(`unexpected output from the storage check on ${site.node}: ${line}`);
-    return [finding(site.node, seen)];
+    const [, keyword = '', detail = ''] = /^(\w+) (.*)$/.exec(line) ?? [];
+    if (keyword === 'left' && !Object.values(settings).some((v) => `${v}/`.includes(`${detail}/`))) return [];
+    const finding = findings[keyword];
+    if (!finding) throw new Error(`unexpected output from the storage check on ${server.node}: ${line}`);
+    return [finding(server.node, detail)];
   });
 }
 
-async function ofSettings({ node, on }: Site, { settings }: ServerFacts): Promise<Obstacle[]> {
-  const used = async (of: string): Promise<number> =>
-    Number(await on((client) => scalar(client, `SELECT count(*) FROM ${of} <> '${shadowName}'`)));
+async function checkSettings({ node, on }: Site, { settings }: ServerFacts): Promise<Obstacle[]> {
+  const countUsed = async (source: string): Promise<number> =>
+    Number(await on((client) => scalar(client, `SELECT count(*) FROM ${source} <> '${shadowName}'`)));
   const needed = {
-    max_replication_slots: 1 + (await used('pg_replication_slots WHERE slot_name')),
-    // One for the files of the base backup, one for its log.
-    max_wal_senders: 2 + (await used('pg_stat_replication WHERE application_name')),
+    max_replication_slots: 1 + (await countUsed('pg_replication_slots WHERE slot_name')),
+    // The base backup uses one WAL sender for the files and one for WAL.
+    max_wal_senders: 2 + (await countUsed('pg_stat_replication WHERE application_name')),
   };
   const obstacles: Obstacle[] = [];
-  const add = (name: string, why: string, remedy: string): void => {
-    const message = `${name} is ${settings[name] ?? ''} on ${node}, but ${why}`;
+  const add = (name: string, reason: string, remedy: string): void => {
+    const message = `${name} is ${settings[name] ?? ''} on ${node}, but ${reason}`;
     obstacles.push({ code: 'PG_STORAGE_SETTINGS', message, remedy });
   };
-  for (const [name, least] of unmetMinimums(settings, needed))
+  for (const [name, minimum] of unmetMinimums(settings, needed))
     add(
       name,
-      `the storage change requires at least ${least}`,
+      `the storage change requires at least ${minimum}`,
       `Raise ${name} and restart each node, starting with the replicas.`,
     );
   if (settings['full_page_writes'] !== 'on')
@@ -212,14 +228,23 @@ async function ofSettings({ node, on }: Site, { settings }: ServerFacts): Promis
   return obstacles;
 }
 
-async function ofLogIn(site: Site, facts: ServerFacts, at: (node: string) => Site): Promise<Obstacle[]> {
-  // A primary that has never followed gets the options of its successor.
+async function checkLogin(
+  server: Site,
+  facts: ServerFacts,
+  serverFor: (node: string) => Site,
+): Promise<Obstacle[]> {
+  // A primary that has never been a replica will inherit another node's connection options.
   let upstream = facts.settings['primary_conninfo'];
-  for (const { id } of site.cluster.nodes) upstream ||= (await factsOf(at(id))).settings['primary_conninfo'];
-  const found = await logIn(site, facts, 'try', upstream);
-  if (typeof found === 'string') return [];
-  // The rules let it in, and Patroni writes the password down when the node follows.
-  if (isManaged(site.cluster) && !facts.isReplica && causeMessageOf(found).includes('no password supplied'))
+  for (const { id } of server.cluster.nodes)
+    upstream ||= (await factsOf(serverFor(id))).settings['primary_conninfo'];
+  const result = await logIn(server, facts, 'try', upstream);
+  if (typeof result === 'string') return [];
+  // pg_hba.conf allows the connection, and Patroni writes the password file when the node becomes a replica.
+  if (
+    isManaged(server.cluster) &&
+    !facts.isReplica &&
+    causeMessageOf(result).includes('no password supplied')
+  )
     return [];
-  return [{ code: 'REPLICATION_LOGIN', message: found.message, remedy: found.remedy }];
+  return [{ code: 'REPLICATION_LOGIN', message: result.message, remedy: result.remedy }];
 }

@@ -1,12 +1,17 @@
-# How the node's user logs in for replication on the node itself. `$2` keep or try, `$3` the system identifier, `$4` the file with the
-# password for its upstream, or nothing, `$5` the host of that, then connections. Prints the number of the first that works.
-. ./places.sh
-keep=$1 identity=$2 file=${3:-$(given PGPASSFILE)} upstream=$4; shift 4
-[ -n "$file" ] || file=$(given HOME | grep . || getent passwd "$(id -u)" | cut -d : -f 6)/.pgpass
+# Usage: log-in.sh DATA_DIRECTORY keep|try SYSTEM_IDENTIFIER PASSFILE UPSTREAM_HOST CONNINFO...
+#
+# Finds a replication connection from a node's host to the node itself, for shadow.ts. Prints the zero-based
+# index of the first CONNINFO that works, or exits with 1. Passwords come from `$PGPASSWORD`, the server's
+# environment, and PASSFILE, which defaults to the server's. With `keep`, they are saved in `$work/password`
+# (see layout.sh).
+. ./layout.sh
+keep=$1 identity=$2 file=${3:-$(server_env PGPASSFILE)} upstream=$4; shift 4
+[ -n "$file" ] || file=$(server_env HOME | grep . || getent passwd "$(id -u)" | cut -d : -f 6)/.pgpass
 cd "$data" && PGPASSFILE=$(mktemp "$data.rollgate-password.XXXXXX") || exit
 trap 'rm -f "$PGPASSFILE"' EXIT; export PGPASSFILE
-# A role has one password on all nodes, and Patroni writes it down for the leader alone.
-password=${PGPASSWORD:-$(given PGPASSWORD)}; unset PGPASSWORD
+# Patroni stores the password only for the leader's host. It is the same on all nodes, so apply that entry to
+# any host.
+password=${PGPASSWORD:-$(server_env PGPASSWORD)}; unset PGPASSWORD
 [ -z "$password" ] || printf '%s\n' "$password" | sed 's/[\\:]/\\&/g; s/^/*:*:*:*:/' >"$PGPASSFILE"
 [ ! -r "$file" ] || { cat "$file"; echo; grep -F -- "$upstream:" "$file" | sed -nE 's/^([^:#\\]|\\.)*:[^:]*:/*:*:/p'; } >>"$PGPASSFILE"
 number=0

@@ -1,8 +1,12 @@
-# What lies on the disks, a line each. `$2` the directory that is wanted, or nothing.
-. ./places.sh
-echo "$real"
-# A storage that is broken says nothing, and can still be left.
-checksums_of "$data" || echo
-is_there "$1" && echo there || echo elsewhere
+# Usage: look.sh DATA_DIRECTORY NEW_DIRECTORY
+#
+# Prints the state of a storage change for `readDisks` in disks.ts, one value per line: the resolved data
+# directory, its checksum version, whether it is at NEW_DIRECTORY (which may be empty), the stage, and four
+# state files that layout.sh describes.
+. ./layout.sh
+echo "$real_data"
+# An unreadable control file must not prevent a rollback from a broken storage.
+checksum_version "$data" || echo
+is_data_at "$1" && echo there || echo elsewhere
 if is_cut_over; then echo cut-over; elif [ -d "$work" ]; then echo begun; else echo none; fi
 printf '%s\n' "$(read_state wanted)" "$(read_state run)" "$(read_state position)" "$(read_state made)"

@@ -8,43 +8,50 @@ import { writeSettings, writtenSetting } from '../server/system-setting.js';
 import type { Site } from './disks.js';
 import { isRead, ofDatabases, readerSettings, sumStatements } from './sums.js';
 
+/*
+ * Computes the table checksums of a live replica at one exact LSN. A storage change validates the node's
+ * inactive storage by replaying it to the same LSN and comparing the checksums (see sums.ts).
+ */
+
 type Reading =
   | { readonly kind: 'read'; readonly position: Position; readonly sums: readonly string[] }
-  | { readonly kind: 'unread'; readonly position: Position; readonly why: string };
+  | { readonly kind: 'unread'; readonly position: Position; readonly reason: string };
 
-/** What keeps one position from being read; another one may do. */
-class Unread extends Error {}
+/** The node could not be read at this LSN, but an attempt at a later LSN may succeed. */
+class SnapshotError extends Error {}
 
-/** Other positions are tried until both are used up. */
-const patience = { tries: 3, ms: 30_000 };
+/** Retries continue until both limits are reached. */
+const retryLimits = { tries: 3, ms: 30_000 };
 
 /**
- * The sums of all that a replica holds, at one position from `least` on. Its replay stands meanwhile, while it goes on receiving and
- * confirming. Where replay cannot stand for long, it does until each database has a snapshot, whose rows the upstream is asked to keep.
+ * Computes the checksums of all relations at one LSN, at or after `minLsn`. Replay is paused in the meantime,
+ * while the replica still receives and acknowledges WAL. If replay cannot stay paused, it resumes as soon as
+ * every database has a snapshot, and `hot_standby_feedback` protects the rows.
  */
-export async function readNode(site: Site, least: Position): Promise<Reading> {
-  const { ctx } = site;
-  // A newer effect ends this session by its name; a cancellation does not, so that it can let go.
-  const control = await site.open({ name: ofEffect(applicationName, ctx), settings: readerSettings });
-  const beat = setInterval(() => ctx.heartbeat({ node: site.node, reading: true }), 500);
+export async function readNode(server: Site, minLsn: Position): Promise<Reading> {
+  const { ctx } = server;
+  // A newer activity terminates this session by its name. Cancellation leaves it open, so that it can restore
+  // the node.
+  const control = await server.open({ name: ofEffect(applicationName, ctx), settings: readerSettings });
+  const heartbeat = setInterval(() => ctx.heartbeat({ node: server.node, reading: true }), 500);
   try {
-    await site.on((client) => letGo(site, client));
+    await server.on((client) => letGo(server, client));
     try {
-      return await readSomewhere(site, control.client, least);
+      return await readWithRetries(server, control.client, minLsn);
     } finally {
-      if (!control.lost()) await letGo(site, control.client);
+      if (!control.lost()) await letGo(server, control.client);
     }
   } finally {
-    clearInterval(beat);
+    clearInterval(heartbeat);
     await control.end();
   }
 }
 
 /**
- * Patroni ends a pause in each of its rounds (handle_parameter_change in patroni/postgresql/__init__.py), and with remote_apply
- * commits wait for replay.
+ * Patroni resumes replay in every cycle (handle_parameter_change in patroni/postgresql/__init__.py), and with
+ * `remote_apply`, a pause would block commits.
  */
-const mayStand = async ({ cluster }: Site, client: ClientBase): Promise<boolean> =>
+const canStayPaused = async ({ cluster }: Site, client: ClientBase): Promise<boolean> =>
   !isManaged(cluster) &&
   !(await finds(
     client,
@@ -52,10 +59,10 @@ const mayStand = async ({ cluster }: Site, client: ClientBase): Promise<boolean>
          OR EXISTS (SELECT FROM pg_db_role_setting WHERE 'synchronous_commit=remote_apply' ILIKE ANY (setconfig))`,
   ));
 
-/** The databases, in groups that have a session at the same time. */
-export async function groupsOf(site: Site, client: ClientBase): Promise<string[][]> {
+/** Returns the databases in batches whose sessions must be open concurrently. */
+export async function groupsOf(server: Site, client: ClientBase): Promise<string[][]> {
   const names = await columnOf<string>(client, `SELECT datname ${ofDatabases}`);
-  return (await mayStand(site, client)) ? names.map((name) => [name]) : [names];
+  return (await canStayPaused(server, client)) ? names.map((name) => [name]) : [names];
 }
 
 export async function withReaders<T>(
@@ -70,39 +77,43 @@ export async function withReaders<T>(
     for (const database of databases) readers.push(await open({ ...options, config: { database } }));
     return await body(readers.map((r) => r.client));
   } catch (error) {
-    // The server may have ended one that waited for its turn.
+    // If the server terminated a waiting session, its error is the actual cause.
     throw readers.map((r) => r.lost()).find((lost) => lost?.code !== undefined) ?? error;
   } finally {
     await Promise.all(readers.map((r) => r.end()));
   }
 }
 
-const replayed = async (client: ClientBase): Promise<Position> =>
+const queryReplayLsn = async (client: ClientBase): Promise<Position> =>
   parseLsn((await scalar<string>(client, 'SELECT pg_last_wal_replay_lsn()::text')) ?? '');
 
-async function readSomewhere(site: Site, control: ClientBase, least: Position): Promise<Reading> {
-  const { ctx } = site;
-  const stands = await mayStand(site, control);
-  if (!stands) await askToKeepRows(site, control);
-  const isThere = async (): Promise<boolean> => (await replayed(control)).offset >= least.offset;
-  if (!(await waitUntil(isThere, { timeoutMs: 600_000, pollMs: 100 }, ctx)))
+async function readWithRetries(server: Site, control: ClientBase, minLsn: Position): Promise<Reading> {
+  const { ctx } = server;
+  const staysPaused = await canStayPaused(server, control);
+  if (!staysPaused) await enableFeedback(server, control);
+  const hasCaughtUp = async (): Promise<boolean> => (await queryReplayLsn(control)).offset >= minLsn.offset;
+  if (!(await waitUntil(hasCaughtUp, { timeoutMs: 600_000, pollMs: 100 }, ctx)))
     return {
       kind: 'unread',
-      position: least,
-      why: `WAL replay did not reach LSN ${least.text} within ten minutes`,
+      position: minLsn,
+      reason: `WAL replay did not reach LSN ${minLsn.text} within ten minutes`,
     };
-  const deadline = performance.now() + patience.ms;
+  const deadline = performance.now() + retryLimits.ms;
   for (let tries = 1; ; tries++) {
-    let position = least;
+    let position = minLsn;
     try {
-      position = await pause(site, control);
-      ctx.heartbeat({ node: site.node, kind: 'read' });
-      return { kind: 'read', position, sums: await sumsAt(site, control, position, stands) };
+      position = await pause(server, control);
+      ctx.heartbeat({ node: server.node, kind: 'read' });
+      return {
+        kind: 'read',
+        position,
+        sums: await checksumDatabases(server, control, position, staysPaused),
+      };
     } catch (error) {
       ctx.signal.throwIfAborted();
-      if (!(error instanceof Unread)) throw error;
-      if (tries >= patience.tries && performance.now() >= deadline)
-        return { kind: 'unread', position, why: error.message };
+      if (!(error instanceof SnapshotError)) throw error;
+      if (tries >= retryLimits.tries && performance.now() >= deadline)
+        return { kind: 'unread', position, reason: error.message };
     }
     await resume(control);
     await sleep(300, ctx.signal);
@@ -110,85 +121,98 @@ async function readSomewhere(site: Site, control: ClientBase, least: Position): 
 }
 
 async function pause({ ctx }: Site, client: ClientBase): Promise<Position> {
-  const tells = (await majorVersion(client)) >= 14;
+  const hasPauseState = (await majorVersion(client)) >= 14;
   const isPaused = async (): Promise<boolean> => {
     await client.query('SELECT pg_wal_replay_pause()');
-    if (tells) return finds(client, "SELECT WHERE pg_get_wal_replay_pause_state() = 'paused'");
-    const before = await replayed(client);
+    if (hasPauseState) return finds(client, "SELECT WHERE pg_get_wal_replay_pause_state() = 'paused'");
+    const before = await queryReplayLsn(client);
     await sleep(200);
-    return (await replayed(client)).text === before.text;
+    return (await queryReplayLsn(client)).text === before.text;
   };
-  if (await waitUntil(isPaused, { timeoutMs: 10_000, pollMs: 5 }, ctx)) return replayed(client);
-  throw new Unread('WAL replay did not pause');
+  if (await waitUntil(isPaused, { timeoutMs: 10_000, pollMs: 5 }, ctx)) return queryReplayLsn(client);
+  throw new SnapshotError('WAL replay did not pause');
 }
 
 const resume = (client: ClientBase): Promise<unknown> =>
   client.query('SELECT pg_wal_replay_resume() WHERE pg_is_in_recovery()');
 
-const locked = `SELECT format('%I.%s', current_database(), c.oid::regclass) FROM pg_locks l JOIN pg_class c ON c.oid = l.relation
+const lockedRelationsSql = `SELECT format('%I.%s', current_database(), c.oid::regclass) FROM pg_locks l JOIN pg_class c ON c.oid = l.relation
   WHERE l.mode = 'AccessExclusiveLock' AND ${isRead} AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())`;
 
-async function sumsAt(site: Site, control: ClientBase, at: Position, stands: boolean): Promise<string[]> {
+async function checksumDatabases(
+  server: Site,
+  control: ClientBase,
+  lsn: Position,
+  staysPaused: boolean,
+): Promise<string[]> {
   const sums: string[][] = [];
-  for (const group of await groupsOf(site, control)) {
-    await withReaders(site, group, async (clients) => {
+  for (const group of await groupsOf(server, control)) {
+    await withReaders(server, group, async (clients) => {
       for (const client of clients) {
         await client.query('BEGIN ISOLATION LEVEL REPEATABLE READ');
-        const name = await scalar<string>(client, locked);
-        if (name !== undefined) throw new Unread(`a transaction on the primary has locked ${name}`);
-        // No snapshot holds a sequence.
-        sums.push(await sumsOf(client, "c.relkind = 'S'"));
+        const name = await scalar<string>(client, lockedRelationsSql);
+        if (name !== undefined) throw new SnapshotError(`a transaction on the primary has locked ${name}`);
+        // Sequences ignore snapshots, so read them while replay is paused.
+        sums.push(await checksumRelations(client, "c.relkind = 'S'"));
       }
-      if ((await replayed(control)).text !== at.text) throw new Unread('another session resumed WAL replay');
-      if (!stands) await resume(control);
-      for (const client of clients) sums.push(await sumsOf(client, "c.relkind <> 'S'"));
+      if ((await queryReplayLsn(control)).text !== lsn.text)
+        throw new SnapshotError('another session resumed WAL replay');
+      if (!staysPaused) await resume(control);
+      for (const client of clients) sums.push(await checksumRelations(client, "c.relkind <> 'S'"));
     }).catch((error: unknown) => {
-      throw unread(error, group.join(', '));
+      throw toSnapshotError(error, group.join(', '));
     });
   }
   return sums.flat();
 }
 
-async function sumsOf(client: ClientBase, which: string): Promise<string[]> {
+async function checksumRelations(client: ClientBase, filter: string): Promise<string[]> {
   const sums: string[] = [];
-  const statements = await columnOf<string>(client, sumStatements(which));
+  const statements = await columnOf<string>(client, sumStatements(filter));
   await client.query('SAVEPOINT unlocked');
   for (const statement of statements) {
     const name = / FROM ONLY (.*) t$/s.exec(statement)?.[1] ?? '';
     const sum = await scalar<string | null>(client, statement).catch((error: unknown) => {
-      throw unread(error, name);
+      throw toSnapshotError(error, name);
     });
-    if (typeof sum !== 'string') throw new Unread(`${name} was truncated or rewritten during validation`);
+    if (typeof sum !== 'string')
+      throw new SnapshotError(`${name} was truncated or rewritten during validation`);
     sums.push(sum);
-    // Its lock would hold up replay, and there may be more tables than locks.
+    // Release the table's lock, which could block replay. There may also be more tables than lock slots.
     await client.query('ROLLBACK TO unlocked');
   }
   return sums;
 }
 
-/** By its code alone: the words of an error may show a value. */
-const unread = (error: unknown, what: string): unknown =>
+/**
+ * Converts a server error to a retryable one. Only the SQLSTATE is kept, because the message may contain row
+ * data.
+ */
+const toSnapshotError = (error: unknown, subject: string): unknown =>
   /^[0-9FHPX][0-9A-Z]{4}$/.test(sqlState(error))
-    ? new Unread(`reading ${what} failed with SQLSTATE ${sqlState(error)}`)
+    ? new SnapshotError(`reading ${subject} failed with SQLSTATE ${sqlState(error)}`)
     : error;
 
 const feedback = 'hot_standby_feedback';
-/** The server takes both for `on`, and no person writes them: they tell whoever comes after a crash what was there. */
-const instead = { ofNothing: 'yES', ofOff: 'tRUE' };
+/**
+ * PostgreSQL reads both values as `on`. Their unusual spelling records the original value for an attempt
+ * after a crash.
+ */
+const markers = { wasUnset: 'yES', wasOff: 'tRUE' };
 
-async function askToKeepRows({ ctx }: Site, client: ClientBase): Promise<void> {
+async function enableFeedback({ ctx }: Site, client: ClientBase): Promise<void> {
   if ((await scalar<string>(client, `SHOW ${feedback}`)) === 'on') return;
-  const value = (await writtenSetting(client, feedback)) === undefined ? instead.ofNothing : instead.ofOff;
+  const value = (await writtenSetting(client, feedback)) === undefined ? markers.wasUnset : markers.wasOff;
   await client.query(`ALTER SYSTEM SET ${feedback} = '${value}'`);
   await client.query('SELECT pg_reload_conf()');
-  // What the upstream has cleaned up before it has heard of that is still on its way.
+  // Allow time for cleanup records that the upstream wrote before it received the feedback.
   await sleep(1000, ctx.signal);
 }
 
-/** Undo what a reading does to the node, also one that was cut off. */
+/** Resumes replay and restores `hot_standby_feedback`, also after an interrupted read. */
 export async function letGo({ node, ctx }: Site, client: ClientBase): Promise<void> {
   await resume(client);
   const value = await writtenSetting(client, feedback);
-  if (value !== instead.ofNothing && value !== instead.ofOff) return;
-  await writeSettings(client, node, { [feedback]: value === instead.ofOff ? 'off' : undefined }, ctx);
+  if (value !== markers.wasUnset && value !== markers.wasOff) return;
+  await writeSettings(client, node, { [feedback]: value === markers.wasOff ? 'off' : undefined }, ctx);
 }

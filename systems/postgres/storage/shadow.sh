@@ -1,19 +1,20 @@
-# The shadow is a private server on the inactive storage. It streams from the node.
-. ./places.sh
+# Included by the scripts of a storage change that control the shadow. The shadow is a private standby on the
+# inactive storage (`$inactive`, see layout.sh), which streams from the node. shadow.ts provides its options.
+. ./layout.sh
 . ../clone/private-server.sh
 
 run_sql() { private_psql "$bin" '' "$@"; }
-shadow_failed() { fail_with_log 1 "the temporary standby on $other $1"; }
+shadow_failed() { fail_with_log 1 "the temporary standby on $inactive $1"; }
 
 # `start_shadow OPTION...` restarts a running shadow only if its options differ. They always differ if release 7f9897c1 started it,
 # which placed the socket in the data directory.
 start_shadow() {
-  [ -n "$(read_state copied)" ] && [ -e "$other/standby.signal" ] || fail "$other is not a complete copy of a replica"
-  if pid=$(server_pid "$other") && [ "$(read_state settings)" = "$*" ]; then return; fi
-  stop_server "$other"; write_state settings "$*"; write_state hba 'local all all trust'; write_state ident ''
+  [ -n "$(read_state copied)" ] && [ -e "$inactive/standby.signal" ] || fail "$inactive is not a complete copy of a replica"
+  if pid=$(server_pid "$inactive") && [ "$(read_state settings)" = "$*" ]; then return; fi
+  stop_server "$inactive"; write_state settings "$*"; write_state hba 'local all all trust'; write_state ident ''
   # Replication slots from the time when this storage was active would retain WAL indefinitely.
-  find "$other/pg_replslot" -mindepth 1 -delete && find "$data/pg_wal/" -name '*.history' -exec cp -p -t "$other/pg_wal" {} + || exit
-  start_server "$bin" "$(readlink -f "$other")" --data_directory="$(readlink -f "$other")" --config_file="$(read_state configuration)" "$@" \
+  find "$inactive/pg_replslot" -mindepth 1 -delete && find "$data/pg_wal/" -name '*.history' -exec cp -p -t "$inactive/pg_wal" {} + || exit
+  start_server "$bin" "$(readlink -f "$inactive")" --data_directory="$(readlink -f "$inactive")" --config_file="$(read_state configuration)" "$@" \
     --hba_file="$work/hba" --ident_file="$work/ident" --external_pid_file="$work/pid"
 }
 
@@ -24,6 +25,6 @@ await_lsn() {
   [ "$outcome" != cannot-stream ] || shadow_failed 'needs WAL that the node has already removed'
   [ "$outcome" != exited ] || shadow_failed 'exited'
   [ "$outcome" = met ] || shadow_failed "made no progress toward LSN $1 for five minutes (currently at $replayed)"
-  [ "$row" = "t|t|$replayed" ] || { stop_server "$other"; shadow_failed 'unexpectedly left recovery'; }
+  [ "$row" = "t|t|$replayed" ] || { stop_server "$inactive"; shadow_failed 'unexpectedly left recovery'; }
 }
-await_exact_lsn() { await_lsn "$1"; [ "$replayed" = "$1" ] || fail "$other is at LSN $replayed, past the expected LSN $1"; }
+await_exact_lsn() { await_lsn "$1"; [ "$replayed" = "$1" ] || fail "$inactive is at LSN $replayed, past the expected LSN $1"; }

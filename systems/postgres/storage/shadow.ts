@@ -5,8 +5,9 @@ import { shadowName } from '../server/objects.js';
 import type { Site } from './disks.js';
 
 /*
- * The shadow is a second server on the storage that does not serve: a replica of the node that nobody else can reach. It reads the
- * configuration of the node, whose libraries it may need for the log. All that differs is on its command line, and in no file.
+ * During a storage change, the shadow keeps a node's inactive storage current. It is a standby of that node
+ * which clients cannot reach. It reads the node's configuration, because WAL replay may need the same
+ * libraries. All overrides are on its command line, so none remains in a file after a cutover.
  */
 
 export interface ServerFacts {
@@ -16,8 +17,8 @@ export interface ServerFacts {
   readonly replayed: string | null;
 }
 
-export const factsOf = (site: Site): Promise<ServerFacts> =>
-  site.on(async (client) => {
+export const factsOf = (server: Site): Promise<ServerFacts> =>
+  server.on(async (client) => {
     const { rows } = await client.query<ServerFacts>(
       `SELECT (SELECT json_object_agg(name, setting) FROM pg_settings) AS settings, system_identifier::text AS identity,
               pg_is_in_recovery() AS "isReplica", pg_last_wal_replay_lsn()::text AS replayed
@@ -28,43 +29,49 @@ export const factsOf = (site: Site): Promise<ServerFacts> =>
   });
 
 /**
- * A connection for replication from the node's machine to the node, without a password in it: as the node logs in on its upstream,
- * or as its user by the socket. `keep` leaves the password with the checkpoints.
- * @returns the error where none works
+ * Finds a replication connection from the node's host to the node itself. It tries the credentials of
+ * `primary_conninfo`, and the system user on the Unix socket. With `keep`, the password is saved in the
+ * working directory.
+ * @returns A connection string without a password, or an error if no connection works.
  */
 export async function logIn(
-  site: Site,
+  server: Site,
   { settings, identity }: ServerFacts,
-  how: 'keep' | 'try',
+  mode: 'keep' | 'try',
   upstream = settings['primary_conninfo'] ?? '',
 ): Promise<string | RollgateError> {
-  const known = parseConninfo(upstream);
-  const options = [...known].filter(([key]) => /^(user$|ssl(?!password)|gss|krb|channel_binding$)/.test(key));
+  const conninfo = parseConninfo(upstream);
+  const options = [...conninfo].filter(([key]) =>
+    /^(user$|ssl(?!password)|gss|krb|channel_binding$)/.test(key),
+  );
   const socket = (settings['unix_socket_directories'] ?? '').split(',')[0]?.trim() ?? '';
-  const own = { port: settings['port'] ?? '', application_name: shadowName, connect_timeout: '5' };
-  const to = (host: string, more: typeof options): string =>
-    formatConninfo(new Map([...more, ...Object.entries({ host, ...own })]));
+  const common = { port: settings['port'] ?? '', application_name: shadowName, connect_timeout: '5' };
+  const connectTo = (host: string, credentials: typeof options): string =>
+    formatConninfo(new Map([...credentials, ...Object.entries({ host, ...common })]));
   const connections = [
-    ...(socket === '' ? [] : [to(socket, options), to(socket, [])]),
-    ...[...new Set([endpointOf(site.spec).host, '127.0.0.1'])].map((host) => to(host, options)),
+    ...(socket === '' ? [] : [connectTo(socket, options), connectTo(socket, [])]),
+    ...[...new Set([endpointOf(server.spec).host, '127.0.0.1'])].map((host) => connectTo(host, options)),
   ];
-  const { code, stdout, stderr } = await site.attempt(
+  const { code, stdout, stderr } = await server.attempt(
     'log-in',
-    [how, identity, known.get('passfile') ?? '', targetsOf(known)[0]?.host ?? '', ...connections],
-    { env: { PGPASSWORD: known.get('password') ?? '' } },
+    [mode, identity, conninfo.get('passfile') ?? '', targetsOf(conninfo)[0]?.host ?? '', ...connections],
+    { env: { PGPASSWORD: conninfo.get('password') ?? '' } },
   );
   return (
     (code === 0 ? connections[Number(stdout)] : undefined) ??
     new RollgateError(
       'SYSTEM_REFUSED',
-      `could not open a local replication connection on ${site.node}: ${stderr.trim().replaceAll(/\s*\n\s*/g, '; ') || 'the connection reached a different server'}`,
-      `Add this line to pg_hba.conf on ${site.node} and reload: host replication ${known.get('user') ?? 'all'} 127.0.0.1/32 scram-sha-256`,
+      `could not open a local replication connection on ${server.node}: ${stderr.trim().replaceAll(/\s*\n\s*/g, '; ') || 'the connection reached a different server'}`,
+      `Add this line to pg_hba.conf on ${server.node} and reload: host replication ${conninfo.get('user') ?? 'all'} 127.0.0.1/32 scram-sha-256`,
       { cause: new Error(stderr) },
     )
   );
 }
 
-/** The server refuses a second target, even an empty one, that comes after the first. */
+/**
+ * These must precede `recovery_target_lsn`, because the server rejects any recovery target after it, even an
+ * empty one.
+ */
 const emptied = [
   'recovery_target',
   'recovery_target_name',
@@ -89,16 +96,19 @@ const turnedOff = [
   'zero_damaged_pages',
 ];
 
-interface Course {
+interface RecoveryOptions {
   readonly connection: string;
   readonly timeline: string;
-  /** Absent: it follows on. */
+  /** The LSN at which replay pauses, or `undefined` to stream indefinitely. */
   readonly until: Position | undefined;
 }
 
-/** The command line of the shadow, without settings that this version does not have. */
-export function shadowSettings({ settings }: ServerFacts, { connection, timeline, until }: Course): string[] {
-  const all = {
+/** Returns the shadow's command-line options, without the settings that this version lacks. */
+export function shadowSettings(
+  { settings }: ServerFacts,
+  { connection, timeline, until }: RecoveryOptions,
+): string[] {
+  const overrides = {
     ...Object.fromEntries(emptied.map((name) => [name, ''])),
     ...Object.fromEntries(turnedOff.map((name) => [name, 'off'])),
     // The node may have these on its command line instead of in the configuration file.
@@ -114,11 +124,13 @@ export function shadowSettings({ settings }: ServerFacts, { connection, timeline
     primary_conninfo: connection,
     primary_slot_name: shadowName,
     wal_retrieve_retry_interval: '1s',
-    // A position is the end of a record: replay stops before the first one that begins there or later.
+    // A replay LSN is the end of a record, so stop before the first record that starts at or after it.
     recovery_target_lsn: until?.text ?? '',
     recovery_target_inclusive: 'off',
     recovery_target_action: 'pause',
     recovery_target_timeline: timeline,
   };
-  return Object.entries(all).flatMap(([name, value]) => (name in settings ? [`--${name}=${value}`] : []));
+  return Object.entries(overrides).flatMap(([name, value]) =>
+    name in settings ? [`--${name}=${value}`] : [],
+  );
 }

@@ -26,74 +26,87 @@ import { compareSums, keepSums } from './sums.js';
 import { wire } from './wire.js';
 
 /**
- * Another directory, checksums or both, by a base backup of the node itself that a second server keeps current.
- * @param isStrict whether the manager of a cluster may let any replica confirm commits, whatever the settings say now
+ * Moves a replica to another directory, changes its data checksums, or both.
+ *
+ * 1. `export` takes a base backup of the node itself, and records its table checksums at one LSN.
+ * 2. `make` replays the backup to that LSN and runs `pg_checksums`.
+ * 3. `compare` validates the inactive storage against the node's table checksums.
+ * 4. `feed` keeps the inactive storage current with the shadow, a private standby of the node.
+ * 5. `cutOver` swaps the storages of the stopped node. The old one stays available for a rollback.
+ * 6. `drop` removes the inactive storage.
+ *
+ * @param isStrict Whether Patroni may let any standby acknowledge commits, regardless of the current
+ * settings.
  */
 export function createStorage(
   deps: StorageDependencies,
   isStrict: (cluster: ClusterSpec) => Promise<boolean>,
 ): StorageFacet {
-  const wouldCount = async ({ cluster }: Site, facts: ServerFacts): Promise<boolean> =>
+  const mayBeSynchronous = async ({ cluster }: Site, facts: ServerFacts): Promise<boolean> =>
     acceptsAnyStandby(facts.settings) || isStrict(cluster);
-  const shadowOf = async (site: Site, until?: Position): Promise<string[]> => {
-    const facts = await replicaFacts(site);
-    // A promotion begins a new timeline, so a shadow that stays on this one never confirms a commit of its node.
-    const timeline = (await wouldCount(site, facts)) ? await timelineOf(site) : 'latest';
-    return shadowSettings(facts, { connection: await connectionOf(site, facts), timeline, until });
+  const shadowOptions = async (server: Site, until?: Position): Promise<string[]> => {
+    const facts = await requireReplica(server);
+    // A promotion starts a new timeline, so a shadow that is pinned to this one can never acknowledge the
+    // node's commits.
+    const timeline = (await mayBeSynchronous(server, facts)) ? await receivedTimeline(server) : 'latest';
+    return shadowSettings(facts, { connection: await requireConnection(server, facts), timeline, until });
   };
-  const feed = async (site: Site): Promise<void> => {
-    const shadow = await shadowOf(site);
-    await retainWal(deps, site);
-    await site.job('feed', [(await factsOf(site)).replayed ?? '', ...shadow]);
-    if (await waitUntil(() => site.on((client) => finds(client, activeSlot)), soon, site.ctx)) return;
+  const feed = async (server: Site): Promise<void> => {
+    const shadow = await shadowOptions(server);
+    await retainWal(deps, server);
+    await server.job('feed', [(await factsOf(server)).replayed ?? '', ...shadow]);
+    if (await waitUntil(() => server.on((client) => finds(client, activeSlot)), pollOptions, server.ctx))
+      return;
     throw new RollgateError(
       'SYSTEM_REFUSED',
-      `the temporary standby on the inactive storage of ${site.node} is not streaming`,
-      `Check ${site.data}.rollgate-storage/log on ${site.node}, then retry.`,
+      `the temporary standby on the inactive storage of ${server.node} is not streaming`,
+      `Check ${server.data}.rollgate-storage/log on ${server.node}, then retry.`,
     );
   };
   return {
     inspect: async (cluster, nodes, ctx) =>
       inspect(deps, cluster, { nodes, isStrict: await isStrict(cluster) }, ctx),
     look: async (cluster, { node, to }, ctx) => (await readDisks(siteOf(deps, cluster, node, ctx), to)).view,
-    wire: async (cluster, node, ctx) => wire(await answering(siteOf(deps, cluster, node, ctx))),
+    wire: async (cluster, node, ctx) => wire(await whenReady(siteOf(deps, cluster, node, ctx))),
     export: (cluster, { node, to }, ctx) => exportNode(deps, siteOf(deps, cluster, node, ctx), to),
-    async make(cluster, { node, to }, at, ctx) {
-      const site = siteOf(deps, cluster, node, ctx);
-      await site.job('make', [at.text, checksumsOf(to), ...(await shadowOf(site, at))]);
+    async make(cluster, { node, to }, lsn, ctx) {
+      const server = siteOf(deps, cluster, node, ctx);
+      await server.job('make', [lsn.text, checksumsOf(to), ...(await shadowOptions(server, lsn))]);
     },
-    async compare(cluster, { node }, at, ctx) {
-      const site = siteOf(deps, cluster, node, ctx);
-      if (at) return compareSums(site, at, await shadowOf(site, at));
-      await replicaFacts(site);
-      const { position, why } = await takeSums(site);
-      const found =
-        why === undefined
-          ? await compareSums(site, position, await shadowOf(site, position))
-          : ({ verdict: 'unknown', position, observed: why } as const);
-      await feed(site);
-      return found;
+    async compare(cluster, { node }, lsn, ctx) {
+      const server = siteOf(deps, cluster, node, ctx);
+      if (lsn) return compareSums(server, lsn, await shadowOptions(server, lsn));
+      await requireReplica(server);
+      const { position, reason } = await recordChecksums(server);
+      const comparison =
+        reason === undefined
+          ? await compareSums(server, position, await shadowOptions(server, position))
+          : ({ verdict: 'unknown', position, observed: reason } as const);
+      await feed(server);
+      return comparison;
     },
     async feed(cluster, { node, to }, ctx) {
-      const site = siteOf(deps, cluster, node, ctx);
-      // A run that takes over may find a node leading that was cut over. Its slot keeps the log, and a way back moves the primary first.
-      const { isCutOver } = await readDisks(site, to);
-      if (isCutOver && !(await factsOf(await answering(site))).isReplica) {
-        if (await retainsWal(site, shadowName)) return;
+      const server = siteOf(deps, cluster, node, ctx);
+      // A later run may find that a node has become the primary since its cutover. The slot retains the WAL,
+      // and a rollback switches over first.
+      const { isCutOver } = await readDisks(server, to);
+      if (isCutOver && !(await factsOf(await whenReady(server))).isReplica) {
+        if (await retainsWal(server, shadowName)) return;
         throw new RollgateError(
           'SYSTEM_REFUSED',
           `${node} no longer retains the WAL needed to bring its old storage up to date, because replication slot ${shadowName} was dropped or invalidated`,
           'Switch over to another node, then retry.',
         );
       }
-      await feed(site);
-      // Switchovers follow, and at the end of its timeline it would connect again and again. The slot keeps the log for it.
-      if ((await wouldCount(site, await factsOf(site))) && isCutOver) await site.job('rest', []);
+      await feed(server);
+      // After the coming switchovers, a pinned shadow would reconnect endlessly at the end of its timeline.
+      // Stop it, and let the slot retain its WAL.
+      if ((await mayBeSynchronous(server, await factsOf(server))) && isCutOver) await server.job('rest', []);
     },
     async cutOver(cluster, { node, to }, use, ctx) {
-      const site = siteOf(deps, cluster, node, ctx);
-      if ((await readDisks(site, to)).view.hasOther) await site.job('cut-over', [use]);
-      const { serves, name } = (await readDisks(site, to)).view;
+      const server = siteOf(deps, cluster, node, ctx);
+      if ((await readDisks(server, to)).view.hasOther) await server.job('cut-over', [use]);
+      const { serves, name } = (await readDisks(server, to)).view;
       if (serves === use) return;
       throw new RollgateError(
         'SYSTEM_REFUSED',
@@ -102,97 +115,111 @@ export function createStorage(
       );
     },
     async drop(cluster, { node, to }, which, ctx) {
-      const site = siteOf(deps, cluster, node, ctx);
-      const { serves, hasOther } = (await readDisks(site, to)).view;
-      if (serves === which) throw inUse(node, which);
-      if (hasOther) await drop(site, which);
+      const server = siteOf(deps, cluster, node, ctx);
+      const { serves, hasOther } = (await readDisks(server, to)).view;
+      if (serves === which) throw inUseError(node, which);
+      if (hasOther) await drop(server, which);
     },
   };
 }
 
 const activeSlot = `SELECT FROM pg_replication_slots WHERE slot_name = '${shadowName}' AND active`;
-const soon = { timeoutMs: 60_000, pollMs: 100 };
+const pollOptions = { timeoutMs: 60_000, pollMs: 100 };
 
-const inUse = (node: string, which: WhichStorage): RollgateError =>
+const inUseError = (node: string, which: WhichStorage): RollgateError =>
   new RollgateError(
     'SYSTEM_REFUSED',
     `${node} is currently running on its ${which} storage`,
     'Nothing was changed. Run the plan again.',
   );
 
-/** A node that has just been started lets nobody in before it has replayed its log. Whoever asks next says why it does not. */
-async function answering(site: Site): Promise<Site> {
-  await waitUntil(() => acceptsConnections(site), soon, site.ctx);
-  return site;
+/**
+ * Waits while a freshly started node replays WAL. After a timeout, the caller's next query reports the error.
+ */
+async function whenReady(server: Site): Promise<Site> {
+  await waitUntil(() => acceptsConnections(server), pollOptions, server.ctx);
+  return server;
 }
 
-async function replicaFacts(site: Site): Promise<ServerFacts> {
-  const facts = await factsOf(await answering(site));
+async function requireReplica(server: Site): Promise<ServerFacts> {
+  const facts = await factsOf(await whenReady(server));
   if (facts.isReplica) return facts;
   throw new RollgateError(
     'PRIMARY_MOVED',
-    `cannot change the storage of ${site.node} while it is the primary`,
+    `cannot change the storage of ${server.node} while it is the primary`,
     'Retry. rollgate will switch over to another node first.',
   );
 }
 
-async function timelineOf(site: Site): Promise<string> {
+async function receivedTimeline(server: Site): Promise<string> {
   const statement = "SELECT received_tli::text FROM pg_stat_wal_receiver WHERE status = 'streaming'";
-  const received = () => site.on((client) => scalar<string>(client, statement));
-  return (await poll(received, (timeline) => timeline !== undefined, soon, site.ctx)) ?? 'current';
+  const received = () => server.on((client) => scalar<string>(client, statement));
+  return (await poll(received, (timeline) => timeline !== undefined, pollOptions, server.ctx)) ?? 'current';
 }
 
-async function connectionOf(site: Site, facts: ServerFacts): Promise<string> {
-  const connection = await logIn(site, facts, 'keep');
+async function requireConnection(server: Site, facts: ServerFacts): Promise<string> {
+  const connection = await logIn(server, facts, 'keep');
   if (typeof connection === 'string') return connection;
   throw connection;
 }
 
 /** Unlike `reserveSlot`, this keeps an invalidated slot, which shows that the inactive storage cannot catch up. */
-async function retainWal({ host }: StorageDependencies, site: Site): Promise<void> {
-  await site.on((client) => ensureSlot(client, shadowName));
-  await limitSlots(host, site, site.ctx);
+async function retainWal({ host }: StorageDependencies, server: Site): Promise<void> {
+  await server.on((client) => ensureSlot(client, shadowName));
+  await limitSlots(host, server, server.ctx);
 }
 
-/** The export is the base backup, the log from there on, which the slot keeps, and the sums at its position. */
-async function exportNode(deps: StorageDependencies, site: Site, to: WantedStorage): Promise<Position> {
-  const { view, run, wanted, position } = await readDisks(site, to);
-  if (view.serves === 'new') throw inUse(site.node, 'new');
-  const isBegun = run === site.ctx.runId && wanted === wantedOf(to);
-  if (isBegun && position !== '') return parseLsn(position);
-  const facts = await replicaFacts(site);
-  if (!isBegun) {
-    if (view.hasOther) await drop(site, 'new');
-    await site.change('begin', [
+/**
+ * Takes the base backup, retains the subsequent WAL in a slot, and records the table checksums. Returns their
+ * LSN.
+ */
+async function exportNode(deps: StorageDependencies, server: Site, to: WantedStorage): Promise<Position> {
+  const { view, run, wanted, position } = await readDisks(server, to);
+  if (view.serves === 'new') throw inUseError(server.node, 'new');
+  const isResumed = run === server.ctx.runId && wanted === wantedOf(to);
+  if (isResumed && position !== '') return parseLsn(position);
+  const facts = await requireReplica(server);
+  if (!isResumed) {
+    if (view.hasOther) await drop(server, 'new');
+    await server.change('begin', [
       directoryOf(to),
       wantedOf(to),
-      site.ctx.runId,
+      server.ctx.runId,
       facts.settings['config_file'] ?? '',
     ]);
   }
-  await retainWal(deps, site);
-  await site.job('copy', [await connectionOf(site, facts), shadowName]);
-  const taken = await takeSums(site);
-  if (taken.why === undefined) return taken.position;
-  throw new RollgateError('SYSTEM_REFUSED', taken.why, 'Retry after the conflicting activity has finished.');
+  await retainWal(deps, server);
+  await server.job('copy', [await requireConnection(server, facts), shadowName]);
+  const recorded = await recordChecksums(server);
+  if (recorded.reason === undefined) return recorded.position;
+  throw new RollgateError(
+    'SYSTEM_REFUSED',
+    recorded.reason,
+    'Retry after the conflicting activity has finished.',
+  );
 }
 
-/** The shadow rests first: it cannot go back to a position that it has passed. */
-async function takeSums(site: Site): Promise<{ readonly position: Position; readonly why?: string }> {
-  const [least = ''] = await site.job('rest', []);
-  const reading = await readNode(site, parseLsn(least));
+/**
+ * Records the node's table checksums, or returns the `reason` for a failure. The shadow is stopped first, so
+ * that it cannot replay past their LSN.
+ */
+async function recordChecksums(
+  server: Site,
+): Promise<{ readonly position: Position; readonly reason?: string }> {
+  const [minLsn = ''] = await server.job('rest', []);
+  const reading = await readNode(server, parseLsn(minLsn));
   const { position } = reading;
   if (reading.kind === 'unread')
-    return { position, why: `could not read a consistent snapshot of ${site.node}: ${reading.why}` };
-  await keepSums(site, position, reading.sums);
+    return { position, reason: `could not read a consistent snapshot of ${server.node}: ${reading.reason}` };
+  await keepSums(server, position, reading.sums);
   return { position };
 }
 
-async function drop(site: Site, which: WhichStorage): Promise<void> {
-  await site.job('drop', [which]);
-  await answering(site);
-  if (which === 'new') await site.on((client) => letGo(site, client));
-  await dropSlot(site, shadowName, shadowName, site.ctx);
-  await site.on(removeSlotLimit);
-  await site.change('forget', []);
+async function drop(server: Site, which: WhichStorage): Promise<void> {
+  await server.job('drop', [which]);
+  await whenReady(server);
+  if (which === 'new') await server.on((client) => letGo(server, client));
+  await dropSlot(server, shadowName, shadowName, server.ctx);
+  await server.on(removeSlotLimit);
+  await server.change('forget', []);
 }

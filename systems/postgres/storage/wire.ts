@@ -2,7 +2,7 @@ import { parseConninfo } from '../server/conninfo.js';
 import type { Site } from './disks.js';
 import { factsOf } from './shadow.js';
 
-const told = [
+const peerVisibleSettings = [
   'server_version_num',
   'block_size',
   'segment_size',
@@ -15,16 +15,19 @@ const told = [
   'ssl',
 ];
 
-/** What peers know a node by, and the format of the log that it takes and gives. Checksums of pages are no part of that. */
-export async function wire(site: Site): Promise<string> {
-  const { identity, settings, isReplica } = await factsOf(site);
-  // A primary is given its id as its name when it follows.
+/**
+ * Describes how a node appears to its peers: its identity, address and WAL format. A storage change must
+ * leave this fingerprint unchanged. Data checksums do not affect replication, and are not included.
+ */
+export async function wire(server: Site): Promise<string> {
+  const { identity, settings, isReplica } = await factsOf(server);
+  // A primary gets its node ID as `application_name` when it becomes a replica.
   const name = isReplica
     ? (parseConninfo(settings['primary_conninfo'] ?? '').get('application_name') ?? settings['cluster_name'])
-    : site.node;
+    : server.node;
   return [
     `system_identifier=${identity}`,
     `name=${name?.toLowerCase() ?? ''}`,
-    ...told.map((setting) => `${setting}=${settings[setting] ?? ''}`),
+    ...peerVisibleSettings.map((setting) => `${setting}=${settings[setting] ?? ''}`),
   ].join(' ');
 }
