@@ -1,5 +1,7 @@
-# What people put into a data directory, below the present one; then what `find` is to do with it.
-configuration() {
+# Included by scripts that preserve configuration across a base backup. `find_config_files EXPRESSION...`
+# applies a `find` expression to the configuration files, certificates and credentials in the current
+# directory, which must be a data directory.
+find_config_files() {
   find . -maxdepth 3 \( -path ./base -o -path ./global -o -path './pg_*' -type d \) -prune -o ! -type d \
     \( -name '*.conf' -o -name '*.crt' -o -name '*.key' -o -name '*.pem' -o -name '*.crl' -o -name '*.keytab' -o -name '*pgpass*' \) "$@"
 }

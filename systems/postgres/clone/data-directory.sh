@@ -1,3 +1,5 @@
+# Included by the clone scripts to inspect a data directory without connecting to its server.
+#
 # `control_value BINDIR DIRECTORY FIELD` prints a field of the control file, and fails if it is unreadable.
 control_value() { LC_ALL=C "$1/pg_controldata" "$2" | sed -n "s/^$3: *//p" | grep .; }
 

@@ -8,17 +8,25 @@ import { failing, type Machine, runOn, wordsOf } from './machine.js';
 import type { Member } from './members.js';
 import { backupName } from './slot.js';
 
-/** How programs on the machine of a node that joins log in for replication. */
+/* Builds and tests the replication connection with which a host clones an upstream server. */
+
+/**
+ * The binary directory and credentials with which client tools on the new node's host connect for
+ * replication.
+ */
 export interface Login {
   readonly bin: string;
   readonly conninfo: Conninfo;
-  /** What its service gives the server. */
+  /** The environment that the node's service passes to the server. */
   readonly env: Readonly<Record<string, string>>;
 }
 
-/** For psql and pg_basebackup. Every user of a machine can read arguments, so no password is among them. */
-export function connectionFor({ conninfo, env }: Login, to: Member) {
-  const { host, port } = endpointOf(to.spec);
+/**
+ * Returns the connection options and environment for `psql` and `pg_basebackup`. The password goes into the
+ * environment, because every user of the host can read arguments.
+ */
+export function connectionFor({ conninfo, env }: Login, upstream: Member) {
+  const { host, port } = endpointOf(upstream.spec);
   const options = new Map([
     ...[...withTargets(conninfo, [{ host, hostaddr: '', port: String(port) }])].filter(
       ([key]) => !key.includes('password'),
@@ -26,44 +34,51 @@ export function connectionFor({ conninfo, env }: Login, to: Member) {
     ...Object.entries({ application_name: backupName, target_session_attrs: 'any', connect_timeout: '10' }),
   ]);
   const password = conninfo.get('password');
-  const given = Object.entries(env).filter(([name]) =>
+  const libpqEnv = Object.entries(env).filter(([name]) =>
     /^(HOME|PG[A-Z]*|KRB5\w*|SSL_CERT_\w*|OPENSSL_CONF|LD_LIBRARY_PATH)$/.test(name),
   );
-  // Without HOME libpq asks the system: after a change of user, ours is that of the former one.
+  // The inherited HOME may belong to the SSH user. With an empty HOME, libpq looks up the current user's
+  // directory.
   return {
     options,
-    env: { HOME: '', ...Object.fromEntries(given), ...(password !== undefined && { PGPASSWORD: password }) },
+    env: {
+      HOME: '',
+      ...Object.fromEntries(libpqEnv),
+      ...(password !== undefined && { PGPASSWORD: password }),
+    },
   };
 }
 
-/** Log in from the machine of a node that joins, on each member that it may have to follow. */
+/**
+ * Tests a replication connection from the new node's host to each member from which it may have to stream.
+ */
 export async function loginObstacles(
   sessions: Sessions,
-  machine: Machine,
+  hostCtx: Machine,
   login: Login,
   members: readonly Member[],
 ): Promise<Obstacle[]> {
-  const { id } = machine;
-  const found: Obstacle[] = [];
+  const { id } = hostCtx;
+  const obstacles: Obstacle[] = [];
   for (const member of members) {
     const { options, env } = connectionFor(login, member);
     const conninfo = `${formatConninfo(options)} dbname=replication replication=true`;
     const args = [`${login.bin}/psql`, '-XwAt', '-c', 'IDENTIFY_SYSTEM', '-d', conninfo];
-    const { code, stdout, stderr } = await runOn(machine, { script: '"$@"', args, env });
+    const { code, stdout, stderr } = await runOn(hostCtx, { script: '"$@"', args, env });
     if (code === 0 && stdout.startsWith(`${member.identity}|`)) continue;
     const failure =
       code === 0
         ? { words: 'the address belongs to a server of a different cluster', elsewhere: true as const }
         : { words: wordsOf(stderr) };
-    const heir = { id: member.node, hbaFile: member.settings['hba_file'] ?? '' };
-    const tried = { follower: { id }, heir, connection: { conninfo: options } };
-    found.push({
+    const candidate = { id: member.node, hbaFile: member.settings['hba_file'] ?? '' };
+    const attempt = { follower: { id }, heir: candidate, connection: { conninfo: options } };
+    obstacles.push({
       code: 'REPLICATION_LOGIN',
       message: `${id} could not open a replication connection to ${member.node}: ${failure.words}`,
-      ...(await remedyOf(sessions, member.cluster, tried, { kind: 'failed', ...failure })),
+      ...(await remedyOf(sessions, member.cluster, attempt, { kind: 'failed', ...failure })),
     });
   }
-  return found;
+  return obstacles;
 }
 
 /** The trust stores of Debian, Red Hat and SUSE. libpq supports `sslrootcert=system` only from version 16. */
@@ -78,7 +93,7 @@ const trustStores = [
  * certificate identifies `settings.user`, and is not passed on.
  */
 async function tlsOptionsFor(
-  machine: Machine,
+  hostCtx: Machine,
   { tls, replication }: Pick<PostgresSettings, 'tls' | 'replication'>,
 ): Promise<Readonly<Record<string, string>>> {
   const verifyWith = (sslrootcert: string) => ({ sslmode: 'verify-full', sslrootcert });
@@ -86,17 +101,17 @@ async function tlsOptionsFor(
   if (!tls) return {};
   if (!tls.rejectUnauthorized) return { sslmode: 'require' };
   if (tls.ca !== undefined) return verifyWith(resolve(tls.ca));
-  const missing = await failing(machine, '[ -r "$each" ]', trustStores);
+  const missing = await failing(hostCtx, '[ -r "$item" ]', trustStores);
   return verifyWith(trustStores.find((path) => !missing.includes(path)) ?? 'system');
 }
 
 /** Builds the replication login from the cluster file: `settings.replication`, or else rollgate's own role. */
 export async function configuredLogin(
   secrets: SecretResolver,
-  machine: Machine,
+  hostCtx: Machine,
   settings: PostgresSettings,
 ): Promise<Conninfo> {
   const { user, password } = settings.replication ?? settings;
   const secret = password === undefined ? {} : { password: await secrets.resolve(password) };
-  return new Map(Object.entries({ user, ...secret, ...(await tlsOptionsFor(machine, settings)) }));
+  return new Map(Object.entries({ user, ...secret, ...(await tlsOptionsFor(hostCtx, settings)) }));
 }

@@ -8,7 +8,12 @@ import {
 import { DataDirectory } from '../../data-directory.js';
 import { type Job, runJob, runScript, type ShortScript } from '../server/job.js';
 
-/** The machine of one node, for the time of one effect. */
+/*
+ * Helpers that run shell scripts on a node's host while the node is cloned. A `purpose` parameter completes
+ * the error message "could not …".
+ */
+
+/** A node's host and data directory, together with the context of the current activity. */
 export interface Machine {
   readonly id: string;
   readonly spec: NodeSpec;
@@ -25,24 +30,29 @@ export const machineOf = (host: NodeHost, ctx: EffectContext): Machine => ({
   dataDir: (DataDirectory.parse(host.node.host) ?? '').replace(/\/+$/, ''),
 });
 
-/** The last words of a program, in one line. */
+/** Returns the last 1,000 characters of the error output as one line. */
 export const wordsOf = (stderr: string): string =>
   stderr
     .trim()
     .replaceAll(/\s*\n\s*/g, '; ')
     .slice(-1000);
 
-/** The output of a script that has to end well. @param what it is for, after "could not". @throws SYSTEM_REFUSED */
-export async function outputOf(machine: Machine, what: string, script: ShortScript): Promise<string> {
-  const result = await runOn(machine, script);
+/**
+ * Runs a script and returns its standard output.
+ * @throws SYSTEM_REFUSED if the exit code is not zero.
+ */
+export async function outputOf(hostCtx: Machine, purpose: string, script: ShortScript): Promise<string> {
+  const result = await runOn(hostCtx, script);
   if (result.code === 0) return result.stdout;
-  throw failedOn(machine.id, what, result);
+  throw failedOn(hostCtx.id, purpose, result);
 }
 
-/** Like {@link outputOf}, but first checks the fencing token, so that a superseded attempt changes nothing. */
-export async function changeHost(machine: Machine, what: string, script: ShortScript): Promise<string> {
-  await machine.host.lock.claim(machine.ctx);
-  return outputOf(machine, what, script);
+/**
+ * Like {@link runChecked}, but first checks the fencing token, so that a superseded attempt changes nothing.
+ */
+export async function changeHost(hostCtx: Machine, purpose: string, script: ShortScript): Promise<string> {
+  await hostCtx.host.lock.claim(hostCtx.ctx);
+  return outputOf(hostCtx, purpose, script);
 }
 
 /** Runs a script whose exit code the caller interprets. */
@@ -58,33 +68,33 @@ export const runCloneJob = (
   job: CloneJob,
 ): Promise<ToolResult> => runJob(host, { ...job, directory, args: [dataDir, ...job.args] }, ctx);
 
-export const failedOn = (id: string, what: string, { code, stderr }: ToolResult): RollgateError =>
+export const failedOn = (id: string, purpose: string, { code, stderr }: ToolResult): RollgateError =>
   new RollgateError(
     'SYSTEM_REFUSED',
-    `could not ${what} on ${id}: ${wordsOf(stderr) || `exit code ${code}`}`,
+    `could not ${purpose} on ${id}: ${wordsOf(stderr) || `exit code ${code}`}`,
     `Fix the error on the host of ${id}, then retry.`,
   );
 
 export const linesOf = (text: string): string[] => text.split('\n').filter((line) => line !== '');
 
-/** Those of `words` for which a command of the shell, with one of them in `$each`, fails. */
-export const failing = async (machine: Machine, test: string, words: readonly string[]): Promise<string[]> =>
-  words.length === 0
+/** Returns the items for which the shell command `test` fails. The command receives each item in `$item`. */
+export const failing = async (hostCtx: Machine, test: string, items: readonly string[]): Promise<string[]> =>
+  items.length === 0
     ? []
     : linesOf(
-        await outputOf(machine, 'check the required files', {
-          script: `for each; do ${test} || printf '%s\\n' "$each"; done`,
-          args: words,
+        await outputOf(hostCtx, 'check the required files', {
+          script: `for item; do ${test} || printf '%s\\n' "$item"; done`,
+          args: items,
         }),
       );
 
-/** The text of a file; empty where there is none. */
-export const textOf = (machine: Machine, path: string): Promise<string> =>
-  outputOf(machine, `read ${path}`, { script: '[ ! -e "$1" ] || cat "$1"', args: [path] });
+/** Returns the text of a file, or an empty string if it does not exist. */
+export const textOf = (hostCtx: Machine, path: string): Promise<string> =>
+  outputOf(hostCtx, `read ${path}`, { script: '[ ! -e "$1" ] || cat "$1"', args: [path] });
 
-export const realPath = async (machine: Machine, path: string): Promise<string> =>
+export const realPath = async (hostCtx: Machine, path: string): Promise<string> =>
   (
-    await outputOf(machine, `resolve the path ${path}`, { script: 'readlink -m "$1"', args: [path] })
+    await outputOf(hostCtx, `resolve the path ${path}`, { script: 'readlink -m "$1"', args: [path] })
   ).trimEnd();
 
 export const isBelow = (directory: string, path: string): boolean => path.startsWith(`${directory}/`);

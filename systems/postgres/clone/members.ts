@@ -5,22 +5,25 @@ import type { Sessions } from '../server/sessions.js';
 import { ifUnreachable } from '../server/unreachable.js';
 import type { Settings } from './settings.js';
 
-/** A tablespace outside of the data directory of the primary. */
+/* Queries the running members of a cluster for the facts that are needed to plan and create a clone. */
+
+/** A tablespace outside the primary's data directory. */
 export interface Tablespace {
-  /** `pg_tblspc/<oid>` */
+  /** The symbolic link in the data directory, `pg_tblspc/<oid>`. */
   readonly link: string;
   readonly location: string;
 }
 
-/** A node that serves, and what it says of itself. */
+/** A running node with a snapshot of its configuration and replication state. */
 export interface Member extends Server {
   readonly spec: NodeSpec;
   readonly settings: Settings;
   readonly onCommandLine: readonly string[];
+  /** The system identifier. */
   readonly identity: string;
   readonly bin: string;
   readonly libraries: string;
-  /** Files that it reads its settings from. */
+  /** The configuration files from which the server reads settings. */
   readonly files: readonly string[];
   readonly locales: readonly string[];
   readonly tablespaces: readonly Tablespace[];
@@ -29,12 +32,13 @@ export interface Member extends Server {
     readonly streams: boolean;
     readonly applies: boolean;
   }[];
+  /** The replication slots. `reader` is the `application_name` of the active consumer. */
   readonly slots: readonly {
     readonly name: string;
     readonly reader: string | null;
     readonly isLogical: boolean;
   }[];
-  /** Where it sees the worker come from. */
+  /** The worker's IP address as the server sees it. */
   readonly worker: string;
 }
 
@@ -64,7 +68,7 @@ export const without = (cluster: ClusterSpec, ...ids: readonly string[]): Cluste
   nodes: cluster.nodes.filter((n) => !ids.includes(n.id)),
 });
 
-async function askMember(sessions: Sessions, cluster: ClusterSpec, spec: NodeSpec): Promise<Member> {
+async function queryMember(sessions: Sessions, cluster: ClusterSpec, spec: NodeSpec): Promise<Member> {
   const server = serverOf(sessions, cluster, spec.id);
   const { rows } = await server.on((client) => client.query<Omit<Member, keyof Server | 'spec'>>(statement));
   if (!rows[0])
@@ -76,21 +80,21 @@ async function askMember(sessions: Sessions, cluster: ClusterSpec, spec: NodeSpe
   return { ...server, ...rows[0], spec };
 }
 
-/** @throws SYSTEM_UNREACHABLE unless all answer, and one takes writes */
+/** @throws SYSTEM_UNREACHABLE unless all nodes respond and exactly one is the primary. */
 export async function askMembers(sessions: Sessions, cluster: ClusterSpec): Promise<Members> {
   const primary = await askPrimary(sessions, cluster);
   const others = without(cluster, primary.node).nodes;
-  return { primary, replicas: await Promise.all(others.map((spec) => askMember(sessions, cluster, spec))) };
+  return { primary, replicas: await Promise.all(others.map((spec) => queryMember(sessions, cluster, spec))) };
 }
 
 export const askPrimary = async (sessions: Sessions, cluster: ClusterSpec): Promise<Member> =>
-  askMember(sessions, cluster, nodeSpec(cluster, (await primaryOf(sessions, cluster)).node));
+  queryMember(sessions, cluster, nodeSpec(cluster, (await primaryOf(sessions, cluster)).node));
 
-/** In lower case, as names of standbys are compared. */
+/** Returns the names of the streaming standbys in lowercase, because PostgreSQL ignores their case. */
 export const streamingFrom = ({ senders }: Member): string[] =>
   senders.filter((s) => s.streams).map((s) => s.name);
 
-/** The entries of a setting that is a list. */
+/** Splits a comma-separated setting and removes the quotes. */
 export const entriesOf = (value = ''): string[] =>
   value.split(',').flatMap((entry) => entry.trim().replaceAll('"', '') || []);
 

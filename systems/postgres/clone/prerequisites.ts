@@ -11,9 +11,12 @@ import { entriesOf, type Member } from './members.js';
 import { type Settings, unmetMinimums } from './settings.js';
 import { backupName } from './slot.js';
 
-/* What a base backup needs of the primary and of the machine that takes it, whoever begins it. */
+/*
+ * Preflight checks of the primary and the receiving host for a base backup, whether rollgate or Patroni takes
+ * it. Each check returns obstacles, which block the plan.
+ */
 
-/** What could not be learned is an obstacle. */
+/** Converts the error of a check into a blocker. SQLSTATE 42501 is `insufficient_privilege`. */
 export function obstacleOf(error: unknown, node?: string): Obstacle {
   if (sqlState(error) === '42501') {
     return {
@@ -25,34 +28,39 @@ export function obstacleOf(error: unknown, node?: string): Obstacle {
   return asObstacle(error, node);
 }
 
-/** @param slots of the nodes that join, by node */
+/**
+ * Checks that the primary can serve base backups and stream to the joining nodes. `begun` lists the nodes
+ * that a run has already started to create.
+ * @param slots The replication slot name for each joining node's ID.
+ */
 export async function sourceObstacles(
   primary: Member,
-  machine: Machine,
+  hostCtx: Machine,
   { begun }: Pick<WantedGrowth, 'begun'>,
   slots: Readonly<Record<string, string>>,
 ): Promise<Obstacle[]> {
   const { node, settings } = primary;
-  const found: Obstacle[] = [];
+  const obstacles: Obstacle[] = [];
   const add = (message: string, remedy: string): void =>
-    void found.push({ code: 'PG_GROWTH_SOURCE', node, message, remedy });
+    void obstacles.push({ code: 'PG_GROWTH_SOURCE', node, message, remedy });
   const joining = Object.keys(slots).map((id) => id.toLowerCase());
-  const ours = [...joining, ...(begun.length > 0 ? [backupName] : [])];
+  const cloneSenders = [...joining, ...(begun.length > 0 ? [backupName] : [])];
   if (settings['wal_level'] === 'minimal')
     add(
       `wal_level on ${node} is minimal, which does not support replication`,
       `Set wal_level = replica, and restart ${node}.`,
     );
   const needed = {
-    // A base backup takes two.
-    max_wal_senders: primary.senders.filter((s) => !ours.includes(s.name)).length + joining.length + 1,
+    // A base backup uses two WAL senders, one more than the replica needs afterward.
+    max_wal_senders:
+      primary.senders.filter((s) => !cloneSenders.includes(s.name)).length + joining.length + 1,
     max_replication_slots:
       new Set([...primary.slots.map((s) => s.name), ...Object.values(slots)]).size +
       (isManaged(primary.cluster) ? 1 : 0),
   };
-  for (const [name, least] of unmetMinimums(settings, needed)) {
+  for (const [name, minimum] of unmetMinimums(settings, needed)) {
     add(
-      `${name} on ${node} is ${settings[name] ?? ''}, but creating the replicas requires at least ${least}`,
+      `${name} on ${node} is ${settings[name] ?? ''}, but creating the replicas requires at least ${minimum}`,
       `Raise ${name} and restart each node, starting with the replicas.`,
     );
   }
@@ -72,32 +80,35 @@ export async function sourceObstacles(
   // A base backup omits the contents of these directories, such as `lost+found` of a mounted `pg_wal`.
   const omitted = ['wal', 'dynshmem', 'notify', 'replslot', 'serial', 'snapshots', 'stat_tmp', 'subtrans'];
   const script = `find "$1/" -ignore_readdir_race -mindepth 1 ! -type l ! -readable -print -prune ${omitted.map((name) => `-o -path "$1/pg_${name}" -prune`).join(' ')}`;
-  const unread = linesOf(
-    await outputOf(machine, 'inspect the data directory', { script, args: [machine.dataDir] }),
+  const unreadable = linesOf(
+    await outputOf(hostCtx, 'inspect the data directory', { script, args: [hostCtx.dataDir] }),
   );
-  if (unread.length > 0)
+  if (unreadable.length > 0)
     add(
-      `a base backup would fail because the server on ${node} cannot read ${listed(unread)}`,
+      `a base backup would fail because the server on ${node} cannot read ${listed(unreadable)}`,
       'Move the unreadable files out of the data directory, or make the PostgreSQL system user their owner.',
     );
-  return found;
+  return obstacles;
 }
 
-/** A directory of a node that is filled beside its place, and then renamed. */
+/** A data, WAL or tablespace directory. The clone is written next to it and then renamed into place. */
 export interface Place {
-  /** What leads there from the data directory; `.`: it is that itself. */
+  /** The symbolic link relative to the data directory, or `.` for the data directory itself. */
   readonly link: string;
   readonly path: string;
-  /** The node has had it before. */
-  readonly isOwn: boolean;
-  /** `unwritable`: the directory above it, `mounted`, or `free` to be renamed. */
-  readonly how: string;
+  /** Whether the node already used this directory before the rebuild. */
+  readonly wasInUse: boolean;
+  /**
+   * `free` if the directory can be renamed, `mounted` for a mount point, or `unwritable` if its parent is not
+   * writable.
+   */
+  readonly status: string;
   readonly entries: number;
   readonly device: string;
   readonly freeBytes: number;
 }
 
-/** Bytes that the primary has behind each link of {@link Place}. */
+/** Returns the size in bytes of each of the primary's directories, by {@link CloneDirectory.link}. */
 export async function sizesOf(primary: Member): Promise<ReadonlyMap<string, number>> {
   const statement = `
     SELECT CASE WHEN pg_tablespace_location(oid) LIKE '/%' THEN 'pg_tblspc/' || oid ELSE '.' END AS link,
@@ -109,115 +120,130 @@ export async function sizesOf(primary: Member): Promise<ReadonlyMap<string, numb
   return new Map(rows.map(({ link, bytes }) => [link, bytes]));
 }
 
-/** @param sizes `undefined`: a run has begun to fill these places */
+/**
+ * Checks that the directories can be replaced, and that each disk has space for the clone plus 10%.
+ * @param sizes `undefined` if the copy has already started, which skips the checks of contents and free
+ * space.
+ */
 export function placeObstacles(
   { id, spec, dataDir }: Machine,
-  places: readonly Place[],
+  directories: readonly Place[],
   sizes: ReadonlyMap<string, number> | undefined,
 ): Obstacle[] {
-  const refusal = (message: string, remedy: string): Obstacle[] => [
+  const blocker = (message: string, remedy: string): Obstacle[] => [
     { code: 'PG_JOINER_DISK', node: id, message, remedy },
   ];
   const { record } = spec.host;
-  const wrong = places.flatMap(({ link, path, how, isOwn, entries }) => {
-    const it = `${path} on ${id}${link === '.' ? '' : ` (${link})`}`;
-    if (isBelow(places[0]?.path ?? dataDir, path))
-      return refusal(`${it} is inside the data directory`, `Move ${path} out of the data directory.`);
-    if (how === 'mounted')
-      return refusal(
-        `${it} is a mount point, which cannot be renamed`,
+  const obstacles = directories.flatMap(({ link, path, status, wasInUse, entries }) => {
+    const label = `${path} on ${id}${link === '.' ? '' : ` (${link})`}`;
+    if (isBelow(directories[0]?.path ?? dataDir, path))
+      return blocker(`${label} is inside the data directory`, `Move ${path} out of the data directory.`);
+    if (status === 'mounted')
+      return blocker(
+        `${label} is a mount point, which cannot be renamed`,
         'Keep the data in a subdirectory of the mount point, as the PostgreSQL manual recommends.',
       );
-    if (how !== 'free')
-      return refusal(
-        `${it} cannot be renamed because the PostgreSQL system user has no write permission on ${dirname(path)}`,
+    if (status !== 'free')
+      return blocker(
+        `${label} cannot be renamed because the PostgreSQL system user has no write permission on ${dirname(path)}`,
         `Run as root on ${id}, replacing postgres if the server runs as a different user: install -d -o postgres ${dirname(path)}`,
       );
     if (link === '.' && typeof record === 'string' && isBelow(dataDir, record))
-      return refusal(
-        `${it} cannot be replaced because it contains rollgate's state directory (host.record)`,
+      return blocker(
+        `${label} cannot be replaced because it contains rollgate's state directory (host.record)`,
         `Remove host.record for ${id} from the cluster file, so that rollgate uses its default state directory.`,
       );
-    // A tablespace has one directory for each major version that uses it.
-    if (!sizes || !link.startsWith('pg_tblspc') || entries <= (isOwn ? 1 : 0)) return [];
-    return refusal(
-      `${it} contains data that does not belong to this node`,
+    // A tablespace has one subdirectory per major version, so a rebuilt node may have one entry.
+    if (!sizes || !link.startsWith('pg_tblspc') || entries <= (wasInUse ? 1 : 0)) return [];
+    return blocker(
+      `${label} contains data that does not belong to this node`,
       'Make sure that the directory is empty or does not exist. A new node uses the same tablespace paths as the primary.',
     );
   });
-  if (wrong.length > 0 || !sizes) return wrong;
-  return [...new Map(places.map((p) => [p.device, p])).values()].flatMap(({ device, path, freeBytes }) => {
-    const there = [...sizes].filter(
-      ([link]) => (places.find((p) => p.link === link) ?? places[0])?.device === device,
-    );
-    const needed = 1.1 * there.reduce((sum, [, bytes]) => sum + bytes, 0);
-    if (freeBytes >= needed) return [];
-    return refusal(
-      `${path} on ${id} has ${formatBytes(freeBytes)} of free disk space, but the base backup needs ${formatBytes(needed)}`,
-      'Free up disk space. A rebuilt node keeps its previous data next to the new copy unless you remove that data first.',
-    );
-  });
+  if (obstacles.length > 0 || !sizes) return obstacles;
+  return [...new Map(directories.map((p) => [p.device, p])).values()].flatMap(
+    ({ device, path, freeBytes }) => {
+      const onDevice = [...sizes].filter(
+        ([link]) => (directories.find((p) => p.link === link) ?? directories[0])?.device === device,
+      );
+      const needed = 1.1 * onDevice.reduce((sum, [, bytes]) => sum + bytes, 0);
+      if (freeBytes >= needed) return [];
+      return blocker(
+        `${path} on ${id} has ${formatBytes(freeBytes)} of free disk space, but the base backup needs ${formatBytes(needed)}`,
+        'Free up disk space. A rebuilt node keeps its previous data next to the new copy unless you remove that data first.',
+      );
+    },
+  );
 }
 
-/** Where Debian's and Red Hat's packages put the programs of a major version. */
+/** Returns the binary directories of the Debian and Red Hat packages. */
 export const usualPlaces = (major: number): string[] => [
   `/usr/lib/postgresql/${major}/bin`,
   `/usr/pgsql-${major}/bin`,
 ];
 
-/** The first of `places` with server, psql, pg_basebackup and `more` of a major version; an empty one stands for the PATH. */
+/**
+ * Returns the first directory with `postgres`, `psql`, `pg_basebackup` and the `extra` binaries of a major
+ * version, or `undefined` if there is none. An empty directory name searches the PATH.
+ */
 export async function programsIn(
-  machine: Machine,
+  hostCtx: Machine,
   major: number,
-  places: readonly string[],
-  more: readonly string[] = [],
+  directories: readonly string[],
+  extra: readonly string[] = [],
 ): Promise<string | undefined> {
-  const has = ['psql', 'pg_basebackup', ...more].map((name) => `[ -x "$bin/${name}" ]`).join(' && ');
+  const hasBinaries = ['psql', 'pg_basebackup', ...extra].map((name) => `[ -x "$bin/${name}" ]`).join(' && ');
   const script = `major=$1; shift; for bin; do bin=\${bin:-$(dirname "$(command -v postgres)")}
-    ${has} && "$bin/postgres" --version | grep -q ") $major[^0-9]" && echo "$bin" && break; done; true`;
+    ${hasBinaries} && "$bin/postgres" --version | grep -q ") $major[^0-9]" && echo "$bin" && break; done; true`;
   return linesOf(
-    await outputOf(machine, 'locate the PostgreSQL binaries', { script, args: [String(major), ...places] }),
+    await outputOf(hostCtx, 'locate the PostgreSQL binaries', {
+      script,
+      args: [String(major), ...directories],
+    }),
   )[0];
 }
 
-/** @throws SYSTEM_REFUSED */
-export async function requireOutlasting(machine: Machine): Promise<void> {
+/** @throws SYSTEM_REFUSED if the host cannot run jobs that outlive the worker's connection. */
+export async function requireOutlasting(hostCtx: Machine): Promise<void> {
   const script = `${lasts}
 flock -V && setsid -V && { lasts || ! echo 'set KillUserProcesses=no in logind.conf' >&2; }`;
-  await outputOf(machine, 'run background jobs that survive a worker disconnect', { script, args: [] });
+  await outputOf(hostCtx, 'run background jobs that survive a worker disconnect', { script, args: [] });
 }
 
-/** The programs of the primary's major version. */
+/** Returns the binary directory for the primary's major version, or a blocker if it is not installed. */
 export async function findPrograms(
-  machine: Machine,
+  hostCtx: Machine,
   primary: Member,
-  places: readonly string[],
+  directories: readonly string[],
 ): Promise<string | Obstacle> {
   const major = Math.floor(Number(primary.settings['server_version_num']) / 10_000);
-  const bin = await programsIn(machine, major, places);
+  const bin = await programsIn(hostCtx, major, directories);
   return (
     bin ?? {
       code: 'PG_JOINER_SOFTWARE',
-      node: machine.id,
-      message: `could not find postgres, pg_basebackup and psql for PostgreSQL ${major} on ${machine.id} (${places.length === 0 ? 'no installation directory is declared in artifacts' : `searched ${listed([...new Set(places)].map((p) => p || 'PATH'))}`})`,
-      remedy: `Install the same PostgreSQL server and client packages on ${machine.id} as on ${primary.node}.`,
+      node: hostCtx.id,
+      message: `could not find postgres, pg_basebackup and psql for PostgreSQL ${major} on ${hostCtx.id} (${directories.length === 0 ? 'no installation directory is declared in artifacts' : `searched ${listed([...new Set(directories)].map((p) => p || 'PATH'))}`})`,
+      remedy: `Install the same PostgreSQL server and client packages on ${hostCtx.id} as on ${primary.node}.`,
     }
   );
 }
 
-/** What the data of the primary needs of a machine. @param source the machine of the primary */
+/**
+ * Checks that a host has the locales, preloaded libraries and C library version that the primary's data
+ * needs.
+ */
 export async function softwareObstacles(
-  machine: Machine,
-  source: Machine,
+  hostCtx: Machine,
+  primaryHost: Machine,
   primary: Member,
   { bin, settings }: { readonly bin: string; readonly settings: Settings },
 ): Promise<Obstacle[]> {
-  const { id } = machine;
-  const lacking = async (test: string, words: readonly string[]): Promise<string[]> => {
-    const here = await failing(machine, test, words);
-    // What the primary does without is found by a server in a way that is not known here.
-    const there = await failing(source, test, here);
-    return here.filter((word) => !there.includes(word));
+  const { id } = hostCtx;
+  const findMissing = async (test: string, items: readonly string[]): Promise<string[]> => {
+    const onClone = await failing(hostCtx, test, items);
+    // If the test also fails on the running primary's host, the server locates the item by other means.
+    const onPrimary = await failing(primaryHost, test, onClone);
+    return onClone.filter((item) => !onPrimary.includes(item));
   };
   const locales = [
     ...primary.locales,
@@ -228,9 +254,11 @@ export async function softwareObstacles(
   );
   const missing = [
     ...(
-      await lacking('[ -z "$(env LC_ALL="$each" locale charmap 2>&1 >/dev/null)" ]', [...new Set(locales)])
+      await findMissing('[ -z "$(env LC_ALL="$item" locale charmap 2>&1 >/dev/null)" ]', [
+        ...new Set(locales),
+      ])
     ).map((name) => `the locale ${name}`),
-    ...(await lacking('[ -r "$each" ]', libraries)),
+    ...(await findMissing('[ -r "$item" ]', libraries)),
   ];
   if (missing.length > 0) {
     return [
@@ -242,23 +270,23 @@ export async function softwareObstacles(
       },
     ];
   }
-  const [own = '', theirs = ''] = await Promise.all(
-    [machine, source].map(async (on) =>
+  const [libc = '', primaryLibc = ''] = await Promise.all(
+    [hostCtx, primaryHost].map(async (host) =>
       (
-        await outputOf(on, 'determine the C library version', {
+        await outputOf(host, 'determine the C library version', {
           script: 'getconf GNU_LIBC_VERSION || echo no glibc',
           args: [],
         })
       ).trim(),
     ),
   );
-  if (own === theirs) return [];
+  if (libc === primaryLibc) return [];
   return [
     {
       code: 'PG_COLLATIONS',
       node: id,
       acceptAs: 'collation-versions',
-      message: `the C library differs between ${id} (${own}) and ${primary.node} (${theirs}), so indexes on text columns could return wrong results on ${id}`,
+      message: `the C library differs between ${id} (${libc}) and ${primary.node} (${primaryLibc}), so indexes on text columns could return wrong results on ${id}`,
       remedy: `Use a host with the same operating system release as ${primary.node}.`,
     },
   ];

@@ -1,6 +1,8 @@
 import { parseStandbyNames } from '../server/standby-names.js';
 import { writeSetting } from '../upgrade/auto-conf.js';
 
+/* Helpers for the PostgreSQL settings that a clone inherits from, or requires of, its upstream server. */
+
 /** Settings by name. The values may contain a password, so never log them or return them from an activity. */
 export type Settings = Readonly<Record<string, string>>;
 

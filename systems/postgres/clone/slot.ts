@@ -11,7 +11,10 @@ import { ensureSlot } from '../upgrade/carry-slots.js';
  * uses the upgrade's watchdog, which drops only its own slot (major/stream/kept-wal.ts).
  */
 
-/** The application_name of a base backup. Under that of its node it would count as a standby that confirms commits. */
+/**
+ * The `application_name` of a base backup. With its node's name, the backup could count as a synchronous
+ * standby.
+ */
 export const backupName = 'pg_basebackup';
 
 const slot = "pg_replication_slots WHERE slot_name = $1 AND slot_type = 'physical'";
@@ -28,8 +31,9 @@ export async function reserveSlot(server: Server, name: string, discard: () => P
 }
 
 /**
- * Drop the slot of a node that is stopped. Its sender may not have noticed that yet. Idempotent.
- * @throws SYSTEM_REFUSED when somebody else reads by it
+ * Drops the slot of a stopped node, and terminates its WAL sender if that is still running. This is
+ * idempotent.
+ * @throws SYSTEM_REFUSED if another consumer uses the slot.
  */
 export async function dropSlot(
   server: Server,
@@ -37,7 +41,7 @@ export async function dropSlot(
   node: string,
   ctx: EffectContext,
 ): Promise<void> {
-  const isGone = (): Promise<boolean> =>
+  const tryDrop = (): Promise<boolean> =>
     server.on(async (client) => {
       await client.query(
         `SELECT pg_terminate_backend(pid) FROM pg_stat_replication
@@ -50,7 +54,7 @@ export async function dropSlot(
         return true;
       return !(await finds(client, `SELECT FROM ${slot}`, [name]));
     });
-  if (await waitUntil(isGone, { timeoutMs: 10_000, pollMs: 50 }, ctx)) return;
+  if (await waitUntil(tryDrop, { timeoutMs: 10_000, pollMs: 50 }, ctx)) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
     `replication slot ${name} on ${server.node} is in use by a consumer other than ${node}`,

@@ -1,20 +1,26 @@
 import { z } from 'zod';
 import type { GrowthProspect } from '../../../core/ports/growth.js';
 
-/** What the plan of a growth has found, and decided. */
+/**
+ * The original state and the decisions that the plan records for cluster growth. The run stores them as JSON
+ * in `before`, and passes them to the activities that add or remove a node.
+ */
 const Before = z.object({
   added: z.array(z.string()),
-  /** Commits wait for no replica, and are to wait for one as soon as there are two. */
+  /** Whether an asynchronous cluster gets one synchronous standby as soon as two replicas are streaming. */
   becomesSynchronous: z.boolean(),
-  /** synchronous_standby_names of each member: in effect, and in its postgresql.auto.conf. */
+  /**
+   * Each member's `synchronous_standby_names`: the effective `value`, and the one `written` in
+   * postgresql.auto.conf.
+   */
   rules: z.record(z.string(), z.object({ value: z.string(), written: z.string().optional() })).default({}),
-  /** Of each node that joins. */
+  /** The replication slot name for each joining node's ID. */
   slots: z.record(z.string(), z.string()).default({}),
 });
 export type Before = z.infer<typeof Before>;
 
-export const noteBefore = (before: z.input<typeof Before>): GrowthProspect['before'] => ({
-  postgres: JSON.stringify(before),
+export const noteBefore = (baseline: z.input<typeof Before>): GrowthProspect['before'] => ({
+  postgres: JSON.stringify(baseline),
 });
 
 export const beforeOf = ({ before }: Pick<GrowthProspect, 'before'>): Before =>

@@ -12,13 +12,22 @@ import { autoConf, readSetting } from '../upgrade/auto-conf.js';
 import { recoveryTargets } from '../upgrade/replica.js';
 import { addressOf, type HostRules, isLoopback } from './host-rules.js';
 
-const atRest = program(import.meta.url, './settings.sh');
+/*
+ * Predicts and checks the configuration of a new or rebuilt replica before it has a running server. The node
+ * keeps its own configuration files if it has any, and otherwise inherits the primary's through the base
+ * backup.
+ */
 
-/** Any node may be the primary of any other: https://www.postgresql.org/docs/17/hot-standby.html#HOT-STANDBY-ADMIN */
-const alike = [...hotStandbyLimits, 'wal_level'];
+const settingsScript = program(import.meta.url, './settings.sh');
+
+/**
+ * These settings must match, because any node may become the primary.
+ * https://www.postgresql.org/docs/17/hot-standby.html#HOT-STANDBY-ADMIN
+ */
+const mustMatch = [...hotStandbyLimits, 'wal_level'];
 const tlsFiles = ['ssl_cert_file', 'ssl_key_file', 'ssl_ca_file'];
-const asked = [
-  ...alike,
+const checkedSettings = [
+  ...mustMatch,
   ...tlsFiles,
   ...Object.keys(recoveryTargets),
   'data_directory',
@@ -36,31 +45,36 @@ const asked = [
   'recovery_min_apply_delay',
 ];
 
-/** What a node that joins will start with, but for whom it follows. */
+/** The configuration with which a joining node will start, apart from its upstream. */
 export interface Configuration {
-  /** Its own postgresql.conf; `undefined`: it gets that of the primary. */
+  /** The path of the node's postgresql.conf, or `undefined` if it inherits the primary's. */
   readonly file: string | undefined;
   readonly settings: Settings;
-  /** The text of its postgresql.auto.conf. */
+  /** The text of the node's postgresql.auto.conf. */
   readonly autoConf: string;
 }
 
-interface Found {
+interface Installation {
   readonly bin: string;
-  /** See `Disks.own`. */
-  readonly own: string;
+  /** See `DiskLayout.configDir`. */
+  readonly configDir: string;
   readonly next: NextStart | undefined;
-  /** Whether `bin` is of a later major version, which gets only those settings of the primary that it knows. */
-  readonly isLater?: true;
+  /** Whether `bin` is a newer major version, which inherits only the settings that it recognizes. */
+  readonly isNewerMajor?: true;
 }
 
+/** Reads up to 16 MiB of a file through SQL. Returns an empty string if the file does not exist. */
 export const fileOn = async (member: Member, path: string): Promise<string> =>
   (await member.on((client) =>
     scalar<string | null>(client, 'SELECT pg_read_file($1, 0, 16777216, true)', [path]),
   )) ?? '';
 
-/** A postgresql.conf that the command of a service names: https://manpages.debian.org/bookworm/postgresql-common/pg_ctlcluster.1.en.html */
-function fileNamedBy(next: NextStart | undefined): string | undefined {
+/**
+ * Returns the postgresql.conf that the service's start command selects, through `config_file` or Debian's
+ * `pg_ctlcluster VERSION NAME start`.
+ * https://manpages.debian.org/bookworm/postgresql-common/pg_ctlcluster.1.en.html
+ */
+function serviceConfigFile(next: NextStart | undefined): string | undefined {
   const command = next?.command.join(' ') ?? '';
   const [, version, name = ''] = /pg_ctlcluster\b.*? (\d+)[-/ ](\S+) start/.exec(command) ?? [];
   return version === undefined
@@ -70,32 +84,38 @@ function fileNamedBy(next: NextStart | undefined): string | undefined {
 
 /** Returns the service's postgresql.conf if it is outside the data directory, where a base backup does not replace it. */
 export function externalConfigFile({ dataDir }: Machine, next: NextStart | undefined): string | undefined {
-  const file = fileNamedBy(next);
+  const file = serviceConfigFile(next);
   return file === undefined || isBelow(dataDir, file) ? undefined : file;
 }
 
-/** @throws SYSTEM_REFUSED when its files cannot be read */
+/**
+ * Determines the node's configuration, with inherited node-specific settings replaced and recovery targets
+ * reset.
+ * @throws SYSTEM_REFUSED if the files cannot be read.
+ */
 export async function configurationOf(
-  machine: Machine,
+  hostCtx: Machine,
   primary: Member,
-  { bin, own, next, isLater }: Found,
+  { bin, configDir, next, isNewerMajor }: Installation,
 ): Promise<Configuration> {
-  const { config_file: theirs = '', data_directory: theirData = '' } = primary.settings;
-  const [inside, ownAuto] = [`${own}/postgresql.conf`, `${own}/${autoConf}`];
-  const absent = await failing(machine, '[ -e "$each" ]', [inside, ownAuto]);
-  const outside = externalConfigFile(machine, next);
-  const likeTheirs = isBelow(theirData, theirs) ? undefined : theirs;
-  const file = outside ?? (absent.includes(inside) ? likeTheirs : inside);
-  const isCopied = file === undefined || absent.includes(ownAuto);
-  const written = isCopied ? await fileOn(primary, autoConf) : await textOf(machine, ownAuto);
-  const text = isLater ? await knownTo(machine, bin, written) : written;
+  const { config_file: primaryFile = '', data_directory: primaryDataDir = '' } = primary.settings;
+  const [internalFile, autoFile] = [`${configDir}/postgresql.conf`, `${configDir}/${autoConf}`];
+  const absent = await failing(hostCtx, '[ -e "$item" ]', [internalFile, autoFile]);
+  const externalFile = externalConfigFile(hostCtx, next);
+  const fallbackFile = isBelow(primaryDataDir, primaryFile) ? undefined : primaryFile;
+  const file = externalFile ?? (absent.includes(internalFile) ? fallbackFile : internalFile);
+  const isCopied = file === undefined || absent.includes(autoFile);
+  const written = isCopied ? await fileOn(primary, autoConf) : await textOf(hostCtx, autoFile);
+  const text = isNewerMajor ? await omitUnknownSettings(hostCtx, bin, written) : written;
 
   const settings =
-    file === undefined ? await copied(primary, text) : await settingsAtRest(machine, bin, file, text);
+    file === undefined
+      ? await readCopiedSettings(primary, text)
+      : await settingsAtRest(hostCtx, bin, file, text);
   const isInherited = (name: string): boolean =>
     readSetting(text, name) === undefined ? file === undefined : isCopied;
   const changes = [
-    ...Object.entries(adapted(machine, primary)).filter(([name]) => isInherited(name)),
+    ...Object.entries(adapted(hostCtx, primary)).filter(([name]) => isInherited(name)),
     ...Object.entries(recoveryTargets),
   ].filter(([name, value]) => settings[name] !== value);
   return {
@@ -105,69 +125,81 @@ export async function configurationOf(
   };
 }
 
-/** A postgresql.auto.conf without the settings that those programs have not. One of an extension has a dot, and is never refused. */
-async function knownTo(machine: Machine, bin: string, text: string): Promise<string> {
+/**
+ * Removes the settings that the binary does not recognize. Extension settings contain a dot and are always
+ * accepted.
+ */
+async function omitUnknownSettings(hostCtx: Machine, bin: string, text: string): Promise<string> {
   const nameOf = (line: string): string | undefined => /^\s*(\w+)[\s=]/.exec(line)?.[1];
   const lines = text.split('\n');
   const script = `program=$1; shift
 for name; do ! LC_ALL=C "$program" -C "$name" -D /dev/null --config_file=/dev/null 2>&1 | grep -q 'unrecognized configuration' || echo "$name"; done`;
   const args = [`${bin}/postgres`, ...lines.flatMap((line) => nameOf(line) ?? [])];
   const unknown = linesOf(
-    await outputOf(machine, 'check which settings the postgres binary supports', { script, args }),
+    await outputOf(hostCtx, 'check which settings the postgres binary supports', { script, args }),
   );
   return lines.filter((line) => !unknown.includes(nameOf(line) ?? '')).join('\n');
 }
 
-/** The files of the primary may say more by now than it has read when it was started. */
-async function copied(primary: Member, auto: string): Promise<Settings> {
+/**
+ * Returns the settings of a copy of the primary, whose files may have gained recovery targets since it
+ * started.
+ */
+async function readCopiedSettings(primary: Member, auto: string): Promise<Settings> {
   const settings = { ...primary.settings };
   for (const name of Object.keys(recoveryTargets)) {
-    const below = await primary.on((client) => settingBelow(client, name));
-    settings[name] = readSetting(auto, name) ?? below ?? settings[name] ?? '';
+    const baseValue = await primary.on((client) => settingBelow(client, name));
+    settings[name] = readSetting(auto, name) ?? baseValue ?? settings[name] ?? '';
   }
   return settings;
 }
 
-/** @param input its postgresql.auto.conf */
+/**
+ * Evaluates configuration files with `postgres -C`, without starting a server.
+ * @param input The text of postgresql.auto.conf.
+ */
 export async function settingsAtRest(
-  machine: Machine,
+  hostCtx: Machine,
   bin: string,
   file: string,
   input: string,
-  names: readonly string[] = asked,
+  names: readonly string[] = checkedSettings,
 ): Promise<Settings> {
-  const said = await outputOf(machine, `read ${file}`, {
-    script: atRest,
+  const output = await outputOf(hostCtx, `read ${file}`, {
+    script: settingsScript,
     args: [`${bin}/postgres`, file, ...names],
     input,
   });
-  const values = said.split('\n');
-  return Object.fromEntries(names.map((name, at) => [name, values[at] ?? '']));
+  const values = output.split('\n');
+  return Object.fromEntries(names.map((name, i) => [name, values[i] ?? '']));
 }
 
-const isAny = (address: string): boolean => ['*', '0.0.0.0', '::'].includes(address);
+const isWildcard = (address: string): boolean => ['*', '0.0.0.0', '::'].includes(address);
 
-/** What a node has in place of those settings of the primary that are about the primary itself. */
-export function adapted({ id, spec }: Machine, { node, spec: theirs, settings }: Member): Settings {
-  const [own, other] = [endpointOf(spec), endpointOf(theirs)];
+/** Returns the node's replacements for the settings that are specific to the primary. */
+export function adapted({ id, spec }: Machine, { node, spec: primarySpec, settings }: Member): Settings {
+  const [endpoint, upstream] = [endpointOf(spec), endpointOf(primarySpec)];
   const addresses = entriesOf(settings['listen_addresses']);
-  const kept = isLoopback(own.host) ? [] : addresses.filter(isLoopback);
+  const loopbacks = isLoopback(endpoint.host) ? [] : addresses.filter(isLoopback);
   return {
     primary_conninfo: '',
     primary_slot_name: '',
-    ...(own.port !== other.port && { port: String(own.port) }),
-    ...(own.host !== other.host &&
-      !addresses.some(isAny) && { listen_addresses: [...kept, own.host].join(',') }),
+    ...(endpoint.port !== upstream.port && { port: String(endpoint.port) }),
+    ...(endpoint.host !== upstream.host &&
+      !addresses.some(isWildcard) && { listen_addresses: [...loopbacks, endpoint.host].join(',') }),
     ...(settings['cluster_name'] === node && { cluster_name: id }),
   };
 }
 
-/** A base backup brings what lies in the data directory, and nothing else. */
+/**
+ * Reads the pg_hba.conf that the node will use. A base backup includes the primary's only if it is inside the
+ * data directory.
+ */
 export async function hostRulesOf(
-  machine: Machine,
+  hostCtx: Machine,
   primary: Member,
   { file, settings }: Configuration,
-  own: string,
+  configDir: string,
 ): Promise<Omit<HostRules, 'replicator'>> {
   const { hba_file: path = '', ssl } = settings;
   const hasTls = ssl === 'on';
@@ -178,57 +210,62 @@ export async function hostRulesOf(
       place: `${path} on ${primary.node} (which the base backup copies)`,
     };
   }
-  const now = isBelow(machine.dataDir, path) ? resolve(own, relative(machine.dataDir, path)) : path;
-  return { hasTls, text: await textOf(machine, now), place: `${now} on ${machine.id}` };
+  const currentPath = isBelow(hostCtx.dataDir, path)
+    ? resolve(configDir, relative(hostCtx.dataDir, path))
+    : path;
+  return { hasTls, text: await textOf(hostCtx, currentPath), place: `${currentPath} on ${hostCtx.id}` };
 }
 
-/** Whether the node would start on its copy, answer at its address, and could lead. */
+/**
+ * Checks that the node would start on its base backup, listen at its address, and be able to become the
+ * primary.
+ */
 export async function configurationObstacles(
   cluster: ClusterSpec,
-  machine: Machine,
+  hostCtx: Machine,
   primary: Member,
   configuration: Configuration,
-  found: Found,
+  installation: Installation,
 ): Promise<Obstacle[]> {
-  const { id } = machine;
+  const { id } = hostCtx;
   const { file, settings } = configuration;
   const obstacles: Obstacle[] = [];
   const add = (message: string, remedy: string): void =>
     void obstacles.push({ code: 'PG_JOINER_SETTINGS', node: id, message, remedy });
-  const wanted = Object.entries(await wantedSettings(cluster, machine, primary, settings, found.next)).filter(
-    ([name, value]) => settings[name] !== value && !primary.onCommandLine.includes(name),
-  );
-  const theirData = primary.settings['data_directory'] ?? '';
+  const corrections = Object.entries(
+    await requiredSettings(cluster, hostCtx, primary, settings, installation.next),
+  ).filter(([name, value]) => settings[name] !== value && !primary.onCommandLine.includes(name));
+  const primaryDataDir = primary.settings['data_directory'] ?? '';
   const files = [
     ...(file === undefined ? primary.files : []),
     ...(settings['ssl'] === 'on' ? tlsFiles.map((name) => settings[name] ?? '') : []),
   ];
-  const unread = await failing(
-    machine,
-    '[ -r "$each" ]',
-    files.filter((f) => f.startsWith('/') && !isBelow(theirData, f) && !isBelow(machine.dataDir, f)),
+  const unreadable = await failing(
+    hostCtx,
+    '[ -r "$item" ]',
+    files.filter((f) => f.startsWith('/') && !isBelow(primaryDataDir, f) && !isBelow(hostCtx.dataDir, f)),
   );
-  const elsewhere = await otherDirectory(machine, primary, configuration, found);
-  const place =
+  const wrongDataDir = await findWrongDataDir(hostCtx, primary, configuration, installation);
+  const location =
     file === undefined
       ? `the configuration of ${primary.node} (which the base backup copies)`
       : `${file} on ${id}`;
-  if (wanted.length > 0)
+  if (corrections.length > 0)
     add(
-      `${id} would start with settings that are unsuitable for a replica of ${primary.node}: ${wanted.map(([name]) => `${name} = '${settings[name] ?? ''}'`).join(', ')}`,
-      `In ${place}, set ${wanted.map(([name, value]) => `${name} = '${value}'`).join(', ')}.`,
+      `${id} would start with settings that are unsuitable for a replica of ${primary.node}: ${corrections.map(([name]) => `${name} = '${settings[name] ?? ''}'`).join(', ')}`,
+      `In ${location}, set ${corrections.map(([name, value]) => `${name} = '${value}'`).join(', ')}.`,
     );
-  if (unread.length > 0)
+  if (unreadable.length > 0)
     add(
-      `${id} cannot start without ${listed(unread)}, which a base backup does not include`,
+      `${id} cannot start without ${listed(unreadable)}, which a base backup does not include`,
       `Copy the missing files to the host of ${id}, and make them readable by the PostgreSQL system user.`,
     );
-  if (elsewhere !== undefined)
+  if (wrongDataDir !== undefined)
     add(
-      `${id} would start with the data directory ${elsewhere}, but the cluster file specifies ${machine.dataDir}`,
-      `Make the paths match by correcting one of these: host.dataDir in the cluster file, the service definition on ${id}, or data_directory in ${place}.`,
+      `${id} would start with the data directory ${wrongDataDir}, but the cluster file specifies ${hostCtx.dataDir}`,
+      `Make the paths match by correcting one of these: host.dataDir in the cluster file, the service definition on ${id}, or data_directory in ${location}.`,
     );
-  if (found.next?.command.length === 0)
+  if (installation.next?.command.length === 0)
     add(
       `the systemd unit of ${id} does not exist or has no start command`,
       `Correct host.service for ${id} in the cluster file.`,
@@ -236,7 +273,7 @@ export async function configurationObstacles(
   return obstacles;
 }
 
-async function wantedSettings(
+async function requiredSettings(
   cluster: ClusterSpec,
   { spec }: Machine,
   primary: Member,
@@ -244,23 +281,24 @@ async function wantedSettings(
   next: NextStart | undefined,
 ): Promise<Settings> {
   const { host, port } = endpointOf(spec);
-  const listens = async (on: Settings, at: string): Promise<boolean> => {
-    const addresses = entriesOf(on['listen_addresses']);
-    if (addresses.some((one) => isAny(one) || (isLoopback(one) && isLoopback(at)))) return true;
-    return (await Promise.all(addresses.map(addressOf))).includes(await addressOf(at));
+  const listens = async (config: Settings, address: string): Promise<boolean> => {
+    const addresses = entriesOf(config['listen_addresses']);
+    if (addresses.some((entry) => isWildcard(entry) || (isLoopback(entry) && isLoopback(address))))
+      return true;
+    return (await Promise.all(addresses.map(addressOf))).includes(await addressOf(address));
   };
-  const theirs = endpointOf(primary.spec);
-  // Where an address is translated on the way to the primary, nothing follows from that of the node.
+  const upstream = endpointOf(primary.spec);
+  // If the primary is behind address translation, a node's address does not imply its port or listen address.
   const isDirect =
-    primary.settings['port'] === String(theirs.port) && (await listens(primary.settings, theirs.host));
-  const hasMore = (name: string): boolean =>
+    primary.settings['port'] === String(upstream.port) && (await listens(primary.settings, upstream.host));
+  const mayExceed = (name: string): boolean =>
     spec.promote === 'never' && Number(settings[name]) > Number(primary.settings[name]);
   const slots = cluster.nodes.length - 1;
   return {
     ...Object.fromEntries(
-      alike.filter((name) => !hasMore(name)).map((name) => [name, primary.settings[name] ?? '']),
+      mustMatch.filter((name) => !mayExceed(name)).map((name) => [name, primary.settings[name] ?? '']),
     ),
-    // One that applies with a delay would never be seen to have caught up.
+    // rollgate must be able to query the replica, and a delayed replica would never count as caught up.
     hot_standby: 'on',
     recovery_min_apply_delay: '0',
     ...(isDirect && next?.env['PGPORT'] !== String(port) && { port: String(port) }),
@@ -271,20 +309,23 @@ async function wantedSettings(
   };
 }
 
-/** The data directory that configuration or service name, where that is not the node's. */
-async function otherDirectory(
-  machine: Machine,
+/**
+ * Returns the data directory from the configuration or service if it differs from the one in the cluster
+ * file.
+ */
+async function findWrongDataDir(
+  hostCtx: Machine,
   primary: Member,
   { file, settings }: Configuration,
-  { next }: Found,
+  { next }: Installation,
 ): Promise<string | undefined> {
   const written =
     file === undefined
       ? await primary.on((client) => settingBelow(client, 'data_directory'))
       : settings['data_directory'];
-  // The server answers with the directory of the file where that names none.
+  // If `data_directory` is not set, `postgres -C` prints the directory of the configuration file.
   const isNamed = written !== undefined && (file === undefined || written !== resolve(file, '..'));
   const used = isNamed ? written : / -D ?(\/\S+)/.exec(next?.command.join(' ') ?? '')?.[1];
-  if (used === undefined || used === machine.dataDir) return undefined;
-  return (await realPath(machine, used)) === (await realPath(machine, machine.dataDir)) ? undefined : used;
+  if (used === undefined || used === hostCtx.dataDir) return undefined;
+  return (await realPath(hostCtx, used)) === (await realPath(hostCtx, hostCtx.dataDir)) ? undefined : used;
 }

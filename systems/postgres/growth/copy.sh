@@ -1,5 +1,8 @@
-# A verified base backup. After the data directory: the directory of the programs, each place on another disk that the options
-# name, `--`, and the options.
+# Usage: copy.sh DATA_DIRECTORY BINDIR [STAGING_DIRECTORY...] -- PG_BASEBACKUP_OPTION...
+#
+# Takes a verified base backup for a joining node into `$work/copy`, unless one is complete. directory.ts
+# runs this as a background job. The staging directories for WAL and tablespaces are recorded first, so that
+# `discard` (work.sh) can remove a partial backup.
 . ./work.sh
 . ../clone/base-backup.sh
 bin=$1; shift

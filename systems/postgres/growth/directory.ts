@@ -13,45 +13,56 @@ import {
 import type { Tablespace } from '../clone/members.js';
 import type { Place } from '../clone/prerequisites.js';
 
-const work = program(import.meta.url, './work.sh');
-const look = program(import.meta.url, './look.sh');
-const copy = program(import.meta.url, './copy.sh');
-const inPlace = program(import.meta.url, './put-in-place.sh');
-const keepOwn = program(import.meta.url, './keep-own.sh');
-const backupsEnd = program(import.meta.url, './end-backups.sh');
-const linksAside = program(import.meta.url, './links-aside.sh');
+/*
+ * Manages the directories of a new or rebuilt replica. Its base backup is staged in `<data>.rollgate-growth`
+ * (see work.sh), and renamed to the data directory when it is complete.
+ */
+
+const workScript = program(import.meta.url, './work.sh');
+const inspectScript = program(import.meta.url, './inspect-disks.sh');
+const copyScript = program(import.meta.url, './copy.sh');
+const installScript = program(import.meta.url, './install-copy.sh');
+const saveConfigScript = program(import.meta.url, './save-config.sh');
+const killBackupsScript = program(import.meta.url, './kill-backups.sh');
+const linksAsideScript = program(import.meta.url, './links-aside.sh');
 
 export interface Disks {
-  /** Where the configuration files lie now that the node has had in its data directory. */
-  readonly own: string;
+  /**
+   * The current location of the configuration files from the node's data directory: that directory or a saved
+   * copy.
+   */
+  readonly configDir: string;
   readonly places: readonly Place[];
 }
 
-export async function lookAtDisks(machine: Machine, tablespaces: readonly Tablespace[]): Promise<Disks> {
-  const args = [machine.dataDir, ...tablespaces.flatMap((t) => [t.link, t.location])];
-  const said = await outputOf(machine, 'inspect the disks', { script: look, args });
-  const [[, own = ''] = [], ...places] = linesOf(said).map((line) => line.split('\t'));
+export async function lookAtDisks(hostCtx: Machine, tablespaces: readonly Tablespace[]): Promise<Disks> {
+  const args = [hostCtx.dataDir, ...tablespaces.flatMap((t) => [t.link, t.location])];
+  const output = await outputOf(hostCtx, 'inspect the disks', { script: inspectScript, args });
+  const [[, configDir = ''] = [], ...directories] = linesOf(output).map((line) => line.split('\t'));
   return {
-    own,
-    places: places.map(([, link = '', path = '', whose, how = '', entries, device = '', free]) => ({
+    configDir,
+    places: directories.map(([, link = '', path = '', origin, status = '', entries, device = '', free]) => ({
       link,
       path,
-      how,
+      status,
       device,
-      isOwn: whose === 'own',
+      wasInUse: origin === 'own',
       entries: Number(entries),
       freeBytes: Number(free),
     })),
   };
 }
 
-/** Whatever works on the copy is a job in one place, so that it ends what worked on it before. */
-async function onCopy(machine: Machine, what: string, job: CloneJob): Promise<void> {
-  const { id, dataDir } = machine;
-  const create = { script: `${work}\nmkdir -p -m 700 "$work" && printf %s "$work/job"`, args: [dataDir] };
-  const directory = await changeHost(machine, `create a working directory next to ${dataDir}`, create);
-  const result = await runCloneJob(machine, directory, job);
-  if (result.code !== 0) throw failedOn(id, what, result);
+/** Runs a background job. All jobs share one directory, so each terminates its predecessor. */
+async function runGrowthJob(hostCtx: Machine, purpose: string, job: CloneJob): Promise<void> {
+  const { id, dataDir } = hostCtx;
+  const create = {
+    script: `${workScript}\nmkdir -p -m 700 "$work" && printf %s "$work/job"`,
+    args: [dataDir],
+  };
+  const directory = await changeHost(hostCtx, `create a working directory next to ${dataDir}`, create);
+  const result = await runCloneJob(hostCtx, directory, job);
+  if (result.code !== 0) throw failedOn(id, purpose, result);
 }
 
 interface Backup {
@@ -62,12 +73,15 @@ interface Backup {
   readonly places: readonly Place[];
 }
 
-/** Leave a whole copy beside the data directory. @throws SYSTEM_REFUSED */
+/**
+ * Takes a complete base backup next to the data directory.
+ * @throws SYSTEM_REFUSED
+ */
 export function makeCopy(
-  machine: Machine,
-  { bin, options, env, tablespaces, places }: Backup,
+  hostCtx: Machine,
+  { bin, options, env, tablespaces, places: directories }: Backup,
 ): Promise<void> {
-  const staged = places
+  const staged = directories
     .filter((p) => p.link !== '.')
     .map(({ link, path }) => ({ link, to: `${path}.rollgate-growth` }));
   const mappings = staged.map(({ link, to }) => {
@@ -76,60 +90,76 @@ export function makeCopy(
     return `--tablespace-mapping=${[from, to].map((path) => path.replaceAll('=', '\\=')).join('=')}`;
   });
   const args = [bin, ...staged.map((s) => s.to), '--', ...options, ...mappings];
-  return onCopy(machine, 'take a base backup', { script: copy, args, env, isIdentifiedByArgs: true });
+  return runGrowthJob(hostCtx, 'take a base backup', {
+    script: copyScript,
+    args,
+    env,
+    isIdentifiedByArgs: true,
+  });
 }
 
-export const discardCopy = (machine: Machine): Promise<void> =>
-  onCopy(machine, 'remove the incomplete base backup', { script: `${work}\ndiscard`, args: [] });
+export const discardCopy = (hostCtx: Machine): Promise<void> =>
+  runGrowthJob(hostCtx, 'remove the incomplete base backup', { script: `${workScript}\ndiscard`, args: [] });
 
-/** @param autoConf may hold a password */
-export async function putInPlace(machine: Machine, autoConf: string): Promise<void> {
-  await changeHost(machine, 'move the base backup into place', {
-    script: inPlace,
-    args: [machine.dataDir],
+/**
+ * Makes the base backup the data directory. `autoConf` is passed on standard input because it may contain a
+ * password.
+ */
+export async function putInPlace(hostCtx: Machine, autoConf: string): Promise<void> {
+  await changeHost(hostCtx, 'move the base backup into place', {
+    script: installScript,
+    args: [hostCtx.dataDir],
     input: autoConf,
   });
 }
 
-/** Remove the little that is left beside the data directory once there is no copy. */
-export async function endWork(machine: Machine): Promise<void> {
-  await changeHost(machine, 'remove the working directory', {
-    script: `${work}\nrm -rf "$work"`,
-    args: [machine.dataDir],
+/** Removes the working directory after the base backup has been installed or discarded. */
+export async function endWork(hostCtx: Machine): Promise<void> {
+  await changeHost(hostCtx, 'remove the working directory', {
+    script: `${workScript}\nrm -rf "$work"`,
+    args: [hostCtx.dataDir],
   });
 }
 
-export const keepConfiguration = (machine: Machine): Promise<void> =>
-  onCopy(machine, 'save the configuration files', { script: keepOwn, args: [] });
+export const keepConfiguration = (hostCtx: Machine): Promise<void> =>
+  runGrowthJob(hostCtx, 'save the configuration files', { script: saveConfigScript, args: [] });
 
-/** A Patroni that is stopped during its copy may leave the process behind that streams the log, and that never ends. */
-export async function endBackups(machine: Machine): Promise<void> {
-  await changeHost(machine, 'stop the base backup', { script: backupsEnd, args: [machine.dataDir] });
+/**
+ * Kills leftover backups. If Patroni is stopped during a base backup, the WAL streaming process may run
+ * indefinitely.
+ */
+export async function endBackups(hostCtx: Machine): Promise<void> {
+  await changeHost(hostCtx, 'stop the base backup', { script: killBackupsScript, args: [hostCtx.dataDir] });
 }
 
-/** Set the data of a stopped node aside, on all its disks. @returns where it is, if there was any */
+/**
+ * Renames the data, WAL and tablespace directories of a stopped node.
+ * @returns The new path of the data directory in `kept`, if there was any data.
+ */
 export async function setAside(
   hostOf: HostLookup,
-  machine: Machine,
+  hostCtx: Machine,
   suffix: string,
   launch: LaunchSpec,
 ): Promise<{ kept?: string }> {
-  const { host, spec, dataDir, ctx } = machine;
+  const { host, spec, dataDir, ctx } = hostCtx;
   await host.lock.claim(ctx);
-  // A local host would rename a link itself, and the node would be made anew on the disk that it has left.
-  const real = host.lifecycle.usesServiceConfig ? dataDir : await realPath(machine, dataDir);
-  const there = real === dataDir ? host : hostOf({ ...spec, host: { ...spec.host, dataDir: real } });
+  // A local host would rename the symbolic link instead of its target, and the node would be rebuilt on the
+  // wrong disk.
+  const realDataDir = host.lifecycle.usesServiceConfig ? dataDir : await realPath(hostCtx, dataDir);
+  const resolvedHost =
+    realDataDir === dataDir ? host : hostOf({ ...spec, host: { ...spec.host, dataDir: realDataDir } });
   if (!host.lifecycle.usesServiceConfig)
-    await outputOf(machine, `inspect ${real}`, {
+    await outputOf(hostCtx, `inspect ${realDataDir}`, {
       script: '[ ! -d "$1" ] || rmdir --ignore-fail-on-non-empty "$1"',
-      args: [real],
+      args: [realDataDir],
     });
-  const aside = await there.data.moveAside(suffix, launch, ctx);
-  await there.data.create(ctx);
+  const movedPath = await resolvedHost.data.moveAside(suffix, launch, ctx);
+  await resolvedHost.data.create(ctx);
   const [kept] = linesOf(
-    await outputOf(machine, 'move the tablespace and WAL directories aside', {
-      script: linksAside,
-      args: [aside, suffix],
+    await outputOf(hostCtx, 'move the tablespace and WAL directories aside', {
+      script: linksAsideScript,
+      args: [movedPath, suffix],
     }),
   );
   return kept === undefined ? {} : { kept };

@@ -17,7 +17,12 @@ import { inspect, noProspect } from './inspect.js';
 import { type GrowthDependencies, lookAtJoiner } from './joiner.js';
 import { admitToRule, canBeKept, ruleOf, ruleWithout, withdrawFromRule } from './rule.js';
 
-/** Replicas by a base backup: https://www.postgresql.org/docs/17/warm-standby.html#STANDBY-SERVER-SETUP */
+/**
+ * Adds and rebuilds replicas in a cluster without Patroni. For each node, `fill` takes a base backup, `start`
+ * starts the server, and `admit` adds it to `synchronous_standby_names`. `retire` stops a node and moves its
+ * data aside, either before a rebuild or permanently (`forGood`) in a rollback.
+ * https://www.postgresql.org/docs/17/warm-standby.html#STANDBY-SERVER-SETUP
+ */
 export function createGrowth(deps: GrowthDependencies): GrowthFacet {
   const { sessions } = deps;
   return {
@@ -25,57 +30,58 @@ export function createGrowth(deps: GrowthDependencies): GrowthFacet {
 
     async retire(cluster, joining, { suffix, forGood, stopMs }, ctx) {
       const { node } = joining;
-      const before = beforeOf(joining);
+      const baseline = beforeOf(joining);
       const primary = await primaryBeside(deps, cluster, node);
       const streaming = streamingFrom(primary);
-      const left = streaming.filter((name) => name !== node.toLowerCase());
-      const rule = forGood ? ruleWithout(primary, node, before) : ruleOf(primary);
-      if (left.length < streaming.length && !canBeKept(rule, left)) throw isNeeded(node, primary);
-      if (forGood) await withdrawFromRule(primary, node, before, ctx);
+      const remaining = streaming.filter((name) => name !== node.toLowerCase());
+      const rule = forGood ? ruleWithout(primary, node, baseline) : ruleOf(primary);
+      if (remaining.length < streaming.length && !canBeKept(rule, remaining)) throw isNeeded(node, primary);
+      if (forGood) await withdrawFromRule(primary, node, baseline, ctx);
 
-      const machine = joinerOf(deps, cluster, node, ctx);
+      const hostCtx = joinerOf(deps, cluster, node, ctx);
       const launch = deps.launch(cluster, node);
-      await machine.host.lifecycle.stop(launch, { timeoutMs: stopMs, pollMs: 50 }, ctx);
-      await discardCopy(machine);
+      await hostCtx.host.lifecycle.stop(launch, { timeoutMs: stopMs, pollMs: 50 }, ctx);
+      await discardCopy(hostCtx);
       await dropSlot(primary, slotFor(joining), node, ctx);
-      await (forGood ? endWork(machine) : keepConfiguration(machine));
-      const kept = await setAside(deps.host, machine, suffix, launch);
-      // Last, so that a replica that is down does not leave the primary keeping log.
+      await (forGood ? endWork(hostCtx) : keepConfiguration(hostCtx));
+      const kept = await setAside(deps.host, hostCtx, suffix, launch);
+      // Update the replicas last, so that an unreachable replica cannot leave the primary retaining WAL.
       for (const replica of (await askMembers(sessions, without(cluster, node))).replicas) {
-        if (forGood) await withdrawFromRule(replica, node, before, ctx);
+        if (forGood) await withdrawFromRule(replica, node, baseline, ctx);
         await dropSlot(replica, slotFor(joining), node, ctx);
       }
       return kept;
     },
 
     async fill(cluster, joining, ctx) {
-      const machine = joinerOf(deps, cluster, joining.node, ctx);
-      if (!(await isFilled(machine))) await copyPrimary(deps, cluster, joining, machine);
-      await endWork(machine);
+      const hostCtx = joinerOf(deps, cluster, joining.node, ctx);
+      if (!(await hasStandbyData(hostCtx))) await copyPrimary(deps, cluster, joining, hostCtx);
+      await endWork(hostCtx);
     },
 
     async start(cluster, { node }, ctx) {
-      const machine = joinerOf(deps, cluster, node, ctx);
-      const { host } = machine;
+      const hostCtx = joinerOf(deps, cluster, node, ctx);
+      const { host } = hostCtx;
       const launch = deps.launch(cluster, node);
-      const failed = (seen: string) =>
+      const startError = (problem: string) =>
         new RollgateError(
           'HOST_START_FAILED',
-          `${node} ${seen}`,
+          `${node} ${problem}`,
           `Check the server log of ${node}. Fix the cause and retry, or roll back.`,
         );
-      if (!(await isFilled(machine)))
-        throw failed('cannot start because its data directory contains no data');
+      if (!(await hasStandbyData(hostCtx)))
+        throw startError('cannot start because its data directory contains no data');
       await host.lifecycle.start(launch, ctx);
-      const answers = async (): Promise<boolean> => {
+      const isReady = async (): Promise<boolean> => {
         if (await answersAs(deps, cluster, node, 'replica')) return true;
         if ((await host.lifecycle.status(launch, ctx)).kind === 'stopped')
-          throw failed('exited shortly after it was started');
+          throw startError('exited shortly after it was started');
         return false;
       };
-      // It answers when it has applied the log of its copy, which may take hours: that is for the gate to wait for.
-      if (!(await waitUntil(answers, { timeoutMs: 60_000, pollMs: 100 }, ctx))) return;
-      // The primary may have moved since the copy.
+      // Replaying the backup's WAL can take hours. If the server is not ready yet, the following health gate
+      // waits for it.
+      if (!(await waitUntil(isReady, { timeoutMs: 60_000, pollMs: 100 }, ctx))) return;
+      // The primary may have changed since the base backup.
       const primary = await primaryOf(sessions, cluster);
       await primary.on((client) => repoint(sessions, cluster, node, { id: primary.node, client }));
     },
@@ -95,7 +101,10 @@ export function joinerOf(
   return machineOf(host(spec), ctx);
 }
 
-/** No data is set aside unless another node takes the writes. @throws PRIMARY_MOVED, SYSTEM_UNREACHABLE */
+/**
+ * Returns the primary, which must not be the node whose data is about to be moved aside.
+ * @throws PRIMARY_MOVED, SYSTEM_UNREACHABLE
+ */
 export async function primaryBeside(
   deps: GrowthDependencies,
   cluster: ClusterSpec,
@@ -119,11 +128,11 @@ export const isNeeded = (node: string, primary: Member): RollgateError =>
 
 const slotFor = (joining: Joining): string => beforeOf(joining).slots[joining.node] ?? slotOf(joining.node);
 
-/** @throws SYSTEM_REFUSED for data that would start as a primary */
-async function isFilled(machine: Machine): Promise<boolean> {
-  const { id, dataDir } = machine;
+/** @throws SYSTEM_REFUSED if the data directory contains data that would start as a primary. */
+async function hasStandbyData(hostCtx: Machine): Promise<boolean> {
+  const { id, dataDir } = hostCtx;
   const [version, signal] = [`${dataDir}/PG_VERSION`, `${dataDir}/${standbySignal}`];
-  const absent = await failing(machine, '[ -e "$each" ]', [version, signal]);
+  const absent = await failing(hostCtx, '[ -e "$item" ]', [version, signal]);
   if (absent.includes(version)) return false;
   if (!absent.includes(signal)) return true;
   throw new RollgateError(
@@ -137,17 +146,17 @@ async function copyPrimary(
   { secrets, sessions }: GrowthDependencies,
   cluster: ClusterSpec,
   joining: Joining,
-  machine: Machine,
+  hostCtx: Machine,
 ): Promise<void> {
   const members = await askMembers(sessions, without(cluster, joining.node));
   const { primary } = members;
-  const { id, ctx } = machine;
-  const joiner = await lookAtJoiner(secrets, cluster, machine, members);
+  const { id, ctx } = hostCtx;
+  const joiner = await lookAtJoiner(secrets, cluster, hostCtx, members);
   if ('code' in joiner) throw new RollgateError('SYSTEM_REFUSED', joiner.message, joiner.remedy);
   const slot = slotFor(joining);
   await reserveSlot(primary, slot, async () => {
     // Without the slot's WAL, an earlier base backup could never catch up.
-    await discardCopy(machine);
+    await discardCopy(hostCtx);
     await dropSlot(primary, slot, id, ctx);
   });
   // A backup that streams through a slot matches `*` as a synchronous standby, but acknowledges only complete WAL
@@ -155,13 +164,13 @@ async function copyPrimary(
   const streamingSlot = acceptsAnyStandby(primary.settings) ? undefined : slot;
   const { options, env } = backupCommand(joiner.login, primary, streamingSlot, joining.maxRate);
   try {
-    await makeCopy(machine, { ...joiner, options, env, tablespaces: primary.tablespaces });
+    await makeCopy(hostCtx, { ...joiner, options, env, tablespaces: primary.tablespaces });
   } catch (error) {
-    // The run waits for a person now, and the slot would fill the disk of the primary meanwhile.
+    // The run now waits for an operator, and the slot would fill the primary's disk in the meantime.
     if (error instanceof RollgateError && error.code === 'SYSTEM_REFUSED')
       await dropSlot(primary, slot, id, ctx);
     throw error;
   }
-  const following = { primary_conninfo: formatConninfo(joiner.conninfo), primary_slot_name: slot };
-  await putInPlace(machine, settingsText(following, joiner.configuration.autoConf));
+  const replication = { primary_conninfo: formatConninfo(joiner.conninfo), primary_slot_name: slot };
+  await putInPlace(hostCtx, settingsText(replication, joiner.configuration.autoConf));
 }

@@ -6,46 +6,54 @@ import { settingsOf } from '../server/sessions.js';
 import type { Member } from '../clone/members.js';
 import { clientRules } from '../upgrade/preflight/client-rules.js';
 
-/** Somebody who logs in by TCP. */
+/*
+ * Checks the pg_hba.conf of a joining node during planning. The node has no running server yet, so this
+ * module evaluates the rules itself.
+ */
+
+/** A TCP connection to match against the rules. */
 export interface Visitor {
   readonly database: string;
   readonly user: string;
-  /** An address, a network as `address/bits`, or a name. */
+  /** The client's IP address, CIDR network or host name. */
   readonly from: string;
   readonly isEncrypted: boolean;
   readonly lacksPassword?: boolean;
 }
 
-/** `undefined`: only a server could tell. */
-type Answer = boolean | undefined;
+/** `undefined` means that only a server could decide, as for group roles, host names and included files. */
+type Match = boolean | undefined;
 
-/** `255.255.255.0` → 24 */
-const bitsOf = (mask: string): number =>
+/** Converts a netmask to a prefix length, such as `255.255.255.0` to 24. */
+const prefixLength = (mask: string): number =>
   mask
     .split(/[.:]/)
     .map((part) => parseInt(part || '0', mask.includes(':') ? 16 : 10).toString(2))
     .join('')
     .replaceAll('0', '').length;
 
-function covers(rule: string, from: string): Answer {
+function matchesAddress(rule: string, from: string): Match {
   if (rule === 'all' || rule === from) return true;
-  const [[network = '', bits], [address = '', own = '128']] = [rule.split('/'), from.split('/')];
+  const [[network = '', bits], [address = '', clientBits = '128']] = [rule.split('/'), from.split('/')];
   const family = isIP(network);
   if (family === 0 || isIP(address) === 0 || !(Number(bits) <= (family === 4 ? 32 : 128))) return undefined;
-  if (family !== isIP(address) || Number(own) < Number(bits)) return false;
+  if (family !== isIP(address) || Number(clientBits) < Number(bits)) return false;
   const [list, type] = [new BlockList(), family === 4 ? 'ipv4' : 'ipv6'] as const;
   list.addSubnet(network, Number(bits), type);
   return list.check(address, type);
 }
 
-function names(field: string, name: string, byAll = true): Answer {
+/**
+ * Matches a database or user field. Regular expressions, `+group`, `@file` and `sameuser` are undecidable.
+ */
+function matchesName(field: string, name: string, allMatches = true): Match {
   const entries = field.split(',');
-  if ((byAll && entries.includes('all')) || entries.some((entry) => entry.replaceAll('"', '') === name))
+  if ((allMatches && entries.includes('all')) || entries.some((entry) => entry.replaceAll('"', '') === name))
     return true;
   return entries.some((entry) => /^("?\/|[+@]|same(user|role|group)$)/.test(entry)) ? undefined : false;
 }
 
-/** The fields of each rule, with its network as one. */
+/** Returns the fields of each rule. An address and a separate netmask are merged into one CIDR field. */
 export const rulesIn = (text: string): string[][] =>
   text
     .replaceAll(/\\\r?\n/g, '')
@@ -58,78 +66,82 @@ export const rulesIn = (text: string): string[][] =>
           .match(/(?:"[^"]*"|\S)+/g) ?? []),
       ];
       const [address = '', mask = ''] = fields.slice(3);
-      if (isIP(mask) !== 0) fields.splice(3, 2, `${address}/${bitsOf(mask)}`);
+      if (isIP(mask) !== 0) fields.splice(3, 2, `${address}/${prefixLength(mask)}`);
       return fields;
     })
     .filter((fields) => fields.length > 0);
 
 /**
- * Whether the text of a pg_hba.conf lets somebody in. No server runs on it yet that could be asked.
+ * Whether the text of a pg_hba.conf allows a connection. The first matching rule decides. The result is
+ * `undefined` if an earlier rule that might match would decide differently.
  * https://www.postgresql.org/docs/17/auth-pg-hba-conf.html
  */
-export function letsIn(text: string, visitor: Visitor): Answer {
+export function letsIn(text: string, connection: Visitor): Match {
   const possible = new Set<boolean>();
   for (const [type = '', database = '', user = '', network = '', method = ''] of rulesIn(text)) {
     if (type.startsWith('include')) return undefined;
-    if (!['host', 'hostnogssenc', visitor.isEncrypted ? 'hostssl' : 'hostnossl'].includes(type)) continue;
+    if (!['host', 'hostnogssenc', connection.isEncrypted ? 'hostssl' : 'hostnossl'].includes(type)) continue;
     const matches = [
-      names(database, visitor.database, visitor.database !== 'replication'),
-      names(user, visitor.user),
-      covers(network, visitor.from),
+      matchesName(database, connection.database, connection.database !== 'replication'),
+      matchesName(user, connection.user),
+      matchesAddress(network, connection.from),
     ];
     if (matches.includes(false)) continue;
     const passes =
       method !== 'reject' &&
-      !(visitor.lacksPassword && ['scram-sha-256', 'md5', 'password'].includes(method));
+      !(connection.lacksPassword && ['scram-sha-256', 'md5', 'password'].includes(method));
     if (!matches.includes(undefined)) return possible.has(!passes) ? undefined : passes;
     possible.add(passes);
   }
   return possible.has(true) ? undefined : false;
 }
 
-/** A name that the worker does not know stays a name, of which no rule with an address can be told. */
+/** Resolves a host name. If that fails, this returns the name, for which address rules are undecidable. */
 export const addressOf = (host: string): Promise<string> =>
   lookup(host).then(
-    (found) => found.address,
+    (result) => result.address,
     () => host,
   );
 
 export const isLoopback = (host: string): boolean => /^(localhost$|127\.|::1$)/.test(host);
 
-/** The rules that a node will have. */
+/** The pg_hba.conf that a node will use. */
 export interface HostRules {
   readonly text: string;
-  /** Where somebody changes them. */
+  /** Describes where an operator edits the rules. */
   readonly place: string;
   readonly hasTls: boolean;
-  /** Whom replicas log in as. */
+  /** The role with which replicas connect. */
   readonly replicator: string;
-  /** Servers of another cluster that log in as the worker does. */
+  /** Nodes of another cluster that connect with the worker's credentials for logical replication. */
   readonly subscribers?: readonly NodeSpec[];
 }
 
-const at = (node: NodeSpec): Promise<string> => addressOf(endpointOf(node).host);
+const resolveNode = (node: NodeSpec): Promise<string> => addressOf(endpointOf(node).host);
 
-/** The worker, as a node that is not there yet will see it. */
+/** Predicts how the worker's connection will appear to a new node. */
 export async function workerAt(cluster: ClusterSpec, primary: Member, spec: NodeSpec): Promise<Visitor> {
   const { user, database, password, tls } = settingsOf(cluster);
-  const isBesidePrimary = isLoopback(primary.worker) && !isLoopback(await at(spec));
-  const from = isBesidePrimary ? await at(primary.spec) : primary.worker;
+  const isOnPrimaryHost = isLoopback(primary.worker) && !isLoopback(await resolveNode(spec));
+  const from = isOnPrimaryHost ? await resolveNode(primary.spec) : primary.worker;
   return { user, database, from, isEncrypted: tls !== undefined, lacksPassword: password === undefined };
 }
 
-/** The lines that would let them in. What is encrypted now stays so. */
-export const linesFor = (visitors: readonly Visitor[]): string =>
+/** Formats the rules that would allow the connections. Encrypted client connections get `hostssl`. */
+export const linesFor = (connections: readonly Visitor[]): string =>
   listed([
     ...new Set(
-      visitors.map(
-        (v) =>
-          `"${v.isEncrypted && v.database !== 'replication' ? 'hostssl' : 'host'} ${v.database} ${v.user} ${v.from}${['', '/32', '/128'][[0, 4, 6].indexOf(isIP(v.from))] ?? ''}"`,
+      connections.map(
+        (c) =>
+          `"${c.isEncrypted && c.database !== 'replication' ? 'hostssl' : 'host'} ${c.database} ${c.user} ${c.from}${['', '/32', '/128'][[0, 4, 6].indexOf(isIP(c.from))] ?? ''}"`,
       ),
     ),
   ]);
 
-/** The run ends with switchovers: a node that joins has to let in the worker, each other node, and the clients of the primary. */
+/**
+ * Checks that a joining node accepts the worker. A node that may be promoted must also accept the other nodes
+ * and the primary's clients.
+ */
 export async function hostRuleObstacles(
   cluster: ClusterSpec,
   primary: Member,
@@ -137,37 +149,42 @@ export async function hostRuleObstacles(
   { text, place, hasTls, replicator, subscribers = [] }: HostRules,
 ): Promise<Obstacle[]> {
   const worker = await workerAt(cluster, primary, spec);
-  const mayLead = spec.promote !== 'never';
-  const followers = await Promise.all(cluster.nodes.filter((n) => mayLead && n.id !== spec.id).map(at));
+  const isPromotable = spec.promote !== 'never';
+  const replicas = await Promise.all(
+    cluster.nodes.filter((n) => isPromotable && n.id !== spec.id).map(resolveNode),
+  );
   const needed: Visitor[] = [
     worker,
-    ...(await Promise.all((mayLead ? subscribers : []).map(at))).map((from) => ({ ...worker, from })),
-    ...followers.map((from) => ({ user: replicator, database: 'replication', from, isEncrypted: hasTls })),
+    ...(await Promise.all((isPromotable ? subscribers : []).map(resolveNode))).map((from) => ({
+      ...worker,
+      from,
+    })),
+    ...replicas.map((from) => ({ user: replicator, database: 'replication', from, isEncrypted: hasTls })),
   ];
-  const own = await at(spec);
-  const clients = (mayLead ? await primary.on(clientRules) : [])
-    .filter((rule) => rule.address !== own)
+  const nodeAddress = await resolveNode(spec);
+  const clients = (isPromotable ? await primary.on(clientRules) : [])
+    .filter((rule) => rule.address !== nodeAddress)
     .flatMap((rule) => {
-      const from = rule.netmask === null ? rule.address : `${rule.address}/${bitsOf(rule.netmask)}`;
+      const from = rule.netmask === null ? rule.address : `${rule.address}/${prefixLength(rule.netmask)}`;
       const isEncrypted = rule.type === 'hostssl';
       return rule.database
         .filter((name) => name !== 'replication')
         .flatMap((name) => rule.users.map((role) => ({ database: name, user: role, from, isEncrypted })));
     });
-  const refused = needed.filter((v) => letsIn(text, v) === false);
-  const doubted = [
-    ...needed.filter((v) => letsIn(text, v) === undefined),
-    ...clients.filter((v) => letsIn(text, v) !== true),
+  const rejected = needed.filter((c) => letsIn(text, c) === false);
+  const uncertain = [
+    ...needed.filter((c) => letsIn(text, c) === undefined),
+    ...clients.filter((c) => letsIn(text, c) !== true),
   ];
-  const both = {
+  const common = {
     node: spec.id,
     remedy: `Add the missing entries to ${place}. End each entry with the authentication method that ${primary.node} uses, such as scram-sha-256.`,
   };
-  if (refused.length > 0) {
-    const message = `pg_hba.conf on ${spec.id} must allow connections from the worker and, after a promotion, from the other nodes, but has no entry for ${linesFor([...refused, ...doubted])}`;
-    return [{ ...both, code: 'PG_JOINER_SETTINGS', message }];
+  if (rejected.length > 0) {
+    const message = `pg_hba.conf on ${spec.id} must allow connections from the worker and, after a promotion, from the other nodes, but has no entry for ${linesFor([...rejected, ...uncertain])}`;
+    return [{ ...common, code: 'PG_JOINER_SETTINGS', message }];
   }
-  if (doubted.length === 0) return [];
-  const message = `could not find a pg_hba.conf entry on ${spec.id} for ${linesFor(doubted)} (this check does not resolve included files, group roles or host names)`;
-  return [{ ...both, code: 'PG_HOST_RULES', message, acceptAs: 'host-rules' }];
+  if (uncertain.length === 0) return [];
+  const message = `could not find a pg_hba.conf entry on ${spec.id} for ${linesFor(uncertain)} (this check does not resolve included files, group roles or host names)`;
+  return [{ ...common, code: 'PG_HOST_RULES', message, acceptAs: 'host-rules' }];
 }

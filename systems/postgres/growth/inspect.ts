@@ -23,6 +23,11 @@ import { hostRuleObstacles } from './host-rules.js';
 import { type GrowthDependencies, type Joiner, lookAtJoiner } from './joiner.js';
 import { canBeKept, confirming, ruleOf, rulesOf } from './rule.js';
 
+/**
+ * Runs the read-only preflight checks for adding or rebuilding replicas. The result contains the blockers,
+ * the notes for the plan, the codes of existing blockers that the run resolves (`cures`), and the baseline
+ * for a rollback (`before`).
+ */
 export async function inspect(
   deps: GrowthDependencies,
   cluster: ClusterSpec,
@@ -33,27 +38,28 @@ export async function inspect(
   const members = await askMembers(deps.sessions, without(cluster, ...joining));
   const { primary, replicas } = members;
   const source = machineOf(deps.host(primary.spec), ctx);
-  const [sizes, theirs] = await Promise.all([sizesOf(primary), lookAtDisks(source, [])]);
-  const hasLogApart = ({ places }: Pick<Joiner, 'places'>): boolean =>
-    places.some((p) => p.link === 'pg_wal');
+  const [sizes, primaryDisks] = await Promise.all([sizesOf(primary), lookAtDisks(source, [])]);
+  const hasSeparateWal = ({ places: directories }: Pick<Joiner, 'places'>): boolean =>
+    directories.some((p) => p.link === 'pg_wal');
   const obstacles = rebuildObstacles(cluster, members, wanted);
   const notes: string[] = [];
   const slots = Object.fromEntries(joining.map((id) => [id, slotOf(id)]));
 
   for (const spec of joining.map((id) => nodeSpec(cluster, id))) {
     const { id } = spec;
-    const machine = machineOf(deps.host(spec), ctx);
+    const hostCtx = machineOf(deps.host(spec), ctx);
     try {
-      const joiner = await lookAtJoiner(deps.secrets, cluster, machine, members);
+      const joiner = await lookAtJoiner(deps.secrets, cluster, hostCtx, members);
       if ('code' in joiner) {
         obstacles.push(joiner);
         continue;
       }
       obstacles.push(
-        ...placeObstacles(machine, joiner.places, wanted.begun.includes(id) ? undefined : sizes),
-        ...(await joinerObstacles(deps, cluster, { machine, source }, joiner, members)),
+        ...placeObstacles(hostCtx, joiner.places, wanted.begun.includes(id) ? undefined : sizes),
+        ...(await joinerObstacles(deps, cluster, { hostCtx, source }, joiner, members)),
       );
-      // Others may know its slot by name, as synchronized_standby_slots does.
+      // A rebuilt node keeps its slot name, because settings such as `synchronized_standby_slots` may refer
+      // to it.
       const slot = joiner.configuration.settings['primary_slot_name'];
       if (
         slot &&
@@ -61,8 +67,8 @@ export async function inspect(
         !replicas.some((r) => r.settings['primary_slot_name'] === slot)
       )
         slots[id] = slot;
-      notes.push(`${id} will connect for replication ${joiner.whose}`);
-      if (hasLogApart(theirs) && !hasLogApart(joiner))
+      notes.push(`${id} will connect for replication ${joiner.loginNote}`);
+      if (hasSeparateWal(primaryDisks) && !hasSeparateWal(joiner))
         notes.push(
           `pg_wal on ${primary.node} is a symbolic link, but ${id} will store its WAL inside its data directory`,
         );
@@ -72,11 +78,12 @@ export async function inspect(
   }
 
   const rule = ruleOf(primary);
-  const able =
+  const eligibleCount =
     confirming(members).length + joining.filter((id) => nodeSpec(cluster, id).promote !== 'never').length;
-  const isAsked = !rule && (wanted.synchronous ?? wanted.members.length + wanted.rebuild.length === 1);
-  const becomesSynchronous = isAsked && able >= 2;
-  if (isAsked && !becomesSynchronous)
+  const wantsSynchronous =
+    !rule && (wanted.synchronous ?? wanted.members.length + wanted.rebuild.length === 1);
+  const becomesSynchronous = wantsSynchronous && eligibleCount >= 2;
+  if (wantsSynchronous && !becomesSynchronous)
     notes.push(
       'replication remains asynchronous, because a single synchronous standby would block commits whenever it is down',
     );
@@ -122,45 +129,45 @@ function synchronousStandbyNotes(primary: Member, wanted: WantedGrowth): string[
 async function joinerObstacles(
   { sessions }: GrowthDependencies,
   cluster: ClusterSpec,
-  { machine, source }: Readonly<Record<'machine' | 'source', Machine>>,
+  { hostCtx, source }: Readonly<Record<'hostCtx' | 'source', Machine>>,
   joiner: Joiner,
   { primary, replicas }: Members,
 ): Promise<Obstacle[]> {
-  const { configuration, bin, own, conninfo, login } = joiner;
-  await requireOutlasting(machine);
+  const { configuration, bin, configDir, conninfo, login } = joiner;
+  await requireOutlasting(hostCtx);
   const replicator =
     conninfo.get('user') ??
-    (await outputOf(machine, 'determine the PostgreSQL system user', { script: 'id -un', args: [] })).trim();
-  const rules = { ...(await hostRulesOf(machine, primary, configuration, own)), replicator };
+    (await outputOf(hostCtx, 'determine the PostgreSQL system user', { script: 'id -un', args: [] })).trim();
+  const rules = { ...(await hostRulesOf(hostCtx, primary, configuration, configDir)), replicator };
   return [
-    ...(await softwareObstacles(machine, source, primary, { bin, settings: configuration.settings })),
-    ...(await configurationObstacles(cluster, machine, primary, configuration, joiner)),
-    ...(await hostRuleObstacles(cluster, primary, machine.spec, rules)),
-    ...(await loginObstacles(sessions, machine, login, [
+    ...(await softwareObstacles(hostCtx, source, primary, { bin, settings: configuration.settings })),
+    ...(await configurationObstacles(cluster, hostCtx, primary, configuration, joiner)),
+    ...(await hostRuleObstacles(cluster, primary, hostCtx.spec, rules)),
+    ...(await loginObstacles(sessions, hostCtx, login, [
       primary,
       ...replicas.filter((r) => r.spec.promote !== 'never'),
     ])),
   ];
 }
 
-/** Who cannot do without a node for as long as it is made anew. */
+/** Checks whether synchronous commits or cascading replicas depend on a node while it is rebuilt. */
 function rebuildObstacles(
   cluster: ClusterSpec,
   { primary, replicas }: Members,
   { rebuild }: WantedGrowth,
 ): Obstacle[] {
   const obstacles: Obstacle[] = [];
-  for (const [at, id] of rebuild.entries()) {
-    const left = new Set([
+  for (const [index, id] of rebuild.entries()) {
+    const remaining = new Set([
       ...streamingFrom(primary),
-      ...rebuild.slice(0, at).map((one) => one.toLowerCase()),
+      ...rebuild.slice(0, index).map((name) => name.toLowerCase()),
     ]);
-    left.delete(id.toLowerCase());
-    if (!canBeKept(ruleOf(primary), [...left]))
+    remaining.delete(id.toLowerCase());
+    if (!canBeKept(ruleOf(primary), [...remaining]))
       obstacles.push({
         code: 'COMMITS_WOULD_WAIT',
         node: primary.node,
-        message: `commits would block while ${id} is rebuilt, because synchronous_standby_names is "${primary.settings['synchronous_standby_names'] ?? ''}" (other streaming replicas: ${[...left].join(', ') || 'none'})`,
+        message: `commits would block while ${id} is rebuilt, because synchronous_standby_names is "${primary.settings['synchronous_standby_names'] ?? ''}" (other streaming replicas: ${[...remaining].join(', ') || 'none'})`,
         remedy: `Add another replica first, or require fewer standbys in synchronous_standby_names on ${primary.node} until ${id} is rebuilt.`,
       });
     for (const { node, spec, settings } of replicas) {
@@ -185,12 +192,15 @@ export const noProspect = (error: unknown): GrowthProspect => ({
   effects: { fill: [], admit: [] },
 });
 
-/** Obstacles of an observation of the members that are caused by the nodes that join, and do not name them. */
+/**
+ * Returns the codes of cluster-level blockers that the joining nodes cause, and that therefore must not block
+ * the plan.
+ */
 export function causedByJoiners(primary: Member, { members, rebuild, begun }: WantedGrowth): string[] {
   const known = [...members, ...rebuild, ...begun, backupName].map((id) => id.toLowerCase());
-  const hasStranger = primary.senders.some((s) => s.applies && !known.includes(s.name));
+  const hasUnknownReplica = primary.senders.some((s) => s.applies && !known.includes(s.name));
   return [
-    ...(hasStranger ? [] : ['PG_REPLICA_LEFT_OUT']),
+    ...(hasUnknownReplica ? [] : ['PG_REPLICA_LEFT_OUT']),
     ...(begun.length > 0 ? ['PG_BACKUP_IN_PROGRESS'] : []),
   ];
 }

@@ -15,66 +15,77 @@ export interface GrowthDependencies extends ReplicaDependencies {
   readonly secrets: SecretResolver;
 }
 
-/** How a node would be made: `inspect` tries what `fill` uses. */
+/**
+ * Describes how to create a joining node, that is, a new or rebuilt replica. The preflight checks and the
+ * base backup both use this description, so the plan tests what the run will do.
+ */
 export interface Joiner extends Disks {
   readonly bin: string;
+  /** The command and environment with which the node's service will start, if known. */
   readonly next: NextStart | undefined;
   readonly configuration: Configuration;
-  /** Its primary_conninfo. */
+  /** The node's future `primary_conninfo`. */
   readonly conninfo: Conninfo;
-  /** Whose login that is, for people. */
-  readonly whose: string;
-  /** The same for programs that run before it has its data directory. */
+  /** Explains in the plan where the credentials come from. */
+  readonly loginNote: string;
+  /**
+   * The same connection for tools that run before the data directory exists. Its file paths refer to
+   * `configDir`.
+   */
   readonly login: Login;
 }
 
 export async function lookAtJoiner(
   secrets: SecretResolver,
   cluster: ClusterSpec,
-  machine: Machine,
+  hostCtx: Machine,
   members: Members,
 ): Promise<Joiner | Obstacle> {
-  const { host, spec, dataDir, ctx } = machine;
+  const { host, spec, dataDir, ctx } = hostCtx;
   const { primary } = members;
   const next = await host.lifecycle.nextStart?.(ctx);
   const [version = ''] = (primary.settings['server_version'] ?? '').split(' ');
   const major = parseInt(version, 10);
   const artifact = cluster.artifacts[version]?.path;
   const installed = [
-    ...(next?.command.slice(0, 1).map((word) => dirname(word)) ?? []),
+    ...(next?.command.slice(0, 1).map((path) => dirname(path)) ?? []),
     primary.bin,
     ...usualPlaces(major),
   ];
-  const bin = await findPrograms(machine, primary, [
+  const bin = await findPrograms(hostCtx, primary, [
     ...(artifact === undefined ? [] : [`${artifact}/bin`]),
     ...(host.lifecycle.usesServiceConfig ? installed : []),
   ]);
   if (typeof bin !== 'string') return bin;
-  const disks = await lookAtDisks(machine, primary.tablespaces);
-  const configuration = await configurationOf(machine, primary, { bin, next, own: disks.own });
-  const { whose, options } = await loginOf(secrets, cluster, machine, configuration, members);
+  const disks = await lookAtDisks(hostCtx, primary.tablespaces);
+  const configuration = await configurationOf(hostCtx, primary, { bin, next, configDir: disks.configDir });
+  const { loginNote, options } = await chooseLogin(secrets, cluster, hostCtx, configuration, members);
   const conninfo = redirect(options, spec, primary.spec);
-  const meanwhile = [...conninfo].map(([key, value]): [string, string] => {
+  const stagingOptions = [...conninfo].map(([key, value]): [string, string] => {
     const path = resolve(dataDir, value);
     const isInData = fileOptions.includes(key) && value !== 'system' && isBelow(dataDir, path);
-    return [key, isInData ? resolve(disks.own, relative(dataDir, path)) : value];
+    return [key, isInData ? resolve(disks.configDir, relative(dataDir, path)) : value];
   });
-  const login = { bin, conninfo: new Map(meanwhile), env: next?.env ?? {} };
-  return { ...disks, bin, next, configuration, conninfo, whose, login };
+  const login = { bin, conninfo: new Map(stagingOptions), env: next?.env ?? {} };
+  return { ...disks, bin, next, configuration, conninfo, loginNote, login };
 }
 
-async function loginOf(
+/**
+ * Prefers the node's previous `primary_conninfo`, then another replica's, and then the cluster file's
+ * credentials.
+ */
+async function chooseLogin(
   secrets: SecretResolver,
   cluster: ClusterSpec,
-  machine: Machine,
-  own: Configuration,
+  hostCtx: Machine,
+  configuration: Configuration,
   { replicas }: Members,
-): Promise<{ readonly whose: string; readonly options: Conninfo }> {
-  for (const { node, settings } of [{ ...own, node: undefined }, ...replicas]) {
+): Promise<{ readonly loginNote: string; readonly options: Conninfo }> {
+  for (const { node, settings } of [{ ...configuration, node: undefined }, ...replicas]) {
     const text = settings['primary_conninfo'];
     if (text)
       return {
-        whose:
+        loginNote:
           node === undefined
             ? 'with its existing primary_conninfo'
             : `with the primary_conninfo options of ${node}`,
@@ -86,7 +97,10 @@ async function loginOf(
   const role = settings.replication
     ? user
     : `${user}, the role that rollgate uses (set settings.replication to use a different role)`;
-  const kept =
+  const passwordNote =
     password === undefined ? '' : '. The password will be stored in postgresql.auto.conf on the nodes';
-  return { whose: `as ${role}${kept}`, options: await configuredLogin(secrets, machine, settings) };
+  return {
+    loginNote: `as ${role}${passwordNote}`,
+    options: await configuredLogin(secrets, hostCtx, settings),
+  };
 }

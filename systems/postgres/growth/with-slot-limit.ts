@@ -4,7 +4,10 @@ import { limitSlots, removeSlotLimit, removeSlotLimits, slotLimitNote } from '..
 import type { GrowthDependencies } from './joiner.js';
 import { without } from '../clone/members.js';
 
-/** Limit the WAL that the primary retains for a joining node, until that node is admitted or withdrawn. */
+/**
+ * Wraps the operations that add a replica, to limit the WAL that the primary retains for it. The limit
+ * applies from the base backup (`fill`) until the node has joined (`admit`) or is removed (`retire`).
+ */
 export const withSlotLimit = (
   growth: GrowthFacet,
   { sessions, host }: Pick<GrowthDependencies, 'sessions' | 'host'>,
@@ -25,8 +28,8 @@ export const withSlotLimit = (
     await removeSlotLimits(sessions, without(cluster, joining.node));
   },
   async retire(cluster, joining, ...input) {
-    const kept = await growth.retire(cluster, joining, ...input);
+    const result = await growth.retire(cluster, joining, ...input);
     await removeSlotLimits(sessions, without(cluster, joining.node));
-    return kept;
+    return result;
   },
 });

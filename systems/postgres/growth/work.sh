@@ -1,11 +1,17 @@
-# `$1` the data directory, which may be a link. Beside it, in `$work`, lie the `copy`, a file that says when that is `whole`, the list
-# of what is `staged` on other disks, and the `own` configuration of a node that is made anew.
+# Included by the scripts that add or rebuild a replica. Consumes the first argument, the data directory, and
+# sets `$data` to its resolved path. `$config_dir` contains the node's configuration files. The working
+# directory `$work` contains:
+#
+# - copy: The base backup, which `discard` removes.
+# - whole: A marker that the backup is complete.
+# - staged: A NUL-separated list of the backup's WAL and tablespace directories.
+# - own: The saved configuration of a node that is being rebuilt.
 # shellcheck disable=SC2034
 . ../../../shell/flush.sh
 data=$(readlink -m "$1") && shift && cd / || exit
 work=$data.rollgate-growth
-# Somebody may have given the node data by hand since its configuration was kept.
-if [ -d "$work/own" ] && [ ! -e "$data/PG_VERSION" ]; then own=$work/own; else own=$data; fi
+# Ignore the saved configuration if an operator has since restored the data directory manually.
+if [ -d "$work/own" ] && [ ! -e "$data/PG_VERSION" ]; then config_dir=$work/own; else config_dir=$data; fi
 . ../clone/config-files.sh
 discard() {
   rm -f "$work/whole" && touch "$work/staged" && flush "$work" && xargs -0 rm -rf "$work/copy" <"$work/staged" && rm "$work/staged"

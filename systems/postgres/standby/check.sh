@@ -1,4 +1,8 @@
-# Whether the copy, which follows the source, could be upgraded and configured.
+# Usage: check.sh DATA_DIRECTORY SUPERUSER INITDB_OPTION...
+#
+# Runs `pg_upgrade --check` against the streaming clone of a major upgrade, and tests the configuration in a
+# temporary cluster of the new version. follow.ts runs this before the clone is promoted. new.sh provides the
+# functions and lists the environment.
 . ./new.sh
-initialise "$@"; upgrade --check; configure >/dev/null
+init_cluster "$@"; upgrade --check; configure >/dev/null
 cd / && rm -rf "$new"

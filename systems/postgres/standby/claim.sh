@@ -1,9 +1,12 @@
-# Mark the machine while it has no data. After the data directory: the mark, the programs of both versions, the role of rollgate, and
-# the directories of tablespaces.
+# Usage: claim.sh DATA_DIRECTORY UPGRADE_NAME OLD_BINDIR NEW_BINDIR ROLE [TABLESPACE_DIRECTORY...]
+#
+# Reserves a target host for a major upgrade, and stores the arguments as state files (see work.sh). work.ts
+# is the caller. The script fails if a directory contains data or another upgrade has reserved the host.
+# rollgate deletes data only on hosts with its `mark`.
 . ./work.sh
 if [ -z "$(read_state mark)" ]; then
-  mark=$1 former=$2 later=$3 user=$4; shift 4
-  for place in "$data" "$@"; do is_empty "$place" || fail "$place is not empty"; done
+  mark=$1 old_bin=$2 new_bin=$3 user=$4; shift 4
+  for directory in "$data" "$@"; do is_empty "$directory" || fail "$directory is not empty"; done
   mkdir -p "${work%/*}" && (umask 077; mkdir -p "$work") || exit
-  write_state former "$former"; write_state later "$later"; write_state user "$user"; write_state places "$(printf '%s\n' "$@")"; write_state mark "$mark"
+  write_state former "$old_bin"; write_state later "$new_bin"; write_state user "$user"; write_state places "$(printf '%s\n' "$@")"; write_state mark "$mark"
 elif [ "$(read_state mark)" != "$1" ]; then fail "$work belongs to a different major upgrade: $(read_state mark)"; fi

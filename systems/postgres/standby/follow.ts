@@ -16,116 +16,135 @@ import { dropSlots, keepLog, slotFor } from './slots.js';
 import { wipe } from './wipe.js';
 import { markMachine, notesOf, onCopy } from './work.js';
 
-const copy = program(import.meta.url, './copy.sh');
-const follow = program(import.meta.url, './follow.sh');
-const check = program(import.meta.url, './check.sh');
+/*
+ * The first step of a major upgrade from a physical standby (see standby-start.ts). It reserves the target
+ * hosts, removes clones that an earlier attempt has used up, clones the source primary, lets the clones catch
+ * up, and runs `pg_upgrade --check`. After a failed attempt, a remaining spare clone is used instead of a new
+ * base backup.
+ */
 
-/** The machines that get a standby when none is there. */
-export const firstChoice = (machines: readonly Machine[]): Machine[] =>
-  machines.filter(({ spec }) => spec.promote !== 'never').slice(0, 2);
+const copyScript = program(import.meta.url, './copy.sh');
+const followScript = program(import.meta.url, './follow.sh');
+const checkScript = program(import.meta.url, './check.sh');
+
+/** Selects two hosts for the standbys: the future primary, and a spare in case its upgrade fails. */
+export const firstChoice = (hosts: readonly Machine[]): Machine[] =>
+  hosts.filter(({ spec }) => spec.promote !== 'never').slice(0, 2);
 
 export const createFollow =
   (deps: StandbyDependencies): StandbyStart['follow'] =>
   async (pair, { maxRate }, ctx) => {
     const { source, destination } = pair;
     const primary = await askPrimary(deps.sessions, source);
-    const sites = await Promise.all(
-      machinesOf(deps, destination, ctx).map((machine) => siteOf(deps, pair, primary, machine)),
+    const targets = await Promise.all(
+      machinesOf(deps, destination, ctx).map((hostCtx) => siteOf(deps, pair, primary, hostCtx)),
     );
-    const claimed = {
+    const claim = {
       user: settingsOf(destination).user,
       places: primary.tablespaces.map((t) => t.location),
     };
-    for (const site of sites) await markMachine(site.machine, pair, { ...site, ...claimed });
+    for (const target of targets) await markMachine(target.hostCtx, pair, { ...target, ...claim });
 
-    const noted = await Promise.all(sites.map(async (site) => ({ site, ...(await notesOf(site.machine)) })));
-    const spent = noted.filter((n) => (n.position ?? n.identity) !== undefined || n.data !== 'none');
-    const left = noted.filter((n) => n.copied !== undefined && !spent.includes(n));
-    const hasFailed = noted.some((n) => n.attempted !== undefined);
-    if (spent.length > 0) await deps.migration.stopStream(pair, 'forward', ctx);
+    const states = await Promise.all(
+      targets.map(async (target) => ({ target, ...(await notesOf(target.hostCtx)) })),
+    );
+    const usedUp = states.filter((n) => (n.position ?? n.identity) !== undefined || n.data !== 'none');
+    const spares = states.filter((n) => n.copied !== undefined && !usedUp.includes(n));
+    const hasFailed = states.some((n) => n.attempted !== undefined);
+    if (usedUp.length > 0) await deps.migration.stopStream(pair, 'forward', ctx);
     await wipe(
       deps,
       pair,
-      spent.map((n) => n.machine),
+      usedUp.map((n) => n.hostCtx),
     );
-    const first = firstChoice(sites.map((s) => s.machine));
-    const chosen = hasFailed && left.length > 0 ? left : noted.filter((n) => first.includes(n.machine));
-    const idleSlots = noted.filter((n) => !chosen.includes(n)).map((n) => slotFor(destination, n.machine.id));
+    const preferred = firstChoice(targets.map((s) => s.hostCtx));
+    const chosen =
+      hasFailed && spares.length > 0 ? spares : states.filter((n) => preferred.includes(n.hostCtx));
+    const idleSlots = states
+      .filter((n) => !chosen.includes(n))
+      .map((n) => slotFor(destination, n.hostCtx.id));
     await dropSlots(deps, source, idleSlots, ctx);
 
-    // Each goes on by itself: none is given up because the other has failed.
-    const ended = await Promise.allSettled(
-      chosen.map(({ site }) => makeStandby(deps, pair, primary, site, maxRate)),
+    // Let each standby finish even if the other one fails.
+    const results = await Promise.allSettled(
+      chosen.map(({ target }) => makeStandby(deps, pair, primary, target, maxRate)),
     );
-    for (const end of ended) if (end.status === 'rejected') throw end.reason;
-    for (const { site } of chosen)
-      await onCopy(site.machine, `complete the pg_upgrade check for ${site.version}`, {
-        script: check,
-        ...(await newDataOf(primary, site)),
+    for (const result of results) if (result.status === 'rejected') throw result.reason;
+    for (const { target } of chosen)
+      await onCopy(target.hostCtx, `complete the pg_upgrade check for ${target.version}`, {
+        script: checkScript,
+        ...(await newDataOf(primary, target)),
       });
-    return chosen.map(({ site }) => site.machine.id);
+    return chosen.map(({ target }) => target.hostCtx.id);
   };
 
 async function makeStandby(
   deps: StandbyDependencies,
   pair: Pair,
   primary: Member,
-  site: Site,
+  target: Site,
   maxRate: number | undefined,
 ): Promise<void> {
-  const { machine, login } = site;
-  const slot = slotFor(pair.destination, machine.id);
+  const { hostCtx, login } = target;
+  const slot = slotFor(pair.destination, hostCtx.id);
   const { options, env } = backupCommand(login, primary, slot, maxRate);
-  const isOfBefore = (await notesOf(machine)).copied !== undefined;
-  const life = await lifeOf(deps, pair);
+  const wasCopiedEarlier = (await notesOf(hostCtx)).copied !== undefined;
+  const instance = await identifyPrimary(deps, pair);
   try {
-    await keepLog(deps, pair, primary, machine);
-    await onCopy(machine, 'take a base backup', {
-      script: copy,
+    await keepLog(deps, pair, primary, hostCtx);
+    await onCopy(hostCtx, 'take a base backup', {
+      script: copyScript,
       args: options,
       env,
       isIdentifiedByArgs: true,
     });
-    await catchUp(deps, pair, site, 'goes on');
+    await catchUp(deps, pair, target, 'continue');
   } catch (error) {
     const { code } = error as Partial<RollgateError>;
     if (code === 'MIGRATION_RESTART') {
-      await wipe(deps, pair, [machine]);
-      if (isOfBefore) return makeStandby(deps, pair, primary, site, maxRate);
+      await wipe(deps, pair, [hostCtx]);
+      if (wasCopiedEarlier) return makeStandby(deps, pair, primary, target, maxRate);
     } else if (code !== 'SYSTEM_REFUSED') throw error;
-    // A backup ends when its server does; then it is taken again, of whichever node is the primary by then.
-    const isTheSame = life !== undefined && life === (await lifeOf(deps, pair));
-    // Otherwise the run waits for a person, and the slot would fill the disk of the source meanwhile.
-    await dropSlots(deps, pair.source, [slot], machine.ctx);
+    // If the primary restarted or changed, that explains the failure, and an automatic retry uses the current
+    // primary.
+    const isSameInstance = instance !== undefined && instance === (await identifyPrimary(deps, pair));
+    // The run may now wait for an operator, and the slot would fill the source's disk in the meantime.
+    await dropSlots(deps, pair.source, [slot], hostCtx.ctx);
     const { message, remedy } = error as RollgateError;
-    throw new RollgateError(isTheSame ? 'SYSTEM_REFUSED' : 'SYSTEM_UNREACHABLE', message, remedy, {
+    throw new RollgateError(isSameInstance ? 'SYSTEM_REFUSED' : 'SYSTEM_UNREACHABLE', message, remedy, {
       cause: error,
     });
   }
 }
 
-/** Which server is the primary, since when; `undefined`: none. After a crash its process is the same, and its checkpointer not. */
-async function lifeOf({ sessions }: StandbyDependencies, { source }: Pair): Promise<string | undefined> {
+/**
+ * Returns a value that changes when the source primary restarts or fails over, or `undefined` if there is no
+ * primary. It uses the checkpointer's start time, because the postmaster survives crash recovery.
+ */
+async function identifyPrimary(
+  { sessions }: StandbyDependencies,
+  { source }: Pair,
+): Promise<string | undefined> {
   const primary = await primaryIfThere(sessions, source);
   if (primary instanceof RollgateError) return undefined;
-  const since = "SELECT $1 || backend_start FROM pg_stat_activity WHERE backend_type = 'checkpointer'";
-  return primary.on((client) => scalar<string>(client, since, [primary.node]));
+  const statement = "SELECT $1 || backend_start FROM pg_stat_activity WHERE backend_type = 'checkpointer'";
+  return primary.on((client) => scalar<string>(client, statement, [primary.node]));
 }
 
 /**
- * Let the standby of a machine replay everything that the source has written by now. It runs with a configuration of ours: nothing
- * of the source's may listen, archive, subscribe or run jobs there.
- * @throws MIGRATION_RESTART when it cannot follow
+ * Lets a standby replay all WAL that the source has written so far. The standby gets a minimal configuration,
+ * because with the source's it could accept clients, archive WAL, or run subscriptions and jobs.
+ * @throws MIGRATION_RESTART if the standby cannot stream from the source.
  */
 export async function catchUp(
   deps: StandbyDependencies,
   pair: Pair,
-  { machine, login }: Site,
-  then: 'goes on' | 'stops',
+  { hostCtx, login }: Site,
+  then: 'continue' | 'stop',
 ): Promise<void> {
   const primary = await askPrimary(deps.sessions, pair.source);
-  const slot = slotFor(pair.destination, machine.id);
-  await keepLog(deps, pair, primary, machine);
+  const slot = slotFor(pair.destination, hostCtx.id);
+  await keepLog(deps, pair, primary, hostCtx);
   const { options, env } = connectionFor(login, primary);
   const { PGPASSWORD: password = '', ...rest } = env;
   const settings = settingsText({
@@ -135,21 +154,21 @@ export async function catchUp(
     max_logical_replication_workers: '0',
     autovacuum: 'off',
     wal_retrieve_retry_interval: '500ms',
-    // In pages: up to 2 GiB of what the source has, whose machine may be the larger one.
+    // Use at most 2 GiB (in 8 kB pages), because the source host may have more memory.
     shared_buffers: String(Math.min(2 ** 18, Number(primary.settings['shared_buffers']))),
   });
-  // A record that ends here has been flushed, and so is sent.
+  // The commit flushes WAL past this LSN, so the standby is certain to receive it.
   const position = await primary.on(async (client) => {
     await client.query(
       "BEGIN; SET LOCAL synchronous_commit = local; SELECT pg_logical_emit_message(true, 'rollgate', '')",
     );
-    const before = await scalar<string>(client, 'SELECT pg_current_wal_insert_lsn()::text');
+    const lsn = await scalar<string>(client, 'SELECT pg_current_wal_insert_lsn()::text');
     await client.query('COMMIT');
-    return before ?? '';
+    return lsn ?? '';
   });
-  await onCopy(machine, `stream WAL from ${primary.node}`, {
-    script: follow,
-    args: [position, then === 'stops' ? 'stop' : ''],
+  await onCopy(hostCtx, `stream WAL from ${primary.node}`, {
+    script: followScript,
+    args: [position, then === 'stop' ? 'stop' : ''],
     env: {
       ...rest,
       SETTINGS: settings.trimEnd(),

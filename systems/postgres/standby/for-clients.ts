@@ -8,10 +8,13 @@ import { probeRole } from '../server/objects.js';
 import { queryRows } from '../server/query.js';
 import type { Site } from './site.js';
 
-// What both servers are asked before the cutover, as far as the files of one that is not there yet tell it.
+// Preflight checks that clients can use a major upgrade's target as they use the source. The target has no
+// server yet, so these checks read its configuration files. Both running servers are compared again before
+// the cutover.
 
 type Rules = Pick<HostRules, 'text' | 'place'>;
 
+/** Checks that pg_hba.conf allows the write probe, which measures downtime during the cutover. */
 export async function probeObstacles(
   destination: ClusterSpec,
   primary: Member,
@@ -24,58 +27,68 @@ export async function probeObstacles(
   return [probeTurnedAway(spec.id, message, place)];
 }
 
-/** Files that name others are left to the servers. */
+/**
+ * Compares the pg_hba.conf rules for application clients. Files with includes are skipped until both servers
+ * are running.
+ */
 export function noticedRules(
   node: string,
   { text, place }: Rules,
   primary: Pick<Member, 'node' | 'settings'>,
-  ofSource: string,
+  sourceHba: string,
   user: string,
 ): Obstacle[] {
-  const isOurs = (role: string): boolean => role === user || /^\/?\^?rollgate/.test(role);
-  const ofClients = (file: string): string[] =>
+  const isRollgateRole = (role: string): boolean => role === user || /^\/?\^?rollgate/.test(role);
+  const clientRules = (file: string): string[] =>
     rulesIn(file)
       .map((fields) => fields.map((field) => field.replaceAll('"', '')))
-      .filter(([, database, roles = '']) => database !== 'replication' && !roles.split(',').every(isOurs))
+      .filter(
+        ([, database, roles = '']) => database !== 'replication' && !roles.split(',').every(isRollgateRole),
+      )
       .map((fields) => `"${fields.join(' ')}"`);
-  const [here, there] = [ofClients(ofSource), ofClients(text)];
-  if (here.join() === there.join() || [...here, ...there].some((rule) => /^"include|[ ,]@/.test(rule)))
+  const [source, target] = [clientRules(sourceHba), clientRules(text)];
+  if (source.join() === target.join() || [...source, ...target].some((rule) => /^"include|[ ,]@/.test(rule)))
     return [];
   return [
     {
       code: 'PG_HOST_RULES',
       node,
       acceptAs: 'host-rules',
-      message: `pg_hba.conf on ${node} would not match ${primary.node}: ${differingRules(here, there)}`,
+      message: `pg_hba.conf on ${node} would not match ${primary.node}: ${differingRules(source, target)}`,
       remedy: `Copy ${primary.settings['hba_file'] ?? ''} from ${primary.node} to ${place}. If the rules already allow the same clients, acknowledge the difference with --accept host-rules.`,
     },
   ];
 }
 
-/** SQL: `postgres -C` prints a time without its unit. The source writes it as it does its own, for this statement alone. */
+/**
+ * `postgres -C` prints values without units. This query has the source format them, by setting each for one
+ * statement.
+ */
 const withUnits = `
   SELECT v.name, CASE WHEN s.unit IS NULL THEN v.value ELSE set_config(s.name, v.value, true) END AS value
     FROM json_each_text($1) v (name, value) JOIN pg_settings s ON lower(s.name) = v.name`;
 
 export async function noticedSettingsAtRest(
   primary: Member,
-  { machine, later }: Site,
+  { hostCtx, newBin }: Site,
   file: string,
   autoConf: string,
 ): Promise<Obstacle[]> {
-  const here = await primary.on((client) => noticedSettings({ client }));
-  const names = here.map((s) => s.name);
-  const atRest = JSON.stringify(await settingsAtRest(machine, later, file, autoConf, names));
-  const there = await primary.on((client) => queryRows<(typeof here)[number]>(client, withUnits, [atRest]));
-  const found = differingSettings(here, there);
-  if (found.length === 0) return [];
+  const source = await primary.on((client) => noticedSettings({ client }));
+  const names = source.map((s) => s.name);
+  const offline = JSON.stringify(await settingsAtRest(hostCtx, newBin, file, autoConf, names));
+  const target = await primary.on((client) =>
+    queryRows<(typeof source)[number]>(client, withUnits, [offline]),
+  );
+  const differences = differingSettings(source, target);
+  if (differences.length === 0) return [];
   return [
     {
       code: 'PG_SETTINGS_DIFFER',
-      node: machine.id,
+      node: hostCtx.id,
       acceptAs: 'server-settings',
-      message: `client-visible settings on ${machine.id} differ from those on ${primary.node}: ${listed(found.map((s) => `${s.name} '${s.other}' instead of '${s.value}'`))}`,
-      remedy: `In ${file} on ${machine.id}, set ${found.map((s) => `${s.name} = '${s.value}'`).join(', ')}. If the differences are intended, acknowledge them with --accept server-settings.`,
+      message: `client-visible settings on ${hostCtx.id} differ from those on ${primary.node}: ${listed(differences.map((s) => `${s.name} '${s.other}' instead of '${s.value}'`))}`,
+      remedy: `In ${file} on ${hostCtx.id}, set ${differences.map((s) => `${s.name} = '${s.value}'`).join(', ')}. If the differences are intended, acknowledge them with --accept server-settings.`,
     },
   ];
 }

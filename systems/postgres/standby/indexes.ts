@@ -8,16 +8,23 @@ import { primaryOf } from '../server/primary.js';
 import { finds, majorVersion, scalar, sqlState, transaction } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 
-/** The name of the collation that stands for the database's own. */
-const ofDatabase = '"default"';
+/*
+ * Verifies text indexes after a major upgrade from a physical standby, and rebuilds those that the target's
+ * collation libraries sort differently.
+ */
+
+/** The collation name that refers to the database's default. */
+const defaultCollation = '"default"';
 
 /**
- * The version of the library behind each collation that an index has, and behind the database's own. `fixed`: it compares code
- * points. Absent: nothing tells, as for C.UTF-8, which glibc has changed too. https://www.postgresql.org/docs/18/sql-altercollation.html
+ * Returns the library version of the default collation and of each collation that an index uses. The version
+ * is `fixed` for code point order, and absent if unknown, as for C.UTF-8, which glibc has also changed.
+ * https://www.postgresql.org/docs/18/sql-altercollation.html
  */
-async function librariesOf(client: ClientBase): Promise<ReadonlyMap<string, string>> {
-  // Before 15 a database has no version: it is that of the C library, as for each collation of a language.
-  const own =
+async function queryCollationVersions(client: ClientBase): Promise<ReadonlyMap<string, string>> {
+  // Before version 15, a database has no collation version. Any language-specific libc collation reports the
+  // same library.
+  const defaultVersion =
     (await majorVersion(client)) >= 15
       ? 'pg_database_collation_actual_version(d.oid)'
       : `(SELECT pg_collation_actual_version(l.oid) FROM pg_collation l
@@ -29,9 +36,9 @@ async function librariesOf(client: ClientBase): Promise<ReadonlyMap<string, stri
             CASE WHEN ${isFixed('collprovider', 'collcollate')} THEN 'fixed' ELSE pg_collation_actual_version(l.oid) END AS version
        FROM pg_collation l WHERE collprovider <> 'd' AND l.oid IN (SELECT unnest(indcollation::oid[]) FROM pg_index)
      UNION ALL
-     SELECT $1, CASE WHEN ${isFixed("coalesce(to_jsonb(d) ->> 'datlocprovider', 'c')", 'datcollate')} THEN 'fixed' ELSE ${own} END
+     SELECT $1, CASE WHEN ${isFixed("coalesce(to_jsonb(d) ->> 'datlocprovider', 'c')", 'datcollate')} THEN 'fixed' ELSE ${defaultVersion} END
        FROM pg_database d WHERE datname = current_database()`,
-    [ofDatabase],
+    [defaultCollation],
   );
   return new Map(rows.flatMap(({ name, version }) => (version === null ? [] : [[name, version]])));
 }
@@ -40,12 +47,18 @@ interface Index {
   readonly name: string;
   readonly isBtree: boolean;
   readonly collations: readonly string[];
-  /** It may compare text by the database's collation without saying so: inside of jsonb, a range or a row, or to compute a value. */
+  /**
+   * Whether the index may use the default collation implicitly: in jsonb, a range, a row, an expression or a
+   * predicate.
+   */
   readonly isOpaque: boolean;
 }
 
-/** The stream finds rows by a unique index, and on a table with REPLICA IDENTITY FULL by any. */
-const indexes = `
+/**
+ * Lists the key indexes if `$1` is true, and all others if not. Logical replication locates rows through
+ * unique indexes, or through any index of a table with REPLICA IDENTITY FULL.
+ */
+const indexesSql = `
   SELECT i.indexrelid::regclass::text AS name, m.amname = 'btree' AS "isBtree",
          ARRAY(SELECT l::regcollation::text FROM unnest(i.indcollation::oid[]) l WHERE l <> 0) AS collations,
          i.indexprs IS NOT NULL OR i.indpred IS NOT NULL OR EXISTS (
@@ -55,46 +68,49 @@ const indexes = `
     JOIN pg_class t ON t.oid = i.indrelid JOIN pg_namespace n ON n.oid = t.relnamespace AND ${isUserSchema('n.nspname')}
    WHERE t.relpersistence <> 't' AND (i.indisunique OR t.relreplident = 'f') = $1 ORDER BY 1`;
 
-/** Facts on the destination: what has become of an index. */
-const factOf = (index: string): string => `index/${index}`;
+/** The key under which the target stores an index's verdict, so that a retry skips the index. */
+const verdictKey = (index: string): string => `index/${index}`;
+/** These values are stored, and mean verified and rebuilt. */
 type Verdict = 'in order' | 'built anew';
 
 /**
- * The files of an index are sorted as the source sorts. A comparison of rows does not see it when the destination sorts in another
- * way: lookups miss rows, and keys let duplicates in. https://wiki.postgresql.org/wiki/Locale_data_changes
+ * Checks the indexes whose collation version differs or is unknown. Index files retain the source's sort
+ * order. If the target sorts differently, lookups miss rows and unique indexes allow duplicates, which a row
+ * comparison does not detect. https://wiki.postgresql.org/wiki/Locale_data_changes
  */
 export const createCheckIndexes =
   (sessions: Sessions): StandbyStart['checkIndexes'] =>
-  async ({ source, destination }, of, ctx) => {
-    const theirs = await (await primaryOf(sessions, source)).on(librariesOf);
+  async ({ source, destination }, scope, ctx) => {
+    const sourceVersions = await (await primaryOf(sessions, source)).on(queryCollationVersions);
     const progress = { index: '' };
     const session = { name: 'indexes', progress: () => ({ ...progress }) };
     return longSession(await primaryOf(sessions, destination), ctx, session, async (client) => {
       await client.query(`SET ${guardPass} = on`);
-      const ours = await librariesOf(client);
-      const differs = (name: string): boolean => !ours.has(name) || ours.get(name) !== theirs.get(name);
-      const doubted = (await client.query<Index>(indexes, [of === 'keys'])).rows.filter(
-        ({ collations, isOpaque }) => collations.some(differs) || (isOpaque && differs(ofDatabase)),
+      const targetVersions = await queryCollationVersions(client);
+      const differs = (name: string): boolean =>
+        !targetVersions.has(name) || targetVersions.get(name) !== sourceVersions.get(name);
+      const suspects = (await client.query<Index>(indexesSql, [scope === 'keys'])).rows.filter(
+        ({ collations, isOpaque }) => collations.some(differs) || (isOpaque && differs(defaultCollation)),
       );
       const rebuilt: string[] = [];
-      for (const index of doubted) {
+      for (const index of suspects) {
         progress.index = index.name;
         const verdict =
-          (await readFact<Verdict>(client, factOf(index.name))) ?? (await settle(client, index));
+          (await readFact<Verdict>(client, verdictKey(index.name))) ?? (await verifyOrRebuild(client, index));
         if (verdict === 'built anew') rebuilt.push(index.name);
       }
-      if (of === 'others') await refreshVersions(client);
-      return { checked: doubted.length, rebuilt: rebuilt.length, some: rebuilt.slice(0, 20) };
+      if (scope === 'others') await refreshVersions(client);
+      return { checked: suspects.length, rebuilt: rebuilt.length, some: rebuilt.slice(0, 20) };
     });
   };
 
-/** What amcheck cannot check is built anew. */
-async function settle(client: Client, { name, isBtree }: Index): Promise<Verdict> {
+/** Rebuilds an index that is corrupt or that amcheck cannot verify, and records the verdict. */
+async function verifyOrRebuild(client: Client, { name, isBtree }: Index): Promise<Verdict> {
   const verdict = isBtree && (await isInOrder(client, name)) ? 'in order' : 'built anew';
   try {
     await transaction(client, async () => {
       if (verdict === 'built anew') await client.query(`REINDEX INDEX ${name}`);
-      await writeFact(client, factOf(name), verdict);
+      await writeFact(client, verdictKey(name), verdict);
     });
   } catch (error) {
     if (sqlState(error) !== uniqueViolation) throw error;
@@ -108,33 +124,37 @@ async function settle(client: Client, { name, isBtree }: Index): Promise<Verdict
   return verdict;
 }
 
-/** https://www.postgresql.org/docs/18/errcodes-appendix.html */
+/** The SQLSTATEs are listed in https://www.postgresql.org/docs/18/errcodes-appendix.html */
 const uniqueViolation = '23505';
-const corrupted = ['XX001', 'XX002'];
+const corruptionStates = ['XX001', 'XX002'];
 
 /**
- * The check of `pg_amcheck --heapallindexed`: the order of the entries, and that each row has one. Where the database has not the
- * extension, it has it for this transaction alone. https://www.postgresql.org/docs/18/amcheck.html
+ * Verifies the order of the entries and that every row has one, like `pg_amcheck --heapallindexed`. If
+ * necessary, the extension is created in a transaction that is rolled back.
+ * https://www.postgresql.org/docs/18/amcheck.html
  */
 async function isInOrder(client: Client, index: string): Promise<boolean> {
   if (!(await finds(client, "SELECT FROM pg_available_extensions WHERE name = 'amcheck'"))) return false;
   await client.query('BEGIN');
   try {
     await client.query(`CREATE EXTENSION IF NOT EXISTS amcheck SCHEMA ${bookkeeping}`);
-    const schema =
+    const schemaSql =
       "SELECT nspname FROM pg_extension e JOIN pg_namespace n ON n.oid = extnamespace WHERE extname = 'amcheck'";
-    const place = escapeIdentifier((await scalar<string>(client, schema)) ?? '');
-    await client.query(`SELECT ${place}.bt_index_check($1::regclass, true)`, [index]);
+    const schema = escapeIdentifier((await scalar<string>(client, schemaSql)) ?? '');
+    await client.query(`SELECT ${schema}.bt_index_check($1::regclass, true)`, [index]);
     return true;
   } catch (error) {
-    if (corrupted.includes(sqlState(error))) return false;
+    if (corruptionStates.includes(sqlState(error))) return false;
     throw error;
   } finally {
     await client.query('ROLLBACK');
   }
 }
 
-/** The server warns each client of a collation whose library is not the one that is written down. */
+/**
+ * Updates the recorded collation versions, because the server warns every client about a mismatch.
+ * User-defined objects have OIDs from 16384.
+ */
 async function refreshVersions(client: Client): Promise<void> {
   const { rows } = await client.query<{ statement: string }>(
     `SELECT format('ALTER COLLATION %s REFRESH VERSION', oid::regcollation) AS statement FROM pg_collation

@@ -37,7 +37,11 @@ import { lookAtSite, machinesOf, type Site, type StandbyDependencies } from './s
 import { slotsFor } from './slots.js';
 import { notesOf } from './work.js';
 
-/** The source is asked what every migration asks; in place of a destination there are machines. Nothing is changed. */
+/**
+ * Runs the read-only preflight checks for a major upgrade from a physical standby (see standby-start.ts). The
+ * source gets the same checks as in any major upgrade. The target cluster (`destination`) does not exist yet,
+ * so its hosts are checked instead.
+ */
 export const createInspect =
   (deps: StandbyDependencies): StandbyStart['inspect'] =>
   async (pair, ctx) => {
@@ -57,41 +61,41 @@ async function inspect(
 ): Promise<MigrationView> {
   if (!source.superuser) return nothingMore(privileges(source));
   const primary = await askPrimary(deps.sessions, pair.source);
-  const { sites, marked, unfit } = await lookAtMachines(deps, pair, primary, ctx);
-  const [site] = sites;
+  const { targets, marked, blockers } = await inspectTargets(deps, pair, primary, ctx);
+  const [target] = targets;
   const slots = primary.slots.filter((s) => slotsFor(pair.destination).includes(s.name));
   const view = {
-    versions: { source: source.version, destination: site?.version ?? 'unknown' },
+    versions: { source: source.version, destination: target?.version ?? 'unknown' },
     residue: {
       source: [...(await residueOf(source.client)), ...slots.map((s) => `slot ${s.name}`)],
       destination: marked,
     },
   };
-  if (!site || unfit.length > 0 || marked.length > 0) return { ...nothingMore(unfit), ...view };
+  if (!target || blockers.length > 0 || marked.length > 0) return { ...nothingMore(blockers), ...view };
 
-  const [major = 0, minor = 0] = site.version.split('.').map((part) => parseInt(part, 10));
-  // It will be a copy of the source, on another version.
+  const [major = 0, minor = 0] = target.version.split('.').map((part) => parseInt(part, 10));
+  // The target will be a copy of the source, so it differs only in name and version.
   const destination: Look = {
     ...source,
     side: 'destination',
     cluster: pair.destination,
-    node: site.machine.id,
-    version: site.version,
+    node: target.hostCtx.id,
+    version: target.version,
     versionNumber: major * 10_000 + minor,
   };
-  const first = versions(source, destination);
-  if (first.length > 0) return { ...nothingMore(first), ...view };
+  const versionBlockers = versions(source, destination);
+  if (versionBlockers.length > 0) return { ...nothingMore(versionBlockers), ...view };
   const { tables, sequences, obstacles } = await contentOf(source);
-  const ofMachines = (
-    await Promise.all(sites.map((one) => machineObstacles(deps, pair, primary, one)))
+  const hostBlockers = (
+    await Promise.all(targets.map((node) => machineObstacles(deps, pair, primary, node)))
   ).flat();
-  const sortsOtherwise = ofMachines.filter((o) => o.code === 'PG_COLLATIONS');
+  const libcMismatches = hostBlockers.filter((o) => o.code === 'PG_COLLATIONS');
   const wal = await walOfSource(primary, deps.host, ctx);
-  const questions = [
+  const checks = [
     ...sourceQuestions(deps.sessions, source, destination),
-    textPartitions(source, sortsOtherwise.length > 0),
+    textPartitions(source, libcMismatches.length > 0),
   ];
-  const machines = sites.map((s) => s.machine);
+  const hosts = targets.map((s) => s.hostCtx);
   return {
     ...view,
     tables,
@@ -100,21 +104,21 @@ async function inspect(
     shortestWritePauseMs: await shortestWritePauseMs(source.client),
     obstacles: [
       ...obstacles,
-      ...(await askAll(source, questions)),
-      ...(await asOriginal(deps, pair, primary, firstChoice(machines).length, ctx)),
+      ...(await askAll(source, checks)),
+      ...(await cloneSourceObstacles(deps, pair, primary, firstChoice(hosts).length, ctx)),
       ...wal.obstacles,
-      ...ofMachines.filter((o) => !sortsOtherwise.includes(o)),
-      ...(await deps.manager.obstacles(pair, primary, machines)),
+      ...hostBlockers.filter((o) => !libcMismatches.includes(o)),
+      ...(await deps.manager.obstacles(pair, primary, hosts)),
     ],
     notes: [
       ...wal.notes,
       ...(await receiverNotes(source)),
-      ...(sortsOtherwise.length === 0
+      ...(libcMismatches.length === 0
         ? []
         : [
-            `the C library on ${listed(sortsOtherwise.map((o) => o.node ?? ''))} differs from the one on ${primary.node} and may sort text differently, so rollgate checks every text index. Each check reads the whole index and its table`,
+            `the C library on ${listed(libcMismatches.map((o) => o.node ?? ''))} differs from the one on ${primary.node} and may sort text differently, so rollgate checks every text index. Each check reads the whole index and its table`,
           ]),
-      ...notesOn(pair, primary),
+      ...targetNotes(pair, primary),
     ],
     routineNotes: [
       ...(wal.routineNotes ?? []),
@@ -125,50 +129,56 @@ async function inspect(
   };
 }
 
-/** What keeps a machine from being looked at any further. */
-async function lookAtMachines(deps: StandbyDependencies, pair: Pair, primary: Member, ctx: EffectContext) {
+/**
+ * Inspects the target hosts. `marked` lists working directories from an earlier upgrade. Those and the
+ * `blockers` prevent further checks.
+ */
+async function inspectTargets(deps: StandbyDependencies, pair: Pair, primary: Member, ctx: EffectContext) {
   const { destination } = pair;
-  const answering = await answeringNodes(deps.sessions, destination);
-  const [sites, marked, unfit]: [Site[], string[], Obstacle[]] = [[], [], []];
-  for (const machine of machinesOf(deps, destination, ctx)) {
-    const { id, dataDir, spec } = machine;
+  const responding = await answeringNodes(deps.sessions, destination);
+  const [targets, marked, blockers]: [Site[], string[], Obstacle[]] = [[], [], []];
+  for (const hostCtx of machinesOf(deps, destination, ctx)) {
+    const { id, dataDir, spec } = hostCtx;
     try {
-      const { data, mark } = await notesOf(machine);
+      const { data, mark } = await notesOf(hostCtx);
       if (mark !== undefined) marked.push(`${dataDir}.rollgate-major on ${id}`);
-      else if (data !== 'none' || answering.includes(id)) {
-        unfit.push({
+      else if (data !== 'none' || responding.includes(id)) {
+        blockers.push({
           code: 'PG_DESTINATION_NOT_EMPTY',
           node: id,
           message: `cannot create ${destination.name} as a physical copy of the source: ${data === 'none' ? `a server is already running at ${spec.address}` : `data directory ${dataDir} on ${id} is not empty`}`,
           remedy: `Stop the service on ${id} and move the contents of ${dataDir} elsewhere (installing the package may have created a default cluster). Do not remove configuration files that are located outside that directory. Alternatively, remove the copy.from setting, so that rollgate copies rows into the existing cluster.`,
         });
       }
-      const site = await lookAtSite(deps, pair, primary, machine);
-      if ('code' in site) unfit.push(site);
-      else sites.push(site);
+      const target = await lookAtSite(deps, pair, primary, hostCtx);
+      if ('code' in target) blockers.push(target);
+      else targets.push(target);
     } catch (error) {
-      // Without rights nothing can be asked of a machine, and only its host says which are missing.
-      const ofHost = await machine.host.lifecycle
+      // Missing permissions make every script fail, and only the host's own preflight check can name them.
+      const preflight = await hostCtx.host.lifecycle
         .preflight?.(deps.launch(destination, id), destination.artifacts, ctx)
         .catch(() => []);
-      const rights = ofHost?.filter((o) => o.code === 'HOST_RIGHTS') ?? [];
-      unfit.push(...(rights.length > 0 ? rights : [obstacleOf(error, id)]));
+      const permissions = preflight?.filter((o) => o.code === 'HOST_RIGHTS') ?? [];
+      blockers.push(...(permissions.length > 0 ? permissions : [obstacleOf(error, id)]));
     }
   }
-  const each = sites.map((s) => `${s.machine.id} ${s.version}`);
-  if (new Set(sites.map((s) => s.version)).size > 1) {
-    const message = `the nodes of ${destination.name} would run different versions: ${listed(each)}`;
-    unfit.push({
+  const labels = targets.map((s) => `${s.hostCtx.id} ${s.version}`);
+  if (new Set(targets.map((s) => s.version)).size > 1) {
+    const message = `the nodes of ${destination.name} would run different versions: ${listed(labels)}`;
+    blockers.push({
       code: 'PG_JOINER_SOFTWARE',
       message,
       remedy: 'Install the same PostgreSQL version on every target host.',
     });
   }
-  return { sites, marked, unfit };
+  return { targets, marked, blockers };
 }
 
-/** Whether the source can be copied, and its copy be what the cluster file of the destination says. */
-async function asOriginal(
+/**
+ * Checks that the source can be cloned and upgraded, and that the target's connection settings would work on
+ * the clone.
+ */
+async function cloneSourceObstacles(
   { sessions, host }: StandbyDependencies,
   { source, destination }: Pair,
   primary: Member,
@@ -176,30 +186,35 @@ async function asOriginal(
   ctx: EffectContext,
 ): Promise<Obstacle[]> {
   const { node, settings, senders, slots } = primary;
-  const found: Obstacle[] = [];
+  const obstacles: Obstacle[] = [];
   const add = (code: string, message: string, remedy: string): void =>
-    void found.push({ code, node, message, remedy });
+    void obstacles.push({ code, node, message, remedy });
   if (standbys === 0)
     add(
       'PG_STANDBY_START',
       `every node of ${destination.name} is set to promote: never`,
       'Remove promote: never from at least one target node, so that it can become the primary.',
     );
-  const [theirs, own] = [settingsOf(source), settingsOf(destination)];
-  const asOwn = { ...source, settings: { ...source.settings, user: own.user, password: own.password } };
-  const refused = await sessions
-    .on(asOwn, node, (client) => scalar<boolean>(client, "SELECT current_setting('is_superuser')::boolean"))
+  const [original, cloned] = [settingsOf(source), settingsOf(destination)];
+  const withTargetLogin = {
+    ...source,
+    settings: { ...source.settings, user: cloned.user, password: cloned.password },
+  };
+  const loginError = await sessions
+    .on(withTargetLogin, node, (client) =>
+      scalar<boolean>(client, "SELECT current_setting('is_superuser')::boolean"),
+    )
     .then(
-      (isSuperuser) => (isSuperuser === true ? undefined : `${own.user} is not a superuser on the source`),
+      (isSuperuser) => (isSuperuser === true ? undefined : `${cloned.user} is not a superuser on the source`),
       (error: unknown) => {
         if (isUnreachable(error)) return messageOf(error);
         throw error;
       },
     );
-  if (refused !== undefined || own.database !== theirs.database) {
+  if (loginError !== undefined || cloned.database !== original.database) {
     add(
       'PG_STANDBY_START',
-      `${destination.name} will be a physical copy of ${source.name}, but its connection settings do not match the source: ${refused ?? `settings.database is ${own.database} instead of ${theirs.database}`}`,
+      `${destination.name} will be a physical copy of ${source.name}, but its connection settings do not match the source: ${loginError ?? `settings.database is ${cloned.database} instead of ${original.database}`}`,
       `Use the same settings.user, settings.password and settings.database for ${destination.name} as for ${source.name}.`,
     );
   }
@@ -211,28 +226,32 @@ async function asOriginal(
       `Run ALTER ROLE ${owner} LOGIN; on the source. The role does not need a password or a pg_hba.conf entry, and you can revert the change after finalization.`,
     );
   }
-  // A base backup takes two senders. The stream and the look at a closed side have a slot each.
+  // Each base backup needs two WAL senders. Logical replication and the audit of a fenced cluster need one
+  // slot each.
   const needed = {
     max_wal_senders: senders.length + 2 * standbys + 1,
     max_replication_slots: slots.length + standbys + 2,
   };
-  for (const [name, least] of unmetMinimums(settings, needed)) {
-    found.push({
+  for (const [name, minimum] of unmetMinimums(settings, needed)) {
+    obstacles.push({
       code: 'PG_NO_ROOM',
       node,
-      message: `${name} on ${node} is ${settings[name] ?? ''}, but must be at least ${least} for ${counted(standbys, 'additional standby')}`,
-      remedy: `On every source node, run ALTER SYSTEM SET ${name} = ${least}; (or a higher value) and restart the server.`,
+      message: `${name} on ${node} is ${settings[name] ?? ''}, but must be at least ${minimum} for ${counted(standbys, 'additional standby')}`,
+      remedy: `On every source node, run ALTER SYSTEM SET ${name} = ${minimum}; (or a higher value) and restart the server.`,
       usesAlterSystem: true,
     });
   }
-  const machine = machineOf(host(primary.spec), ctx);
-  const unread = await sourceObstacles(primary, machine, { begun: [] }, {}).catch((error: unknown) => [
-    obstacleOf(error, node),
-  ]);
-  return [...found, ...unread];
+  const hostCtx = machineOf(host(primary.spec), ctx);
+  const backupBlockers = await sourceObstacles(primary, hostCtx, { begun: [] }, {}).catch(
+    (error: unknown) => [obstacleOf(error, node)],
+  );
+  return [...obstacles, ...backupBlockers];
 }
 
-/** An index can be built anew; rows that lie in the wrong partition stay there. Which ICU a program loads, no plan sees. */
+/**
+ * Reports range partitions on text, whose misplaced rows no reindexing can fix. ICU collations are always
+ * reported, because the plan cannot determine which ICU version the target loads.
+ */
 const textPartitions = (source: Look, libcDiffers: boolean): Question =>
   namesInTheWay(
     source,
@@ -253,23 +272,23 @@ const textPartitions = (source: Look, libcDiffers: boolean): Question =>
     [libcDiffers],
   );
 
-/** What the source has and its copy has not. */
-function notesOn({ source, destination }: Pair, primary: Member): string[] {
-  const [a, b] = [source.name, destination.name];
-  const canWait = destination.nodes.filter((n) => n.promote !== 'never').length > 2;
-  const waits = canWait
-    ? `like ${a}, ${b} will use synchronous replication, with one synchronous standby from finalization onward`
-    : `${a} uses synchronous replication, but ${b} will not, because with fewer than two eligible replicas a single replica outage would block all commits`;
+/** Returns plan notes about the source's properties that the target does not inherit automatically. */
+function targetNotes({ source, destination }: Pair, primary: Member): string[] {
+  const [sourceName, targetName] = [source.name, destination.name];
+  const canBeSynchronous = destination.nodes.filter((n) => n.promote !== 'never').length > 2;
+  const replicationNote = canBeSynchronous
+    ? `like ${sourceName}, ${targetName} will use synchronous replication, with one synchronous standby from finalization onward`
+    : `${sourceName} uses synchronous replication, but ${targetName} will not, because with fewer than two eligible replicas a single replica outage would block all commits`;
   return [
-    ...(ruleOf(primary) ? [waits] : []),
+    ...(ruleOf(primary) ? [replicationNote] : []),
     ...(primary.settings['archive_mode'] === 'off'
       ? []
       : [
-          `WAL archiving settings are not copied from ${a}, so set up a separate archive and take a backup of ${b} before the cutover`,
+          `WAL archiving settings are not copied from ${sourceName}, so set up a separate archive and take a backup of ${targetName} before the cutover`,
         ]),
     ...(isManaged(destination)
       ? [
-          `Patroni is not enabled at boot on the hosts of ${b}, so enable its systemd units after the replicas are created and before the cutover`,
+          `Patroni is not enabled at boot on the hosts of ${targetName}, so enable its systemd units after the replicas are created and before the cutover`,
         ]
       : []),
   ];

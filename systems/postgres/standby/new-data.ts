@@ -5,9 +5,14 @@ import { adapted, fileOn } from '../growth/configuration.js';
 import { endpointOf } from '../server/conninfo.js';
 import type { Site } from './site.js';
 
-/** What initdb has made the source with, as far as pg_upgrade wants both alike. */
-interface Origin {
-  /** The first superuser, as which pg_upgrade logs in. */
+/*
+ * Derives the `initdb` options and the configuration of the new cluster into which `pg_upgrade` converts a
+ * clone of the source.
+ */
+
+/** The source's `initdb` parameters that `pg_upgrade` requires to match. */
+interface InitdbParameters {
+  /** The bootstrap superuser (OID 10), as which `pg_upgrade` connects. */
   readonly owner: string;
   readonly mayLogIn: boolean;
   readonly encoding: string;
@@ -15,9 +20,9 @@ interface Origin {
   readonly ctype: string;
 }
 
-export async function originOf(primary: Member): Promise<Origin> {
+export async function originOf(primary: Member): Promise<InitdbParameters> {
   const { rows } = await primary.on((client) =>
-    client.query<Origin>(
+    client.query<InitdbParameters>(
       `SELECT rolname AS owner, rolcanlogin AS "mayLogIn", pg_encoding_to_char(encoding) AS encoding,
               datcollate AS collate, datctype AS ctype
          FROM pg_roles r, pg_database WHERE r.oid = 10 AND datname = 'template0'`,
@@ -31,8 +36,11 @@ export async function originOf(primary: Member): Promise<Origin> {
   );
 }
 
-/** Settings of the source that are about its place, its standbys and its archive, into which the destination must not write. */
-const ofSource = [
+/**
+ * Patterns for the source's paths, replication settings and archive settings. The target must not inherit
+ * them, and in particular must not write to the source's archive.
+ */
+const sourceOnlySettings = [
   'data_directory',
   'hba_file',
   'ident_file',
@@ -45,17 +53,17 @@ const ofSource = [
   'archive_(mode|command|library|cleanup_command)',
   'restore_command',
 ];
-const ofItsAddress = ['port', 'listen_addresses', 'cluster_name'];
+const addressSettings = ['port', 'listen_addresses', 'cluster_name'];
 
 export const hostRulesOfSource = (primary: Member): Promise<string> =>
   fileOn(primary, primary.settings['hba_file'] ?? '');
 
-/** What `new.sh` is given. */
-export async function newDataOf(primary: Member, { machine, version, ownFile, managed }: Site) {
+/** Returns the arguments and environment that new.sh documents. */
+export async function newDataOf(primary: Member, { hostCtx, version, configFile, managed }: Site) {
   const { owner, encoding, collate, ctype } = await originOf(primary);
   const { settings } = primary;
   const withoutChecksums = parseInt(version, 10) >= 18 ? ['--no-data-checksums'] : [];
-  const isCarried = ownFile === undefined && !managed;
+  const inheritsConfig = configFile === undefined && !managed;
   return {
     args: [
       owner,
@@ -70,14 +78,14 @@ export async function newDataOf(primary: Member, { machine, version, ownFile, ma
         shared_preload_libraries: settings['shared_preload_libraries'],
         max_locks_per_transaction: settings['max_locks_per_transaction'],
         max_connections: settings['max_connections'],
-        // Nothing but ourselves may write there: no job of an extension either.
+        // Only rollgate may write during the upgrade, so disable the background workers of extensions.
         max_worker_processes: '0',
         autovacuum: 'off',
       }),
-      FILES: isCarried ? 'carried' : managed?.hasFilesElsewhere === false ? 'base' : 'elsewhere',
-      LEFT_OUT: [...ofSource, ...(isCarried ? [] : ofItsAddress)].join('|'),
-      ADDED: isCarried
-        ? settingsText({ ...adapted(machine, primary), port: String(endpointOf(machine.spec).port) })
+      FILES: inheritsConfig ? 'carried' : managed?.hasFilesElsewhere === false ? 'base' : 'elsewhere',
+      LEFT_OUT: [...sourceOnlySettings, ...(inheritsConfig ? [] : addressSettings)].join('|'),
+      ADDED: inheritsConfig
+        ? settingsText({ ...adapted(hostCtx, primary), port: String(endpointOf(hostCtx.spec).port) })
         : '',
       HOST_RULES: await hostRulesOfSource(primary),
     },

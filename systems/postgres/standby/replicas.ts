@@ -14,85 +14,98 @@ import { install } from './upgrade.js';
 import { wipe } from './wipe.js';
 import { notesOf, notesOfAll, unmark } from './work.js';
 
-/** They are made as a growth makes them, one after the other. */
+/*
+ * The last steps of a major upgrade from a physical standby: creating the replicas of the target cluster
+ * (`destination`), and finalizing it. `HostState` in work.ts describes the progress that each host records.
+ */
+
+/** Removes the spare clone, and then adds the replicas one at a time with the cluster growth operations. */
 export const createAddReplicas =
   (deps: StandbyDependencies): StandbyStart['addReplicas'] =>
   async (pair, { maxRate }, ctx) => {
     const { growth, sessions } = deps;
     const { destination } = pair;
-    const machines = machinesOf(deps, destination, ctx);
-    const noted = await notesOfAll(machines);
-    const joining = noted.filter((n) => n.promoted === undefined);
+    const hosts = machinesOf(deps, destination, ctx);
+    const states = await notesOfAll(hosts);
+    const joining = states.filter((n) => n.promoted === undefined);
     await wipe(
       deps,
       pair,
-      joining.filter((n) => n.identity === undefined).map((n) => n.machine),
+      joining.filter((n) => n.identity === undefined).map((n) => n.hostCtx),
     );
     await endStandbySlots(deps, pair, ctx);
 
     const primary = await askPrimary(sessions, destination);
     const { identity } = primary;
     if (joining.length > 0) await limitSlots(deps.host, primary, ctx);
-    for (const [at, { machine, identity: begun }] of joining.entries()) {
-      const { id: node } = machine;
-      const cluster = without(destination, ...joining.slice(at + 1).map((n) => n.machine.id));
-      const version = await install(deps, pair, machine);
-      if (begun === undefined) {
+    for (const [i, { hostCtx, identity: recorded }] of joining.entries()) {
+      const { id: node } = hostCtx;
+      const cluster = without(destination, ...joining.slice(i + 1).map((n) => n.hostCtx.id));
+      const version = await install(deps, pair, hostCtx);
+      if (recorded === undefined) {
         const members = without(cluster, node).nodes.map((n) => n.id);
         const wanted = { members, add: [node], rebuild: [], begun: [], version, synchronous: false };
-        // What can be accepted by name has been asked of these machines for the plan.
-        const wrong = (await growth.inspect(cluster, wanted, ctx)).obstacles.find(
+        // The plan has already reported the risks on these hosts that `--accept` can acknowledge.
+        const blocker = (await growth.inspect(cluster, wanted, ctx)).obstacles.find(
           (o) => o.acceptAs === undefined,
         );
-        if (wrong) throw new RollgateError('SYSTEM_REFUSED', wrong.message, `${wrong.remedy} Then retry.`);
-        await notesOf(machine, 'identity', identity);
+        if (blocker)
+          throw new RollgateError('SYSTEM_REFUSED', blocker.message, `${blocker.remedy} Then retry.`);
+        await notesOf(hostCtx, 'identity', identity);
       }
       const joiner = { node, maxRate, before: noteBefore({ added: [node], becomesSynchronous: false }) };
       await growth.fill(cluster, joiner, ctx);
       await growth.start(cluster, joiner, ctx);
-      await untilItAnswers(deps, destination, machine);
+      await waitForConnections(deps, destination, hostCtx);
     }
     await removeSlotLimits(sessions, destination);
-    const commits = ruleOf(await askPrimary(sessions, pair.source)) ? 'synchronous' : 'asynchronous';
-    for (const machine of machines) await notesOf(machine, 'whole', commits);
-    return isManaged(destination) ? notAtBoot(machines) : [];
+    const commitMode = ruleOf(await askPrimary(sessions, pair.source)) ? 'synchronous' : 'asynchronous';
+    for (const hostCtx of hosts) await notesOf(hostCtx, 'whole', commitMode);
+    return isManaged(destination) ? bootReminders(hosts) : [];
   };
 
-/** The plan has asked for that, hours or days ago. */
-async function notAtBoot(machines: readonly Machine[]): Promise<string[]> {
-  const starts = await Promise.all(machines.map(async ({ host, ctx }) => host.lifecycle.nextStart?.(ctx)));
-  const disabled = machines.filter((_, at) => !starts[at]?.isAtBoot).map(({ id }) => id);
+/** Repeats the plan's reminder to enable Patroni at boot, because the plan may be days old. */
+async function bootReminders(hosts: readonly Machine[]): Promise<string[]> {
+  const starts = await Promise.all(hosts.map(async ({ host, ctx }) => host.lifecycle.nextStart?.(ctx)));
+  const disabled = hosts.filter((_, i) => !starts[i]?.isAtBoot).map(({ id }) => id);
   return disabled.length === 0
     ? []
     : [`Patroni is not enabled at boot on ${listed(disabled)}. Enable its unit now with systemctl enable`];
 }
 
-/** The next one is tried against every member, and a replica lets nobody in before it has replayed the log of its backup. */
-async function untilItAnswers(
+/**
+ * Waits until a replica has replayed its backup's WAL and accepts connections. The checks for the next
+ * replica connect to every member.
+ */
+async function waitForConnections(
   { sessions, launch }: StandbyDependencies,
   cluster: ClusterSpec,
   { id, host, ctx }: Machine,
 ): Promise<void> {
   const server = serverOf(sessions, cluster, id);
-  const isThrough = async (): Promise<boolean> =>
+  const isReadyOrStopped = async (): Promise<boolean> =>
     (await acceptsConnections(server)) ||
     (await host.lifecycle.status(launch(cluster, id), ctx)).kind !== 'running';
-  // After that the call is repeated, and goes on here.
-  await waitUntil(isThrough, { timeoutMs: 600_000, pollMs: 200 }, ctx);
+  // After a timeout, the query below fails, and the retried activity resumes waiting.
+  await waitUntil(isReadyOrStopped, { timeoutMs: 600_000, pollMs: 200 }, ctx);
   await server.on((client) => client.query('SELECT'));
 }
 
-/** Commits have waited for the source until now, which a rule of their own would not have allowed. */
+/**
+ * Finalizes the upgrade, and enables synchronous replication if the source used it. Until now, the target's
+ * commits had to wait for the source, which ruled out listing its own replicas in
+ * `synchronous_standby_names`.
+ */
 export const createAccept =
   (deps: StandbyDependencies): StandbyStart['accept'] =>
   async (pair, options, ctx) => {
     const { destination } = pair;
     await deps.migration.accept(pair, options, ctx);
-    const machines = machinesOf(deps, destination, ctx);
-    const notes = await notesOfAll(machines);
-    if (notes.every((n) => n.whole === 'synchronous')) {
+    const hosts = machinesOf(deps, destination, ctx);
+    const states = await notesOfAll(hosts);
+    if (states.every((n) => n.whole === 'synchronous')) {
       const before = noteBefore({ added: [], becomesSynchronous: true });
-      for (const { id } of machines) await deps.growth.admit(destination, { node: id, before }, ctx);
+      for (const { id } of hosts) await deps.growth.admit(destination, { node: id, before }, ctx);
     }
-    for (const machine of machines) await unmark(machine);
+    for (const hostCtx of hosts) await unmark(hostCtx);
   };

@@ -1,11 +1,12 @@
-# The private servers on the clone (`$old`) and on the upgraded data (`$new`). Exit code 75 means that a retry may succeed, and 76
-# that the clone is no longer usable.
+# Included by the scripts of a major upgrade that run a private server, which clients cannot reach, on the
+# clone (`$old`) or the upgraded data (`$new`). Exit code 75 means that a retry may succeed, and 76 that the
+# clone is no longer usable.
 . ./work.sh
 . ../clone/private-server.sh
 
 # The clone has the source's role and database settings, but not necessarily its libraries.
 overrides='-c default_transaction_read_only=off -c statement_timeout=0 -c local_preload_libraries= -c session_preload_libraries='
-run_sql() { private_psql "$former" "$overrides" -v ON_ERROR_STOP=1 -U "$(read_state user)" -d template1 "$@"; }
+run_sql() { private_psql "$old_bin" "$overrides" -v ON_ERROR_STOP=1 -U "$(read_state user)" -d template1 "$@"; }
 
 # `await CONDITION` has a short stall limit, because the automatic retry reconnects to the source's current primary.
 await() {

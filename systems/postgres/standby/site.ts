@@ -20,35 +20,49 @@ import type { GrowthDependencies } from '../growth/joiner.js';
 import type { Conninfo } from '../server/conninfo.js';
 import { isManaged, settingsOf } from '../server/sessions.js';
 
-/** What the manager of a node that has no data yet will do with it. It holds passwords: never log or return it. */
-interface Managed {
-  /** Where it looks for the server's programs. */
+/*
+ * Locates the binaries, configuration and replication credentials on each target host of a major upgrade from
+ * a physical standby (see standby-start.ts).
+ */
+
+/**
+ * The Patroni configuration of a node without data. It contains passwords, so never log it or return it from
+ * an activity.
+ */
+interface ManagedConfig {
+  /** The directories in which Patroni searches for the PostgreSQL binaries. */
   readonly places: readonly string[];
-  /** Its log-in for replication. */
+  /** The replication credentials. */
   readonly conninfo: Conninfo;
-  /** The rules that it writes; `undefined`: it leaves the file as it is. */
+  /** The pg_hba.conf that Patroni writes, or `undefined` if it leaves the file unchanged. */
   readonly hostRules: string | undefined;
-  /** Whether it keeps the server's configuration outside of the data directory. */
+  /** Whether the configuration files are outside the data directory. */
   readonly hasFilesElsewhere: boolean;
 }
 
-/** What a start from a standby needs of Patroni, where that manages a side. */
+/** The operations that are needed if Patroni manages the source or target cluster. */
 export interface Manager {
-  /** @throws SYSTEM_REFUSED when the service of the node does not show that */
-  given(machine: Machine): Promise<Managed>;
-  /** Whether it would make a cluster of these nodes, of the data that it finds on one of them. */
-  obstacles(pair: Pair, primary: Member, machines: readonly Machine[]): Promise<Obstacle[]>;
-  /** With the remedy as it is under the manager. */
+  /**
+   * Reads a node's Patroni configuration.
+   * @throws SYSTEM_REFUSED if the service definition does not lead to it.
+   */
+  given(hostCtx: Machine): Promise<ManagedConfig>;
+  /** Checks that Patroni would form a cluster from these nodes, using the existing data on one of them. */
+  obstacles(pair: Pair, primary: Member, hosts: readonly Machine[]): Promise<Obstacle[]>;
+  /** Rewrites a blocker's remedy for a cluster that Patroni manages. */
   inItsWords(pair: Pair, obstacle: Obstacle): Obstacle;
-  /** Have it leave slots alone, or no more. */
+  /** Adds slots to Patroni's `ignore_slots`, or removes them. */
   spare(
     cluster: ClusterSpec,
     type: 'logical' | 'physical',
     names: readonly string[],
-    wanted: boolean,
+    ignored: boolean,
   ): Promise<void>;
-  /** Have its store forget the cluster of that system identifier, none of whose members runs. Idempotent. */
-  forget(machine: Machine, identity: string): Promise<void>;
+  /**
+   * Removes the cluster with this system identifier from the DCS. All members must be stopped. This is
+   * idempotent.
+   */
+  forget(hostCtx: Machine, identity: string): Promise<void>;
 }
 
 export interface StandbyDependencies extends GrowthDependencies {
@@ -60,22 +74,28 @@ export interface StandbyDependencies extends GrowthDependencies {
 export const machinesOf = (deps: StandbyDependencies, cluster: ClusterSpec, ctx: EffectContext): Machine[] =>
   cluster.nodes.map(({ id }) => joinerOf(deps, cluster, id, ctx));
 
-/** A machine of the destination, and what is found there. `inspect` tries what the effects use. */
+/**
+ * A node of the target cluster. Preflight checks and activities share this description, so the plan tests
+ * what the run uses.
+ */
 export interface Site {
-  readonly machine: Machine;
-  /** What its service runs. */
+  readonly hostCtx: Machine;
+  /** The PostgreSQL version that the node's service runs. */
   readonly version: string;
-  /** The directories of the programs of the source's version, and of that one. */
-  readonly former: string;
-  readonly later: string;
-  /** For replication, on the source. */
+  /** The binary directories of the source's version and the target's version. */
+  readonly oldBin: string;
+  readonly newBin: string;
+  /** The replication login for the source. */
   readonly login: Login;
-  /** Its own postgresql.conf outside of the data directory, where no manager writes that. */
-  readonly ownFile: string | undefined;
-  readonly managed: Managed | undefined;
+  /** The node's postgresql.conf, if it is outside the data directory and Patroni does not manage it. */
+  readonly configFile: string | undefined;
+  readonly managed: ManagedConfig | undefined;
 }
 
-/** What is installed for the node; a local one that has nothing yet gets the latest of its artifacts. */
+/**
+ * Returns the installed version, or `undefined` if there is none. A local host defaults to its newest
+ * declared artifact.
+ */
 export async function versionOf(cluster: ClusterSpec, { host, ctx }: Machine): Promise<string | undefined> {
   const declared = host.lifecycle.usesServiceConfig
     ? []
@@ -87,63 +107,63 @@ export async function lookAtSite(
   { secrets, manager }: StandbyDependencies,
   { source, destination }: Pair,
   primary: Member,
-  machine: Machine,
+  hostCtx: Machine,
 ): Promise<Site | Obstacle> {
-  const { id, host, ctx } = machine;
-  const lacking = (what: string, remedy: string): Obstacle => ({
+  const { id, host, ctx } = hostCtx;
+  const notFound = (subject: string, remedy: string): Obstacle => ({
     code: 'PG_JOINER_SOFTWARE',
     node: id,
     remedy,
-    message: `could not find ${what} on ${id}`,
+    message: `could not find ${subject} on ${id}`,
   });
-  const version = await versionOf(destination, machine);
+  const version = await versionOf(destination, hostCtx);
   if (version === undefined)
-    return lacking(
+    return notFound(
       'the PostgreSQL installation specified in the cluster file',
       `Install the new PostgreSQL version on the host. For a local host, declare the version under artifacts in the cluster file of ${destination.name}.`,
     );
   const next = await host.lifecycle.nextStart?.(ctx);
-  const managed = isManaged(destination) ? await manager.given(machine) : undefined;
+  const managed = isManaged(destination) ? await manager.given(hostCtx) : undefined;
   const declared = (major: number): string[] =>
     [destination, source].flatMap(({ artifacts }) =>
-      Object.entries(artifacts).flatMap(([of, { path }]) =>
-        parseInt(of, 10) === major && path !== undefined ? [`${path}/bin`] : [],
+      Object.entries(artifacts).flatMap(([release, { path }]) =>
+        parseInt(release, 10) === major && path !== undefined ? [`${path}/bin`] : [],
       ),
     );
   const [from, to] = [parseInt(primary.settings['server_version'] ?? '', 10), parseInt(version, 10)];
-  const places = {
-    former: [...declared(from), primary.bin, ...usualPlaces(from)],
-    later: managed?.places ?? [
+  const candidates = {
+    oldBin: [...declared(from), primary.bin, ...usualPlaces(from)],
+    newBin: managed?.places ?? [
       ...declared(to),
-      ...(next?.command.slice(0, 1).map((word) => dirname(word)) ?? []),
+      ...(next?.command.slice(0, 1).map((path) => dirname(path)) ?? []),
       ...usualPlaces(to),
     ],
   };
-  const former = await programsIn(machine, from, places.former, ['pg_controldata', 'pg_ctl']);
-  const later = await programsIn(machine, to, places.later, ['initdb', 'pg_upgrade']);
-  if (former === undefined || later === undefined) {
-    const [major, looked] = former === undefined ? [from, places.former] : [to, places.later];
-    return lacking(
-      `the PostgreSQL ${major} binaries (searched ${listed([...new Set(looked)])})`,
+  const oldBin = await programsIn(hostCtx, from, candidates.oldBin, ['pg_controldata', 'pg_ctl']);
+  const newBin = await programsIn(hostCtx, to, candidates.newBin, ['initdb', 'pg_upgrade']);
+  if (oldBin === undefined || newBin === undefined) {
+    const [major, searched] = oldBin === undefined ? [from, candidates.oldBin] : [to, candidates.newBin];
+    return notFound(
+      `the PostgreSQL ${major} binaries (searched ${listed([...new Set(searched)])})`,
       `Install the server and client packages for PostgreSQL ${from} and ${to} on ${id}, each with the extensions that ${source.name} uses.${managed ? ` Set Patroni's bin_dir to the PostgreSQL ${to} binaries.` : ''} PostgreSQL ${from} does not need a data directory or a service.`,
     );
   }
   const settings = { ...settingsOf(destination), tls: settingsOf(source).tls };
-  const conninfo = managed?.conninfo ?? (await configuredLogin(secrets, machine, settings));
+  const conninfo = managed?.conninfo ?? (await configuredLogin(secrets, hostCtx, settings));
   return {
-    machine,
+    hostCtx,
     version,
-    former,
-    later,
+    oldBin,
+    newBin,
     managed,
-    login: { bin: former, conninfo, env: next?.env ?? {} },
-    ownFile: managed ? undefined : externalConfigFile(machine, next),
+    login: { bin: oldBin, conninfo, env: next?.env ?? {} },
+    configFile: managed ? undefined : externalConfigFile(hostCtx, next),
   };
 }
 
-/** @throws SYSTEM_REFUSED with what the plan would have refused */
+/** Like {@link inspectTargetNode}, but throws SYSTEM_REFUSED instead of returning a blocker. */
 export async function siteOf(...input: Parameters<typeof lookAtSite>): Promise<Site> {
-  const site = await lookAtSite(...input);
-  if ('code' in site) throw new RollgateError('SYSTEM_REFUSED', site.message, site.remedy);
-  return site;
+  const target = await lookAtSite(...input);
+  if ('code' in target) throw new RollgateError('SYSTEM_REFUSED', target.message, target.remedy);
+  return target;
 }

@@ -9,14 +9,19 @@ import { isManaged } from '../server/sessions.js';
 import { ifUnreachable } from '../server/unreachable.js';
 import type { StandbyDependencies } from './site.js';
 
-/** The physical slot on the source of a node of the destination, and the application_name of its standby. */
+/*
+ * Manages the physical replication slots that the source of a major upgrade keeps for the temporary standbys
+ * on the target hosts.
+ */
+
+/** Returns a target node's slot name, which is also its standby's `application_name`. */
 export const slotFor = (destination: ClusterSpec, node: NodeId): string =>
   `rollgate_${standbyName(destination, node)}`;
 
 const standbyName = ({ nodes }: ClusterSpec, node: NodeId) =>
   `standby_${nodes.findIndex((n) => n.id === node) + 1}` as const;
 
-/** The source drops the slot by itself before its disk is full. Idempotent. */
+/** Ensures that the slot exists, with a watchdog on the source that drops it before the disk fills up. */
 export async function keepLog(
   deps: StandbyDependencies,
   { destination }: Pair,
@@ -25,14 +30,17 @@ export async function keepLog(
 ): Promise<void> {
   const slot = slotFor(destination, id);
   await reserveSlot(primary, slot, () => dropSlots(deps, primary.cluster, [slot], ctx));
-  const most = await roomForWal(deps.host)(primary, ctx);
-  await boundKeptWal(primary, standbyName(destination, id), most);
+  const limit = await roomForWal(deps.host)(primary, ctx);
+  await boundKeptWal(primary, standbyName(destination, id), limit);
 }
 
 export const slotsFor = (destination: ClusterSpec): string[] =>
   destination.nodes.map(({ id }) => slotFor(destination, id));
 
-/** On each node of the source that answers: one that was its primary before a failover has them still. Idempotent. */
+/**
+ * Drops the slots on every reachable source node, because a previous primary still has them after a failover.
+ * This is idempotent.
+ */
 export async function dropSlots(
   { sessions }: StandbyDependencies,
   source: ClusterSpec,
@@ -48,7 +56,7 @@ export async function dropSlots(
   }
 }
 
-/** The source keeps nothing for a standby of ours any more. Idempotent. */
+/** Drops the slots of all standbys, and removes them from Patroni's `ignore_slots`. This is idempotent. */
 export async function endStandbySlots(
   deps: StandbyDependencies,
   { source, destination }: Pair,

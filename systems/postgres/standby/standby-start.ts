@@ -16,15 +16,23 @@ import { createPromote, createStart, createUpgrade } from './upgrade.js';
 import { createDiscard } from './wipe.js';
 
 /**
- * The destination of a major upgrade, made of a standby: base backup, promotion at the position of a logical slot, pg_upgrade. Until
- * then its servers are processes of ours beside the data directory, with or without Patroni; the service of a node gets data that is
- * of the new version, and closed. https://www.postgresql.org/docs/18/pgupgrade.html
+ * Creates the target cluster (`destination`) of a major upgrade from a physical standby instead of copying
+ * rows.
+ *
+ * 1. `follow` clones the source primary and streams from it.
+ * 2. `promote` creates a logical slot on the source, and promotes the clone exactly at the slot's LSN.
+ * 3. `upgrade` runs `pg_upgrade`, fences the result against clients, and makes it the data directory.
+ * 4. `start` starts the node's service. Logical replication then continues from the slot.
+ * 5. `addReplicas` creates the other nodes.
+ *
+ * Before step 4, only private servers run on the data, even with Patroni.
+ * https://www.postgresql.org/docs/18/pgupgrade.html
  */
 export function createStandbyStart(deps: StandbyDependencies): StandbyStart {
   const { sessions, migration, manager } = deps;
   return {
     inspect: createInspect(deps),
-    // The indexes have been checked for that, and the plan has asked about what else is sorted.
+    // Collation differences are covered by `checkIndexes` and by the plan's check of text partitions.
     obstacles: async (...input) =>
       (await migration.obstacles(...input)).filter(({ code }) => code !== 'PG_COLLATION_VERSION'),
     async prepare({ source, destination }, ctx) {
@@ -32,7 +40,7 @@ export function createStandbyStart(deps: StandbyDependencies): StandbyStart {
         await manager.spare(source, 'logical', ourSlots, true);
         await manager.spare(source, 'physical', slotsFor(destination), true);
       }
-      // Before the guard is there: a role and its grants are definitions too.
+      // Create the role first, because the DDL guard also covers roles and grants.
       await createProbeRole(sessions, source);
       await setDdlGuard(sessions, source, ctx);
     },
@@ -41,7 +49,7 @@ export function createStandbyStart(deps: StandbyDependencies): StandbyStart {
     upgrade: createUpgrade(deps),
     start: createStart(deps),
     checkIndexes: createCheckIndexes(sessions),
-    // pg_upgrade keeps none before 18, and never those of several columns.
+    // pg_upgrade preserves no statistics before version 18, and never extended statistics.
     async gatherStatistics({ destination }, ctx) {
       const primary = await primaryOf(sessions, destination);
       await longSession(primary, ctx, { name: 'statistics' }, (client) => client.query('ANALYZE'));
@@ -51,7 +59,7 @@ export function createStandbyStart(deps: StandbyDependencies): StandbyStart {
       for (const cluster of [source, destination]) {
         const primary = await primaryIfThere(sessions, cluster);
         if (primary instanceof Error) continue;
-        // Patroni's has the name of its node.
+        // On the target, count every backup, because Patroni uses the node name as its `application_name`.
         const { rows } = await primary.on((client) =>
           client.query<{ bytes: number; totalBytes: number }>(
             `SELECT sum(backup_streamed)::float8 AS bytes, sum(backup_total)::float8 AS "totalBytes"

@@ -32,43 +32,51 @@ import { siteOf, type StandbyDependencies, versionOf } from './site.js';
 import { dropSlots, slotFor } from './slots.js';
 import { notesOf, onCopy } from './work.js';
 
-const promote = program(import.meta.url, './promote.sh');
-const upgrade = program(import.meta.url, './upgrade.sh');
+/*
+ * Turns a physical standby into the target primary of a major upgrade (see standby-start.ts). The standby is
+ * promoted exactly where a new logical slot on the source starts, so that no transaction is lost or applied
+ * twice. It is then upgraded with `pg_upgrade` and started, fenced against clients.
+ */
 
-/** Fact on the source: the position of its slot, at which a standby leaves it. */
-const leavesFact = 'standby-leaves-at';
+const promoteScript = program(import.meta.url, './promote.sh');
+const upgradeScript = program(import.meta.url, './upgrade.sh');
 
-/** How long a slot waits for open write transactions, ms. */
-const slotMs = 60_000;
+/** The bookkeeping key under which the source stores the logical slot's start LSN. */
+const promotionLsnKey = 'standby-leaves-at';
+
+/** How long the creation of the slot waits for open write transactions. */
+const slotTimeoutMs = 60_000;
 
 export const createPromote =
   (deps: StandbyDependencies): StandbyStart['promote'] =>
   async (pair, node, ctx) => {
     const { source, destination } = pair;
-    const machine = joinerOf(deps, destination, node, ctx);
+    const hostCtx = joinerOf(deps, destination, node, ctx);
     const primary = await askPrimary(deps.sessions, source);
-    const { position: begun } = await notesOf(machine, 'attempted', 'yes');
-    if (begun === undefined) {
-      // It is stopped before there is a slot: who has replayed past that cannot go back.
-      await catchUp(deps, pair, await siteOf(deps, pair, primary, machine), 'stops');
-      await makeSlot(deps, pair, ctx);
+    const { position: recordedLsn } = await notesOf(hostCtx, 'attempted', 'yes');
+    if (recordedLsn === undefined) {
+      // Stop the standby before creating the slot, so that it cannot replay past the slot's LSN.
+      await catchUp(deps, pair, await siteOf(deps, pair, primary, hostCtx), 'stop');
+      await createLogicalSlot(deps, pair, ctx);
     }
-    const position = await leavesAt(deps, pair);
-    if (begun !== undefined && begun !== position.text) throw restart(primary.node);
-    const others = await withLook(deps.sessions, 'source', source, (look) =>
-      usedDatabases(deps.sessions, look),
+    const position = await readPromotionLsn(deps, pair);
+    if (recordedLsn !== undefined && recordedLsn !== position.text) throw restart(primary.node);
+    const unmigrated = await withLook(deps.sessions, 'source', source, (inspection) =>
+      usedDatabases(deps.sessions, inspection),
     );
-    await onCopy(machine, `promote the standby at LSN ${position.text}`, {
-      script: promote,
+    await onCopy(hostCtx, `promote the standby at LSN ${position.text}`, {
+      script: promoteScript,
       args: [position.text],
-      env: { FORGET: forgetting(settingsOf(source).database, others) },
+      env: { CLEANUP_SQL: cleanupSql(settingsOf(source).database, unmigrated) },
     });
     await dropSlots(deps, source, [slotFor(destination, node)], ctx);
     return position;
   };
 
-/** The publication first: what was written before there was one cannot be decoded. */
-async function makeSlot(
+/**
+ * Creates the publication and then the slot, because changes that precede the publication cannot be decoded.
+ */
+async function createLogicalSlot(
   { sessions, host }: StandbyDependencies,
   { source }: Pair,
   ctx: EffectContext,
@@ -77,22 +85,23 @@ async function makeSlot(
   const slot = streamName('forward');
   await makePublication(sessions, source, 'forward', ctx);
   await primary.on(async (client) => {
-    await dropFacts(client, [leavesFact]);
+    await dropFacts(client, [promotionLsnKey]);
     await dropSlot(client, slot, ctx);
   });
-  // A recovery ends at the first record from its target on: the record of the position is one, also where nobody else writes.
-  await withSlotSnapshot(primary, slot, slotMs, ctx, ({ position }) =>
-    primary.on((client) => writeFact(client, leavesFact, position)),
+  // Recovery ends only at a WAL record at or after its target. Storing the LSN writes such a record even on
+  // an idle source.
+  await withSlotSnapshot(primary, slot, slotTimeoutMs, ctx, ({ position }) =>
+    primary.on((client) => writeFact(client, promotionLsnKey, position)),
   );
-  const most = await roomForWal(host)(primary, ctx);
-  await boundKeptWal(primary, 'forward', most);
+  const limit = await roomForWal(host)(primary, ctx);
+  await boundKeptWal(primary, 'forward', limit);
 }
 
-/** @throws MIGRATION_RESTART when the source has not kept its changes from there on */
-async function leavesAt({ sessions }: StandbyDependencies, { source }: Pair): Promise<Position> {
+/** @throws MIGRATION_RESTART if the source no longer retains the changes since that LSN. */
+async function readPromotionLsn({ sessions }: StandbyDependencies, { source }: Pair): Promise<Position> {
   const { node, on } = await primaryOf(sessions, source);
   return on(async (client) => {
-    const position = await readFact<Position>(client, leavesFact);
+    const position = await readFact<Position>(client, promotionLsnKey);
     const slot = await readSlot(client, streamName('forward'));
     if (position && slot && !slot.lost) return position;
     throw restart(node);
@@ -103,14 +112,14 @@ const connectTo = (database: string): string =>
   `\\connect -reuse-previous=on ${escapeIdentifier(`dbname='${database.replaceAll(/[\\']/g, '\\$&')}'`)}`;
 
 /**
- * For psql on the copy: without what is ours, and without the databases that stay behind. Nobody keeps them current, and their
- * clients would be let in with the cutover.
+ * Returns a psql script that removes rollgate's objects and the unmigrated databases from the clone. Those
+ * databases are not replicated, so clients would see stale data after the cutover.
  */
-const forgetting = (database: string, others: readonly string[]): string =>
+const cleanupSql = (database: string, unmigrated: readonly string[]): string =>
   [
-    ...others.flatMap((name) => [
+    ...unmigrated.flatMap((name) => [
       `DROP DATABASE IF EXISTS ${escapeIdentifier(name)};`,
-      // Tools look for it.
+      // Many tools expect this database to exist.
       ...(name === 'postgres' ? ['CREATE DATABASE postgres TEMPLATE template0;'] : []),
     ]),
     connectTo(database),
@@ -125,96 +134,96 @@ export const createUpgrade =
   (deps: StandbyDependencies): StandbyStart['upgrade'] =>
   async (pair, node, { jobs }, ctx) => {
     const primary = await askPrimary(deps.sessions, pair.source);
-    const site = await siteOf(deps, pair, primary, joinerOf(deps, pair.destination, node, ctx));
-    const { args, env } = await newDataOf(primary, site);
-    const stay = await staying(primary, pair, site.login.conninfo.get('user'));
-    const others = `pg_roles WHERE rolcanlogin AND rolname NOT IN (${stay.map(escapeLiteral).join(', ')})`;
+    const target = await siteOf(deps, pair, primary, joinerOf(deps, pair.destination, node, ctx));
+    const { args, env } = await newDataOf(primary, target);
+    const exempt = await exemptRoles(primary, pair, target.login.conninfo.get('user'));
+    const fencedRoles = `pg_roles WHERE rolcanlogin AND rolname NOT IN (${exempt.map(escapeLiteral).join(', ')})`;
     const method = await primary.on((client) => chooseFenceMethod(client, pair.destination));
-    const said = await onCopy(site.machine, `upgrade the standby to ${site.version}`, {
-      script: upgrade,
+    const output = await onCopy(target.hostCtx, `upgrade the standby to ${target.version}`, {
+      script: upgradeScript,
       args,
       env: {
         ...env,
         JOBS: String(jobs),
-        LOGINS: `SELECT coalesce(jsonb_agg(rolname), '[]') FROM ${others}`,
+        LOGINS_SQL: `SELECT coalesce(jsonb_agg(rolname), '[]') FROM ${fencedRoles}`,
         // The fence must be active before the server first listens for clients.
-        CLOSE: [
+        FENCE_SQL: [
           connectTo(settingsOf(pair.source).database),
-          `BEGIN; SELECT format('ALTER ROLE %I NOLOGIN', rolname) FROM ${others} \\gexec`,
+          `BEGIN; SELECT format('ALTER ROLE %I NOLOGIN', rolname) FROM ${fencedRoles} \\gexec`,
           ...(method === 'triggers' ? [`${createTriggersStatement};`] : []),
           `${fenceStatement(method)}; COMMIT;`,
         ].join('\n'),
       },
     });
-    return unknownSettings(node, site.version, linesOf(said));
+    return unknownSettings(node, target.version, linesOf(output));
   };
 
-/** Who may log in on a destination that is closed: we, and whoever its replicas need. */
-async function staying(
+/** Returns the roles that may log in to the fenced target: rollgate's role and those that replicas need. */
+async function exemptRoles(
   primary: Member,
   { destination }: Pair,
   replicator: string | undefined,
 ): Promise<string[]> {
-  const ofReplicas = await primary.on((client) => standbyRoles(client, destination));
-  return [settingsOf(destination).user, ...(replicator === undefined ? [] : [replicator]), ...ofReplicas];
+  const replicaRoles = await primary.on((client) => standbyRoles(client, destination));
+  return [settingsOf(destination).user, ...(replicator === undefined ? [] : [replicator]), ...replicaRoles];
 }
 
-/** A local node runs what rollgate has installed for it. */
+/** Installs the target version if the host has none, as on a new local host, and returns the version. */
 export async function install(
   deps: StandbyDependencies,
   { destination }: Pair,
-  machine: Machine,
+  hostCtx: Machine,
 ): Promise<string> {
-  const { id, host, ctx } = machine;
-  const version = (await versionOf(destination, machine)) ?? '';
+  const { id, host, ctx } = hostCtx;
+  const version = (await versionOf(destination, hostCtx)) ?? '';
   if ((await host.software.installedVersion(ctx)) === undefined)
     await host.software.install(version, destination.artifacts[version], deps.launch(destination, id), ctx);
   return version;
 }
 
-/** Patroni starts a server as a standby, and promotes it in one of its next rounds. */
-const servesMs = 120_000;
+/** Allows for Patroni, which starts a server as a standby and promotes it in a later cycle. */
+const startTimeoutMs = 120_000;
 
 export const createStart =
   (deps: StandbyDependencies): StandbyStart['start'] =>
   async (pair, node, ctx) => {
     const { sessions, manager } = deps;
     const { destination } = pair;
-    const machine = joinerOf(deps, destination, node, ctx);
-    const { host } = machine;
-    const { data, logins = '' } = await notesOf(machine);
+    const hostCtx = joinerOf(deps, destination, node, ctx);
+    const { host } = hostCtx;
+    const { data, logins = '' } = await notesOf(hostCtx);
     if (data !== 'ours')
       throw new RollgateError(
         'MIGRATION_RESTART',
         `the upgraded data directory on ${node} was removed or replaced`,
         'Retry the run to start over with a new copy.',
       );
-    await install(deps, pair, machine);
+    await install(deps, pair, hostCtx);
     const launch = deps.launch(destination, node);
-    let why = '';
-    // Patroni has its settings in the store a round later than its server takes writes.
-    const sparesOurSlots = (): Promise<boolean> =>
+    let reason = '';
+    // Patroni writes its configuration to the DCS one cycle after the server starts to accept writes.
+    const tryIgnoreSlots = (): Promise<boolean> =>
       manager.spare(destination, 'logical', ourSlots, true).then(
         () => true,
         (error: unknown) => {
           if (!isUnreachable(error)) throw error;
-          why = messageOf(error);
+          reason = messageOf(error);
           return false;
         },
       );
-    const serves = async (): Promise<boolean> => {
+    const ensureReady = async (): Promise<boolean> => {
       const primary = await primaryIfThere(sessions, destination);
-      if (!(primary instanceof RollgateError)) return !isManaged(destination) || sparesOurSlots();
+      if (!(primary instanceof RollgateError)) return !isManaged(destination) || tryIgnoreSlots();
       await host.lifecycle.start(launch, ctx);
-      why = await sessions
+      reason = await sessions
         .on(destination, node, () => Promise.resolve('the server is not accepting writes'))
         .catch(messageOf);
       return false;
     };
-    if (!(await waitUntil(serves, { timeoutMs: servesMs, pollMs: 200 }, ctx))) {
+    if (!(await waitUntil(ensureReady, { timeoutMs: startTimeoutMs, pollMs: 200 }, ctx))) {
       throw new RollgateError(
         'HOST_START_FAILED',
-        `${node} did not become ready within ${servesMs / 1000} s after it was started: ${why}`,
+        `${node} did not become ready within ${startTimeoutMs / 1000} s after it was started: ${reason}`,
         `Check the server log on ${node}, fix the cause and retry. Alternatively, roll back.`,
       );
     }

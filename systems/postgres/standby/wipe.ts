@@ -14,85 +14,88 @@ import { machinesOf, type StandbyDependencies } from './site.js';
 import { endStandbySlots } from './slots.js';
 import { markOf, notesOf, notesOfAll, onCopy, unmark } from './work.js';
 
+/*
+ * Removes the target's data when a major upgrade from a physical standby starts over or is rolled back.
+ * `HostState` in work.ts describes the progress that each host records.
+ */
+
 const script = program(import.meta.url, './wipe.sh');
 
-const stopMs = 120_000;
+const stopTimeoutMs = 120_000;
 
 /**
- * Leave these machines without copy and data, and still marked. Idempotent.
- * @throws SYSTEM_REFUSED before anything is stopped, when one has data that this migration has not made
+ * Stops the nodes and removes their clones and data. The hosts stay reserved. This is idempotent.
+ * @throws SYSTEM_REFUSED before anything is stopped, if a host has data that this upgrade did not create.
  */
-export async function wipe(
-  deps: StandbyDependencies,
-  pair: Pair,
-  machines: readonly Machine[],
-): Promise<void> {
+export async function wipe(deps: StandbyDependencies, pair: Pair, hosts: readonly Machine[]): Promise<void> {
   const { destination } = pair;
-  const noted = await notesOfAll(machines);
-  for (const { machine, data, mark } of noted) {
+  const states = await notesOfAll(hosts);
+  for (const { hostCtx, data, mark } of states) {
     if (data !== 'others' && mark === markOf(pair)) continue;
     throw new RollgateError(
       'SYSTEM_REFUSED',
-      `data directory ${machine.dataDir} on ${machine.id} contains data that this upgrade did not create`,
+      `data directory ${hostCtx.dataDir} on ${hostCtx.id} contains data that this upgrade did not create`,
       'Nothing was removed. Identify the data and move it elsewhere, then retry.',
     );
   }
-  // The primary last: a replica would take its place.
-  const served = noted
+  // Stop the primary last, or a replica could be promoted.
+  const withData = states
     .filter((n) => n.identity !== undefined)
     .sort((a, b) => Number(a.promoted !== undefined) - Number(b.promoted !== undefined));
-  for (const { machine } of served) {
-    const { id, host, ctx } = machine;
+  for (const { hostCtx } of withData) {
+    const { id, host, ctx } = hostCtx;
     await host.lifecycle.stop(
       deps.launch(destination, id),
-      { timeoutMs: stopMs, pollMs: 100, wholly: true },
+      { timeoutMs: stopTimeoutMs, pollMs: 100, wholly: true },
       ctx,
     );
-    await (isManaged(destination) ? endBackups(machine) : discardCopy(machine).then(() => endWork(machine)));
+    await (isManaged(destination) ? endBackups(hostCtx) : discardCopy(hostCtx).then(() => endWork(hostCtx)));
   }
-  const last = served.at(-1);
+  const last = withData.at(-1);
   if (last?.identity !== undefined && isManaged(destination))
-    await deps.manager.forget(last.machine, last.identity);
-  for (const { machine } of noted)
-    await onCopy(machine, 'remove the copied data', { script, args: [markOf(pair)] });
+    await deps.manager.forget(last.hostCtx, last.identity);
+  for (const { hostCtx } of states)
+    await onCopy(hostCtx, 'remove the copied data', { script, args: [markOf(pair)] });
 }
 
-/** The machines that this migration has marked, and the first error of those that could not be asked. */
-async function marked(pair: Pair, machines: readonly Machine[]) {
-  const seen = await Promise.allSettled(machines.map((machine) => notesOf(machine)));
-  const found = seen.flatMap((one) =>
-    one.status === 'fulfilled' && one.value.mark === markOf(pair) ? [one.value] : [],
+/** Returns the states of the hosts that this upgrade has reserved, and the first failure to query a host. */
+async function findReservedHosts(pair: Pair, hosts: readonly Machine[]) {
+  const results = await Promise.allSettled(hosts.map((hostCtx) => notesOf(hostCtx)));
+  const states = results.flatMap((result) =>
+    result.status === 'fulfilled' && result.value.mark === markOf(pair) ? [result.value] : [],
   );
-  return { found, failure: seen.find((one) => one.status === 'rejected') };
+  return { states, failure: results.find((result) => result.status === 'rejected') };
 }
 
 /**
- * The source comes first, whatever has become of the machines. Data that may have taken writes is removed only after it was seen
- * closed, beside a source that is open: otherwise it may be all there is of them.
+ * Rolls back the upgrade. The source is restored first, even if target hosts are unreachable. A complete
+ * target (`whole`) may have the only copy of some writes. It is therefore approved for deletion (`condemned`)
+ * only after it was observed fenced and the source was unfenced.
  */
 export const createDiscard =
   (deps: StandbyDependencies): StandbyStart['discard'] =>
   async (pair, ctx) => {
     const { sessions, migration } = deps;
-    const { found, failure } = await marked(pair, machinesOf(deps, pair.destination, ctx));
-    let mayGo = found.every((n) => n.whole === undefined) || found.some((n) => n.condemned !== undefined);
-    if (!mayGo && (await isClosed(deps, pair))) {
+    const { states, failure } = await findReservedHosts(pair, machinesOf(deps, pair.destination, ctx));
+    let mayDelete =
+      states.every((n) => n.whole === undefined) || states.some((n) => n.condemned !== undefined);
+    if (!mayDelete && (await isTargetFenced(deps, pair))) {
       await migration.unfence(pair, 'forward', ctx);
       await requireNoOnlyCopy(deps, pair, ctx);
-      for (const { machine } of found) await notesOf(machine, 'condemned', 'yes');
-      mayGo = true;
+      for (const { hostCtx } of states) await notesOf(hostCtx, 'condemned', 'yes');
+      mayDelete = true;
     }
     if (!((await primaryIfThere(sessions, pair.source)) instanceof RollgateError))
       await endStandbySlots(deps, pair, ctx);
     await migration.discard(pair, ctx).catch(async (error: unknown) => {
-      // That a destination does not answer which is about to go is no matter.
-      if (!mayGo || !isUnreachable(error) || (await readResidue(sessions, pair.source)).length > 0)
+      // An unreachable target does not matter if it is about to be deleted and the source is clean.
+      if (!mayDelete || !isUnreachable(error) || (await readResidue(sessions, pair.source)).length > 0)
         throw error;
     });
-    const machines = found.map((n) => n.machine);
-    // Otherwise it answers, and has been accepted.
-    if (mayGo) await wipe(deps, pair, machines);
-    for (const machine of machines) await unmark(machine);
+    const hosts = states.map((n) => n.hostCtx);
+    // If deletion is not allowed at this point, the target is reachable and has been finalized.
+    if (mayDelete) await wipe(deps, pair, hosts);
+    for (const hostCtx of hosts) await unmark(hostCtx);
     if (failure) throw failure.reason;
   };
 
@@ -113,7 +116,7 @@ async function requireNoOnlyCopy(
   );
 }
 
-async function isClosed({ sessions }: StandbyDependencies, { destination }: Pair): Promise<boolean> {
+async function isTargetFenced({ sessions }: StandbyDependencies, { destination }: Pair): Promise<boolean> {
   const primary = await primaryIfThere(sessions, destination);
   if (primary instanceof RollgateError) return false;
   return primary.on(

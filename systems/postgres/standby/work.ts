@@ -12,94 +12,111 @@ import {
   wordsOf,
 } from '../clone/machine.js';
 
-const work = program(import.meta.url, './work.sh');
-const look = program(import.meta.url, './look.sh');
-const claim = program(import.meta.url, './claim.sh');
+/*
+ * Manages `<data>.rollgate-major`, the working directory on each target host of a major upgrade from a
+ * physical standby. Its state files let any worker resume or roll back the upgrade.
+ */
 
-/** What a machine of the destination has noted beside its data directory. */
-interface Notes {
-  readonly machine: Machine;
-  /** Whose the data in that directory is. */
+const workScript = program(import.meta.url, './work.sh');
+const statusScript = program(import.meta.url, './status.sh');
+const claimScript = program(import.meta.url, './claim.sh');
+
+/** The progress on a target host. The optional properties are named after their state files. */
+interface HostState {
+  readonly hostCtx: Machine;
+  /** Whether the data directory is empty, was filled by this upgrade (`ours`), or contains other data. */
   readonly data: 'none' | 'ours' | 'others';
-  /** The migration that has found the machine without data. */
+  /** The name of the upgrade that reserved the host while it had no data. */
   readonly mark?: string;
-  /** It has a whole copy of the source. */
+  /** Set when the base backup of the source is complete. */
   readonly copied?: string;
-  /** A standby was to be promoted there. It outlasts the copy. */
+  /** Set when a promotion was attempted on this host. It remains after the clone is removed. */
   readonly attempted?: string;
-  /** Where that copy leaves the source: it is spent on one attempt from then on. */
+  /** The promotion LSN. Once it is set, the clone cannot be used for another attempt. */
   readonly position?: string;
   readonly promoted?: string;
-  /** The system identifier of the destination. */
+  /** The system identifier of the target cluster. */
   readonly identity?: string;
-  /** JSON: the roles that were closed on the copy. */
+  /** A JSON array of the roles that the fence set to NOLOGIN. */
   readonly logins?: string;
-  /** The destination may have taken writes since. The value: how the source has committed. */
+  /**
+   * Set when the target cluster is complete, after which it may have accepted writes. The value is the
+   * source's replication mode.
+   */
   readonly whole?: 'synchronous' | 'asynchronous';
-  /** It was seen closed afterwards, and the source open for good. */
+  /**
+   * Set when a rollback has found the target fenced and has unfenced the source, so that the data may be
+   * deleted.
+   */
   readonly condemned?: string;
 }
 
 export const markOf = ({ source, destination }: Pair): string => `${source.name} to ${destination.name}`;
 
-/** @param note is written first, if the machine is marked */
+/**
+ * Returns the host's state.
+ * @param update A state file to write first, if the host is reserved.
+ */
 export async function notesOf(
-  machine: Machine,
-  ...note: [] | [name: 'attempted' | 'identity' | 'whole' | 'condemned', value: string]
-): Promise<Notes> {
-  if (note.length > 0) await machine.host.lock.claim(machine.ctx);
-  const said = await outputOf(machine, 'read the upgrade state files', {
-    script: look,
-    args: [machine.dataDir, ...note],
+  hostCtx: Machine,
+  ...update: [] | [name: 'attempted' | 'identity' | 'whole' | 'condemned', value: string]
+): Promise<HostState> {
+  if (update.length > 0) await hostCtx.host.lock.claim(hostCtx.ctx);
+  const output = await outputOf(hostCtx, 'read the upgrade state files', {
+    script: statusScript,
+    args: [hostCtx.dataDir, ...update],
   });
-  const entries = linesOf(said).map((line) => /^(\S+) (.*)$/.exec(line)?.slice(1) ?? []);
-  return { ...Object.fromEntries(entries), machine } as Notes;
+  const entries = linesOf(output).map((line) => /^(\S+) (.*)$/.exec(line)?.slice(1) ?? []);
+  return { ...Object.fromEntries(entries), hostCtx } as HostState;
 }
 
-export const notesOfAll = (machines: readonly Machine[]): Promise<Notes[]> =>
-  Promise.all(machines.map((machine) => notesOf(machine)));
+export const notesOfAll = (hosts: readonly Machine[]): Promise<HostState[]> =>
+  Promise.all(hosts.map((hostCtx) => notesOf(hostCtx)));
 
 interface Claim {
-  readonly former: string;
-  readonly later: string;
+  readonly oldBin: string;
+  readonly newBin: string;
   readonly user: string;
+  /** The tablespace directories. */
   readonly places: readonly string[];
 }
 
-/** @throws SYSTEM_REFUSED when it has data, or the mark of another migration */
-export async function markMachine(machine: Machine, pair: Pair, claimed: Claim): Promise<void> {
-  const { former, later, user, places } = claimed;
-  const args = [machine.dataDir, markOf(pair), former, later, user, ...places];
-  await changeHost(machine, 'reserve the data directory for the upgrade', { script: claim, args });
+/** @throws SYSTEM_REFUSED if the host has data or is reserved by another upgrade. */
+export async function markMachine(hostCtx: Machine, pair: Pair, claim: Claim): Promise<void> {
+  const { oldBin, newBin, user, places: directories } = claim;
+  const args = [hostCtx.dataDir, markOf(pair), oldBin, newBin, user, ...directories];
+  await changeHost(hostCtx, 'reserve the data directory for the upgrade', { script: claimScript, args });
 }
 
-/** Whatever is on the machine then is not ours any more. */
-export async function unmark(machine: Machine): Promise<void> {
-  // The mark goes last, so that what is cut off is found again.
-  const script = `${work}\n[ ! -d "$work" ] || { find "$work" -mindepth 1 -maxdepth 1 ! -name mark -exec rm -rf {} + && rm -rf "$work"; }`;
-  await changeHost(machine, "remove the upgrade's working directory", { script, args: [machine.dataDir] });
+/** Removes the working directory. Afterward, rollgate no longer deletes data on this host. */
+export async function unmark(hostCtx: Machine): Promise<void> {
+  // Remove the mark last, so that a retry still finds an interrupted removal.
+  const script = `${workScript}\n[ ! -d "$work" ] || { find "$work" -mindepth 1 -maxdepth 1 ! -name mark -exec rm -rf {} + && rm -rf "$work"; }`;
+  await changeHost(hostCtx, "remove the upgrade's working directory", { script, args: [hostCtx.dataDir] });
 }
 
 /** The exit codes of `fail_with_log` in server.sh. */
-const [mayPass, spent] = [75, 76];
+const [exitRetryable, exitUnusable] = [75, 76];
 
 /**
- * Whatever works on the copy is a job in one place, so that it ends what worked on it before.
- * @returns its output
- * @throws MIGRATION_RESTART when the copy is of no more use; SYSTEM_UNREACHABLE when another try may do; SYSTEM_REFUSED
+ * Runs a background job and returns its output. All jobs share one directory, so each terminates its
+ * predecessor.
+ * @throws MIGRATION_RESTART if the clone is unusable.
+ * @throws SYSTEM_UNREACHABLE if a retry may succeed.
+ * @throws SYSTEM_REFUSED for any other failure.
  */
-export async function onCopy(machine: Machine, what: string, job: CloneJob): Promise<string> {
-  const { id, dataDir } = machine;
-  const ended = await runCloneJob(machine, `${await realPath(machine, dataDir)}.rollgate-major/job`, job);
-  if (ended.code === 0) return ended.stdout;
-  const seen = `could not ${what} on ${id}: ${wordsOf(ended.stderr)}`;
-  if (ended.code === spent)
-    throw new RollgateError('MIGRATION_RESTART', seen, 'Retry the run to start over with a new copy.');
-  // A shell gives 128 and more for a program that a signal has ended.
-  if (ended.code !== mayPass && ended.code < 128) throw failedOn(id, what, ended);
+export async function onCopy(hostCtx: Machine, purpose: string, job: CloneJob): Promise<string> {
+  const { id, dataDir } = hostCtx;
+  const result = await runCloneJob(hostCtx, `${await realPath(hostCtx, dataDir)}.rollgate-major/job`, job);
+  if (result.code === 0) return result.stdout;
+  const message = `could not ${purpose} on ${id}: ${wordsOf(result.stderr)}`;
+  if (result.code === exitUnusable)
+    throw new RollgateError('MIGRATION_RESTART', message, 'Retry the run to start over with a new copy.');
+  // Exit codes from 128 mean that a signal terminated the script, which is also retried.
+  if (result.code !== exitRetryable && result.code < 128) throw failedOn(id, purpose, result);
   throw new RollgateError(
     'SYSTEM_UNREACHABLE',
-    seen,
+    message,
     `Check that the source is running and reachable from ${id}, and that ${id} has free disk space. rollgate retries automatically.`,
   );
 }

@@ -134,7 +134,7 @@ it("R-FORM-5: settings are read from the file that Debian's unit names, with the
   const primary = { spec: machine.spec, settings: {} } as Member;
   const { settings } = await configurationOf(machine, primary, {
     bin: at('bin'),
-    own: at('data'),
+    configDir: at('data'),
     next: { command, env: {}, unread: [] },
   });
   expect(settings).toMatchObject({

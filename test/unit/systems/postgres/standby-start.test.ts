@@ -12,9 +12,9 @@ const work = (path: string): string => `data.rollgate-major/${path}`;
 const given = {
   SETTINGS: 'a = 1',
   PASSWORD: '*:*:*:*:secret',
-  FORGET: 'forget',
-  LOGINS: 'logins',
-  CLOSE: 'close',
+  CLEANUP_SQL: 'forget',
+  LOGINS_SQL: 'logins',
+  FENCE_SQL: 'close',
   JOBS: '2',
   UPGRADING: 'b = 2',
   FILES: 'base',
@@ -101,7 +101,7 @@ describe.runIf(process.platform === 'linux')('R-MIG-8: the scripts of a start fr
   it('mark only a machine that has nothing, and for one migration', () => {
     desk.write('place/theirs', '');
     expect(claim()).toMatch(/place is not empty/);
-    expect(run('look', ['whole', 'yes'])).toBe('data none\n');
+    expect(run('status', ['whole', 'yes'])).toBe('data none\n');
     expect(run('wipe', ['a to b'])).toMatch(/does not belong/);
     expect(readdirSync(at('place'))).toEqual(['theirs']);
   });
@@ -114,7 +114,7 @@ describe.runIf(process.platform === 'linux')('R-MIG-8: the scripts of a start fr
     ]);
     desk.write('data/theirs', '');
     expect(run('wipe', ['a to b'])).toMatch(/rollgate did not create/);
-    expect(run('look', ['identity', '2'])).toBe('data ours\nmark a to b\nidentity 2\n');
+    expect(run('status', ['identity', '2'])).toBe('data ours\nmark a to b\nidentity 2\n');
     desk.write('data/global/pg_control', 'Database system identifier: 1\n');
     expect(run('wipe', ['a to b'])).toMatch(/rollgate did not create/);
     expect(readdirSync(at('data'))).toEqual(['global', 'theirs']);
@@ -123,7 +123,7 @@ describe.runIf(process.platform === 'linux')('R-MIG-8: the scripts of a start fr
   it('do not record a base backup that fails verification', () => {
     desk.stand('pg_verifybackup', 'echo checksum mismatch >&2; exit 1');
     expect([claim(), run('copy')]).toEqual(['', 'failed with 1: checksum mismatch\n']);
-    expect(run('look')).not.toContain('copied');
+    expect(run('status')).not.toContain('copied');
   });
 
   it('tell a copy that may follow later from one that never will', () => {
@@ -168,7 +168,7 @@ describe.runIf(process.platform === 'linux')('R-MIG-8: the scripts of a start fr
       'rules',
     ]);
     expect([desk.read('sql'), readdirSync(at('place'))]).toEqual(['forget\nclose\n', []]);
-    expect(run('look')).toMatch(/^data ours\n(.*\n)*identity 2\nlogins \["app"\]\n$/);
+    expect(run('status')).toMatch(/^data ours\n(.*\n)*identity 2\nlogins \["app"\]\n$/);
     expect([run('wipe', ['a to b']), readdirSync(at('data'))]).toEqual(['', []]);
   });
 });

@@ -1,0 +1,22 @@
+# Usage: inspect-disks.sh DATA_DIRECTORY [TABLESPACE_LINK PATH_ON_PRIMARY]...
+#
+# Describes the directories of a joining node for directory.ts. A rebuilt node keeps its own WAL and
+# tablespace paths. The output is tab-separated, with one `place` line per directory:
+#
+# - own CONFIG_DIRECTORY
+# - place LINK PATH own|new free|mounted|unwritable ENTRY_COUNT DEVICE FREE_BYTES
+. ./work.sh
+print_row() { (IFS=$(printf '\t'); printf '%s\n' "$*"); }
+print_row own "$config_dir"
+describe() {
+  real=$(readlink -m "$2"); parent=${real%/*}/
+  if [ ! -w "$parent" ]; then status=unwritable; elif mountpoint -q "$real"; then status=mounted; else status=free; fi
+  entries=$(find "$real" -mindepth 1 -maxdepth 1 2>/dev/null | wc -l)
+  print_row place "$1" "$real" "$3" "$status" "$entries" "$(stat -c %d "$parent")" "$(df -B1 --output=avail "$parent" | tail -n 1)"
+}
+describe . "$data" own
+[ ! -L "$config_dir/pg_wal" ] || describe pg_wal "$config_dir/pg_wal" own
+while [ $# -gt 0 ]; do
+  if [ -L "$config_dir/$1" ]; then describe "$1" "$config_dir/$1" own; else describe "$1" "$2" new; fi
+  shift 2
+done
