@@ -1,8 +1,9 @@
 import type { KnipConfig } from 'knip';
 
 /**
- * What is begun by its path, and what others import of the package; `!` marks what the package itself has. With
- * `--production` nothing else counts: what only a test uses, nobody uses.
+ * Configures knip, which reports unused files and exports. `entry` lists the files that are run by path or
+ * imported by users, and `!` marks published code. With `--production`, only published code counts, so an
+ * export that only tests use is reported as unused.
  */
 const config: KnipConfig = ({ production = false }) => ({
   entry: [
@@ -21,7 +22,7 @@ const config: KnipConfig = ({ production = false }) => ({
     'test/{adapters,random,setup,support}/**/*.mjs',
     'test/setup/*.ts',
     'test/support/train/plugin.ts',
-    // Stands in for @temporalio/workflow, of which each workflow takes what it needs.
+    // This fake replaces @temporalio/workflow, so knip cannot see which of its exports are used.
     'test/fakes/temporal/workflow.ts',
   ],
   project: [
@@ -29,12 +30,12 @@ const config: KnipConfig = ({ production = false }) => ({
     'client/adapter-templates/*.mts',
     '{lab,test}/**/*.{ts,mjs}',
     '*.{ts,js}',
-    // As it was released.
+    // These files are frozen copies from past releases.
     '!test/releases/*/**',
   ],
-  // A test may look at what only its own file uses.
+  // A module may export an internal helper for its tests.
   ignoreExportsUsedInFile: production,
-  // Programs of the machine: no package has them.
+  // These are system binaries that no npm package provides.
   ignoreBinaries: ['go', 'unshare'],
   treatConfigHintsAsErrors: true,
 });

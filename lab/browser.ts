@@ -7,13 +7,11 @@ import { onPath } from './found-program.js';
 import { keepArtifact } from './kept-artifact.js';
 
 /**
- * Start a browser that shows no window: one of the PATH, or Firefox from conda-forge. Whoever gets it closes it.
- *
- * @param say is reported what happens when it takes long
- * @throws Error when there is no browser and none can be had
+ * Starts a headless browser from the PATH, or Firefox from conda-forge. The caller must close it.
+ * @throws Error if no browser is installed and the download fails
  */
-export async function startBrowser(say: (line: string) => void): Promise<Browser> {
-  // Chromium has no sandbox for root.
+export async function startBrowser(onProgress: (line: string) => void): Promise<Browser> {
+  // Chromium's sandbox does not work for root.
   const args = process.getuid?.() === 0 ? ['--no-sandbox'] : [];
   for (const name of ['chromium', 'google-chrome']) {
     const executablePath = await onPath(name);
@@ -23,10 +21,9 @@ export async function startBrowser(say: (line: string) => void): Promise<Browser
   const firefox = { browser: 'firefox', extraPrefsFirefox } as const;
   const executablePath = await onPath('firefox');
   if (executablePath !== undefined) return start({ ...firefox, executablePath });
-  const { directory } = await prepareFirefox(say).catch((error: unknown) => {
-    const wanted =
-      'a browser is needed: install chromium, google-chrome or firefox, so that it is on the PATH';
-    throw new Error(`${wanted}. None is there, and ${messageOf(error)}`, { cause: error });
+  const { directory } = await prepareFirefox(onProgress).catch((error: unknown) => {
+    const hint = 'a browser is needed: install chromium, google-chrome or firefox, so that it is on the PATH';
+    throw new Error(`${hint}. None was found, and ${messageOf(error)}`, { cause: error });
   });
   const env = { ...process.env, LD_LIBRARY_PATH: join(directory, 'lib') };
   return start({ ...firefox, executablePath: join(directory, 'bin', 'firefox'), env });
@@ -35,13 +32,13 @@ export async function startBrowser(say: (line: string) => void): Promise<Browser
 const start = (options: LaunchOptions) => launch({ ...options, protocol: 'webDriverBiDi' });
 
 const version = '157.0';
-/** What its package takes for granted on a desktop. */
+/** Desktop libraries that the Firefox package needs but does not declare. */
 const desktop = process.platform === 'linux' ? ' gtk3=3.24.52 alsa-lib=1.2.16.1' : '';
 
-const prepareFirefox = (say: (line: string) => void) =>
+const prepareFirefox = (onProgress: (line: string) => void) =>
   keepArtifact(`firefox-${version}`, async (to, home) => {
     const directory = join(dirname(to), 'package');
-    await withCondaPackage(`firefox=${version}${desktop}`, { directory, home }, say, () =>
+    await withCondaPackage(`firefox=${version}${desktop}`, { directory, home }, onProgress, () =>
       cp(directory, to, {
         recursive: true,
         verbatimSymlinks: true,
@@ -50,5 +47,5 @@ const prepareFirefox = (say: (line: string) => void) =>
     );
   });
 
-/** What one compiles with, manuals and translations are not. */
+/** Excludes headers, manuals and translations. */
 const isNeeded = (path: string): boolean => !/^(?:include|share\/(?!fontconfig))/.test(path);

@@ -3,5 +3,5 @@ import { dirname, join } from 'node:path';
 
 const root = dirname(createRequire(import.meta.url).resolve('rollgate/package.json'));
 
-/** A path of the checkout, the same from the sources and from what is built of them. */
+/** Resolves a path against the repository root, whether this module runs from source or from `dist`. */
 export const inCheckout = (...path: string[]): string => join(root, ...path);

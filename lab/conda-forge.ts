@@ -6,9 +6,13 @@ import { promisify } from 'node:util';
 import { messageOf } from '../core/index.js';
 import { cacheDirectory, onPath, works } from './found-program.js';
 
+/* Installs the third-party binaries for tests and demos from conda-forge, using micromamba. */
+
 const run = promisify(execFile);
 
-/** Its makers' release, for where no micromamba is installed: https://github.com/mamba-org/micromamba-releases. */
+/**
+ * The release to download if micromamba is not installed: https://github.com/mamba-org/micromamba-releases.
+ */
 const release = '2.4.0-1';
 const files: Readonly<Record<string, { readonly name: string; readonly sha256: string }>> = {
   'linux-x64': {
@@ -32,54 +36,53 @@ const downloadMs = 120_000;
 const installMs = 600_000;
 
 /**
- * Give packages of conda-forge, with what they depend on, to `use` as a directory that is gone afterwards.
- *
- * @param wanted the packages and their exact versions, e.g. `postgresql=17.10`, with spaces between them
- * @param directory where it is installed; nothing is there yet
- * @param home the path that its programs take for their own, because they will be there when they run
- * @param say is reported what happens when it takes long
- * @throws Error when micromamba or the package cannot be had
+ * Installs packages and their dependencies into a temporary environment, calls `use`, and removes the
+ * environment.
+ * @param packages space-separated packages with exact versions, such as `postgresql=17.10`
+ * @param directory the path of the environment, which must not exist
+ * @param home the prefix to embed in the binaries, which is where they will run later
+ * @throws Error if micromamba or a package cannot be downloaded
  */
 export async function withCondaPackage(
-  wanted: string,
+  packages: string,
   { directory, home }: { readonly directory: string; readonly home: string },
-  say: (line: string) => void,
+  onProgress: (line: string) => void,
   use: () => Promise<void>,
 ): Promise<void> {
-  const micromamba = await findMicromamba(say);
+  const micromamba = await findMicromamba(onProgress);
   const mamba = (...args: string[]) =>
     run(micromamba, [...args, '--yes', '--quiet', '--prefix', directory], { timeout: installMs });
-  say(`Downloading ${wanted} from conda-forge (first run only)`);
+  onProgress(`Downloading ${packages} from conda-forge (first run only)`);
   try {
     const channel = ['--override-channels', '--channel', 'conda-forge'];
-    await mamba('create', ...channel, '--always-copy', '--relocate-prefix', home, ...wanted.split(' '));
+    await mamba('create', ...channel, '--always-copy', '--relocate-prefix', home, ...packages.split(' '));
   } catch (error) {
-    throw new Error(`${wanted} could not be had from conda-forge: ${messageOf(error)}`, { cause: error });
+    throw new Error(`${packages} could not be had from conda-forge: ${messageOf(error)}`, { cause: error });
   }
   try {
     await use();
   } finally {
-    // Also from the list of environments that it keeps for the user.
+    // Unlike deleting the directory, this also updates the user's list of environments.
     await mamba('env', 'remove');
   }
 }
 
 /**
- * Keep one program of a package, which needs nothing else of it, as `file`. Another process may be faster: its program is the same.
- *
- * @throws Error when micromamba or the package cannot be had
+ * Saves one self-contained binary of a package as `file`. Concurrent calls are safe, because they produce the
+ * same binary.
+ * @throws Error if micromamba or the package cannot be downloaded
  */
 export async function keepCondaProgram(
-  wanted: string,
+  packages: string,
   name: string,
   file: string,
-  say: (line: string) => void,
+  onProgress: (line: string) => void,
 ): Promise<void> {
   await mkdir(dirname(file), { recursive: true });
   const partial = await mkdtemp(`${file}.partial-`);
   const directory = join(partial, 'package');
   try {
-    await withCondaPackage(wanted, { directory, home: directory }, say, () =>
+    await withCondaPackage(packages, { directory, home: directory }, onProgress, () =>
       rename(join(directory, 'bin', name), file),
     );
   } finally {
@@ -87,34 +90,34 @@ export async function keepCondaProgram(
   }
 }
 
-/** @returns `micromamba` of the PATH, or its makers' release, which is then kept in the user's cache */
-async function findMicromamba(say: (line: string) => void): Promise<string> {
-  const kept = join(cacheDirectory(), `micromamba-${release}`);
-  const there = (await onPath('micromamba')) ?? ((await works(kept)) ? kept : undefined);
-  if (there !== undefined) return there;
+/** Returns the path of micromamba. If it is not on the PATH, downloads it to the user's cache. */
+async function findMicromamba(onProgress: (line: string) => void): Promise<string> {
+  const cached = join(cacheDirectory(), `micromamba-${release}`);
+  const installed = (await onPath('micromamba')) ?? ((await works(cached)) ? cached : undefined);
+  if (installed !== undefined) return installed;
   const file = files[`${process.platform}-${process.arch}`];
   if (!file) throw new Error(`no release of micromamba for ${process.platform} on ${process.arch}`);
   const url = `https://github.com/mamba-org/micromamba-releases/releases/download/${release}/${file.name}`;
-  say(`Downloading micromamba from ${url} (first run only)`);
+  onProgress(`Downloading micromamba from ${url} (first run only)`);
   const content = await download(url);
   const sha256 = createHash('sha256').update(content).digest('hex');
   if (sha256 !== file.sha256) throw new Error(`${url} has the SHA-256 ${sha256}, not ${file.sha256}`);
-  await mkdir(dirname(kept), { recursive: true });
-  const partial = `${kept}.partial-${randomBytes(6).toString('hex')}`;
+  await mkdir(dirname(cached), { recursive: true });
+  const partial = `${cached}.partial-${randomBytes(6).toString('hex')}`;
   await writeFile(partial, content);
   await chmod(partial, 0o755);
-  await rename(partial, kept);
-  return kept;
+  await rename(partial, cached);
+  return cached;
 }
 
 async function download(url: string): Promise<Buffer> {
   try {
-    const answer = await fetch(url, { signal: AbortSignal.timeout(downloadMs) });
-    if (!answer.ok) throw new Error(`HTTP status ${answer.status}`);
-    return Buffer.from(await answer.arrayBuffer());
+    const response = await fetch(url, { signal: AbortSignal.timeout(downloadMs) });
+    if (!response.ok) throw new Error(`HTTP status ${response.status}`);
+    return Buffer.from(await response.arrayBuffer());
   } catch (error) {
     throw new Error(
-      `micromamba, which gets programs from conda-forge, is not on the PATH, and ${url} cannot be had (${messageOf(error)}). Install it: https://mamba.readthedocs.io/en/stable/installation/micromamba-installation.html`,
+      `micromamba, which installs binaries from conda-forge, is not on the PATH, and ${url} could not be downloaded (${messageOf(error)}). Install it: https://mamba.readthedocs.io/en/stable/installation/micromamba-installation.html`,
       { cause: error },
     );
   }

@@ -8,9 +8,9 @@ import { type CrashScenario, everyBoundary } from './scenario/crash/scenario.js'
 import { startTemporal } from './temporal.js';
 
 /**
- * One kill a run, for every boundary of every changing activity in every scenario; prints the table.
- * `--scenario forward` runs one scenario, `--only settlePrimary` the boundaries of one activity.
- * `--scenario patroni` makes the machines that it needs; it takes two minutes a kill.
+ * Runs every crash scenario once for each boundary of each mutating activity, kills the worker at that
+ * boundary, and prints a table of results. `--scenario forward` selects one scenario, and `--only
+ * settlePrimary` one activity. `--scenario patroni` starts the test machines and takes two minutes per kill.
  */
 const { values } = parseArgs({ options: { scenario: { type: 'string' }, only: { type: 'string' } } });
 const killedAt = ({ at, activity, step, group }: PlannedFault): string =>
@@ -19,10 +19,10 @@ const hasMachines = process.env['LAB_SSH_CONFIG'] !== undefined;
 if (!hasMachines && Object.hasOwn(machineCrashScenarios, values.scenario ?? '')) {
   process.exitCode = await besideMachines('dist/lab/crash-matrix.js', process.argv.slice(2));
 } else {
-  await killEverywhere({ ...crashScenarios, ...(hasMachines && machineCrashScenarios) });
+  await runMatrix({ ...crashScenarios, ...(hasMachines && machineCrashScenarios) });
 }
 
-async function killEverywhere(scenarios: Readonly<Record<string, CrashScenario>>): Promise<void> {
+async function runMatrix(scenarios: Readonly<Record<string, CrashScenario>>): Promise<void> {
   const temporal = await startTemporal({ onProgress: (line) => console.error(line) });
   process.env.TEMPORAL_ADDRESS = temporal.address;
   let failed = 0;
@@ -38,21 +38,21 @@ async function killEverywhere(scenarios: Readonly<Record<string, CrashScenario>>
       if (values.scenario !== undefined && values.scenario !== name) continue;
       for (const fault of everyBoundary(crash)) {
         if (values.only !== undefined && values.only !== fault.activity) continue;
-        const objections: string[] = [];
+        const problems: string[] = [];
         try {
-          const { result, objections: seen } = await crash.run([fault]);
+          const { result, objections: violations } = await crash.run([fault]);
           const { state, fired } = result;
-          objections.push(...seen);
-          if (fired.length !== 1) objections.push('the fault did not fire');
+          problems.push(...violations);
+          if (fired.length !== 1) problems.push('the fault did not fire');
           const { acknowledged, lost, writeGaps } = state.writes ?? {};
           console.log(
-            `${name.padEnd(16)}${killedAt(fault).padEnd(32)}${outcomeOf(state).padEnd(13)}${String(acknowledged ?? '?').padEnd(14)}${String(lost ?? '?').padEnd(6)}${String(writeGaps?.[0]?.ms ?? '?').padEnd(8)}${objections.join('; ') || 'as without a kill'}`,
+            `${name.padEnd(16)}${killedAt(fault).padEnd(32)}${outcomeOf(state).padEnd(13)}${String(acknowledged ?? '?').padEnd(14)}${String(lost ?? '?').padEnd(6)}${String(writeGaps?.[0]?.ms ?? '?').padEnd(8)}${problems.join('; ') || 'passed'}`,
           );
         } catch (error) {
-          objections.push(error instanceof Error ? error.message : String(error));
-          console.log(`${name.padEnd(16)}${killedAt(fault).padEnd(32)}${objections.join('; ')}`);
+          problems.push(error instanceof Error ? error.message : String(error));
+          console.log(`${name.padEnd(16)}${killedAt(fault).padEnd(32)}${problems.join('; ')}`);
         }
-        if (objections.length > 0) failed++;
+        if (problems.length > 0) failed++;
         else passed++;
       }
     }

@@ -9,26 +9,32 @@ import type {
 } from '@temporalio/worker';
 import type { Context } from '@temporalio/activity';
 
-/** Something goes wrong at one boundary of one activity, once. */
+/* Fault injection for the workers of tests and demos. See `faultInterceptors`. */
+
+/** A fault that is injected once, at one point of one activity call. */
 export interface PlannedFault {
   readonly activity: string;
   /**
-   * The worker is killed, or lives on: at `reply` the activity has taken effect, and Temporal does not learn of it;
-   * `frozen` the worker stops in its middle, and wakes up when another one has gone on.
+   * `before`, `during` and `after` kill the worker. `reply` lets the activity take effect but reports a
+   * failure to Temporal. `frozen` suspends the worker mid-activity for long enough that another worker takes
+   * over.
    */
   readonly at: 'before' | 'during' | 'after' | 'reply' | 'frozen';
-  /** Which call of this activity, counted over all workers of the run, from 1; retries of a call count as it. */
+  /** The 1-based number of the call, counted across all workers. Retries count as the same call. */
   readonly nth: number;
   /** Only calls whose input names this node count. */
   readonly node?: string;
   /** Only calls about a node of this replication group count. */
   readonly group?: string;
-  /** Of `during` and `frozen`: directly before the effect takes this step of its own, which it has told as alive sign. */
+  /**
+   * For `during` and `frozen`, fires when the activity announces this step in a heartbeat, before the step
+   * runs.
+   */
   readonly step?: string;
 }
 
 export interface FiredFault extends PlannedFault {
-  /** ISO 8601. */
+  /** An ISO 8601 timestamp. */
   readonly firedAt: string;
 }
 
@@ -38,21 +44,20 @@ const callsFile = 'calls.ndjson';
 
 export const faultFiles = { planFile, firedFile, callsFile };
 
-/** Faults that have fired so far; each is on disk before the worker dies. */
+/** Returns the faults that have fired. Each is flushed to disk before the worker dies. */
 export function firedFaults(directory: string): FiredFault[] {
-  return lines(join(directory, firedFile)).map((line) => JSON.parse(line) as FiredFault);
+  return readLines(join(directory, firedFile)).map((line) => JSON.parse(line) as FiredFault);
 }
 
 type StartedCall = Pick<PlannedFault, 'activity' | 'node' | 'group'> & { readonly call: string };
 
-/** Calls that began, one line each: the activity's name and its id within the run. */
+/** Returns the activity calls that have started, without their retries. */
 export const startedCalls = (directory: string): StartedCall[] =>
-  lines(join(directory, callsFile)).map((line) => JSON.parse(line) as StartedCall);
+  readLines(join(directory, callsFile)).map((line) => JSON.parse(line) as StartedCall);
 
 /**
- * An interceptor that sends SIGKILL to its own process directly before, during or directly after an activity,
- * or loses its reply, as `plan.json` in `directory` says. What has fired and which calls have begun is kept there, so that a restarted
- * worker goes on counting.
+ * Returns interceptors that inject the faults listed in `plan.json` in `directory`. Fired faults and started
+ * calls are recorded in the same directory, so that a restarted worker continues counting.
  */
 export function faultInterceptors(directory: string): WorkerInterceptors {
   return {
@@ -74,23 +79,23 @@ function createInterceptor(directory: string, context: Context): ActivityInbound
       const known = startedCalls(directory);
       if (!known.some((c) => c.call === call))
         append(join(directory, callsFile), { activity, call, node, group });
-      const mine = plannedFor(directory, activity, call);
-      const before = mine.find((f) => f.at === 'before');
+      const pending = pendingFaults(directory, activity, call);
+      const before = pending.find((f) => f.at === 'before');
       if (before) die(directory, before);
-      const during = mine.find((f) => f.at === 'during');
+      const during = pending.find((f) => f.at === 'during');
       if (during?.step !== undefined) beforeStep(context, during, () => die(directory, during));
-      const frozen = mine.find((f) => f.at === 'frozen');
+      const frozen = pending.find((f) => f.at === 'frozen');
       if (frozen?.step !== undefined) beforeStep(context, frozen, () => freeze(directory, frozen));
       else if (frozen) setTimeout(() => freeze(directory, frozen), frozenAfterMs);
       const timer = during?.step === undefined && during && setTimeout(() => die(directory, during), 30);
       const result: unknown = await next(input);
       if (timer) clearTimeout(timer);
       if (during && during.step === undefined) die(directory, during);
-      const after = mine.find((f) => f.at === 'after');
+      const after = pending.find((f) => f.at === 'after');
       if (after) die(directory, after);
-      const reply = mine.find((f) => f.at === 'reply');
+      const reply = pending.find((f) => f.at === 'reply');
       if (reply) {
-        fire(directory, reply);
+        recordFired(directory, reply);
         throw new Error(`the reply of ${activity} is lost`);
       }
       return result;
@@ -98,21 +103,21 @@ function createInterceptor(directory: string, context: Context): ActivityInbound
   };
 }
 
-function beforeStep(context: Context, { step }: PlannedFault, happens: () => void): void {
+function beforeStep(context: Context, { step }: PlannedFault, inject: () => void): void {
   const heartbeat = context.heartbeat.bind(context);
-  let before = true;
+  let armed = true;
   const watched = (details?: unknown): void => {
-    if (before && (details as { kind?: string } | undefined)?.kind === step) {
-      before = false;
-      happens();
+    if (armed && (details as { kind?: string } | undefined)?.kind === step) {
+      armed = false;
+      inject();
     }
     heartbeat(details);
   };
   Object.defineProperty(context, 'heartbeat', { value: watched });
 }
 
-/** Faults of the plan that are for this call and have not fired. */
-function plannedFor(directory: string, activity: string, call: string): PlannedFault[] {
+/** Returns the planned faults that match this call and have not fired yet. */
+function pendingFaults(directory: string, activity: string, call: string): PlannedFault[] {
   const file = join(directory, planFile);
   if (!existsSync(file)) return [];
   const plan = JSON.parse(readFileSync(file, 'utf8')) as PlannedFault[];
@@ -138,29 +143,29 @@ function plannedFor(directory: string, activity: string, call: string): PlannedF
   });
 }
 
-const fire = (directory: string, fault: PlannedFault): void =>
+const recordFired = (directory: string, fault: PlannedFault): void =>
   append(join(directory, firedFile), { ...fault, firedAt: new Date().toISOString() });
 
 function die(directory: string, fault: PlannedFault): never {
-  fire(directory, fault);
+  recordFired(directory, fault);
   killSelf();
 }
 
-/** As a crash would: nothing of this process runs after it. */
+/** Simulates a crash. No further code runs in this process. */
 export function killSelf(): never {
   process.kill(process.pid, 'SIGKILL');
-  // SIGKILL is not delivered to the calling thread before the call returns; nothing may run meanwhile.
+  // `kill` can return before the signal is delivered, so block the thread until then.
   for (;;) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000);
 }
 
-/** When an effect has looked, and not changed anything yet, ms. */
+/** After this delay, an activity has typically read the state but not changed it yet. */
 const frozenAfterMs = 4;
-/** Longer than any heartbeat timeout, s. */
+/** The freeze must outlast every heartbeat timeout. */
 const frozenForS = 6;
 
-/** All threads of this process stop, as on a machine that hangs, or whose hypervisor moves it. */
+/** Suspends all threads of this process, as a hung host or a VM migration would. */
 function freeze(directory: string, fault: PlannedFault): void {
-  fire(directory, fault);
+  recordFired(directory, fault);
   const thaw = `sleep ${frozenForS}; kill -CONT ${process.pid}`;
   spawn('sh', ['-c', thaw], { detached: true, stdio: 'ignore' }).unref();
   process.kill(process.pid, 'SIGSTOP');
@@ -171,7 +176,7 @@ function append(file: string, value: unknown): void {
   fsyncSync(openSync(file, 'r'));
 }
 
-function lines(file: string): string[] {
+function readLines(file: string): string[] {
   if (!existsSync(file)) return [];
   return readFileSync(file, 'utf8')
     .split('\n')

@@ -4,15 +4,17 @@ import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 
+/* Locates installed and cached binaries for the lab's tools. */
+
 const run = promisify(execFile);
 
-/** Where what is costly to get again is kept: https://specifications.freedesktop.org/basedir-spec/latest/. */
+/** Returns the cache directory for downloads: https://specifications.freedesktop.org/basedir-spec/latest/. */
 export function cacheDirectory(): string {
   const base = process.env['XDG_CACHE_HOME'];
   return join(base !== undefined && base.startsWith('/') ? base : join(homedir(), '.cache'), 'rollgate');
 }
 
-/** @returns the first program of this name on the PATH that runs */
+/** Returns the first working binary with this name on the PATH, or `undefined` if there is none. */
 export async function onPath(name: string): Promise<string | undefined> {
   for (const directory of (process.env['PATH'] ?? '').split(delimiter)) {
     const candidate = join(directory, name);
@@ -21,14 +23,14 @@ export async function onPath(name: string): Promise<string | undefined> {
   return undefined;
 }
 
-/** @returns whether the program tells its version */
-export async function works(program: string): Promise<boolean> {
+/** Returns true if `binary --version` succeeds. */
+export async function works(binary: string): Promise<boolean> {
   try {
-    await access(program, constants.X_OK);
-    await run(program, ['--version'], { timeout: 30_000 });
+    await access(binary, constants.X_OK);
+    await run(binary, ['--version'], { timeout: 30_000 });
     return true;
   } catch {
-    // Absent or broken: either way the next source is tried, and the last one tells its own error.
+    // The binary is missing or broken. The caller tries its next source and reports the last failure.
     return false;
   }
 }

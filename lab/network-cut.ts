@@ -1,40 +1,40 @@
 import { createServer, connect, type AddressInfo, type Socket } from 'node:net';
 
-/** What a network does when it is cut. */
+/** The behavior of a simulated network partition. */
 export interface CutOptions {
   /**
-   * `silent`: nothing arrives any more, and nobody is told: sockets stay open, new ones are accepted and never answered.
-   * `reset`: every connection is reset, and so is each that is tried. Default `silent`.
+   * `silent` (the default) stops all traffic without an error: sockets stay open, and new connections get no
+   * response. `reset` resets all existing and new connections.
    */
   readonly kind?: 'silent' | 'reset';
-  /** Only connections whose first bytes hold this text, e.g. the name under which a client introduces itself. */
+  /** Affects only connections whose first bytes contain this text, such as an application name. */
   readonly of?: string;
 }
 
-/** A way to one server that can be cut and mended: everybody who is given its address goes through it. */
+/** A TCP proxy in front of one server, with which tests simulate network partitions. */
 export interface Link {
-  /** `host:port`. */
+  /** The proxy's `host:port`. */
   readonly address: string;
   cut(options?: CutOptions): void;
   /**
-   * Let everything through again. Connections that were silent go on where they stood, as after a short partition; with
-   * `reset` they are reset, as by a router that has forgotten them.
+   * Ends the partition. Stalled connections continue, as after a short outage. With `reset`, they are reset,
+   * as by a router that has lost their state.
    */
   mend(options?: { reset?: boolean }): void;
-  /** Call `act` once, directly after a client's message with this text has been passed on. */
+  /** Calls `act` once, immediately after forwarding client data that contains `text`. */
   whenPassed(text: string, act: () => void): void;
   close(): Promise<void>;
 }
 
-interface Pair {
+interface SocketPair {
   readonly client: Socket;
   readonly server: Socket;
-  /** What the client has introduced itself with. */
+  /** The first chunk that the client sent. */
   hello?: Buffer;
-  /** The end of what has been passed on: a text may come in two parts. */
+  /** The last bytes forwarded, because a watched text can span two chunks. */
   tail: Buffer;
-  /** One end is gone and the other one has not been told. */
-  untold: boolean;
+  /** One socket closed during the partition, and its peer has not been closed yet. */
+  closePending: boolean;
 }
 
 /**
@@ -42,18 +42,18 @@ interface Pair {
  * @param latencyMs how long each response of the server is delayed
  */
 export async function openLink(address: string, latencyMs = 0): Promise<Link> {
-  const at = address.lastIndexOf(':');
-  const target = { host: address.slice(0, at), port: Number(address.slice(at + 1)) };
-  const pairs = new Set<Pair>();
+  const colon = address.lastIndexOf(':');
+  const target = { host: address.slice(0, colon), port: Number(address.slice(colon + 1)) };
+  const pairs = new Set<SocketPair>();
   const watched = new Map<string, () => void>();
-  let now: CutOptions | undefined;
+  let partition: CutOptions | undefined;
 
-  const isCut = ({ hello }: Pair): boolean =>
-    now !== undefined && (now.of === undefined || hello?.includes(now.of) === true);
-  /** Nothing is read, so that nothing arrives. */
-  const apply = (pair: Pair): void => {
+  const isCut = ({ hello }: SocketPair): boolean =>
+    partition !== undefined && (partition.of === undefined || hello?.includes(partition.of) === true);
+  /** Applies the current partition to a connection. Pausing its sockets stops the traffic. */
+  const apply = (pair: SocketPair): void => {
     const cut = isCut(pair);
-    if (cut && now?.kind === 'reset') {
+    if (cut && partition?.kind === 'reset') {
       reset(pair);
       return;
     }
@@ -61,24 +61,24 @@ export async function openLink(address: string, latencyMs = 0): Promise<Link> {
       if (cut) socket.pause();
       else socket.resume();
     }
-    if (!cut && pair.untold) reset(pair);
+    if (!cut && pair.closePending) reset(pair);
   };
-  const reset = (pair: Pair): void => {
+  const reset = (pair: SocketPair): void => {
     pairs.delete(pair);
     pair.client.resetAndDestroy();
     pair.server.resetAndDestroy();
   };
-  const look = (pair: Pair, chunk: Buffer): void => {
+  const notifyWatchers = (pair: SocketPair, chunk: Buffer): void => {
     if (watched.size === 0) return;
-    const seen = Buffer.concat([pair.tail, chunk]);
-    pair.tail = seen.subarray(-64);
+    const data = Buffer.concat([pair.tail, chunk]);
+    pair.tail = data.subarray(-64);
     for (const [text, act] of [...watched]) {
-      if (!seen.includes(text)) continue;
+      if (!data.includes(text)) continue;
       watched.delete(text);
       act();
     }
   };
-  const pass = (pair: Pair, from: Socket, to: Socket, chunk: Buffer): void => {
+  const forward = (pair: SocketPair, from: Socket, to: Socket, chunk: Buffer): void => {
     // A closed socket never drains, so its peer would stay paused and never close.
     if (!to.writable) return;
     if (!to.write(chunk)) {
@@ -95,7 +95,7 @@ export async function openLink(address: string, latencyMs = 0): Promise<Link> {
 
   const listener = createServer({ noDelay: true }, (client) => {
     const server = connect({ ...target, noDelay: true });
-    const pair: Pair = { client, server, tail: Buffer.alloc(0), untold: false };
+    const pair: SocketPair = { client, server, tail: Buffer.alloc(0), closePending: false };
     pairs.add(pair);
     client.on('data', (chunk) => {
       if (!pair.hello) {
@@ -103,25 +103,25 @@ export async function openLink(address: string, latencyMs = 0): Promise<Link> {
         apply(pair);
       }
       if (!pairs.has(pair)) return;
-      pass(pair, client, server, chunk);
-      look(pair, chunk);
+      forward(pair, client, server, chunk);
+      notifyWatchers(pair, chunk);
     });
     server.on('data', (chunk) => {
-      delayed(() => pass(pair, server, client, chunk));
+      delayed(() => forward(pair, server, client, chunk));
     });
-    for (const [one, other] of [
+    for (const [socket, peer] of [
       [client, server],
       [server, client],
     ] as const) {
-      // An error is followed by its close.
-      one.on('error', () => undefined);
-      one.on('close', (broken) =>
+      // A `close` event follows every error and handles it.
+      socket.on('error', () => undefined);
+      socket.on('close', (broken) =>
         delayed(() => {
-          if (isCut(pair)) pair.untold = true;
+          if (isCut(pair)) pair.closePending = true;
           else if (broken) reset(pair);
           else {
             pairs.delete(pair);
-            other.end();
+            peer.end();
           }
         }),
       );
@@ -137,14 +137,14 @@ export async function openLink(address: string, latencyMs = 0): Promise<Link> {
   return {
     address: `127.0.0.1:${port}`,
     cut(options = {}) {
-      now = options;
+      partition = options;
       for (const pair of [...pairs]) apply(pair);
     },
-    mend({ reset: forgotten = false } = {}) {
+    mend({ reset: shouldReset = false } = {}) {
       const silent = [...pairs].filter(isCut);
-      now = undefined;
+      partition = undefined;
       for (const pair of silent) {
-        if (forgotten) reset(pair);
+        if (shouldReset) reset(pair);
         else apply(pair);
       }
     },

@@ -1,4 +1,4 @@
-/** Numbers from 0 up to 1, the same for the same seed: mulberry32, which is in the public domain. */
+/** Returns a seeded generator of numbers in [0, 1). The algorithm is mulberry32 (public domain). */
 export function random(seed: number): () => number {
   let state = seed >>> 0;
   return () => {

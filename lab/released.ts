@@ -8,21 +8,19 @@ import { keepArtifact } from './kept-artifact.js';
 const run = promisify(execFile);
 
 /**
- * A release, built from its commit in this checkout's own history: made once, and kept.
- *
- * @param say is reported what happens when it takes long
- * @returns its directory, with `dist`
- * @throws Error that says what to do where the commit is not there
+ * Builds a past rollgate release from the Git history unless it is cached. Returns the directory that
+ * contains its `dist`.
+ * @throws Error if the commit is missing, as in a shallow clone
  */
-export async function prepareRelease(commit: string, say: (line: string) => void): Promise<string> {
+export async function prepareRelease(commit: string, onProgress: (line: string) => void): Promise<string> {
   const { directory } = await keepArtifact(`rollgate-${commit}`, async (to) => {
-    say(`building rollgate ${commit}, once`);
+    onProgress(`Building rollgate ${commit} (first run only)`);
     await mkdir(to, { mode: 0o755 });
     const archive = `${to}.tar`;
     await run('git', ['archive', '--output', archive, commit], { cwd: inCheckout() }).catch(
       (error: unknown) => {
         throw new Error(
-          `commit ${commit} of rollgate is not in ${inCheckout()}: fetch its whole history (git fetch --unshallow), or clone it anew without --depth (${messageOf(error)})`,
+          `commit ${commit} of rollgate is not in ${inCheckout()}: fetch its whole history (git fetch --unshallow), or clone it again without --depth (${messageOf(error)})`,
           { cause: error },
         );
       },

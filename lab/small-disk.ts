@@ -7,60 +7,62 @@ import { messageOf } from '../core/index.js';
 
 const run = promisify(execFile);
 
-/** A file system of its own, in memory, that can be full. */
+/** A size-limited tmpfs for disk-full tests. */
 export interface SmallDisk {
-  /** Where it is, for this process and those of its user (root's: for everybody). */
+  /** The path, which is valid for processes of the current user, or for all users if root mounted it. */
   readonly path: string;
   resize(bytes: number): Promise<void>;
-  /** Whatever still lies on it is gone with it; nobody may work in it any more. */
+  /** Unmounts the file system and discards its contents. No process may still be using it. */
   remove(): Promise<void>;
 }
 
 /**
- * Root mounts it. Another user has it mounted in a mount namespace of his own, which one process keeps and which is
- * reached through that process: https://man7.org/linux/man-pages/man7/user_namespaces.7.html
- * @throws Error saying what is needed where neither is possible
+ * Mounts a tmpfs. For a user other than root, a helper process holds the mount in a private namespace, and
+ * the path leads through its `/proc` entry: https://man7.org/linux/man-pages/man7/user_namespaces.7.html
+ * @throws Error if neither mounting nor user namespaces are permitted
  */
 export async function makeSmallDisk(bytes: number): Promise<SmallDisk> {
-  const place = await mkdtemp(join(tmpdir(), 'rollgate-disk-'));
+  const mountPoint = await mkdtemp(join(tmpdir(), 'rollgate-disk-'));
   try {
-    return process.getuid?.() === 0 ? await mounted(place, bytes) : await inNamespace(place, bytes);
+    return process.getuid?.() === 0
+      ? await mountAsRoot(mountPoint, bytes)
+      : await mountInNamespace(mountPoint, bytes);
   } catch (error) {
-    await rm(place, { recursive: true });
+    await rm(mountPoint, { recursive: true });
     throw new Error(
-      `a small file system cannot be made (${messageOf(error)}): it needs Linux, and either root with the right to mount or user namespaces for everybody (sysctl kernel.unprivileged_userns_clone, kernel.apparmor_restrict_unprivileged_userns)`,
+      `could not mount a tmpfs (${messageOf(error)}): it needs Linux, and either root with permission to mount or unprivileged user namespaces (sysctl kernel.unprivileged_userns_clone, kernel.apparmor_restrict_unprivileged_userns)`,
       { cause: error },
     );
   }
 }
 
-/** A remount too has to name type and source, or an ordinary user is refused. */
-const mountArguments = (place: string, bytes: number, remount: boolean): string[] => [
+/** An unprivileged remount fails unless it also specifies the type and source. */
+const mountArguments = (mountPoint: string, bytes: number, remount: boolean): string[] => [
   '-t',
   'tmpfs',
   '-o',
   `${remount ? 'remount,' : ''}size=${bytes},mode=0755`,
   'none',
-  place,
+  mountPoint,
 ];
 
-async function mounted(place: string, bytes: number): Promise<SmallDisk> {
-  await run('mount', mountArguments(place, bytes, false));
+async function mountAsRoot(mountPoint: string, bytes: number): Promise<SmallDisk> {
+  await run('mount', mountArguments(mountPoint, bytes, false));
   return {
-    path: place,
-    resize: async (to) => {
-      await run('mount', mountArguments(place, to, true));
+    path: mountPoint,
+    resize: async (size) => {
+      await run('mount', mountArguments(mountPoint, size, true));
     },
     remove: async () => {
-      await run('umount', [place]);
-      await rm(place, { recursive: true });
+      await run('umount', [mountPoint]);
+      await rm(mountPoint, { recursive: true });
     },
   };
 }
 
-async function inNamespace(place: string, bytes: number): Promise<SmallDisk> {
+async function mountInNamespace(mountPoint: string, bytes: number): Promise<SmallDisk> {
   const script = 'mount "$@" && echo ready && exec cat';
-  const keeper = spawn(
+  const helper = spawn(
     'unshare',
     [
       '--user',
@@ -70,39 +72,39 @@ async function inNamespace(place: string, bytes: number): Promise<SmallDisk> {
       '-c',
       script,
       'sh',
-      ...mountArguments(place, bytes, false),
+      ...mountArguments(mountPoint, bytes, false),
     ],
     { stdio: ['pipe', 'pipe', 'pipe'] },
   );
-  const pid = await ready(keeper);
+  const pid = await waitForMount(helper);
   return {
-    path: join(`/proc/${pid}/root`, place),
-    resize: async (to) => {
+    path: join(`/proc/${pid}/root`, mountPoint),
+    resize: async (size) => {
       const inside = ['--preserve-credentials', '--target', String(pid), '--user', '--mount'];
-      await run('nsenter', [...inside, 'mount', ...mountArguments(place, to, true)]);
+      await run('nsenter', [...inside, 'mount', ...mountArguments(mountPoint, size, true)]);
     },
     remove: async () => {
-      const gone = new Promise((resolve) => keeper.once('exit', resolve));
-      // It ends with its input, so also when this process dies.
-      keeper.stdin.end();
-      await gone;
-      await rm(place, { recursive: true });
+      const exited = new Promise((resolve) => helper.once('exit', resolve));
+      // The helper exits when its standard input closes, which also happens if this process dies.
+      helper.stdin.end();
+      await exited;
+      await rm(mountPoint, { recursive: true });
     },
   };
 }
 
-function ready(keeper: ChildProcess): Promise<number> {
+function waitForMount(helper: ChildProcess): Promise<number> {
   return new Promise((resolve, reject) => {
-    let said = '';
-    keeper.stderr?.on('data', (chunk: Buffer) => {
-      said += chunk.toString();
+    let stderr = '';
+    helper.stderr?.on('data', (chunk: Buffer) => {
+      stderr += chunk.toString();
     });
-    keeper.once('error', reject);
-    keeper.once('exit', () => {
-      reject(new Error(said.trim() || 'unshare has ended'));
+    helper.once('error', reject);
+    helper.once('exit', () => {
+      reject(new Error(stderr.trim() || 'unshare exited'));
     });
-    keeper.stdout?.once('data', () => {
-      resolve(keeper.pid ?? 0);
+    helper.stdout?.once('data', () => {
+      resolve(helper.pid ?? 0);
     });
   });
 }

@@ -6,22 +6,21 @@ import { join } from 'node:path';
 import { inCheckout } from './checkout.js';
 
 /**
- * From now on everything that is made lies below one temporary folder. A process of its own outlives this one, also when
- * it is interrupted or killed, and ends and removes what was left there.
- *
- * @returns has it done so now
+ * Points `TMPDIR` at a new directory and starts a detached cleanup process. When this process exits, even by
+ * SIGKILL, the cleanup process kills the servers left in that directory and removes it.
+ * @returns a function that performs the cleanup immediately
  */
 export function sweepAfterwards(): () => Promise<void> {
-  const usual = realpathSync(tmpdir());
-  const directory = mkdtempSync(join(usual, 'rollgate-'));
-  // Servers run as another user where we are root.
+  const systemTmp = realpathSync(tmpdir());
+  const directory = mkdtempSync(join(systemTmp, 'rollgate-'));
+  // If the tests run as root, the servers run as another user and need access.
   chmodSync(directory, 0o755);
   const sweep = spawn(process.execPath, [inCheckout('test/setup/sweep.mjs'), directory], {
     stdio: ['pipe', 'ignore', 'inherit'],
     detached: true,
   });
-  // Built once and kept from run to run.
-  process.env['ROLLGATE_PROGRAMS'] = usual;
+  // Keep the artifact cache outside of the new directory, so that later runs can reuse it.
+  process.env['ROLLGATE_PROGRAMS'] = systemTmp;
   process.env['TMPDIR'] = directory;
   return async () => {
     const swept = once(sweep, 'exit');

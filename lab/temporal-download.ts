@@ -1,6 +1,9 @@
 import { TestWorkflowEnvironment } from '@temporalio/testing';
 
-/** `node temporal-download.js <version> <directory>`: the SDK puts the official release there, and tries it. */
+/**
+ * Usage: `node temporal-download.js VERSION DIRECTORY`. Makes the SDK download the Temporal CLI by starting a
+ * test server once. `temporal-binary.ts` runs this script as a child process with a timeout.
+ */
 const [version = '', downloadDir = ''] = process.argv.slice(2);
 const executable = { type: 'cached-download', version, downloadDir } as const;
 const server = await TestWorkflowEnvironment.createLocal({ server: { executable } });

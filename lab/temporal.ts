@@ -11,24 +11,24 @@ import { freePort } from './free-port.js';
 import { findTemporal } from './temporal-binary.js';
 
 /**
- * A development server has one history shard, which reads its queue of tasks at most 20 times a second: after a
- * short burst every activity and every workflow task would wait 45 ms. With this one each starts within 2 ms.
+ * A development server has one history shard, which polls its task queue at most 20 times per second. After a
+ * short burst, every activity and workflow task would wait 45 ms. This setting reduces the wait to 2 ms.
  */
 const unthrottled = { 'history.transferProcessorMaxPollRPS': '1000' };
 
 interface TemporalOptions {
-  /** Serve the Temporal UI as well; default no. */
+  /** Also serves the Temporal UI. Defaults to false. */
   readonly ui?: boolean;
-  /** Is told what happens where it takes long: one line each. */
+  /** Receives progress messages during a download. */
   readonly onProgress?: (line: string) => void;
-  /** Keep everything in this SQLite file, so that a new start with the same file goes on; default in memory. */
+  /** A SQLite file that preserves state across restarts. By default, state is kept in memory. */
   readonly dbFile?: string;
-  /** Default: a free one. */
+  /** Defaults to a free port. */
   readonly port?: number;
   readonly uiPort?: number;
-  /** Dynamic configuration of the server: name → value, as JSON. */
+  /** The server's dynamic configuration, with JSON-encoded values. */
   readonly settings?: Readonly<Record<string, string>>;
-  /** Go on when this process ends; default no. `stop()` ends it in both cases. */
+  /** Keeps the server running after this process exits, unless `stop()` is called. Defaults to false. */
   readonly outlive?: boolean;
 }
 
@@ -37,27 +37,26 @@ export interface TemporalServer {
   readonly address: string;
   readonly namespace: string;
   readonly uiUrl?: string;
-  /** `undefined` when it was not started by us. */
+  /** The process ID, or `undefined` for an external server. */
   readonly pid?: number;
-  /** The program that was started; `undefined` when nothing was. */
+  /** The path of the binary, or `undefined` for an external server. */
   readonly binary?: string;
-  /** End the server if we have started it. */
+  /** Stops the server, unless it is external. */
   stop(): Promise<void>;
 }
 
 /**
- * A Temporal server for a laptop: the one that `TEMPORAL_ADDRESS` (and `TEMPORAL_NAMESPACE`) names, otherwise a
- * development server of our own on 127.0.0.1. Returns when it answers.
+ * Uses the external server that `TEMPORAL_ADDRESS` and `TEMPORAL_NAMESPACE` specify, or starts a development
+ * server on 127.0.0.1. Returns when the server responds.
  *
- * To try its crash: end `pid` by SIGKILL, then start it again with the same `port` and `dbFile`.
- *
- * @throws Error when there is no server and no way to get one, naming what was tried; or when it does not answer
+ * To test a server crash, kill `pid` and start again with the same `port` and `dbFile`.
+ * @throws Error if the Temporal CLI is unavailable or the server does not respond
  */
 export async function startTemporal(options: TemporalOptions = {}): Promise<TemporalServer> {
-  const given = process.env['TEMPORAL_ADDRESS'];
-  if (given !== undefined && given !== '') {
-    const server = { address: given, namespace: process.env['TEMPORAL_NAMESPACE'] ?? 'default' };
-    await untilAnswering(server, 20_000, () => undefined);
+  const external = process.env['TEMPORAL_ADDRESS'];
+  if (external !== undefined && external !== '') {
+    const server = { address: external, namespace: process.env['TEMPORAL_NAMESPACE'] ?? 'default' };
+    await waitUntilServing(server, 20_000, () => undefined);
     return { ...server, stop: () => Promise.resolve() };
   }
 
@@ -88,14 +87,14 @@ export async function startTemporal(options: TemporalOptions = {}): Promise<Temp
     { log, outlive: options.outlive ?? false },
   );
   try {
-    await untilAnswering(server, 60_000, () => {
+    await waitUntilServing(server, 60_000, () => {
       const end = started.end();
       return end === undefined ? undefined : `${binary} ended while it was started: ${end}`;
     });
   } catch (error) {
-    const said = await logEnd(log);
+    const tail = await readLogTail(log);
     await started.stop();
-    throw new Error(`the Temporal server did not start (${messageOf(error)}); the end of its log:\n${said}`, {
+    throw new Error(`the Temporal server did not start (${messageOf(error)}); the end of its log:\n${tail}`, {
       cause: error,
     });
   }
@@ -109,14 +108,14 @@ export async function startTemporal(options: TemporalOptions = {}): Promise<Temp
 }
 
 /**
- * Wait until a Temporal server serves the namespace.
- * @param gone what to say once waiting is useless, because the server has ended
+ * Waits until the server serves the namespace.
+ * @param exitMessage returns an error message if the server has exited, which ends the wait
  * @throws Error after `timeoutMs`
  */
-async function untilAnswering(
+async function waitUntilServing(
   server: { address: string; namespace: string },
   timeoutMs: number,
-  gone: () => string | undefined,
+  exitMessage: () => string | undefined,
 ): Promise<void> {
   const deadline = performance.now() + timeoutMs;
   for (;;) {
@@ -131,7 +130,7 @@ async function untilAnswering(
         await connection.close();
       }
     } catch (error) {
-      const end = gone();
+      const end = exitMessage();
       if (end !== undefined) throw new Error(end, { cause: error });
       if (performance.now() >= deadline) {
         throw new Error(
@@ -146,9 +145,9 @@ async function untilAnswering(
 
 interface ServerProcess {
   readonly pid: number;
-  /** How it ended, with the end of its log; `undefined` while it runs. */
+  /** Returns the exit reason, or `undefined` while the process is running. */
   end(): string | undefined;
-  /** Ask it to end, and after 10 s make it; its log is removed. Resolves when it is gone. */
+  /** Removes the log, sends SIGTERM (SIGKILL after 10 seconds) and waits for the process to exit. */
   stop(): Promise<void>;
 }
 
@@ -165,7 +164,7 @@ async function runServer(
   const log = await open(options.log, flags, 0o600);
   const child = spawn(binary, [...args], { stdio: ['ignore', log.fd, log.fd], detached: options.outlive });
   let ended: string | undefined;
-  const gone = new Promise<void>((resolve) => {
+  const exited = new Promise<void>((resolve) => {
     const onEnd = (how: string) => {
       ended = how;
       resolve();
@@ -177,7 +176,7 @@ async function runServer(
   await log.close();
   const { pid } = child;
   if (pid === undefined) {
-    await gone;
+    await exited;
     throw new Error(`${binary} could not be executed: ${String(ended)}`);
   }
 
@@ -193,7 +192,7 @@ async function runServer(
     rmSync(options.log, { force: true });
   };
   if (!options.outlive) process.once('exit', atExit);
-  void gone.then(() => process.off('exit', atExit));
+  void exited.then(() => process.off('exit', atExit));
 
   return {
     pid,
@@ -202,14 +201,14 @@ async function runServer(
       rmSync(options.log, { force: true });
       if (ended !== undefined) return;
       signal('SIGTERM');
-      const late = setTimeout(() => signal('SIGKILL'), 10_000);
-      await gone;
-      clearTimeout(late);
+      const killTimer = setTimeout(() => signal('SIGKILL'), 10_000);
+      await exited;
+      clearTimeout(killTimer);
     },
   };
 }
 
-/** The last lines of a server's log, for its errors. */
-async function logEnd(path: string): Promise<string> {
+/** Returns the last lines of the server log, for error messages. */
+async function readLogTail(path: string): Promise<string> {
   return (await readFile(path, 'utf8')).trimEnd().split('\n').slice(-10).join('\n');
 }

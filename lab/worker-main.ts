@@ -2,7 +2,10 @@ import { runWorker } from '../worker/index.js';
 import { recordTrace } from './bench/trace/record.js';
 import { faultInterceptors } from './faults.js';
 
-/** The worker of the demo and the tests: the product's own, with faults where the environment names a plan. */
+/**
+ * The worker process of the demos, tests and benchmarks. It runs the production worker, with tracing if
+ * `ROLLGATE_TRACE` is set, or with fault injection if `ROLLGATE_FAULTS` is set.
+ */
 const {
   ROLLGATE_FAULTS: faults = '',
   ROLLGATE_TASK_QUEUE: taskQueue,

@@ -6,20 +6,19 @@ import { RollgateError, type RunState } from '../core/index.js';
 import { inCheckout } from './checkout.js';
 
 export interface WorkerProcess {
-  /** Process ids of all workers so far, the living one last. */
+  /** The PIDs of all workers started so far. The last one is the current worker. */
   readonly pids: readonly number[];
-  /** SIGKILL, as a crash would; the supervisor starts it again. */
+  /** Simulates a crash with SIGKILL. The supervisor restarts the worker. */
   kill(): void;
-  /** Let it end by itself and do not start it again. */
+  /** Stops the worker without restarting it. Sends SIGKILL if it has not exited after 25 seconds. */
   stop(): Promise<void>;
 }
 
 /**
- * A worker in a process of its own that is started again whenever it dies, as a service manager would.
- *
- * @param options.log file for its stderr
- * @param options.build where they were built; default this checkout
- * @param options.firstBuild where the first one was built instead
+ * Runs a worker in a child process and restarts it whenever it exits, as a service manager would.
+ * @param options.log the file for the worker's output
+ * @param options.build the build directory, by default this checkout
+ * @param options.firstBuild overrides `build` for the first worker only
  */
 export function superviseWorker(options: {
   readonly env: Readonly<Record<string, string>>;
@@ -36,7 +35,7 @@ export function superviseWorker(options: {
 
   function start(): ChildProcess {
     const build = (pids.length === 0 ? options.firstBuild : undefined) ?? options.build ?? inCheckout();
-    // Tests import the source, and run the built worker too.
+    // The worker always runs from `dist`, even if a test imports this module from source.
     const entry = join(build, 'dist/lab/worker-main.js');
     const started = spawn(process.execPath, [entry], {
       stdio: ['ignore', log, log],
@@ -49,7 +48,7 @@ export function superviseWorker(options: {
     started.once('exit', (code, signal) => {
       if (stopping) return;
       options.onDeath?.(signal ?? `exit code ${code ?? '?'}`);
-      // A worker that cannot start at all must not be started a thousand times a minute.
+      // Delay the restart, so that a worker that fails at startup does not cause a tight loop.
       setTimeout(
         () => {
           if (!stopping) child = start();
@@ -75,7 +74,7 @@ export function superviseWorker(options: {
   };
 }
 
-/** The state of a run or a train, unless no worker is alive to answer. */
+/** Returns the state of a run or release train, or `undefined` if no worker responds. */
 export async function statusOrNothing<S = RunState>(handle: {
   status(): Promise<S>;
 }): Promise<S | undefined> {

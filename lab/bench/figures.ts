@@ -1,13 +1,15 @@
-/** Of an even number of values, the middle between the two in the middle. */
+/* Statistics and number formats for benchmark output. */
+
+/** Returns the median, or NaN for an empty list. */
 export function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
   const at = (index: number): number => sorted[Math.floor(index)] ?? Number.NaN;
   return (at((sorted.length - 1) / 2) + at(sorted.length / 2)) / 2;
 }
 
-/** `p50 a ms, max b ms of n`. */
+/** Formats the median, maximum and count of a list of durations. */
 export const pauses = (ms: readonly number[]): string =>
   `p50 ${Math.round(median(ms))} ms   max ${Math.round(Math.max(...ms))} ms   of ${ms.length}`;
 
-/** Thousands of rows a second. */
+/** Formats a rate in thousands of rows per second. */
 export const rate = (rowsPerSecond: number): string => `${Math.round(rowsPerSecond / 1000)}k rows/s`;

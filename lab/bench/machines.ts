@@ -31,19 +31,22 @@ const ctx: EffectContext = {
   runId: 'bench',
 };
 
-/** The write gap of a switchover over ssh and systemd, ours and that of a careful script, in turns, under the same writers. */
+/**
+ * Compares the write gap of a rollgate switchover with that of a hand-written script. Both use SSH and
+ * systemd on the test machines, and they alternate under the same write load.
+ */
 export async function benchMachines(): Promise<void> {
-  const gaps = { script: [] as number[], ours: [] as number[] };
+  const gaps = { script: [] as number[], rollgate: [] as number[] };
   await withTemporal(async () => {
     for (let round = 1; round <= rounds; round++) {
-      gaps.script.push(await scripted());
-      gaps.ours.push((await rollOnMachines()).writes?.writeGaps[0]?.ms ?? Number.NaN);
+      gaps.script.push(await measureScript());
+      gaps.rollgate.push((await rollOnMachines()).writes?.writeGaps[0]?.ms ?? Number.NaN);
       console.error(`round ${round}: ${JSON.stringify(gaps)}`);
     }
   });
-  const [script, own] = [median(gaps.script), median(gaps.ours)];
+  const [script, rollgate] = [median(gaps.script), median(gaps.rollgate)];
   console.log(
-    `write gap of a switchover over ssh and systemd, median of ${rounds}   script ${script} ms   rollgate ${own} ms   ratio ${(own / script).toFixed(2)}`,
+    `write gap of a switchover over ssh and systemd, median of ${rounds}   script ${script} ms   rollgate ${rollgate} ms   ratio ${(rollgate / script).toFixed(2)}`,
   );
 }
 
@@ -67,7 +70,8 @@ export function rollOnMachines(): Promise<RunState> {
   ).then(completed);
 }
 
-async function scripted(): Promise<number> {
+/** Runs the scripted switchover on a new cluster and returns its write gap in milliseconds. */
+async function measureScript(): Promise<number> {
   const directory = mkdtempSync(join(tmpdir(), 'rollgate-bench-'));
   const sample = await createMachineCluster({ name: 'bench', directory });
   try {
@@ -77,11 +81,11 @@ async function scripted(): Promise<number> {
     await systems('postgres').scratch.create(sample.cluster, ctx);
     await probe.start(sample.cluster, 'bench', { writers: 8, interval: intervalMs, timeout: 5000 }, ctx);
     await delay(1000);
-    await handover(sample);
+    await scriptedSwitchover(sample);
     await delay(1000);
     await probe.stop('bench', ctx);
     const { writeGaps, lost } = await probe.ledger(sample.cluster, 'bench', ctx);
-    if (lost !== 0) throw new Error('the script has lost writes');
+    if (lost !== 0) throw new Error('the script lost writes');
     return writeGaps[0]?.ms ?? Number.NaN;
   } finally {
     await sample.destroy();
@@ -90,11 +94,11 @@ async function scripted(): Promise<number> {
 }
 
 /**
- * From n1 to n2, as somebody would write it who knows how: everything is prepared, connections are open, the cluster does
- * not start by itself any more, its server is stopped by a signal, its end is read from the control file, and only a
- * successor that has it is promoted.
+ * Switches over from n1 to n2 as an expert's script would. After preparing slots and connections, it disables
+ * automatic startup, stops n1 with a signal and reads the shutdown checkpoint LSN from the control file. It
+ * promotes n2 only after n2 has replayed that LSN.
  */
-async function handover(sample: MachineCluster): Promise<void> {
+async function scriptedSwitchover(sample: MachineCluster): Promise<void> {
   const shell = openShell(
     reach({ kind: 'ssh', destination: machineName(1), config: sshConfig() }, ['/bin/sh']),
   );
@@ -110,8 +114,8 @@ async function handover(sample: MachineCluster): Promise<void> {
     const { rows } = await bystander.query<{ info: string }>(
       "SELECT current_setting('primary_conninfo') info",
     );
-    const followed = (rows[0]?.info ?? '').replace('10.78.0.1', '10.78.0.2');
-    await bystander.query(`ALTER SYSTEM SET primary_conninfo = ${bystander.escapeLiteral(followed)}`);
+    const conninfo = (rows[0]?.info ?? '').replace('10.78.0.1', '10.78.0.2');
+    await bystander.query(`ALTER SYSTEM SET primary_conninfo = ${bystander.escapeLiteral(conninfo)}`);
     await bystander.query('SELECT pg_reload_conf()');
     await bystander.end();
     await from.query('CHECKPOINT');
@@ -122,14 +126,15 @@ async function handover(sample: MachineCluster): Promise<void> {
     const control = await run(
       `LC_ALL=C pg_controldata ${dataDir} || /usr/lib/postgresql/17/bin/pg_controldata ${dataDir}`,
     );
-    const end = /Latest checkpoint location: +(\S+)/.exec(control)?.[1];
-    if (!/state: +shut down\n/.test(control) || end === undefined)
-      throw new Error(`${unit} has not ended cleanly`);
+    const shutdownLsn = /Latest checkpoint location: +(\S+)/.exec(control)?.[1];
+    if (!/state: +shut down\n/.test(control) || shutdownLsn === undefined)
+      throw new Error(`${unit} did not shut down cleanly`);
     for (;;) {
-      const seen = await to.query<{ has: boolean }>('SELECT pg_last_wal_replay_lsn() > $1::pg_lsn AS has', [
-        end,
-      ]);
-      if (seen.rows[0]?.has === true) break;
+      const replayed = await to.query<{ has: boolean }>(
+        'SELECT pg_last_wal_replay_lsn() > $1::pg_lsn AS has',
+        [shutdownLsn],
+      );
+      if (replayed.rows[0]?.has === true) break;
       await delay(2);
     }
     await to.query('SELECT pg_promote(true)');

@@ -10,32 +10,34 @@ import { describeLoad, type Spent, spentOn } from './processors.js';
 const rounds = Number(process.env['ROLLGATE_BENCH_ROUNDS'] ?? 5);
 
 /**
- * A plan, and the look with which each turn of a run begins, on 30 real nodes and on 3, in turns. Without Temporal and the
- * command line, which take the same time for both.
+ * Compares 3 and 30 nodes on two operations: planning, and the observation that starts each iteration
+ * (`turn`) of a run. Temporal and the CLI are excluded because their cost does not depend on the node count.
  */
 export async function benchNodes(): Promise<void> {
   const samples: SampleCluster[] = [];
   try {
     for (const nodes of [3, 30]) samples.push(await createSampleCluster({ nodes, name: `of-${nodes}` }));
-    const took = samples.map((sample) => ({
-      work: workOn(sample),
+    const timings = samples.map((sample) => ({
+      work: createOperations(sample),
       plan: [] as Spent[],
       turn: [] as Spent[],
     }));
-    // The first round only warms up.
+    // Round 0 is a warm-up.
     for (let round = 0; round <= rounds; round++) {
-      for (const each of took) {
-        for (const what of ['plan', 'turn'] as const) {
-          const spent = await spentOn(() => each.work[what]());
-          if (round > 0) each[what].push(spent);
+      for (const timing of timings) {
+        for (const operation of ['plan', 'turn'] as const) {
+          const spent = await spentOn(() => timing.work[operation]());
+          if (round > 0) timing[operation].push(spent);
         }
       }
     }
-    for (const what of ['plan', 'turn'] as const) {
-      const [few = 0, many = 0] = took.map((each) => Math.round(median(each[what].map((s) => s.ms))));
-      const load = describeLoad(took.at(-1)?.[what] ?? [], 'in the worker');
+    for (const operation of ['plan', 'turn'] as const) {
+      const [few = 0, many = 0] = timings.map((timing) =>
+        Math.round(median(timing[operation].map((s) => s.ms))),
+      );
+      const load = describeLoad(timings.at(-1)?.[operation] ?? [], 'in the worker');
       console.log(
-        `${what}, median of ${rounds}   3 nodes ${few} ms   30 nodes ${many} ms   ratio ${(many / few).toFixed(1)}   with 30: ${load}`,
+        `${operation}, median of ${rounds}   3 nodes ${few} ms   30 nodes ${many} ms   ratio ${(many / few).toFixed(1)}   with 30: ${load}`,
       );
     }
   } finally {
@@ -43,7 +45,7 @@ export async function benchNodes(): Promise<void> {
   }
 }
 
-function workOn({ cluster, directory }: SampleCluster) {
+function createOperations({ cluster, directory }: SampleCluster) {
   const deps = wire({ artifacts: directory, temporal: 'bench' });
   const target = { cluster, runId: sampleContext.runId };
   return {

@@ -16,74 +16,78 @@ import { median, pauses } from './figures.js';
 import { completed, unwatched, withTemporal } from './stage.js';
 
 const rounds = Number(process.env['ROLLGATE_BENCH_ROUNDS'] ?? 3);
-/** Only the ways whose name matches. */
+/** Selects procedures by name. */
 const only = new RegExp(process.env['ROLLGATE_BENCH_ONLY'] ?? '');
-/** A file for the figures as a picture. */
-const picture = process.env['ROLLGATE_BENCH_PICTURE'];
+/** An optional output path for an SVG chart. */
+const chartPath = process.env['ROLLGATE_BENCH_PICTURE'];
 
-/** What eight writers and eight readers behind PgBouncer and HAProxy see of each way to go about it, in turns. */
+/**
+ * Compares switchover and upgrade procedures under Patroni by the waits and errors of eight writers and eight
+ * readers that connect through PgBouncer and HAProxy.
+ */
 export const benchPatroni = (): Promise<void> => withTemporal(compare);
 
-/** A whole upgrade under those clients. */
+/** Runs one rolling upgrade under the same client load. */
 export const rollUnderPatroni = (): Promise<RunState> =>
   withCluster(async (sample) => {
-    const { result, account } = await underClients(upgradeByRollgate, sample);
-    console.log(`the clients: ${describeAccount(account)}`);
+    const { result, account: report } = await underClients(upgradeByRollgate, sample);
+    console.log(`the clients: ${describeAccount(report)}`);
     return result;
   });
 
-type Way<T = unknown> = (sample: PatroniCluster) => Promise<T>;
+type Procedure<T = unknown> = (sample: PatroniCluster) => Promise<T>;
 
-/** What people do without rollgate, and what it does. All of these find the same cluster, one after the other. */
-const switchovers: Readonly<Record<string, Way>> = {
+/** Switchover procedures with and without rollgate. They run consecutively on one cluster. */
+const switchovers: Readonly<Record<string, Procedure>> = {
   "Patroni's switchover": switchOver,
-  "Patroni's switchover, PgBouncer paused": heldSwitchover,
+  "Patroni's switchover, PgBouncer paused": pausedSwitchover,
   "rollgate's switchover": switchOverByRollgate,
   'the same with quickack': withQuickAcknowledgements,
 };
 
-/** Each needs a cluster in the older release; three times as long, so a third as often. */
-const upgrades: Readonly<Record<string, Way>> = {
-  'upgrade by apt and patronictl': upgradeByHand,
+/** Each upgrade needs a new cluster and takes three times as long, so it runs a third as often. */
+const upgrades: Readonly<Record<string, Procedure>> = {
+  'upgrade by apt and patronictl': upgradeManually,
   'upgrade by rollgate': upgradeByRollgate,
 };
 
 async function compare(): Promise<void> {
-  const seen = new Map<string, ClientsAccount[]>();
-  const watch = async (name: string, way: Way, sample: PatroniCluster): Promise<void> => {
-    const { account } = await underClients(way, sample);
-    const accounts = [...(seen.get(name) ?? []), account];
-    seen.set(name, accounts);
-    console.error(`${accounts.length}, ${name}: ${describeAccount(account)}`);
+  const results = new Map<string, ClientsAccount[]>();
+  const watch = async (name: string, procedure: Procedure, sample: PatroniCluster): Promise<void> => {
+    const { account: report } = await underClients(procedure, sample);
+    const reports = [...(results.get(name) ?? []), report];
+    results.set(name, reports);
+    console.error(`${reports.length}, ${name}: ${describeAccount(report)}`);
   };
-  const chosen = (ways: Readonly<Record<string, Way>>) =>
-    Object.entries(ways).filter(([name]) => only.test(name));
+  const chosen = (procedures: Readonly<Record<string, Procedure>>) =>
+    Object.entries(procedures).filter(([name]) => only.test(name));
   if (chosen(switchovers).length > 0) {
     await withCluster(async (sample) => {
       for (let round = 1; round <= rounds; round++) {
-        for (const [name, way] of chosen(switchovers)) await watch(name, way, sample);
+        for (const [name, procedure] of chosen(switchovers)) await watch(name, procedure, sample);
       }
     });
   }
   for (let round = 1; round <= Math.ceil(rounds / 3); round++) {
-    for (const [name, way] of chosen(upgrades)) await withCluster((sample) => watch(name, way, sample));
+    for (const [name, procedure] of chosen(upgrades))
+      await withCluster((sample) => watch(name, procedure, sample));
   }
   const bars: Bar[] = [];
-  for (const [name, accounts] of seen) {
-    const waits = accounts.map((a) => Math.max(a.longestWriteMs, a.longestReadMs));
-    const errors = accounts.map(countErrors);
+  for (const [name, reports] of results) {
+    const waits = reports.map((a) => Math.max(a.longestWriteMs, a.longestReadMs));
+    const errors = reports.map(countErrors);
     bars.push({ label: name, waitMs: median(waits), errors: Math.round(median(errors)) });
-    const lost = accounts.reduce((sum, a) => sum + a.lost, 0);
+    const lost = reports.reduce((sum, a) => sum + a.lost, 0);
     console.log(
       `${name.padEnd(38)} longest wait ${pauses(waits)}   errors p50 ${median(errors)}, max ${Math.max(...errors)}   lost ${lost}`,
     );
   }
-  if (picture !== undefined) {
-    writeFileSync(picture, drawBars('PostgreSQL with Patroni: longest client wait', bars));
+  if (chartPath !== undefined) {
+    writeFileSync(chartPath, drawBars('PostgreSQL with Patroni: longest client wait', bars));
   }
 }
 
-async function withCluster<T>(use: Way<T>): Promise<T> {
+async function withCluster<T>(use: Procedure<T>): Promise<T> {
   const directory = mkdtempSync(join(tmpdir(), 'rollgate-bench-'));
   const sample = await createPatroniCluster({ name: 'bench', directory });
   try {
@@ -95,21 +99,21 @@ async function withCluster<T>(use: Way<T>): Promise<T> {
 }
 
 async function underClients<T>(
-  way: Way<T>,
+  procedure: Procedure<T>,
   sample: PatroniCluster,
 ): Promise<{ result: T; account: ClientsAccount }> {
-  await leadThroughHaproxy();
+  await routeThroughHaproxy();
   const clients = await sendClients();
   try {
     await delay(2000);
-    const result = await way(sample);
+    const result = await procedure(sample);
     await untilWhole(sample);
-    await onMachine(routerMachine, haproxyKnows);
+    await onMachine(routerMachine, waitForHaproxy);
     await delay(2000);
-    const account = await clients.finish();
-    for (const [error, times] of Object.entries(account.errors))
+    const report = await clients.finish();
+    for (const [error, times] of Object.entries(report.errors))
       console.error(`  ${times.length} × ${error}, first at ${times[0] ?? ''}`);
-    return { result, account };
+    return { result, account: report };
   } finally {
     await clients.leave();
   }
@@ -118,42 +122,43 @@ async function underClients<T>(
 const toPgBouncer = (command: string): string =>
   `for i in 1 2; do psql -qh /run/pgbouncer-$i -p 6432 -U postgres pgbouncer -c '${command}' & done; wait`;
 
-/** Its checks have seen who is the primary and who are replicas, and have ended the sessions that they end. */
-const haproxyKnows = `
+/** This script waits until HAProxy's health checks have detected all roles and closed outdated sessions. */
+const waitForHaproxy = `
 up() { echo 'show stat' | socat - /run/haproxy/admin.sock | grep "^$1,n" | cut -d, -f18 | sort | xargs; }
 until [ "$(up primary)" = 'DOWN DOWN UP' ] && [ "$(up replicas)" = 'DOWN UP UP' ]; do sleep 0.2; done`;
 
-/** As it was at first: some ways lead PgBouncer past HAProxy. */
-async function leadThroughHaproxy(): Promise<void> {
+/** Points PgBouncer at HAProxy again, because some procedures point it directly at the primary. */
+async function routeThroughHaproxy(): Promise<void> {
   await onMachine(
     routerMachine,
-    `${haproxyKnows}
+    `${waitForHaproxy}
      if grep -q '^app = .*port=5000' /etc/pgbouncer/databases.ini; then exit; fi
      sed -i 's/^app = .*/app = host=127.0.0.1 port=5000 dbname=app/' /etc/pgbouncer/databases.ini
      ${toPgBouncer('RELOAD')}`,
   );
 }
 
-const patronictl = (words: string): Promise<string> =>
-  onMachine(1, `patronictl -c /etc/patroni/config.yml ${words} --force`);
+const patronictl = (args: string): Promise<string> =>
+  onMachine(1, `patronictl -c /etc/patroni/config.yml ${args} --force`);
 
-const roleOf = async (sample: PatroniCluster, role: string): Promise<NodeId> => {
-  const found = (await sample.members()).find((m) => m.role === role);
-  if (!found) throw new Error(`no node is the ${role}`);
-  return found.name;
+const findByRole = async (sample: PatroniCluster, role: string): Promise<NodeId> => {
+  const member = (await sample.members()).find((m) => m.role === role);
+  if (!member) throw new Error(`no node is the ${role}`);
+  return member.name;
 };
 
-/** To the replica that has confirmed every commit. */
+/** Switches over to the synchronous standby with patronictl. */
 async function switchOver(sample: PatroniCluster): Promise<void> {
-  await patronictl(`switchover --candidate ${await roleOf(sample, 'sync_standby')}`);
+  await patronictl(`switchover --candidate ${await findByRole(sample, 'sync_standby')}`);
 }
 
 /**
- * Clients wait in PgBouncer meanwhile, which is then led past HAProxy to the new primary: its checks take seconds. As quick
- * as a script can be: nothing is started between hold and switchover, and clients go on as soon as the new primary writes.
+ * Pauses PgBouncer during the switchover, then points it directly at the new primary, because HAProxy's
+ * checks take seconds. To make this baseline as fast as possible, no process is started between the pause and
+ * the switchover, and clients resume as soon as the new primary accepts writes.
  */
-async function heldSwitchover(sample: PatroniCluster): Promise<void> {
-  const [leader, candidate] = [await roleOf(sample, 'leader'), await roleOf(sample, 'sync_standby')];
+async function pausedSwitchover(sample: PatroniCluster): Promise<void> {
+  const [leader, candidate] = [await findByRole(sample, 'leader'), await findByRole(sample, 'sync_standby')];
   const host = machineAddress(machineOf(candidate));
   await onMachine(routerMachine, toPgBouncer('PAUSE app'));
   await Promise.all([
@@ -171,27 +176,27 @@ async function heldSwitchover(sample: PatroniCluster): Promise<void> {
   ]);
 }
 
-/** Replicas first; Patroni restarts them, for apt does not know of its servers. */
-async function upgradeByHand(sample: PatroniCluster): Promise<void> {
+/** Upgrades the replicas first. Restarts use patronictl, because apt does not restart Patroni's servers. */
+async function upgradeManually(sample: PatroniCluster): Promise<void> {
   const install = (id: NodeId): Promise<string> =>
     onMachine(machineOf(id), `apt-get install -y postgresql-17=${packageOf('17.10')} >/dev/null 2>&1`);
-  const replace = async (id: NodeId): Promise<void> => {
+  const upgradeNode = async (id: NodeId): Promise<void> => {
     await install(id);
     await patronictl(`restart ${sample.cluster.name} ${id}`);
     await untilWhole(sample);
   };
   const members = await sample.members();
   for (const role of ['replica', 'sync_standby']) {
-    for (const { name } of members.filter((m) => m.role === role)) await replace(name);
+    for (const { name } of members.filter((m) => m.role === role)) await upgradeNode(name);
   }
-  const primary = await roleOf(sample, 'leader');
+  const primary = await findByRole(sample, 'leader');
   await switchOver(sample);
   await untilWhole(sample);
-  await replace(primary);
+  await upgradeNode(primary);
 }
 
 function upgradeByRollgate(sample: PatroniCluster): Promise<RunState> {
-  return byRollgate(sample, {
+  return runRollgate(sample, {
     start: (client, cluster) =>
       client.start({
         cluster,
@@ -205,10 +210,12 @@ function upgradeByRollgate(sample: PatroniCluster): Promise<RunState> {
   });
 }
 
-/** A primary that is drained moves first; the rest of a drain is short where nobody uses the node. */
+/**
+ * Triggers a switchover by draining the primary. The rest of the drain is short, because the node is idle.
+ */
 async function switchOverByRollgate(sample: PatroniCluster): Promise<void> {
-  const node = await roleOf(sample, 'leader');
-  await byRollgate(sample, {
+  const node = await findByRole(sample, 'leader');
+  await runRollgate(sample, {
     start: (client, cluster) => client.drain({ cluster, node }),
     during: async ({ client, cluster }) => {
       await client.rejoin(cluster.name, node);
@@ -225,11 +232,11 @@ function withQuickAcknowledgements(sample: PatroniCluster): Promise<void> {
   });
 }
 
-function byRollgate(
+function runRollgate(
   sample: PatroniCluster,
   { start, during }: Pick<Stage<Sample>, 'start'> & Pick<ScenarioSteps<Sample>, 'during'>,
 ): Promise<RunState> {
-  // The clients still need it afterwards.
+  // Do not let the scenario destroy the cluster, which the clients still use.
   const make = (): Promise<Sample> => Promise.resolve({ ...sample, destroy: () => Promise.resolve() });
   return runOn({ make, start }, { ...unwatched, ...(during && { during }) }).then(completed);
 }

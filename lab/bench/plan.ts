@@ -12,11 +12,11 @@ import { median } from './figures.js';
 
 const rounds = Number(process.env['ROLLGATE_BENCH_ROUNDS'] ?? 7);
 
-/** `rollgate plan` for three nodes of PostgreSQL, by the release 4537821 and by this build, in turns on the same cluster. */
+/** Compares the duration of `rollgate plan` in release 4537821 and in this build on a three-node cluster. */
 export async function benchPlan(signal: AbortSignal): Promise<void> {
-  const say = (line: string): void => console.error(line);
-  const builds = { release: await prepareRelease('4537821', say), ours: inCheckout() };
-  const temporal = await startTemporal({ onProgress: say });
+  const onProgress = (line: string): void => console.error(line);
+  const builds = { release: await prepareRelease('4537821', onProgress), current: inCheckout() };
+  const temporal = await startTemporal({ onProgress });
   const sample = await createSampleCluster();
   const upgrade = join(sample.directory, 'upgrade.yaml');
   const spec = { cluster: sample.cluster.name, to: '17.10' };
@@ -27,9 +27,9 @@ export async function benchPlan(signal: AbortSignal): Promise<void> {
     TEMPORAL_ADDRESS: temporal.address,
     ROLLGATE_TASK_QUEUE: `bench-${name}`,
   });
-  const program = (build: string): string => join(build, 'dist/client/cli/main.js');
+  const cliPath = (build: string): string => join(build, 'dist/client/cli/main.js');
   const workers = Object.entries(builds).map(([name, build]) =>
-    spawn(process.execPath, [program(build), 'worker'], { cwd: sample.directory, env: env(name), signal }),
+    spawn(process.execPath, [cliPath(build), 'worker'], { cwd: sample.directory, env: env(name), signal }),
   );
   try {
     await Promise.all(
@@ -41,20 +41,20 @@ export async function benchPlan(signal: AbortSignal): Promise<void> {
         throw new Error('a worker did not start');
       }),
     );
-    const took: Record<string, number[]> = { release: [], ours: [] };
-    // The first round only warms up.
+    const timings: Record<string, number[]> = { release: [], current: [] };
+    // Round 0 is a warm-up.
     for (let round = 0; round <= rounds; round++) {
       for (const [name, build] of Object.entries(builds)) {
-        const began = performance.now();
-        const args = [program(build), 'plan', '-f', join(sample.directory, 'cluster.yaml'), '-f', upgrade];
+        const startedAt = performance.now();
+        const args = [cliPath(build), 'plan', '-f', join(sample.directory, 'cluster.yaml'), '-f', upgrade];
         await promisify(execFile)(process.execPath, args, { env: env(name), signal });
-        if (round > 0) took[name]?.push(Math.round(performance.now() - began));
+        if (round > 0) timings[name]?.push(Math.round(performance.now() - startedAt));
       }
     }
-    const [release, ours] = [median(took['release'] ?? []), median(took['ours'] ?? [])];
+    const [release, current] = [median(timings['release'] ?? []), median(timings['current'] ?? [])];
     console.log(`median of ${rounds}, 3 nodes`);
     console.log(
-      `plan   4537821 ${release} ms   this build ${ours} ms   ratio ${(ours / release).toFixed(2)}`,
+      `plan   4537821 ${release} ms   this build ${current} ms   ratio ${(current / release).toFixed(2)}`,
     );
   } finally {
     for (const worker of workers) {

@@ -1,26 +1,27 @@
 import { cpus } from 'node:os';
 
-/** Where the time of some work went, ms. */
+/** The elapsed time and CPU time of a benchmarked operation. */
 export interface Spent {
   readonly ms: number;
-  /** Of all cores of the machine together. */
+  /** CPU time across all cores of the host. */
   readonly busyMs: number;
-  /** Of that, in this process. */
+  /** The part of `busyMs` that this process used. */
   readonly ownMs: number;
 }
 
-const busy = (): number => cpus().reduce((sum, { times: t }) => sum + t.user + t.nice + t.sys + t.irq, 0);
+const hostCpuMs = (): number =>
+  cpus().reduce((sum, { times: t }) => sum + t.user + t.nice + t.sys + t.irq, 0);
 
 export async function spentOn(work: () => Promise<unknown>): Promise<Spent> {
-  const [began, before, own] = [performance.now(), busy(), process.cpuUsage()];
+  const [startedAt, before, usage] = [performance.now(), hostCpuMs(), process.cpuUsage()];
   await work();
-  const { user, system } = process.cpuUsage(own);
-  return { ms: performance.now() - began, busyMs: busy() - before, ownMs: (user + system) / 1000 };
+  const { user, system } = process.cpuUsage(usage);
+  return { ms: performance.now() - startedAt, busyMs: hostCpuMs() - before, ownMs: (user + system) / 1000 };
 }
 
-/** How busy the machine was during all of them, and the share of this process in that. */
-export function describeLoad(all: readonly Spent[], own: string): string {
-  const sum = (of: keyof Spent): number => all.reduce((total, spent) => total + spent[of], 0);
+/** Formats the host's CPU utilization across the samples, and this process's share of it. */
+export function describeLoad(samples: readonly Spent[], processLabel: string): string {
+  const sum = (field: keyof Spent): number => samples.reduce((total, spent) => total + spent[field], 0);
   const percent = (part: number, whole: number): number => Math.round((100 * part) / whole);
-  return `cores ${percent(sum('busyMs'), sum('ms') * cpus().length)} % busy, ${percent(sum('ownMs'), sum('busyMs'))} % of that ${own}`;
+  return `cores ${percent(sum('busyMs'), sum('ms') * cpus().length)} % busy, ${percent(sum('ownMs'), sum('busyMs'))} % of that ${processLabel}`;
 }

@@ -2,9 +2,11 @@ import { failedWith, outcomeOf, type RunState } from '../../core/index.js';
 import { connectTemporal, registerSearchAttributes } from '../../temporal/connection.js';
 import { startTemporal } from '../temporal.js';
 
-/** With a Temporal of its own, which every worker and client that is started meanwhile finds. */
+/* Setup and result checks that the benchmarks share. */
+
+/** Runs `body` with a Temporal server, which new workers and clients find through `TEMPORAL_ADDRESS`. */
 export async function withTemporal<T>(body: () => Promise<T>): Promise<T> {
-  const given = process.env['TEMPORAL_ADDRESS'] ?? '';
+  const previous = process.env['TEMPORAL_ADDRESS'] ?? '';
   const temporal = await startTemporal({ onProgress: (line) => console.error(line) });
   process.env['TEMPORAL_ADDRESS'] = temporal.address;
   try {
@@ -13,19 +15,19 @@ export async function withTemporal<T>(body: () => Promise<T>): Promise<T> {
     await connection.close();
     return await body();
   } finally {
-    process.env['TEMPORAL_ADDRESS'] = given;
+    process.env['TEMPORAL_ADDRESS'] = previous;
     await temporal.stop();
   }
 }
 
-/** A worker as users have it: one that may get faults writes to the disk in each activity. */
+/** Disables fault injection, whose disk write in every activity would distort the measurements. */
 export const unwatched = { env: { ROLLGATE_FAULTS: '' } };
 
-/** The figures of a run that has failed are worth nothing. */
+/** Returns the run state, or throws if the run failed or lost writes, which invalidates its measurements. */
 export function completed({ state }: { readonly state: RunState }): RunState {
   if (outcomeOf(state) !== 'completed')
     throw new Error(`the run is ${outcomeOf(state)}: ${failedWith(state)?.message ?? 'no reason'}`);
-  // A drain has no probe: its clients count for themselves.
+  // A drain has no probe. The benchmark's clients count their own lost writes.
   if (state.kind !== 'NodeDrain' && state.writes?.lost !== 0)
     throw new Error('writes were lost, or not counted');
   return state;

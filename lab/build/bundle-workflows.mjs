@@ -4,16 +4,16 @@ import { fileURLToPath } from 'node:url';
 import { bundleWorkflowCode } from '@temporalio/worker';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
-const at = (path) => fileURLToPath(new URL(`../../dist/${path}`, import.meta.url));
+const inDist = (path) => fileURLToPath(new URL(`../../dist/${path}`, import.meta.url));
 const quiet = { trace() {}, debug() {}, info() {}, log() {}, warn: console.warn, error: console.error };
-const options = { workflowsPath: at('workflows/index.js'), logger: quiet };
+const options = { workflowsPath: inDist('workflows/index.js'), logger: quiet };
 const { code } = await bundleWorkflowCode(options);
-await writeFile(at('workflow-bundle.js'), withoutRoot(code));
-const failureConverterPath = at('temporal/encoded-failures.cjs');
+await writeFile(inDist('workflow-bundle.js'), withoutRoot(code));
+const failureConverterPath = inDist('temporal/encoded-failures.cjs');
 const encoded = await bundleWorkflowCode({ ...options, failureConverterPath });
-await writeFile(at('workflow-bundle-encoded.cjs'), withoutRoot(encoded.code));
+await writeFile(inDist('workflow-bundle-encoded.cjs'), withoutRoot(encoded.code));
 
-/** The source map, and the stack traces made by it, name files below the project, not where it was built. */
+/** Makes source map paths relative to the project, so that stack traces do not show the build directory. */
 function withoutRoot(bundle) {
   const rootInJson = JSON.stringify(root).slice(1, -1);
   return bundle.replace(/(?<=\/\/# sourceMappingURL=data:[^,]*;base64,)\S+(?=\s*$)/, (encoded) => {

@@ -2,7 +2,10 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { RunHandle } from '../../client/index.js';
 import { type RunState, waitsFor } from '../../core/index.js';
 
-/** The first time that the acceptance of a migration is asked for, everything is taken back instead, after `ms` more. */
+/**
+ * Returns an approval hook for the major upgrade demos. The first time that the run waits for finalization
+ * (the `accept` step), the hook waits `ms`, rolls back the cutover and returns true.
+ */
 export const cutBackOnce =
   (ms: number) =>
   async (handle: RunHandle, state: RunState): Promise<boolean> => {

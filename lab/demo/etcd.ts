@@ -12,8 +12,9 @@ const kills: readonly PlannedFault[] = [
 ];
 
 /**
- * A real three-member etcd under eight writers goes from 3.5 to 3.6, with the approval before the last member and
- * the switch of the cluster version, while its worker is killed twice; then back by etcd's downgrade.
+ * Demonstrates upgrading a three-member etcd cluster from 3.5 to 3.6 under eight writers while the worker is
+ * killed twice. The run needs approval before the last member, which raises the cluster version. The demo
+ * then downgrades the cluster.
  */
 export async function playEtcd(stage: DemoStage): Promise<boolean> {
   const { client, work } = stage;
@@ -25,7 +26,7 @@ export async function playEtcd(stage: DemoStage): Promise<boolean> {
     name: 'config',
     onProgress,
   });
-  stage.later(() => sample.destroy());
+  stage.onCleanup(() => sample.destroy());
   const { cluster } = sample;
   for (const node of cluster.nodes) console.log(`  ${node.id}  ${node.address}`);
   stage.plan(kills, { ROLLGATE_HISTORY_CHECKER: program });
@@ -45,8 +46,8 @@ export async function playEtcd(stage: DemoStage): Promise<boolean> {
     const handle = await client.start({ cluster, upgrade, expectPlan: plan.hash });
     return stage.follow(handle, { expected: 'completed', kills: killed });
   };
-  const up = await run('config-3.6.16', '3.6.16', kills.length);
-  if (!up) return false;
+  const upgraded = await run('config-3.6.16', '3.6.16', kills.length);
+  if (!upgraded) return false;
   say('Downgrade to etcd 3.5.35');
   return run('config-3.5.35', '3.5.35', 0);
 }

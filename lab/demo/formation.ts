@@ -13,7 +13,7 @@ const kills: readonly PlannedFault[] = [
 
 const keys = 1000;
 
-/** A standalone etcd with data in it becomes a cluster of three, while its worker is killed twice. */
+/** Demonstrates converting a populated standalone etcd to three members while the worker is killed twice. */
 export async function playFormation(stage: DemoStage): Promise<boolean> {
   const { client, work } = stage;
   const onProgress = (line: string): void => console.log(`  ${line}`);
@@ -27,7 +27,7 @@ export async function playFormation(stage: DemoStage): Promise<boolean> {
     standalone: true,
     onProgress,
   });
-  stage.later(() => sample.destroy());
+  stage.onCleanup(() => sample.destroy());
   const { cluster } = sample;
   for (let i = 0; i < keys; i++) await sample.put('etcd-1', `orders/${i}`, `order ${i}`);
   console.log(`  Wrote ${keys} keys to etcd-1`);
@@ -45,7 +45,7 @@ export async function playFormation(stage: DemoStage): Promise<boolean> {
   const plan = await stage.show(() => client.planFormation(cluster, formation, stages));
   say('Forming the cluster (eight clients start writing when the first member is up)');
   const handle = await client.startFormation({ cluster, formation, stages, expectPlan: plan.hash });
-  const good = await stage.follow(handle, { expected: 'completed', kills: kills.length });
+  const passed = await stage.follow(handle, { expected: 'completed', kills: kills.length });
 
   for (const { id } of cluster.nodes) {
     for (let i = 0; i < keys; i++) {
@@ -56,5 +56,5 @@ export async function playFormation(stage: DemoStage): Promise<boolean> {
     }
   }
   console.log(`Verified all ${keys} keys on ${cluster.nodes.map((n) => n.id).join(', ')}`);
-  return good;
+  return passed;
 }

@@ -13,7 +13,10 @@ import type { DemoStage } from './stage.js';
 const load = { soak: '1s', probe: { writers: 8, interval: '20ms' } };
 const digest = "SELECT count(*) || ' orders, md5 ' || md5(string_agg(item, '' ORDER BY id)) FROM orders";
 
-/** A standalone PostgreSQL under systemd becomes a synchronous cluster of three machines, is upgraded, and has a replica made anew. */
+/**
+ * Demonstrates growing a standalone PostgreSQL server under systemd into a synchronous three-host cluster,
+ * upgrading it, and rebuilding a replica.
+ */
 export async function playGrow(stage: DemoStage): Promise<boolean> {
   const { client, work } = stage;
   say(
@@ -24,23 +27,27 @@ export async function playGrow(stage: DemoStage): Promise<boolean> {
     name: 'orders',
     single: true,
   });
-  stage.later(() => sample.destroy());
+  stage.onCleanup(() => sample.destroy());
   const { cluster } = sample;
   await mkdir(sample.directory, { recursive: true });
   await writeFile(join(sample.directory, 'cluster.yaml'), clusterDocument(cluster));
-  const ask = async (node: NodeId, statement: string): Promise<string> =>
+  const query = async (node: NodeId, statement: string): Promise<string> =>
     (await askNode(sample, node, statement)).join();
-  await ask(
+  await query(
     'n1',
     'CREATE TABLE orders AS SELECT id, md5(random()::text) AS item FROM generate_series(1, 500000) id',
   );
-  const orders = await ask('n1', digest);
+  const orders = await query('n1', digest);
   console.log(`  n1  ${orders}`);
 
   stage.plan([{ activity: 'fillNode', nth: 1, at: 'after' }]);
-  const grow = async (how: 'add' | 'rebuild', nodes: readonly NodeId[], kills: number): Promise<boolean> => {
-    say(`rollgate grow cluster.yaml --${how} ${nodes.join(' ')}`);
-    const growth = sampleGrowth(cluster, { ...load, name: how, [how]: nodes });
+  const grow = async (
+    action: 'add' | 'rebuild',
+    nodes: readonly NodeId[],
+    kills: number,
+  ): Promise<boolean> => {
+    say(`rollgate grow cluster.yaml --${action} ${nodes.join(' ')}`);
+    const growth = sampleGrowth(cluster, { ...load, name: action, [action]: nodes });
     const plan = await stage.show(() => client.planGrowth({ cluster, growth }));
     say('Running the plan while eight clients write continuously');
     return stage.follow(await client.startGrowth({ cluster, growth, expectPlan: plan.hash }), {
@@ -55,27 +62,27 @@ export async function playGrow(stage: DemoStage): Promise<boolean> {
   if (!(await stage.follow(await client.start({ cluster, upgrade }), { expected: 'completed', kills: 0 })))
     return false;
 
-  const primary = (await ask('n2', 'SELECT pg_is_in_recovery()')) === 'false' ? 'n2' : 'n3';
+  const primary = (await query('n2', 'SELECT pg_is_in_recovery()')) === 'false' ? 'n2' : 'n3';
   say(`Stopping replica n1 until primary ${primary} has removed WAL that n1 still needs`);
   await onMachine(1, `systemctl stop ${unit}`);
   await loseLog((statement) => askNode(sample, primary, statement), 'n1');
   await onMachine(1, `systemctl start ${unit}`);
   await until('the plan reports PG_LOG_GONE', async () => {
     const { refusals } = await client.plan(cluster, { ...upgrade, to: '17.5' });
-    const gone = refusals.find((r) => r.code === 'PG_LOG_GONE');
-    if (gone) console.log(`  The plan is refused: ${gone.message}\n  ${gone.remedy}`);
-    return gone !== undefined;
+    const walMissing = refusals.find((r) => r.code === 'PG_LOG_GONE');
+    if (walMissing) console.log(`  The plan is refused: ${walMissing.message}\n  ${walMissing.remedy}`);
+    return walMissing !== undefined;
   });
   if (!(await grow('rebuild', ['n1'], 0))) return false;
 
   say('Verifying the version, replication setting and data on each node');
-  const wanted = `17.10  ANY 1 ("n1", "n2", "n3")  ${orders}`;
+  const expected = `17.10  ANY 1 ("n1", "n2", "n3")  ${orders}`;
   for (const { id } of cluster.nodes) {
-    const said = await Promise.all(
-      ['SHOW server_version', 'SHOW synchronous_standby_names', digest].map((s) => ask(id, s)),
+    const values = await Promise.all(
+      ['SHOW server_version', 'SHOW synchronous_standby_names', digest].map((s) => query(id, s)),
     );
-    console.log(`  ${id}  ${said.join('  ')}`);
-    if (said.join('  ') !== wanted) return false;
+    console.log(`  ${id}  ${values.join('  ')}`);
+    if (values.join('  ') !== expected) return false;
   }
   return true;
 }

@@ -11,22 +11,22 @@ import { say } from './print.js';
 import type { DemoStage } from './stage.js';
 
 /**
- * Three Debian machines with PostgreSQL 17.5 from packages, under systemd: found by `discover`, upgraded by apt over ssh while
- * one of them loses its power, and once more by hand, as any other cluster.
+ * Demonstrates `rollgate discover` and an upgrade with apt over SSH on three Debian hosts, one of which loses
+ * power during the run. Afterward, it verifies that manual package upgrades still work.
  */
 export async function playMachines(stage: DemoStage): Promise<boolean> {
   const { client, work } = stage;
   say('Three Debian hosts: PostgreSQL 17.5 packages, systemd, synchronous replication (ANY 1)');
   const sample = await createMachineCluster({ directory: join(work, 'cluster'), name: 'orders' });
-  stage.later(() => sample.destroy());
+  stage.onCleanup(() => sample.destroy());
 
   const replica = `postgres://postgres@${machineAddress(2)}:5432`;
   say(`rollgate discover ${replica} --login rollgate > cluster.yaml`);
   const options = ['--name', 'orders', '--login', 'rollgate', '--ssh-config', sshConfig()];
   const file = join(work, 'cluster.yaml');
-  const found = await rollgate(['discover', replica, ...options]);
-  await writeFile(file, found);
-  console.log(found.trimEnd().replace(/^/gm, '  '));
+  const yaml = await rollgate(['discover', replica, ...options]);
+  await writeFile(file, yaml);
+  console.log(yaml.trimEnd().replace(/^/gm, '  '));
   const cluster = (await loadSpecs([file])).clusters.get('orders');
   if (!cluster) throw new Error('the cluster file does not define the cluster "orders"');
 
@@ -42,10 +42,10 @@ export async function playMachines(stage: DemoStage): Promise<boolean> {
   const plan = await stage.show(() => client.plan(cluster, upgrade));
   say('Upgrading while eight clients write continuously and a replica host loses power');
   const handle = await client.start({ cluster, upgrade, expectPlan: plan.hash });
-  const good = await stage.follow(handle, {
+  const passed = await stage.follow(handle, {
     expected: 'completed',
     kills: 0,
-    instead: async () => {
+    onApproval: async () => {
       const victim = machineOf('n2');
       console.log(`  ✗ Cutting the power to ${machineName(victim)}`);
       await cutPower(victim);
@@ -59,14 +59,14 @@ export async function playMachines(stage: DemoStage): Promise<boolean> {
   for (const { id } of cluster.nodes) {
     const number = machineOf(id);
     const versions = [];
-    for (const wanted of [`=${packageOf('17.5')}`, '']) {
-      await onMachine(number, `apt-get install -y --allow-downgrades postgresql-17${wanted} >/dev/null 2>&1`);
+    for (const pin of [`=${packageOf('17.5')}`, '']) {
+      await onMachine(number, `apt-get install -y --allow-downgrades postgresql-17${pin} >/dev/null 2>&1`);
       versions.push(await onMachine(number, `runuser -u postgres -- psql -Atc 'SHOW server_version'`));
     }
     console.log(`  ${machineName(number)}  ${versions.join(' → ')}`);
     if (versions.join() !== '17.5,17.10') return false;
   }
-  return good;
+  return passed;
 }
 
 async function rollgate(args: readonly string[]): Promise<string> {

@@ -16,13 +16,20 @@ import { playTrain } from './train.js';
 import { playValkey } from './valkey.js';
 
 /**
- * `npm run demo` shows PostgreSQL, `npm run demo -- etcd` a version switch and its rollback, `-- formation` how a
- * standalone becomes a cluster, `-- migration` how PostgreSQL 17 becomes 18 on other storage,
- * `-- own-service` a service that a team has written itself, `-- machines` an upgrade over ssh, by apt, under systemd,
- * `-- patroni` one that an application behind PgBouncer does not notice, `-- grow` how a single PostgreSQL gets its replicas,
- * `-- valkey` a cluster of three shards, `-- train` a release train of six clusters, `-- major` how 14 under
- * Patroni becomes 18 on new machines, with `--size` of data.
- * `--keep` leaves everything running; `--fail` shows PostgreSQL's target not starting.
+ * The entry point of `npm run demo -- [NAME]`. The available demos are:
+ * - `postgres` (default): a rolling upgrade. With `--fail`, the target version does not start.
+ * - `etcd`: a minor version upgrade and a downgrade.
+ * - `formation`: converting a standalone etcd to a cluster.
+ * - `migration`: a major upgrade from PostgreSQL 17 to 18.
+ * - `major`: a major upgrade from 14 to 18 under Patroni, with `--size` of data.
+ * - `machines`: an upgrade with SSH, apt and systemd.
+ * - `patroni`: an upgrade without client errors behind PgBouncer.
+ * - `grow`: adding replicas to a standalone PostgreSQL server.
+ * - `own-service`: upgrading a custom service through an adapter.
+ * - `valkey`: upgrading three shards.
+ * - `train`: upgrading six clusters in waves.
+ *
+ * `--keep` leaves the environment running afterward.
  */
 const { values: flags, positionals } = parseArgs({
   allowPositionals: true,
@@ -33,7 +40,7 @@ const { values: flags, positionals } = parseArgs({
   },
 });
 
-const plays: Readonly<Record<string, { cluster: string; play: (stage: DemoStage) => Promise<boolean> }>> = {
+const demos: Readonly<Record<string, { cluster: string; play: (stage: DemoStage) => Promise<boolean> }>> = {
   postgres: { cluster: 'orders', play: (stage) => playPostgres(stage, flags) },
   etcd: { cluster: 'config', play: playEtcd },
   formation: { cluster: 'config', play: playFormation },
@@ -48,10 +55,10 @@ const plays: Readonly<Record<string, { cluster: string; play: (stage: DemoStage)
 };
 
 const name = positionals[0] ?? 'postgres';
-const chosen = plays[name];
+const chosen = demos[name];
 if (!chosen || positionals.length > 1) {
   console.error(
-    `unknown demo "${positionals.join(' ')}" (available demos: ${Object.keys(plays).join(', ')})`,
+    `unknown demo "${positionals.join(' ')}" (available demos: ${Object.keys(demos).join(', ')})`,
   );
   process.exitCode = 2;
 } else if (
@@ -61,20 +68,20 @@ if (!chosen || positionals.length > 1) {
   process.exitCode = await besideMachines('dist/lab/demo/main.js', process.argv.slice(2));
 } else {
   const interrupt = new AbortController();
-  // `npm` hands Ctrl-C on a second time, which must not end us before everything is cleaned up.
+  // npm forwards Ctrl-C a second time, so the handler must stay installed until cleanup has finished.
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => interrupt.abort());
   const { cluster, play } = chosen;
   process.exitCode = await onStage(
     async (stage) => {
-      const good = await play(stage);
-      if (flags.keep && good) keepHint(stage, cluster);
-      return good;
+      const passed = await play(stage);
+      if (flags.keep && passed) printKeepHint(stage, cluster);
+      return passed;
     },
     { keep: flags.keep, interrupt: interrupt.signal },
   );
 }
 
-function keepHint({ temporal, work }: DemoStage, cluster: string): void {
+function printKeepHint({ temporal, work }: DemoStage, cluster: string): void {
   say('The demo environment is still running. Try these commands in another terminal:');
   console.log(`  export TEMPORAL_ADDRESS=${temporal.address}`);
   console.log(`  node dist/client/cli/main.js status ${cluster}`);

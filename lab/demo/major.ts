@@ -17,35 +17,38 @@ import type { DemoStage } from './stage.js';
 
 const GiB = 2 ** 30;
 
-/** Each of six nodes has all the data, and up to `max_wal_size` of log. */
-async function bytesThatFit(size: string): Promise<number> {
+/** Parses `--size` and checks that six copies, each with 1 GiB of WAL, fit in half of the free disk space. */
+async function parseDataSize(size: string): Promise<number> {
   const { bavail, bsize } = await statfs(realDisk());
-  const most = (bavail * bsize) / 2 / 6 - GiB;
+  const maxBytes = (bavail * bsize) / 2 / 6 - GiB;
   const bytes = Size.safeParse(size).data;
-  if (bytes !== undefined && bytes <= most) return bytes;
+  if (bytes !== undefined && bytes <= maxBytes) return bytes;
   throw new RollgateError(
     'SPEC_INVALID',
     bytes === undefined
       ? `invalid --size "${size}": expected a size such as 500MiB or 2GiB`
       : `six nodes with ${size} of data each would use more than half of the free disk space in ${realDisk()}`,
-    `Use --size ${Math.max(0, Math.floor(most / 2 ** 20))}MiB or less.`,
+    `Use --size ${Math.max(0, Math.floor(maxBytes / 2 ** 20))}MiB or less.`,
   );
 }
 
-/** Most of its bytes are letters, four to a page: orders would take ten times as long to write. */
-const shopOf = (bytes: number): string => `${shop(Math.round(bytes / 10_000))}
+/**
+ * Returns SQL for about `bytes` of data. Most of it is in wide rows, which load ten times faster than orders.
+ */
+const sampleDataSql = (bytes: number): string => `${shop(Math.round(bytes / 10_000))}
   CREATE TABLE shop.letter (id bigint PRIMARY KEY, body text NOT NULL);
   ALTER TABLE shop.letter OWNER TO shop_owner;
   INSERT INTO shop.letter SELECT i, repeat(md5(i::text), 60) FROM generate_series(1, ${Math.round(bytes / 2110)}) i;
   ANALYZE shop.letter;`;
 
 /**
- * PostgreSQL 14 under Patroni becomes 18 on new machines, of which rollgate makes the cluster; the writes move, come back, move again,
- * and the new cluster is accepted. The application, behind PgBouncer and HAProxy, notices waits.
+ * Demonstrates a major upgrade from PostgreSQL 14 to 18 under Patroni. rollgate creates the target cluster on
+ * empty hosts, cuts over, rolls back, cuts over again and finalizes. Clients behind PgBouncer and HAProxy see
+ * pauses but no errors.
  */
 export async function playMajor(stage: DemoStage, { size }: { readonly size: string }): Promise<boolean> {
   const { client, work } = stage;
-  const content = shopOf(await bytesThatFit(size));
+  const content = sampleDataSql(await parseDataSize(size));
   say(
     `Source cluster: PostgreSQL 14 with Patroni on three Debian hosts, behind HAProxy and PgBouncer, with ${size} of sample data`,
   );
@@ -55,7 +58,7 @@ export async function playMajor(stage: DemoStage, { size }: { readonly size: str
     newNodes: 3,
     content,
   });
-  stage.later(() => sample.destroy());
+  stage.onCleanup(() => sample.destroy());
   const { cluster, destination } = sample;
   for (const { name, role, state } of await sample.members()) console.log(`  ${name}  ${role}, ${state}`);
   console.log(`  Database size: ${await runSql(1, 'app', "SELECT pg_size_pretty(pg_database_size('app'))")}`);
@@ -83,35 +86,35 @@ export async function playMajor(stage: DemoStage, { size }: { readonly size: str
     'Upgrading while four writers, four readers and four simulated shop customers connect through PgBouncer',
   );
   const clients = await sendClients(few);
-  stage.later(() => clients.leave());
+  stage.onCleanup(() => clients.leave());
   const customers = sendShoppers([{ ...pooler, database: 'app' }], { count: 4, pauseMs: 100 });
-  stage.later(() => customers.leave());
+  stage.onCleanup(() => customers.leave());
   const handle = await client.startMigration({ ...input, expectPlan: plan.hash });
-  const goBack = cutBackOnce(5000);
-  const instead: typeof goBack = async (...input) => {
-    // As the plan has asked.
+  const rollBack = cutBackOnce(5000);
+  const onApproval: typeof rollBack = async (...input) => {
+    // The plan asks the operator to do this before the cutover.
     if (waitsFor(input[1])?.step === 'cutover') {
       console.log('  → Enabling Patroni at boot on the target hosts: systemctl enable patroni');
       await Promise.all(
         destination.nodes.map(({ id }) => onMachine(machineOf(id), 'systemctl enable -q patroni')),
       );
     }
-    return goBack(...input);
+    return rollBack(...input);
   };
-  const good = await stage.follow(handle, { expected: 'completed', kills: 0, instead });
+  const passed = await stage.follow(handle, { expected: 'completed', kills: 0, onApproval });
 
-  const [account, lost] = [await clients.finish(), await customers.finish()];
-  const errors = [...Object.keys(account.errors), ...customers.errors()];
+  const [report, lost] = [await clients.finish(), await customers.finish()];
+  const errors = [...Object.keys(report.errors), ...customers.errors()];
   for (const error of new Set(errors)) console.log(`  ${error}`);
   const served = printPromises([
     [
-      Object.keys(account.errors).length + account.lost === 0,
-      `Application clients: ${describeAccount(account)}`,
+      Object.keys(report.errors).length + report.lost === 0,
+      `Application clients: ${describeAccount(report)}`,
     ],
     [
       customers.errors().length + lost.length === 0 && customers.confirmed() > 0,
       `Shop purchases and invoices: ${customers.confirmed()} acknowledged, ${lost.length} lost, ${customers.errors().length} failed`,
     ],
   ]);
-  return good && served;
+  return passed && served;
 }

@@ -14,8 +14,8 @@ const kills: readonly PlannedFault[] = [
 ];
 
 /**
- * A live PostgreSQL 17.10 with replicas becomes an 18.4 under eight writers, while its worker is killed three times;
- * the writes move, come back, move again, and the new cluster is accepted.
+ * Demonstrates a major upgrade from PostgreSQL 17.10 to 18.4 under eight writers while the worker is killed
+ * three times. The run cuts over, rolls back, cuts over again and finalizes.
  */
 export async function playMigration(stage: DemoStage): Promise<boolean> {
   const { client, work } = stage;
@@ -27,7 +27,7 @@ export async function playMigration(stage: DemoStage): Promise<boolean> {
     { name: 'orders', directory, nodes: 3, destinationNodes: 2 },
     200_000,
   );
-  stage.later(() => sample.destroy());
+  stage.onCleanup(() => sample.destroy());
   const { cluster, destination } = sample;
   for (const node of [...cluster.nodes, ...destination.nodes]) console.log(`  ${node.id}  ${node.address}`);
   stage.plan(kills);
@@ -43,19 +43,19 @@ export async function playMigration(stage: DemoStage): Promise<boolean> {
   const plan = await stage.show(() => client.planMigration(input));
   say('Upgrading while eight clients write continuously and four simulated shop customers place orders');
   const handle = await client.startMigration({ ...input, expectPlan: plan.hash });
-  const { source, destination: other } = sample.pair;
+  const { source, destination: target } = sample.pair;
   const customers = sendShoppers(
-    [source, other].flatMap((side) => side.cluster.nodes.map(({ id }) => side.connection(id))),
+    [source, target].flatMap((side) => side.cluster.nodes.map(({ id }) => side.connection(id))),
     { count: 4, pauseMs: 20 },
   );
-  stage.later(() => customers.leave());
-  const good = await stage.follow(handle, {
+  stage.onCleanup(() => customers.leave());
+  const passed = await stage.follow(handle, {
     expected: 'completed',
     kills: kills.length,
-    // With the time of observation this is a minute.
-    instead: cutBackOnce(40_000),
+    // Including the observation period, clients write to the target for one minute.
+    onApproval: cutBackOnce(40_000),
   });
   const lost = await customers.finish();
   console.log(`  Shop purchases and invoices: ${customers.confirmed()} acknowledged, ${lost.length} lost`);
-  return good && lost.length === 0;
+  return passed && lost.length === 0;
 }

@@ -15,8 +15,9 @@ const kills: readonly PlannedFault[] = [
 ];
 
 /**
- * A replicated service that a team has written itself, five nodes under load: release 1 → 2 node by node, the switch of its
- * behaviour as one entry of its log, then release 3, which no longer knows the old one. The worker is killed on the way.
+ * Demonstrates a pipeline on shelf, the sample custom service, with five nodes under load and two worker
+ * kills. The pipeline upgrades to release 2, switches all nodes to new behavior (feature level 2) at one Raft
+ * log entry, and upgrades to release 3, which drops the old behavior.
  */
 export async function playOwnService(stage: DemoStage): Promise<boolean> {
   const { client, work } = stage;
@@ -24,7 +25,7 @@ export async function playOwnService(stage: DemoStage): Promise<boolean> {
   say('shelf 1.0.0: a five-node custom service with a shell script as its adapter');
   const { program } = await prepareGoTool('linearizability', onProgress);
   const sample = await createShelfCluster({ directory: join(work, 'cluster'), nodes: 5, onProgress });
-  stage.later(() => sample.destroy());
+  stage.onCleanup(() => sample.destroy());
   const { cluster } = sample;
   for (const node of cluster.nodes) console.log(`  ${node.id}  ${node.address}`);
   stage.plan(kills, { ROLLGATE_HISTORY_CHECKER: program });
@@ -45,12 +46,12 @@ export async function playOwnService(stage: DemoStage): Promise<boolean> {
   );
   await stage.show(() => client.plan(cluster, first.upgrade));
   const handle = await client.startPipeline({ cluster, pipeline, stages });
-  const good = await stage.follow(handle, { expected: 'completed', kills: kills.length });
+  const passed = await stage.follow(handle, { expected: 'completed', kills: kills.length });
   const switches = chaptersOf(await handle.result()).flatMap((run) => run.switches);
-  return good && (await showSwitch(sample, switches[0]?.position?.offset));
+  return passed && (await showSwitch(sample, switches[0]?.position?.offset));
 }
 
-/** The log of one node, applied once more in a process of its own. */
+/** Replays one node's Raft log in a separate process and checks that the switch is at the reported index. */
 async function showSwitch(sample: ShelfCluster, reported: number | undefined): Promise<boolean> {
   say('Replaying the Raft log of n5 with release 2 in a separate process');
   await sample.node('n5', 'stop');
@@ -58,13 +59,13 @@ async function showSwitch(sample: ShelfCluster, reported: number | undefined): P
     const data = ['replay', '--data', join(sample.directory, 'n5', 'data'), ...args];
     return (await promisify(execFile)(sample.program('2.0.0'), data, { maxBuffer: 2 ** 26 })).stdout;
   };
-  const [, found] = /^index=(\d+) level=2$/m.exec(await replay()) ?? [];
-  const at = Number(found);
-  const entries = await replay('--entries', `${at - 2}-${at + 2}`, '--until', String(at + 2));
+  const [, replayed] = /^index=(\d+) level=2$/m.exec(await replay()) ?? [];
+  const index = Number(replayed);
+  const entries = await replay('--entries', `${index - 2}-${index + 2}`, '--until', String(index + 2));
   console.log(entries.replace(/^/gm, '  '));
-  const good = reported === at;
+  const passed = reported === index;
   console.log(
-    `${good ? '✓' : '✗'} Raft index of the version switch: ${found ?? 'none'} in the replayed log, ${reported ?? 'none'} in the report`,
+    `${passed ? '✓' : '✗'} Raft index of the version switch: ${replayed ?? 'none'} in the replayed log, ${reported ?? 'none'} in the report`,
   );
-  return good;
+  return passed;
 }

@@ -11,14 +11,14 @@ const kills: readonly PlannedFault[] = [
 ];
 
 /**
- * PostgreSQL 17.5 under Patroni, behind HAProxy and PgBouncer, becomes 17.10 by apt, while an application reads and writes
- * and the worker is killed in the middle of the switchover. The application notices a wait.
+ * Demonstrates upgrading PostgreSQL 17.5 to 17.10 under Patroni while the worker is killed during the
+ * switchover. Clients behind HAProxy and PgBouncer see a pause but no errors.
  */
 export async function playPatroni(stage: DemoStage): Promise<boolean> {
   const { client, work } = stage;
   say('Three Debian hosts: PostgreSQL 17.5 with Patroni in synchronous mode, behind HAProxy and PgBouncer');
   const sample = await createPatroniCluster({ directory: join(work, 'cluster'), name: 'orders' });
-  stage.later(() => sample.destroy());
+  stage.onCleanup(() => sample.destroy());
   const { cluster } = sample;
   for (const { name, role, state } of await sample.members()) console.log(`  ${name}  ${role}, ${state}`);
   stage.plan(kills);
@@ -34,12 +34,12 @@ export async function playPatroni(stage: DemoStage): Promise<boolean> {
     'Upgrading with eight writers and eight readers connected through PgBouncer (the demo kills the worker during the switchover)',
   );
   const clients = await sendClients();
-  stage.later(() => clients.leave());
+  stage.onCleanup(() => clients.leave());
   const handle = await client.start({ cluster, upgrade, expectPlan: plan.hash });
-  const good = await stage.follow(handle, { expected: 'completed', kills: kills.length });
-  const account = await clients.finish();
-  say(`Application clients: ${describeAccount(account)}`);
-  for (const [error, times] of Object.entries(account.errors))
+  const passed = await stage.follow(handle, { expected: 'completed', kills: kills.length });
+  const report = await clients.finish();
+  say(`Application clients: ${describeAccount(report)}`);
+  for (const [error, times] of Object.entries(report.errors))
     console.log(`  ${times.length} × ${error}, first at ${times[0] ?? ''}`);
-  return good && account.lost === 0 && Object.keys(account.errors).length === 0;
+  return passed && report.lost === 0 && Object.keys(report.errors).length === 0;
 }

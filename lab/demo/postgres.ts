@@ -13,14 +13,14 @@ const kills: readonly PlannedFault[] = [
 ];
 
 /**
- * A real three-node PostgreSQL cluster under eight writers goes from 17.5 to 17.10 while its worker is killed three
- * times; with `fail` the target does not start, and the run goes back.
+ * Demonstrates upgrading three PostgreSQL nodes from 17.5 to 17.10 under eight writers while the worker is
+ * killed three times. With `fail`, the target version does not start and the run rolls back.
  */
 export async function playPostgres(stage: DemoStage, { fail }: { fail: boolean }): Promise<boolean> {
   const { client, work } = stage;
   say('PostgreSQL 17.5: three nodes with synchronous replication (ANY 1)');
   const sample = await createSampleCluster({ directory: join(work, 'cluster'), name: 'orders' });
-  stage.later(() => sample.destroy());
+  stage.onCleanup(() => sample.destroy());
   const cluster = fail ? await withBrokenTarget(sample.cluster, work, 'dies') : sample.cluster;
   for (const node of cluster.nodes) console.log(`  ${node.id}  ${node.address}`);
 

@@ -5,6 +5,8 @@ import { summarize } from '../../report/summarize.js';
 import { renderText } from '../../report/text.js';
 import type { PlannedFault } from '../faults.js';
 
+/* Console output that the demos share. */
+
 export const say = (title: string): void => console.log(`\n${styleText('bold', title)}`);
 
 export function describeFault(fault: PlannedFault): string {
@@ -14,14 +16,14 @@ export function describeFault(fault: PlannedFault): string {
   return `the ${fault.activity} activity${fault.node === undefined ? '' : ` on ${fault.node}`}`;
 }
 
-/** The end of the demo, and whether everything that it promises holds. */
+/** Prints the run summary and the demo's final checks. Returns true if all checks pass. */
 export function printEnd(state: RunState, wanted: { expected: Outcome; kills: number }): boolean {
   const summary = summarize(state);
   console.log(`\n${renderText(summary)}`);
   const lost = state.writes?.lost;
   const shard = state.writes?.writeGaps[0]?.group;
   const history = state.writes?.linearizability;
-  const promises: [boolean, string][] = [
+  const checks: [boolean, string][] = [
     [outcomeOf(state) === wanted.expected, `Outcome: ${outcomeOf(state)} (expected: ${wanted.expected})`],
     [
       lost === 0,
@@ -36,12 +38,12 @@ export function printEnd(state: RunState, wanted: { expected: Outcome; kills: nu
         ] satisfies [boolean, string][])),
     [state.borrowed.length === 0 && state.leftUndone.length === 0, 'All temporary changes were reverted'],
   ];
-  return printPromises(promises);
+  return printPromises(checks);
 }
 
-/** @returns whether all of them hold */
-export function printPromises(promises: readonly (readonly [boolean, string])[]): boolean {
-  for (const [holds, text] of promises)
-    console.log(`${holds ? styleText('green', '✓') : styleText('red', '✗')} ${text}`);
-  return promises.every(([holds]) => holds);
+/** Prints each check with its result. Returns true if all checks pass. */
+export function printPromises(checks: readonly (readonly [boolean, string])[]): boolean {
+  for (const [passed, text] of checks)
+    console.log(`${passed ? styleText('green', '✓') : styleText('red', '✗')} ${text}`);
+  return checks.every(([passed]) => passed);
 }

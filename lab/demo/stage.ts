@@ -15,42 +15,42 @@ import { startTemporal, type TemporalServer } from '../temporal.js';
 import { statusOrNothing, superviseWorker } from '../worker-process.js';
 import { describeFault, printEnd, say } from './print.js';
 
-/** What a run is to come to, and what the demo does where an operator would decide. */
-interface Wanted {
+/** The expected result of a demo run, and how the demo handles approvals. */
+interface FollowOptions {
   readonly expected: Outcome;
   readonly kills: number;
-  /** Instead of the approval that waits; false: it is given. */
-  readonly instead?: (handle: RunHandle, state: RunState) => Promise<boolean>;
+  /** Runs when a step needs approval. If it returns false, the demo approves the step. */
+  readonly onApproval?: (handle: RunHandle, state: RunState) => Promise<boolean>;
 }
 
-/** What every demo stands on: a Temporal server with its UI, and a worker that can be killed. */
+/** The environment of a demo: a Temporal server with its UI, and a worker with fault injection. */
 export interface DemoStage {
   readonly temporal: TemporalServer;
   readonly client: RollgateClient;
-  /** Below it everything of the demo is kept; removed at its end. */
+  /** The temporary directory of the demo, which is removed at the end. */
   readonly work: string;
-  /** Where summaries and reports go. */
+  /** The output directory for summaries and reports. */
   readonly artifacts: string;
   readonly interrupt: AbortSignal;
-  /** The kills so far. */
+  /** Returns the worker kills so far. */
   faults(): RunState['faults'];
-  /** Take back at the end, last first. */
-  later(step: () => Promise<void>): void;
-  /** Kill the worker at these points of the runs to come. */
+  /** Registers a cleanup action. The actions run in reverse order at the end. */
+  onCleanup(step: () => Promise<void>): void;
+  /** Starts a worker that is killed and restarted at the given points. */
   plan(kills: readonly PlannedFault[], env?: Readonly<Record<string, string>>): void;
-  /** Ask for a plan, waiting for the worker that has just been started, and show it. */
+  /** Requests a plan as soon as the worker is ready, and prints it. */
   show(plan: () => Promise<Plan>): Promise<Plan>;
-  /** Follow a run to its end, approving what waits, and show what it has come to. */
-  follow(handle: RunHandle, wanted: Wanted): Promise<boolean>;
+  /** Prints a run's progress and result, approving steps as needed. Returns true if all checks pass. */
+  follow(handle: RunHandle, options: FollowOptions): Promise<boolean>;
 }
 
 interface DemoOptions {
-  /** Leave everything running until this is aborted. */
+  /** Leaves the environment running after a successful demo until `interrupt` is aborted. */
   readonly keep: boolean;
   readonly interrupt: AbortSignal;
 }
 
-/** Set the stage, let the demo play, clear it away. @returns the exit code */
+/** Sets up the environment, runs the demo and cleans up. Returns the exit code. */
 export async function onStage(
   play: (stage: DemoStage) => Promise<boolean>,
   { keep, interrupt }: DemoOptions,
@@ -79,7 +79,7 @@ export async function onStage(
     const { connection, namespace } = await connectTemporal();
     cleanUp.push(() => connection.close());
     const client = createRollgateClient({ connection, namespace });
-    let told = 0;
+    let reportedKills = 0;
     const kills = () =>
       firedFaults(faults).map((f) => ({
         kind: 'worker killed with SIGKILL',
@@ -87,14 +87,14 @@ export async function onStage(
         at: f.firedAt,
       }));
 
-    const good = await play({
+    const passed = await play({
       temporal,
       client,
       work,
       artifacts,
       interrupt,
       faults: kills,
-      later: (step) => void cleanUp.push(step),
+      onCleanup: (step) => void cleanUp.push(step),
       plan: (planned, env = {}) => {
         writeFileSync(join(faults, faultFiles.planFile), JSON.stringify(planned));
         const worker = superviseWorker({
@@ -111,27 +111,27 @@ export async function onStage(
       },
       show: async (plan) => {
         say('Plan');
-        const made = await planWhenServed(plan);
-        console.log(describePlan(made).replace(/^/gm, '  '));
-        return made;
+        const result = await planWhenServed(plan);
+        console.log(describePlan(result).replace(/^/gm, '  '));
+        return result;
       },
-      follow: async (handle, wanted) => {
+      follow: async (handle, options) => {
         if (temporal.uiUrl !== undefined) {
           const path = `namespaces/${namespace}/workflows/${encodeURIComponent(`rollgate/${handle.cluster}`)}`;
           console.log(`  Temporal UI: ${temporal.uiUrl}/${path}`);
         }
-        const ended = await followToEnd(handle, interrupt, wanted.instead);
+        const ended = await followToEnd(handle, interrupt, options.onApproval);
         const fired = kills();
-        const state = { ...ended, faults: fired.slice(told) };
-        told = fired.length;
+        const state = { ...ended, faults: fired.slice(reportedKills) };
+        reportedKills = fired.length;
         const { directory } = await writeArtifacts(state, artifacts);
-        const ok = printEnd(state, wanted);
+        const ok = printEnd(state, options);
         console.log(`\n${join(directory, 'summary.json')}`);
         return ok;
       },
     });
-    code = good ? 0 : 1;
-    while (keep && good && !interrupt.aborted) await delay(200);
+    code = passed ? 0 : 1;
+    while (keep && passed && !interrupt.aborted) await delay(200);
     return code;
   } catch (error) {
     if (!(error instanceof RollgateError)) throw error;
@@ -143,7 +143,7 @@ export async function onStage(
   }
 }
 
-/** The worker has just been started: no worker yet is no failure here. */
+/** Retries while the newly started worker is not polling yet. */
 export async function planWhenServed<T>(plan: () => Promise<T>): Promise<T> {
   for (let tries = 0; ; tries++) {
     try {
@@ -158,10 +158,10 @@ export async function planWhenServed<T>(plan: () => Promise<T>): Promise<T> {
 async function followToEnd(
   handle: RunHandle,
   interrupt: AbortSignal,
-  instead: Wanted['instead'],
+  onApproval: FollowOptions['onApproval'],
 ): Promise<RunState> {
   const newEvents = createEventTeller();
-  let asked: string | undefined;
+  let handledStep: string | undefined;
   for (;;) {
     if (interrupt.aborted) throw new RollgateError('WAIT_TIMED_OUT', 'interrupted', 'Start the demo again.');
     const state = await statusOrNothing(handle);
@@ -169,16 +169,16 @@ async function followToEnd(
       for (const { at, text } of newEvents(state.timeline)) console.log(`  ${at.slice(11, 23)}  ${text}`);
       if (isOver(state)) return handle.result();
       const waiting = waitsFor(state);
-      if (waiting && waiting.step !== asked) {
-        asked = waiting.step;
-        if ((await instead?.(handle, state)) !== true) await approve(handle, state);
+      if (waiting && waiting.step !== handledStep) {
+        handledStep = waiting.step;
+        if ((await onApproval?.(handle, state)) !== true) await approve(handle, state);
       }
     }
     await delay(200);
   }
 }
 
-/** What an operator would do after reading the plan; shown, because it is the point at which a person decides. */
+/** Approves the waiting step and prints the command that an operator would use. */
 async function approve(handle: RunHandle, state: RunState): Promise<void> {
   const { plan } = state;
   const waiting = waitsFor(state);

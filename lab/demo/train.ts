@@ -35,13 +35,13 @@ const fleet: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   billing: { env: 'production', tier: '1', product: 'billing' },
 };
 
-/** Its file names a 17.10 that lacks a library. */
+/** This cluster's file points to a 17.10 installation that lacks a library. */
 const broken = 'users';
 
-/** How long the demo's operator reads before answering, ms. */
+/** How long the simulated operator takes to react. */
 const readingMs = 8000;
 
-/** A day of the demo: so long open, then so long closed, ms. */
+/** How long the maintenance window is open and closed in each simulated day. */
 const [openMs, closedMs] = [70_000, 25_000];
 
 function trainDocument(now: number): object {
@@ -70,8 +70,9 @@ function trainDocument(now: number): object {
 }
 
 /**
- * Six real PostgreSQL clusters go from 17.5 to 17.10 in three waves, by the commands that an operator would type. One fails and
- * halts the train, a wave waits for an approval, the window closes in between, and the worker is killed.
+ * Demonstrates a release train, which upgrades six PostgreSQL clusters in three waves, using CLI commands.
+ * One cluster fails and halts the train, one wave waits for approval, the maintenance window closes, and the
+ * worker is killed once.
  */
 export async function playTrain(stage: DemoStage): Promise<boolean> {
   const { client, work, temporal } = stage;
@@ -90,7 +91,7 @@ export async function playTrain(stage: DemoStage): Promise<boolean> {
   };
 
   say('PostgreSQL 17.5: six clusters, each with one primary and one replica');
-  let mend = (): Promise<void> => Promise.resolve();
+  let fixClusterFile = (): Promise<void> => Promise.resolve();
   for (const [cluster, labels] of Object.entries(fleet)) {
     const sample = await createSampleCluster({
       directory: join(work, cluster),
@@ -98,12 +99,12 @@ export async function playTrain(stage: DemoStage): Promise<boolean> {
       nodes: 2,
       synchronous: null,
     });
-    stage.later(() => sample.destroy());
+    stage.onCleanup(() => sample.destroy());
     await writeCluster(
       sample,
       cluster === broken ? await withBrokenTarget(sample.cluster, work, 'dies') : undefined,
     );
-    if (cluster === broken) mend = () => writeCluster(sample);
+    if (cluster === broken) fixClusterFile = () => writeCluster(sample);
     console.log(
       `  ${cluster.padEnd(8)} ${Object.entries(labels)
         .map(([key, value]) => `${key}=${value}`)
@@ -121,25 +122,25 @@ export async function playTrain(stage: DemoStage): Promise<boolean> {
   say(
     `Plan (the maintenance window alternates between ${openMs / 1000} s open and ${closedMs / 1000} s closed)`,
   );
-  await type(stage, 'plan', '-f', folder);
+  await runCommand(stage, 'plan', '-f', folder);
   say('Train');
-  await type(stage, 'start', '-f', folder);
+  await runCommand(stage, 'start', '-f', folder);
   if (temporal.uiUrl !== undefined)
     console.log(
       `  Temporal UI: ${temporal.uiUrl}/namespaces/${temporal.namespace}/workflows/${encodeURIComponent(`rollgate-train/${name}`)}`,
     );
 
   const by = ['--by', 'the demo'];
-  let isMended = false;
+  let isFixed = false;
   const train = await followToEnd(stage, await client.getTrain(name), async ({ progress }) => {
     const { status, approval, clusters } = progress;
     if (status !== 'halted' && !approval) return;
     await delay(readingMs);
-    if (status === 'halted' && clusters[broken]?.status === 'failed' && !isMended) {
+    if (status === 'halted' && clusters[broken]?.status === 'failed' && !isFixed) {
       console.log(`  → Correcting the path to PostgreSQL 17.10 in ${broken}.yaml`);
-      await mend();
-      isMended = true;
-      await type(
+      await fixClusterFile();
+      isFixed = true;
+      await runCommand(
         stage,
         'train',
         'update',
@@ -149,18 +150,18 @@ export async function playTrain(stage: DemoStage): Promise<boolean> {
         '--reason',
         `cluster ${broken} pointed to a broken 17.10 installation`,
       );
-      await type(stage, 'train', 'retry', name, broken, ...by, '--reason', 'fixed the cluster file');
-      await type(stage, 'train', 'resume', name, ...by);
+      await runCommand(stage, 'train', 'retry', name, broken, ...by, '--reason', 'fixed the cluster file');
+      await runCommand(stage, 'train', 'resume', name, ...by);
     } else if (status === 'halted')
-      await type(stage, 'train', 'abort', name, ...by, '--reason', 'unexpected halt');
+      await runCommand(stage, 'train', 'abort', name, ...by, '--reason', 'unexpected halt');
     else if (approval) {
-      const what = ['--wave', approval.wave, '--plan-hash', approval.hash];
-      await type(
+      const waveArgs = ['--wave', approval.wave, '--plan-hash', approval.hash];
+      await runCommand(
         stage,
         'train',
         'approve',
         name,
-        ...what,
+        ...waveArgs,
         ...by,
         '--reason',
         'the first two waves succeeded',
@@ -168,17 +169,17 @@ export async function playTrain(stage: DemoStage): Promise<boolean> {
     }
   });
   say('Result');
-  await type(stage, 'train', 'status', name);
+  await runCommand(stage, 'train', 'status', name);
   console.log();
-  const isGood = printPromises(promisesOf(train, stage.faults().length));
+  const passed = printPromises(finalChecks(train, stage.faults().length));
   console.log(`\n${(await writeTrainReport(train, stage.artifacts, stage.faults())).files.join('\n')}`);
-  return isGood;
+  return passed;
 }
 
-/** Run a command of rollgate, and show it with what it prints. */
-async function type({ client, interrupt, work }: DemoStage, ...argv: string[]): Promise<void> {
-  const words = argv.map((word) => (word.includes(' ') ? `"${word}"` : word.replace(`${work}/`, '')));
-  console.log(`  $ rollgate ${words.join(' ')}`);
+/** Runs a rollgate command and prints the command line and its output. */
+async function runCommand({ client, interrupt, work }: DemoStage, ...argv: string[]): Promise<void> {
+  const displayArgs = argv.map((word) => (word.includes(' ') ? `"${word}"` : word.replace(`${work}/`, '')));
+  console.log(`  $ rollgate ${displayArgs.join(' ')}`);
   const indented = new Writable({
     write(chunk: Buffer, _, done) {
       process.stdout.write(chunk.toString().replace(/^(?=.)/gm, '    '), done);
@@ -209,13 +210,13 @@ async function followToEnd(
   handle: TrainHandle,
   operate: (train: Train) => Promise<void>,
 ): Promise<Train> {
-  const news = createEventTeller<TrainEvent>();
+  const newEvents = createEventTeller<TrainEvent>();
   let closed = false;
   for (;;) {
     stopIfInterrupted(stage);
     const train = await statusOrNothing(handle);
     if (train) {
-      for (const { at, kind, text } of news(eventsOf(train)))
+      for (const { at, kind, text } of newEvents(eventsOf(train)))
         if (kind === 'train') console.log(`  ${at.slice(11, 19)}  ${text}`);
       const window = waitsOf(train).find((wait) => wait.kind === 'window');
       if (window && !closed)
@@ -228,12 +229,12 @@ async function followToEnd(
   }
 }
 
-function promisesOf(train: Train, kills: number): [boolean, string][] {
+function finalChecks(train: Train, kills: number): [boolean, string][] {
   const { status, spans = [] } = train.progress;
   const clusters = clustersOf(train);
   const done = clusters.filter((c) => c.status === 'done').length;
   const writes = writesOf(train);
-  const was = (kind: TrainSpan['kind']): boolean =>
+  const occurred = (kind: TrainSpan['kind']): boolean =>
     spans.some((span) => span.kind === kind && span.to !== undefined);
   return [
     [
@@ -245,11 +246,11 @@ function promisesOf(train: Train, kills: number): [boolean, string][] {
       `Writes: ${writes?.acknowledged ?? 'unknown'} acknowledged, ${writes?.lost ?? 'unknown'} lost, longest write gap ${writes?.gapMs ?? 'unknown'} ms (${writes?.gapOf ?? ''})`,
     ],
     [
-      was('failed') && was('halt'),
+      occurred('failed') && occurred('halt'),
       `The failure of cluster ${broken} halted the train until the cluster file was fixed`,
     ],
-    [was('approval'), 'The last wave waited for approval'],
-    [was('window'), 'The train waited while the maintenance window was closed'],
+    [occurred('approval'), 'The last wave waited for approval'],
+    [occurred('window'), 'The train waited while the maintenance window was closed'],
     [kills === 1, `Worker kills: ${kills} (planned: 1)`],
   ];
 }

@@ -7,14 +7,17 @@ import type { DemoStage } from './stage.js';
 
 const kills = killsAroundMoves('b1');
 
-/** Valkey Cluster under sixteen writers goes from 9.0 to 9.1, shard by shard, while its worker is killed twice; then back. */
+/**
+ * Demonstrates upgrading Valkey Cluster from 9.0 to 9.1, shard by shard, under sixteen writers while the
+ * worker is killed twice. The demo then downgrades the cluster.
+ */
 export async function playValkey(stage: DemoStage): Promise<boolean> {
   const { client, work } = stage;
   const onProgress = (line: string): void => console.log(`  ${line}`);
   say('Valkey Cluster 9.0.3: three shards with three nodes each, managed through a Python adapter');
   const { program } = await prepareGoTool('linearizability', onProgress);
   const sample = await createValkeyCluster({ directory: join(work, 'cluster'), onProgress });
-  stage.later(() => sample.destroy());
+  stage.onCleanup(() => sample.destroy());
   const { cluster } = sample;
   for (const node of cluster.nodes) console.log(`  ${node.id}  ${node.address}  shard ${node.group}`);
   stage.plan(kills, { ROLLGATE_HISTORY_CHECKER: program });

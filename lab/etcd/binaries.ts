@@ -5,25 +5,26 @@ import { type KeptArtifact } from '../kept-artifact.js';
 
 const programs = inCheckout('lab/programs');
 
-/** Version → the folder below `lab/programs/` whose go.mod pins it. */
+/** Maps each version to the directory in `lab/programs/` whose go.mod pins it. */
 const folders = {
   '3.5.35': 'etcd-3.5',
   '3.6.16': 'etcd-3.6',
   '3.7.3': 'etcd-3.7',
-  /** Known bad: where learners were promoted, members die on the way to 3.6, https://etcd.io/docs/latest/upgrades/upgrade_3_6/. */
+  /**
+   * This version has a known bug: if learners were promoted, members crash during the upgrade to 3.6. See
+   * https://etcd.io/docs/latest/upgrades/upgrade_3_6/.
+   */
   '3.5.19': 'etcd-3.5-known-bad',
 } as const;
 
 export type EtcdVersion = keyof typeof folders;
-/** What most tests and the machines need. The others are built by those who ask for them. */
+/** The versions that most tests and the test machines need. Others are built on demand. */
 export const usualEtcdVersions = ['3.5.35', '3.6.16'] as const satisfies readonly EtcdVersion[];
 
 /**
- * etcd of a version as an artifact that is laid out as etcd's own release archives: `etcd` and `etcdutl` at its
- * root. Built with Go where it is not there yet.
- *
- * @param onProgress is reported what is built and how long it takes
- * @throws Error when the build fails
+ * Builds etcd with Go unless it is cached. As in upstream's release archives, `etcd` and `etcdutl` are at the
+ * root of the artifact.
+ * @throws Error if the build fails
  */
 export const prepareEtcd = (
   version: EtcdVersion,
@@ -41,17 +42,17 @@ export const prepareEtcd = (
   );
 
 /**
- * A program of our own below `lab/programs/`, written in Go and named like its folder.
- * @throws Error when there is no such folder, or the build fails
+ * Builds the Go tool in `lab/programs/<name>` unless it is cached. `program` is the path of the binary.
+ * @throws Error if the directory does not exist or the build fails
  */
 export async function prepareGoTool(
   name: string,
   onProgress?: (line: string) => void,
 ): Promise<KeptArtifact & { readonly program: string }> {
   const takes = 'a few seconds plus download time';
-  const kept = await prepareGoModule(
+  const cached = await prepareGoModule(
     { name, sources: join(programs, name), programs: { [name]: '.' }, label: `lab/programs/${name}`, takes },
     onProgress,
   );
-  return { ...kept, program: join(kept.directory, name) };
+  return { ...cached, program: join(cached.directory, name) };
 }

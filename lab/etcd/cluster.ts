@@ -14,37 +14,37 @@ import { isHealthy, membersAt, statusOf } from './inspect.js';
 import { type EtcdSampleCluster, etcdSampleContext, openEtcdSampleCluster } from './sample-cluster.js';
 
 export interface EtcdSampleClusterOptions {
-  /** Must be absent or empty; default: a new one below the temporary directory. */
+  /** The directory must be absent or empty. Defaults to a new temporary directory. */
   readonly directory?: string;
   readonly name?: string;
-  /** Default 3: etcd-1, etcd-2, etcd-3. */
+  /** Defaults to 3. The nodes are named etcd-1, etcd-2 and so on. */
   readonly nodes?: number;
-  /** What every member runs at first; default 3.5.35. */
+  /** The initial version of every member. Defaults to 3.5.35. */
   readonly version?: EtcdVersion;
-  /** Which versions the cluster file has besides; default 3.5.35 and 3.6.16. */
+  /** Additional versions to declare in the cluster file. Defaults to 3.5.35 and 3.6.16. */
   readonly artifacts?: readonly EtcdVersion[];
-  /** Only etcd-1 exists, as a cluster of its own: what cluster formation begins with. */
+  /** Starts only etcd-1, as a single-member cluster, which is the starting point of cluster formation. */
   readonly standalone?: boolean;
-  /** Further nodes of the cluster file that do not exist yet, e.g. `['etcd-4']`. */
+  /** Additional nodes that are declared in the cluster file but not started, such as `['etcd-4']`. */
   readonly spares?: readonly NodeId[];
-  /** Further arguments of every member, as in `settings.args`, e.g. `--snapshot-count=100`. */
+  /** Additional arguments for every member (`settings.args`), such as `--snapshot-count=100`. */
   readonly args?: readonly string[];
-  /** Is told what is built when the binaries are not there yet. */
+  /** Receives progress messages if the binaries must be built. */
   readonly onProgress?: (line: string) => void;
 }
 
 /**
- * Make and start a real etcd cluster on this machine. Returns when every member is healthy, one leads, and all have
- * agreed on the cluster version and have their storage at it. Of nodes that do not exist yet there is the node's
- * directory and no data. Nothing is left behind if it fails.
+ * Creates and starts a local etcd cluster. Returns when all members are healthy, have a leader, and report
+ * the expected cluster and storage versions. Nodes that are not started get an empty directory. If startup
+ * fails, everything is removed.
  */
 export async function createEtcdSampleCluster(
   options: EtcdSampleClusterOptions = {},
 ): Promise<EtcdSampleCluster> {
   const version = options.version ?? '3.5.35';
   const artifacts: Record<string, KeptArtifact> = {};
-  for (const each of new Set([version, ...(options.artifacts ?? (['3.5.35', '3.6.16'] as const))])) {
-    artifacts[each] = await prepareEtcd(each, options.onProgress);
+  for (const declared of new Set([version, ...(options.artifacts ?? (['3.5.35', '3.6.16'] as const))])) {
+    artifacts[declared] = await prepareEtcd(declared, options.onProgress);
   }
   const ids = Array.from({ length: options.nodes ?? 3 }, (_, index) => `etcd-${index + 1}`);
   const nodes: EtcdSampleNode[] = [];
@@ -85,28 +85,28 @@ async function startMembers(
     }),
   );
   await until(`${members.join(', ')} are one healthy cluster on ${version}`, () =>
-    isSettled(
+    isClusterReady(
       members.map((id) => nodeSpec(cluster, id).address),
       version,
     ),
   );
 }
 
-/** Throws where a member does not answer; `until` asks again and tells the last reason. */
-async function isSettled(addresses: readonly string[], version: EtcdVersion): Promise<boolean> {
+/** Throws if a member is unreachable, in which case `until` retries and reports the last error. */
+async function isClusterReady(addresses: readonly string[], version: EtcdVersion): Promise<boolean> {
   const level = `${version.split('.').slice(0, 2).join('.')}.0`;
-  // From 3.6 on each member brings its storage to the cluster's feature level within some seconds; 3.5 does not tell.
+  // Since 3.6, the storage version follows the cluster version within seconds. 3.5 does not report it.
   const storage = level === '3.5.0' ? undefined : level;
-  const settled = await Promise.all(
+  const statuses = await Promise.all(
     addresses.map(async (address) => {
       const status = await statusOf(address);
       const list = await membersAt(address);
       const complete = list.length === addresses.length && list.every(({ name }) => name !== '');
-      const leveled = status.clusterVersion === level && status.storageVersion === storage;
-      return (await isHealthy(address)) && complete && leveled ? status : undefined;
+      const versionsMatch = status.clusterVersion === level && status.storageVersion === storage;
+      return (await isHealthy(address)) && complete && versionsMatch ? status : undefined;
     }),
   );
-  return settled.every((status) => status) && settled.filter((status) => status?.isLeader).length === 1;
+  return statuses.every((status) => status) && statuses.filter((status) => status?.isLeader).length === 1;
 }
 
 async function emptyDirectory(given: string | undefined): Promise<string> {
@@ -151,25 +151,24 @@ function etcdSampleSpec(sample: {
   });
 }
 
-/** The `Cluster` document that a user would write. */
+/** Renders the spec as a cluster file. */
 function clusterDocument({ name, ...spec }: ClusterSpec): string {
   return stringify({ apiVersion, kind: 'Cluster', metadata: { name }, spec });
 }
 
 /**
- * How the members of a cluster that is not there yet are started for the first time:
- * https://etcd.io/docs/v3.6/op-guide/clustering/#static
- * @param members those that make the cluster; the rest of the cluster file is no part of it
+ * Returns the launch commands for static bootstrapping: https://etcd.io/docs/v3.6/op-guide/clustering/#static
+ * @param members the initial members, which may be a subset of the cluster file's nodes
  */
 function firstLaunch(cluster: ClusterSpec, members: readonly NodeId[]): (id: NodeId) => LaunchSpec {
-  // Ports are used again by later clusters; the token keeps their members apart.
+  // Later clusters reuse ports, so a unique token keeps their members apart.
   const token = `--initial-cluster-token=${cluster.name}-${randomUUID()}`;
   return (id) => {
     const launch = launchAmong(cluster, id, members);
-    const state = (arg: string) => arg.startsWith('--initial-cluster-state=');
+    const isStateFlag = (arg: string) => arg.startsWith('--initial-cluster-state=');
     return {
       ...launch,
-      args: [...launch.args.filter((arg) => !state(arg)), '--initial-cluster-state=new', token],
+      args: [...launch.args.filter((arg) => !isStateFlag(arg)), '--initial-cluster-state=new', token],
     };
   };
 }

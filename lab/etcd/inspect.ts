@@ -2,17 +2,23 @@ import { z, type ZodType } from 'zod';
 import { type ClusterSpec, known, messageOf, type NodeId, type Observed, unknown } from '../../core/index.js';
 import { EtcdSettings } from '../../systems/etcd/settings.js';
 
-/** An id has more digits than a number holds. */
+/*
+ * A minimal etcd client with which tests verify a cluster. It calls the JSON gateway with `fetch` instead of
+ * using rollgate's client, so that a bug in that client cannot hide itself. See
+ * https://etcd.io/docs/v3.6/dev-guide/api_grpc_gateway/.
+ */
+
+/** IDs remain strings because they exceed the precision of a number. */
 const Id = z.string().default('0');
 
 const Text = z.string().default('');
 
-/** etcd writes 64-bit integers as strings and leaves out what is 0, false or empty. */
+/** etcd encodes 64-bit integers as strings and omits fields that are 0, false or empty. */
 export const Int = z.coerce.number().default(0);
 
 const Flag = z.boolean().default(false);
 
-/** What one node of a sample cluster says when it is asked directly. */
+/** The state that a node reports (`answering`), or the reason why it is unreachable (`silent`). */
 type MemberFacts =
   | {
       readonly kind: 'answering';
@@ -22,24 +28,24 @@ type MemberFacts =
       readonly isLearner: boolean;
       readonly term: number;
       readonly clusterVersion: string;
-      /** Unknown before 3.6; follows the cluster version with a delay. */
+      /** The storage version is unknown before 3.6, and lags behind the cluster version. */
       readonly storageVersion: Observed<string>;
-      /** Entries of the member list that this node has. */
+      /** The length of this node's member list. */
       readonly members: number;
       readonly learners: number;
       /** Members that were added and have never joined. */
       readonly unstarted: number;
       readonly alarms: readonly string[];
       readonly downgrade: Observed<boolean>;
-      /** Keys of rollgate's own that this node has. */
+      /** The number of rollgate's temporary keys on this node. */
       readonly scratchKeys: number;
     }
   | { readonly kind: 'silent'; readonly node: NodeId; readonly reason: string };
 
-/** A node that is stopped with SIGSTOP takes the connection and never answers. */
+/** A node that was stopped with SIGSTOP accepts connections but never responds. */
 const timeoutMs = 2000;
 
-/** Ask every node of the cluster file, all at once, without rollgate; nothing is changed. */
+/** Queries all nodes of the cluster file concurrently. Changes nothing. */
 export function inspectMembers({
   cluster,
 }: {
@@ -71,12 +77,12 @@ async function inspect(node: NodeId, address: string, settings: EtcdSettings): P
     clusterVersion,
     storageVersion:
       storageVersion === undefined
-        ? unknown(`${version} told no storage version: before 3.6 none does, and later ones not at once`)
+        ? unknown(`${version} reported no storage version (it is available since 3.6, shortly after startup)`)
         : known(storageVersion),
     members: list.length,
     learners: list.filter((member) => member.isLearner).length,
     unstarted: list.filter((member) => member.name === '').length,
-    alarms: status.errors.filter((said) => said.includes('alarm:')),
+    alarms: status.errors.filter((message) => message.includes('alarm:')),
     downgrade: status.downgrade
       ? known(status.downgrade.enabled)
       : await downgradeByPeer(settings.peers[node]),
@@ -84,38 +90,38 @@ async function inspect(node: NodeId, address: string, settings: EtcdSettings): P
   };
 }
 
-/** 3.5 tells it to its peers alone, and only while there is quorum. */
+/** etcd 3.5 reports the downgrade status only on its peer port, and only while it has quorum. */
 async function downgradeByPeer(peer: string | undefined): Promise<Observed<boolean>> {
-  if (peer === undefined) return unknown('the settings name no peer address of this node');
+  if (peer === undefined) return unknown('settings.peers has no entry for this node');
   try {
-    const answer = await get(peer, '/downgrade/enabled', timeoutMs);
-    return answer === 'true' || answer === 'false'
-      ? known(answer === 'true')
-      : unknown(`its peer address answered ${answer.slice(0, 100)}`);
+    const response = await get(peer, '/downgrade/enabled', timeoutMs);
+    return response === 'true' || response === 'false'
+      ? known(response === 'true')
+      : unknown(`the peer endpoint returned ${response.slice(0, 100)}`);
   } catch (error) {
     return unknown(messageOf(error));
   }
 }
 
-/** What one member says of itself; `undefined` where its version does not say it. */
+/** The status of one member. A field is `undefined` if the member's version does not report it. */
 export interface EtcdStatus {
   readonly memberId: string;
-  /** The id of the member that it takes for the leader; `0`: it knows of none. */
+  /** The leader's member ID, or `0` if this member knows no leader. */
   readonly leaderId: string;
   readonly isLeader: boolean;
   readonly isLearner: boolean;
   readonly term: number;
   readonly raftIndex: number;
   readonly appliedIndex: number;
-  /** Of the server, e.g. `3.5.35`. */
+  /** The server version, such as `3.5.35`. */
   readonly version: string;
-  /** What the cluster has agreed on, e.g. `3.5.0`; `not_decided` at first. */
+  /** The cluster version, such as `3.5.0`. It is initially `not_decided`. */
   readonly clusterVersion: string;
-  /** From 3.6 on. */
+  /** Available since 3.6. */
   readonly storageVersion: string | undefined;
-  /** From 3.6 on. */
+  /** Available since 3.6. */
   readonly downgrade: { readonly enabled: boolean; readonly target: string } | undefined;
-  /** Alarms, and that there is no leader, in etcd's words. */
+  /** etcd's messages about alarms or a missing leader. */
   readonly errors: readonly string[];
 }
 
@@ -153,7 +159,7 @@ const Members = z.looseObject({
   ),
 });
 const Range = z.looseObject({ kvs: z.array(z.looseObject({ value: Text })).default([]), count: Int });
-const Written = z.looseObject({ header: z.looseObject({ revision: Int }) });
+const PutResponse = z.looseObject({ header: z.looseObject({ revision: Int }) });
 const Health = z.looseObject({ health: z.string() });
 
 export async function isHealthy(address: string): Promise<boolean> {
@@ -161,26 +167,26 @@ export async function isHealthy(address: string): Promise<boolean> {
 }
 
 export async function statusOf(address: string, timeoutMs?: number): Promise<EtcdStatus> {
-  const said = await post(address, '/v3/maintenance/status', {}, Status, timeoutMs);
+  const status = await post(address, '/v3/maintenance/status', {}, Status, timeoutMs);
   const { etcdcluster } = Version.parse(JSON.parse(await get(address, '/version', timeoutMs)));
-  const info = said.downgradeInfo;
+  const info = status.downgradeInfo;
   return {
-    memberId: said.header.member_id,
-    leaderId: said.leader,
-    isLeader: said.leader === said.header.member_id,
-    isLearner: said.isLearner,
-    term: said.raftTerm,
-    raftIndex: said.raftIndex,
-    appliedIndex: said.raftAppliedIndex,
-    version: said.version,
+    memberId: status.header.member_id,
+    leaderId: status.leader,
+    isLeader: status.leader === status.header.member_id,
+    isLearner: status.isLearner,
+    term: status.raftTerm,
+    raftIndex: status.raftIndex,
+    appliedIndex: status.raftAppliedIndex,
+    version: status.version,
     clusterVersion: etcdcluster,
-    storageVersion: said.storageVersion === '' ? undefined : said.storageVersion,
+    storageVersion: status.storageVersion === '' ? undefined : status.storageVersion,
     downgrade: info && { enabled: info.enabled, target: info.targetVersion },
-    errors: said.errors,
+    errors: status.errors,
   };
 }
 
-/** The list as this member has it, without asking the others. */
+/** Returns the member's local copy of the member list. */
 export async function membersAt(address: string, timeoutMs?: number): Promise<readonly EtcdMember[]> {
   const { members } = await post(address, '/v3/cluster/member/list', {}, Members, timeoutMs);
   return members.map(({ ID, name, peerURLs, clientURLs, isLearner }) => ({
@@ -195,19 +201,19 @@ export async function membersAt(address: string, timeoutMs?: number): Promise<re
 /** @returns the revision of the write */
 export async function putAt(address: string, key: string, value: string): Promise<number> {
   const body = { key: encode(key), value: encode(value) };
-  return (await post(address, '/v3/kv/put', body, Written)).header.revision;
+  return (await post(address, '/v3/kv/put', body, PutResponse)).header.revision;
 }
 
-/** @param local read what this member itself has, instead of asking the quorum */
+/** @param local uses a serializable (local) read instead of a linearizable one */
 export async function getAt(address: string, key: string, local: boolean): Promise<string | undefined> {
   const { kvs } = await post(address, '/v3/kv/range', { key: encode(key), serializable: local }, Range);
   return kvs[0] && decode(kvs[0].value);
 }
 
-/** How many keys below `prefix` this member itself has. */
+/** Counts the keys with `prefix` in the member's local data. */
 async function countAt(address: string, prefix: string, timeoutMs?: number): Promise<number> {
   const end = Buffer.from(prefix);
-  // The first key after all that begin with the prefix; a prefix here is plain text, which never ends in 0xff.
+  // Increment the last byte to get the range end. Prefixes are text, so that byte is never 0xff.
   end.writeUInt8(end.readUInt8(end.length - 1) + 1, end.length - 1);
   const body = {
     key: encode(prefix),
@@ -218,15 +224,10 @@ async function countAt(address: string, prefix: string, timeoutMs?: number): Pro
   return (await post(address, '/v3/kv/range', body, Range, timeoutMs)).count;
 }
 
-/**
- * etcd's JSON gateway by plain `fetch`: what a sample cluster says is read without the client that the product
- * uses, so that a fault of that client cannot hide itself. https://etcd.io/docs/v3.6/dev-guide/api_grpc_gateway/
- */
-
 const encode = (text: string): string => Buffer.from(text).toString('base64');
 const decode = (text: string): string => Buffer.from(text, 'base64').toString();
 
-/** @throws Error naming the address, and what it answered if it did */
+/** @throws Error with the URL and the response, if any */
 export async function post<T>(
   address: string,
   path: string,
@@ -238,7 +239,7 @@ export async function post<T>(
   return schema.parse(JSON.parse(text));
 }
 
-/** @throws Error naming the address, and what it answered if it did */
+/** @throws Error with the URL and the response, if any */
 const get = (address: string, path: string, timeoutMs = 5000): Promise<string> =>
   read(address, path, { method: 'GET' }, timeoutMs);
 
@@ -249,20 +250,20 @@ async function read(
   timeoutMs: number,
 ): Promise<string> {
   const url = `http://${address}${path}`;
-  let answer: Response;
+  let response: Response;
   let text: string;
   try {
-    answer = await fetch(url, { ...init, signal: AbortSignal.timeout(timeoutMs) });
-    text = await answer.text();
+    response = await fetch(url, { ...init, signal: AbortSignal.timeout(timeoutMs) });
+    text = await response.text();
   } catch (error) {
-    throw new Error(`${url} did not answer: ${reasonOf(error)}`, { cause: error });
+    throw new Error(`${url} did not respond: ${describeFetchError(error)}`, { cause: error });
   }
-  if (!answer.ok) throw new Error(`${url} answered ${answer.status}: ${text.slice(0, 300)}`);
+  if (!response.ok) throw new Error(`${url} returned ${response.status}: ${text.slice(0, 300)}`);
   return text;
 }
 
-/** `fetch` says "fetch failed" of everything, and what failed in its cause. */
-function reasonOf(error: unknown): string {
+/** Appends the cause, because `fetch` reports every error as "fetch failed". */
+function describeFetchError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   return error.cause instanceof Error ? `${error.message}, ${error.cause.message}` : error.message;
 }

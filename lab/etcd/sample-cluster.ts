@@ -17,35 +17,38 @@ import { ifExists } from '../../util/errors.js';
 import { until } from '../postgres/sample-cluster.js';
 import { type EtcdMember, type EtcdStatus, getAt, membersAt, putAt, statusOf } from './inspect.js';
 
+/** A handle with which tests and demos query and control a local etcd cluster. */
 export interface EtcdSampleCluster {
-  /** Holds everything of the cluster, `cluster.yaml` among it. */
+  /** Contains all files of the cluster, including `cluster.yaml`. */
   readonly directory: string;
   readonly cluster: ClusterSpec;
   /** The `Cluster` document, as in `cluster.yaml`. */
   readonly yaml: string;
-  /** Write through one node. @returns the revision of the write */
+  /** Writes through one node and returns the revision. */
   put(node: NodeId, key: string, value: string): Promise<number>;
-  /** Read through one node; `local`: what it has itself, without asking the quorum. */
+  /** Reads through one node. `local` selects a serializable read, which needs no quorum. */
   get(node: NodeId, key: string, options?: { local?: boolean }): Promise<string | undefined>;
-  /** The member list as one node has it. */
+  /** Returns the node's local copy of the member list. */
   members(node: NodeId): Promise<readonly EtcdMember[]>;
-  /** What one node says of itself. */
   status(node: NodeId): Promise<EtcdStatus>;
-  /** The node that leads, by its own word. @throws Error when none says so within 10 s */
+  /**
+   * Returns the node that reports being the leader.
+   * @throws Error if there is none within 10 seconds
+   */
   leader(): Promise<NodeId>;
-  /** The process of a node. @throws Error when it does not run */
+  /** @throws Error if the node is not running */
   pid(node: NodeId): Promise<number>;
-  /** SIGSTOP: its connections stay, and it does nothing. */
+  /** Freezes the node with SIGSTOP. Its connections stay open. */
   pause(node: NodeId): Promise<void>;
-  /** SIGCONT. */
+  /** Resumes a frozen node with SIGCONT. */
   resume(node: NodeId): Promise<void>;
-  /** SIGKILL; returns when the process is gone. */
+  /** Sends SIGKILL and waits for the process to exit. */
   kill(node: NodeId): Promise<void>;
-  /** Start a node that has been a member before, with what is installed on it. */
+  /** Starts an existing member with its installed version. */
   start(node: NodeId): Promise<void>;
-  /** Stop nodes cleanly, default all of them; the data stays. */
+  /** Stops the given nodes (by default, all) cleanly and keeps their data. */
   stop(nodes?: readonly NodeId[]): Promise<void>;
-  /** End every process of the cluster by force and remove the directory. */
+  /** Kills all processes of the cluster and removes its directory. */
   destroy(): Promise<void>;
 }
 
@@ -54,7 +57,7 @@ const Document = z.object({
   spec: z.record(z.string(), z.unknown()),
 });
 
-/** Find a sample cluster again by its directory, e.g. one that another process has made. */
+/** Opens an existing sample cluster, which another process may have created. */
 export async function openEtcdSampleCluster(directory: string): Promise<EtcdSampleCluster> {
   const yaml = await readFile(join(directory, 'cluster.yaml'), 'utf8');
   const document = Document.parse(parse(yaml));
@@ -80,20 +83,20 @@ export async function openEtcdSampleCluster(directory: string): Promise<EtcdSamp
     status: (id) => statusOf(addressOf(id)),
     async leader() {
       let leader: NodeId | undefined;
-      const ask = async () => {
-        const asked = cluster.nodes.map(async ({ id, address }) => ({
+      const findLeader = async () => {
+        const requests = cluster.nodes.map(async ({ id, address }) => ({
           id,
           status: await statusOf(address, 1000),
         }));
-        const said = (await Promise.allSettled(asked)).flatMap((a) =>
+        const responses = (await Promise.allSettled(requests)).flatMap((a) =>
           a.status === 'fulfilled' ? [a.value] : [],
         );
-        const leading = said.filter(({ status }) => status.isLeader);
-        // One that was deposed and has not noticed has an older term.
+        const leading = responses.filter(({ status }) => status.isLeader);
+        // A deposed leader that has not noticed yet reports an older term.
         leader = leading.sort((a, b) => b.status.term - a.status.term)[0]?.id;
         return leader !== undefined;
       };
-      await until(`a node of ${cluster.name} leads`, ask, 10_000);
+      await until(`a node of ${cluster.name} is the leader`, findLeader, 10_000);
       if (leader === undefined) throw new Error('unreachable: until() returned without a leader');
       return leader;
     },
@@ -106,24 +109,24 @@ export async function openEtcdSampleCluster(directory: string): Promise<EtcdSamp
     },
     async kill(id) {
       process.kill(await pid(id), 'SIGKILL');
-      await until(`${id} has ended`, async () => (await hostStatus(id)).kind === 'stopped', 10_000);
+      await until(`${id} has exited`, async () => (await hostStatus(id)).kind === 'stopped', 10_000);
     },
     start: (id) => host(nodeSpec(cluster, id)).lifecycle.start(launch(cluster, id), ctx),
     async stop(ids = cluster.nodes.map(({ id }) => id)) {
       const options = { timeoutMs: 60_000, pollMs: 20 };
-      // At once: one after the other, the last ones would look for a quorum that is gone.
+      // Stop the nodes concurrently. Otherwise, the last ones would wait for a quorum that no longer exists.
       await Promise.all(
         ids.map((id) => host(nodeSpec(cluster, id)).lifecycle.stop(launch(cluster, id), options, ctx)),
       );
     },
     async destroy() {
-      await endProcesses(directory);
+      await killProcesses(directory);
       await rm(directory, { recursive: true, force: true, maxRetries: 5 });
     },
   };
 }
 
-/** For the calls of the host with which a sample cluster is made and controlled. */
+/** The context for host operations on a sample cluster outside of a run. */
 export const etcdSampleContext: EffectContext = {
   signal: new AbortController().signal,
   heartbeat: () => undefined,
@@ -131,26 +134,25 @@ export const etcdSampleContext: EffectContext = {
 };
 
 /**
- * End, by SIGKILL, every process that a local host has started for a node below `directory`: the nodes of a sample
- * cluster, and the scratch nodes that a run which was killed has left. A pid that was given to another process
- * since is not touched: the host's record tells them apart.
+ * Kills every process that the local host driver started under `directory`, including temporary preflight
+ * nodes left by a killed run. The driver's process record prevents killing a process that has reused a PID.
  */
-async function endProcesses(directory: string): Promise<void> {
-  await Promise.all((await nodesBelow(directory)).map(end));
+async function killProcesses(directory: string): Promise<void> {
+  await Promise.all((await findNodes(directory)).map(killNode));
 }
 
-/** Found by the host's own record of a process, whatever the node is called. */
-async function nodesBelow(directory: string): Promise<readonly NodeSpec[]> {
+/** Finds nodes by their process records, regardless of their names. */
+async function findNodes(directory: string): Promise<readonly NodeSpec[]> {
   const { record, pid } = layoutOf(nodeAt(directory));
-  const found: NodeSpec[] = [];
+  const nodes: NodeSpec[] = [];
   const isRecord = basename(directory) === basename(record);
-  // What a running member removes in the meantime is not what is looked for.
+  // A running member may remove directories during the scan. Those contain no process records.
   const entries = (await ifExists(readdir(directory, { withFileTypes: true }))) ?? [];
   for (const entry of entries) {
-    if (entry.isDirectory()) found.push(...(await nodesBelow(join(directory, entry.name))));
-    else if (isRecord && entry.name === basename(pid)) found.push(nodeAt(dirname(directory)));
+    if (entry.isDirectory()) nodes.push(...(await findNodes(join(directory, entry.name))));
+    else if (isRecord && entry.name === basename(pid)) nodes.push(nodeAt(dirname(directory)));
   }
-  return found;
+  return nodes;
 }
 
 const nodeAt = (directory: string): NodeSpec =>
@@ -158,10 +160,10 @@ const nodeAt = (directory: string): NodeSpec =>
 
 const bareLaunch: LaunchSpec = { executable: 'etcd', args: [], env: {}, stopSignal: 'SIGTERM' };
 
-async function end(node: NodeSpec): Promise<void> {
+async function killNode(node: NodeSpec): Promise<void> {
   const host = createLocalHost();
   await until(
-    `the process of ${layoutOf(node).directory} has ended`,
+    `the process of ${layoutOf(node).directory} has exited`,
     async () => {
       const status = await host(node).lifecycle.status(bareLaunch, etcdSampleContext);
       if (status.kind === 'unknown') throw new Error(status.reason);

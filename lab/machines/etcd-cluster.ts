@@ -12,7 +12,9 @@ const versions = ['3.5.35', '3.6.16'] as const satisfies EtcdVersion[];
 const directoryOf = (version: string): string => `/opt/etcd-v${version}-linux`;
 const idOf = (number: number): string => `e${number}`;
 
-/** As etcd's documentation has it, a directory for each release and a unit of one's own; and as Debian has it. */
+/**
+ * Two installation methods: release directories with a custom unit, as in etcd's docs, and Debian packages.
+ */
 const installations = {
   directories: {
     installer: { kind: 'directory', link: '/opt/etcd' },
@@ -44,7 +46,7 @@ X
     installer: { kind: 'apt', name: 'etcd-server' },
     dataDir: '/var/lib/etcd/default',
     artifactOf: (version: EtcdVersion) => Promise.resolve({ packages: { 'etcd-server': `${version}-1` } }),
-    // Debian starts what it has installed; a member waits for the others then.
+    // policy-rc.d prevents the package from starting the member, which would block until its peers are up.
     install: (version: string) => `
       rm -f /etc/systemd/system/etcd.service; systemctl daemon-reload
       apt-get update >/dev/null 2>&1
@@ -54,7 +56,7 @@ X
   },
 } as const;
 
-/** Three machines with etcd under systemd, its settings in an environment file. Each starts again by itself. */
+/** Starts etcd under systemd on three test machines, with an environment file and automatic restarts. */
 export async function createEtcdMachines({
   name,
   directory,
@@ -66,12 +68,15 @@ export async function createEtcdMachines({
   readonly directory: string;
   readonly version?: (typeof versions)[number];
   readonly by?: keyof typeof installations;
-  /** Only the first runs, as a cluster of its own that has etcd's default as its peer URL. The others have the list of all three. */
+  /**
+   * Starts only the first node, as a single-member cluster with etcd's default peer URL. The other nodes are
+   * configured with all three members.
+   */
   readonly single?: boolean;
 }): Promise<Sample> {
   const { installer, dataDir, artifactOf, install } = installations[by];
   const artifacts: Record<string, unknown> = {};
-  for (const each of versions) artifacts[each] = await artifactOf(each);
+  for (const release of versions) artifacts[release] = await artifactOf(release);
   const cluster = ClusterSpec.parse({
     name,
     system: 'etcd',
@@ -93,13 +98,13 @@ export async function createEtcdMachines({
   });
   await Promise.all(
     cluster.nodes.map(({ host }, i) => {
-      const rights = sudoers('rollgate', InstalledHostSettings.parse(host), cluster.artifacts);
-      return onMachine(i + 1, `${pristine(i + 1, dataDir)}\n${install(version)}\n${letIn(rights)}`);
+      const sudoRules = sudoers('rollgate', InstalledHostSettings.parse(host), cluster.artifacts);
+      return onMachine(i + 1, `${resetScript(i + 1, dataDir)}\n${install(version)}\n${letIn(sudoRules)}`);
     }),
   );
   const members = single ? [1] : numbers;
   if (single) await onMachine(1, "sed -i '/PEER_URLS\\|INITIAL/d' /etc/default/etcd");
-  // The first member waits for the others.
+  // Start the members concurrently, because each start blocks until there is a quorum.
   await Promise.all(members.map((n) => onMachine(n, 'systemctl start etcd')));
   const level = `${version.split('.').slice(0, 2).join('.')}.0`;
   for (const n of members) {
@@ -123,7 +128,7 @@ export async function createEtcdMachines({
   };
 }
 
-const pristine = (number: number, dataDir: string): string => `
+const resetScript = (number: number, dataDir: string): string => `
   systemctl stop etcd 2>/dev/null || true
   id etcd >/dev/null 2>&1 || useradd -r -d /var/lib/etcd etcd
   rm -rf /var/lib/etcd; install -d -o etcd -g etcd -m 700 /var/lib/etcd ${dataDir}

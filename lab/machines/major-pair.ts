@@ -16,31 +16,31 @@ import {
 } from './majors.js';
 import { machineOf, unit as unitOf17 } from './postgres-cluster.js';
 
-/** A cluster on 14 with the database `app`, and machines for 18 that have no data. */
+/** A PostgreSQL 14 source cluster with the database `app`, and empty target hosts for PostgreSQL 18. */
 export interface MajorPair extends Sample {
   readonly destination: ClusterSpec;
 }
 
-/** Of the tablespace `archive`, on every machine. */
+/** The location of the tablespace `archive` on every host. */
 export const tablespace = '/srv/disk/spaces/archive';
 
 const unitOf = (major: number): string => `postgresql@${major}-main`;
 const dataOf = (major: number): string => `/var/lib/postgresql/${major}/main`;
 
-/** Its configuration in /etc/postgresql, and passwords from everybody who is not on the machine. */
+/** Returns a script that creates a cluster configured in /etc/postgresql. Remote logins need a password. */
 const createCluster = (major: number): string => `
   LC_ALL=C.UTF-8 pg_createcluster ${major} main --port 5432 >/dev/null
   printf '%s\\n' "listen_addresses = '*'" 'wal_level = logical' > /etc/postgresql/${major}/main/conf.d/lab.conf
   echo 'host all,replication all 10.78.0.0/24 scram-sha-256' >> /etc/postgresql/${major}/main/pg_hba.conf
   install -d -o postgres -g postgres -m 700 ${dirname(tablespace)} ${tablespace}; systemctl daemon-reload`;
 
-/** The environment of a worker for it. */
+/** The environment variables that a worker needs for these clusters. */
 export const passwords = { LAB_PASSWORD: 'su:per', LAB_REPLICATOR_PASSWORD: 'sec:ret' } as const;
 
 /**
- * The Debian way, without Patroni: n1 is the primary and n2 its replica; n5 and n6 have the configuration that pg_createcluster
- * writes, and its data directory emptied.
- * @param content SQL for the database `app`
+ * Sets up a major upgrade on the test machines with Debian's layout and without Patroni. n1 is the primary
+ * and n2 its replica. n5 and n6 have pg_createcluster's configuration and empty data directories.
+ * @param content SQL that populates the database `app`
  */
 export async function createDebianPair({
   name,
@@ -58,9 +58,9 @@ export async function createDebianPair({
     pgDump: await samplePgDump(),
     replication: { user: 'replicator', password: 'env:LAB_REPLICATOR_PASSWORD' },
   };
-  const specOf = (called: string, major: number, ids: readonly NodeId[]): ClusterSpec =>
+  const specOf = (clusterName: string, major: number, ids: readonly NodeId[]): ClusterSpec =>
     ClusterSpec.parse({
-      name: called,
+      name: clusterName,
       system: 'postgres',
       settings,
       nodes: ids.map((id) => packagedNode(id, { major, unit: unitOf(major), dataDir: dataOf(major) })),
@@ -90,15 +90,15 @@ export async function createDebianPair({
      CREATE DATABASE app;`,
   );
   await runSql(1, 'app', content);
-  const from = `host=${machineAddress(1)} user=replicator password=${passwords.LAB_REPLICATOR_PASSWORD} application_name=n2`;
+  const conninfo = `host=${machineAddress(1)} user=replicator password=${passwords.LAB_REPLICATOR_PASSWORD} application_name=n2`;
   await onMachine(
     2,
     `cd /; rm -r ${dataOf(14)}
-     runuser -u postgres -- /usr/lib/postgresql/14/bin/pg_basebackup -d '${from}' -D ${dataOf(14)} -c fast -R -C -S n2
+     runuser -u postgres -- /usr/lib/postgresql/14/bin/pg_basebackup -d '${conninfo}' -D ${dataOf(14)} -c fast -R -C -S n2
      systemctl start ${unitOf(14)}`,
   );
   await until(
-    'n2 follows n1',
+    'n2 streams from n1',
     async () => (await runSql(1, 'app', 'SELECT state FROM pg_stat_replication')) === 'streaming',
   );
   return {

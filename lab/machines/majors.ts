@@ -4,25 +4,23 @@ import { InstalledHostSettings } from '../../hosts/installed/settings.js';
 import { boot, isUp, letIn, machineAddress, machineName, onMachine, scrap, sshConfig } from './machine.js';
 import { machineOf } from './postgres-cluster.js';
 
-/*
- * PostgreSQL 14 and 18 on the machines, whose shared tree has 17 alone.
- */
+/* Installs PostgreSQL 14 and 18 on the test machines, whose base image contains only 17. */
 
 const homeOf = (major: number): string => `/var/lib/postgresql/${major}`;
 
-/** Its package, no cluster, and a volume on the real disk for its data. */
+/** Returns a script that installs a major version with a disk-backed data volume, but creates no cluster. */
 export const installMajor = (major: number): string => `
   apt-get update >/dev/null 2>&1; apt-get install -y postgresql-${major} >/dev/null
   install -d -o postgres -g postgres /srv/disk/${major} ${homeOf(major)}
   grep -q ${homeOf(major)} /etc/fstab || echo '/srv/disk/${major} ${homeOf(major)} none bind' >> /etc/fstab
   mountpoint -q ${homeOf(major)} || mount ${homeOf(major)}`;
 
-/** For a machine that other tests use afterwards. */
+/** Returns a script that undoes `installMajor`, so that other tests can reuse the test machine. */
 export const removeMajor = (major: number): string => `
   umount -l ${homeOf(major)}; sed -i '\\,${homeOf(major)},d' /etc/fstab
   rm -rf /srv/disk/* ${homeOf(major)} /etc/postgresql/${major}; dpkg --purge postgresql-${major} >/dev/null 2>&1`;
 
-/** An entry of `nodes` in a cluster file. */
+/** Returns the cluster file entry for a node that uses SSH, systemd and apt. */
 export const packagedNode = (
   id: NodeId,
   { major, unit, dataDir }: { readonly major: number; readonly unit: string; readonly dataDir: string },
@@ -39,14 +37,17 @@ export const packagedNode = (
   },
 });
 
-/** The nodes of a new cluster; the machines before theirs are those of the old one and of the routers. */
+/** Returns the target cluster's node IDs. Test machines 1 to 4 host the source cluster and the proxies. */
 export const newIds = (count: number): NodeId[] => Array.from({ length: count }, (_, i) => `n${5 + i}`);
 
-/** A script that lets the worker in with the rights that `rollgate host-access` prints. */
+/** Returns a script that grants the worker the permissions that `rollgate host-access` prints. */
 export const letWorkerIn = ({ artifacts }: ClusterSpec, { host }: ClusterSpec['nodes'][number]): string =>
   letIn(sudoers('rollgate', InstalledHostSettings.parse(host), artifacts));
 
-/** A machine that has never run before for each node, with 14 and 18 and without data. @param setUp a script for it */
+/**
+ * Boots a new test machine for each node, with PostgreSQL 14 and 18 installed and no data.
+ * @param setUp returns an additional setup script for a node
+ */
 export async function bootNewMachines(cluster: ClusterSpec, setUp: (node: NodeId) => string): Promise<void> {
   await scrapMachines(cluster);
   await Promise.all(
@@ -67,7 +68,7 @@ export async function scrapMachines({ nodes }: ClusterSpec): Promise<void> {
   );
 }
 
-/** By the socket of the server on that machine. @returns the rows, a line each */
+/** Runs SQL over a test machine's Unix socket and returns one line per row. */
 export const runSql = (machine: number, database: string, sql: string): Promise<string> =>
   onMachine(
     machine,

@@ -12,7 +12,10 @@ export const etc = '/etc/postgresql/17/main';
 export const unit = 'postgresql@17-main';
 export const packageOf = (version: string): string => `${version}-1.lab12+2`;
 
-/** Three machines with PostgreSQL from packages, the Debian way: n1 is the primary, one of the others confirms each commit. */
+/**
+ * PostgreSQL from Debian packages on three test machines. n1 is the primary, and one of the two replicas must
+ * acknowledge each commit.
+ */
 export interface MachineCluster extends Sample {
   connect(node: NodeId): Promise<Client>;
 }
@@ -23,9 +26,12 @@ const ids = ['n1', 'n2', 'n3'] as const;
 interface MachineClusterOptions {
   readonly name: string;
   readonly directory: string;
-  /** `packages`: ssh as a user with few rights, systemd and apt. `commands`: the user's own for all three. */
+  /**
+   * `packages` uses SSH as an unprivileged user, systemd and apt. `commands` uses custom commands for all
+   * three.
+   */
   readonly by?: 'packages' | 'commands';
-  /** n1 has never had a replica; the others have its packages and configuration, and no data. */
+  /** Starts n1 as a standalone server. The other nodes get the packages and configuration, but no data. */
   readonly single?: boolean;
 }
 
@@ -55,8 +61,11 @@ export async function createMachineCluster({
   };
   await Promise.all(
     cluster.nodes.map(({ id, host }) => {
-      const rights = sudoers('rollgate', InstalledHostSettings.parse(host), cluster.artifacts);
-      return onMachine(machineOf(id), `${pristine(id)}\n${single ? alone(id) : ''}\n${letIn(rights)}`);
+      const sudoRules = sudoers('rollgate', InstalledHostSettings.parse(host), cluster.artifacts);
+      return onMachine(
+        machineOf(id),
+        `${resetScript(id)}\n${single ? standaloneScript(id) : ''}\n${letIn(sudoRules)}`,
+      );
     }),
   );
   await onMachine(1, `systemctl start ${unit}`);
@@ -74,7 +83,7 @@ export async function createMachineCluster({
         ),
       ),
     );
-    await until('both replicas confirm commits', async () => {
+    await until('both replicas are synchronous', async () => {
       const { rows } = await primary.query("SELECT FROM pg_stat_replication WHERE sync_state = 'quorum'");
       return rows.length === 2;
     });
@@ -84,8 +93,11 @@ export async function createMachineCluster({
   return sample;
 }
 
-/** The tree of all machines holds a cluster that was never started: each begins with the same data, and needs no copy. Routers of a test before are gone. */
-const pristine = (id: NodeId): string => `
+/**
+ * Returns a script that resets a node and stops proxies left by earlier tests. The base image contains a data
+ * directory that was never started, so all nodes have identical data without a base backup.
+ */
+const resetScript = (id: NodeId): string => `
   systemctl stop ${unit} haproxy pgbouncer 'pgbouncer@*' 2>/dev/null
   [ -e ${dataDir}.pristine ] || cp -a ${dataDir} ${dataDir}.pristine
   rm -rf ${dataDir} ${dataDir}.rollgate-*; cp -a ${dataDir}.pristine ${dataDir}
@@ -117,11 +129,11 @@ X
   apt-get update >/dev/null 2>&1
   systemctl daemon-reload; systemctl reset-failed ${unit} 2>/dev/null || true`;
 
-const alone = (id: NodeId): string => `
+const standaloneScript = (id: NodeId): string => `
   sed -i '/^primary_/d; /^synchronous_/d' ${etc}/conf.d/lab.conf
   [ ${id} = n1 ] || rm -r ${dataDir}`;
 
-/** The first column of each row that a node gives. */
+/** Runs a statement on a node and returns the first column of each row. */
 export async function askNode(
   sample: Pick<MachineCluster, 'connect'>,
   node: NodeId,
@@ -131,7 +143,7 @@ export async function askNode(
   return columnOf(client, statement).finally(() => client.end());
 }
 
-const ownCommands = {
+const customCommands = {
   service: {
     kind: 'command',
     start: ['pg_ctlcluster', '17', 'main', 'start'],
@@ -152,12 +164,16 @@ async function specOf(name: string, by: 'packages' | 'commands'): Promise<Cluste
   );
   const hostOf = async (id: NodeId) => {
     const number = machineOf(id);
-    const owned = { kind: 'installed', dataDir, user: 'postgres' };
+    const common = { kind: 'installed', dataDir, user: 'postgres' };
     if (by === 'commands') {
-      return { ...owned, ...ownCommands, machine: { kind: 'command', command: await commandInto(number) } };
+      return {
+        ...common,
+        ...customCommands,
+        machine: { kind: 'command', command: await commandInto(number) },
+      };
     }
     return {
-      ...owned,
+      ...common,
       machine: { kind: 'ssh', destination: `rollgate@${machineName(number)}`, config: sshConfig() },
       service: { kind: 'systemd', unit },
       package: { kind: 'apt', name: 'postgresql-17' },

@@ -3,14 +3,14 @@ import { majorOfSample, preparePostgres, samplePgDump } from '../postgres/binari
 import { findTemporal } from '../temporal-binary.js';
 
 /*
- * Beside the machines there is no way out, so everything is made before. Prints a line for each version that is to be on
- * them: the system, the version, and the directory that holds it.
+ * Downloads and builds all binaries for `with-machines.sh` in advance, because the test network has no
+ * internet access. Prints `SYSTEM VERSION DIRECTORY` for each version that the test machines need.
  */
 const progress = (line: string): void => console.error(line);
 await findTemporal(progress);
 await prepareGoTool('linearizability', progress);
 await samplePgDump();
-// The first one is installed on every machine.
+// The first version is installed in the base image.
 for (const version of ['17.5', '17.10', '14.23', '18.4'] as const) {
   const { directory } = await preparePostgres(version, `/usr/lib/postgresql/${majorOfSample(version)}`);
   console.log('postgres', version, directory);

@@ -1,8 +1,8 @@
 import { onMachine } from './machine.js';
 
 /**
- * What many have beside a PostgreSQL that nothing manages, so that HAProxy can ask it who is what: port 8008 answers
- * `/primary` and `/replica` with 200 where that is so, as Patroni does.
+ * Installs an HTTP role check for HAProxy on test machines without Patroni. As with Patroni, `/primary` and
+ * `/replica` on port 8008 return 200 if the server has that role.
  */
 export async function answerRoles(machines: readonly number[]): Promise<void> {
   await Promise.all(

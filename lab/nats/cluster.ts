@@ -11,7 +11,7 @@ import { newReachableDirectory } from '../kept-artifact.js';
 import { until } from '../postgres/sample-cluster.js';
 import { findPython } from '../python.js';
 
-/** Version → the folder below `lab/programs/` whose go.mod pins it. */
+/** Maps each version to the directory in `lab/programs/` whose go.mod pins it. */
 const folders = { '2.11.17': 'nats-2.11', '2.12.15': 'nats-2.12' } as const;
 export type NatsVersion = keyof typeof folders;
 
@@ -23,19 +23,18 @@ const bucket = 'config';
 export interface NatsCluster {
   readonly directory: string;
   readonly cluster: ClusterSpec;
-  /** The version that a node says itself. */
+  /** Returns the version that the running node reports. */
   version(node: NodeId): Promise<string>;
-  /** Ask the API of JetStream, such as `STREAM.INFO.orders`. */
+  /** Sends a JetStream API request, such as `STREAM.INFO.orders`. */
   ask(subject: string, request?: object): Promise<Record<string, unknown>>;
-  /** End every process of the cluster and remove the directory. */
+  /** Kills all processes of the cluster and removes its directory. */
   destroy(): Promise<void>;
 }
 
 /**
- * Three nodes of NATS JetStream on this host with a bucket, for the adapter of `docs/examples/nats`. Returns when all
- * of them serve.
- *
- * @throws Error when there is no Python 3, in which the adapter is written, or no Go
+ * Starts a local three-node NATS JetStream cluster with a key-value bucket, for testing the adapter in
+ * `docs/examples/nats`. Returns when all nodes are healthy.
+ * @throws Error if Python 3 (for the adapter) or Go is unavailable
  */
 export async function createNatsCluster({
   name = 'messages',
@@ -45,30 +44,30 @@ export async function createNatsCluster({
 }: {
   readonly name?: string;
   readonly version?: NatsVersion;
-  /** Must be absent; default: a new one below the temporary directory. */
+  /** The directory must not exist. Defaults to a new temporary directory. */
   readonly directory?: string;
   readonly onProgress?: (line: string) => void;
 } = {}): Promise<NatsCluster> {
   await findPython('NATS');
   const directory = given ?? (await newReachableDirectory('rollgate-nats-'));
-  const releaseOf = (of: string): string => join(directory, `nats-server-${of}`);
-  for (const [each, folder] of Object.entries(folders)) {
-    const kept = await prepareGoModule(
+  const releaseOf = (release: string): string => join(directory, `nats-server-${release}`);
+  for (const [release, folder] of Object.entries(folders)) {
+    const cached = await prepareGoModule(
       {
         name: folder,
         sources: inCheckout('lab/programs', folder),
-        label: `nats-server ${each}`,
+        label: `nats-server ${release}`,
         programs: { 'nats-server': 'github.com/nats-io/nats-server/v2' },
         takes: 'about a minute on two cores plus download time',
       },
       onProgress,
     );
-    await cp(kept.directory, releaseOf(each), { recursive: true });
+    await cp(cached.directory, releaseOf(release), { recursive: true });
   }
-  const places = await Promise.all(
+  const layouts = await Promise.all(
     ['n1', 'n2', 'n3'].map(async (id) => ({
       id,
-      own: join(directory, id),
+      nodeDir: join(directory, id),
       client: `127.0.0.1:${await freePort()}`,
       monitor: `127.0.0.1:${await freePort()}`,
       route: `127.0.0.1:${await freePort()}`,
@@ -81,9 +80,9 @@ export async function createNatsCluster({
       adapter: ['python3', join(example, 'adapter.py')],
       process: 'nats-server',
       answerWithin: '5s',
-      parameters: { bucket, monitor: Object.fromEntries(places.map((p) => [p.id, p.monitor])) },
+      parameters: { bucket, monitor: Object.fromEntries(layouts.map((p) => [p.id, p.monitor])) },
     },
-    nodes: places.map(({ id, client, own }) => ({
+    nodes: layouts.map(({ id, client, nodeDir }) => ({
       id,
       address: client,
       host: {
@@ -92,56 +91,58 @@ export async function createNatsCluster({
         user: userInfo().username,
         service: {
           kind: 'command',
-          start: [nodeScript, own, 'start'],
-          stop: [nodeScript, own, 'stop'],
-          status: [nodeScript, own, 'status'],
+          start: [nodeScript, nodeDir, 'start'],
+          stop: [nodeScript, nodeDir, 'stop'],
+          status: [nodeScript, nodeDir, 'status'],
         },
-        package: { kind: 'directory', link: join(own, 'release') },
-        dataDir: join(own, 'data'),
+        package: { kind: 'directory', link: join(nodeDir, 'release') },
+        dataDir: join(nodeDir, 'data'),
       },
     })),
-    artifacts: Object.fromEntries(Object.keys(folders).map((each) => [each, { path: releaseOf(each) }])),
+    artifacts: Object.fromEntries(
+      Object.keys(folders).map((release) => [release, { path: releaseOf(release) }]),
+    ),
   });
-  const routes = places.map(({ route }) => `"nats://${route}"`).join(', ');
-  for (const { id, own, client, monitor, route } of places) {
-    await mkdir(join(own, 'data'), { recursive: true });
-    await symlink(releaseOf(version), join(own, 'release'));
+  const routes = layouts.map(({ route }) => `"nats://${route}"`).join(', ');
+  for (const { id, nodeDir, client, monitor, route } of layouts) {
+    await mkdir(join(nodeDir, 'data'), { recursive: true });
+    await symlink(releaseOf(version), join(nodeDir, 'release'));
     const lines = [
       `server_name: ${id}`,
       'server_tags: [$NODE_TAG]',
       `listen: ${client}`,
       `http: ${monitor}`,
-      `jetstream { store_dir: "${join(own, 'data')}", max_file_store: 1GB }`,
+      `jetstream { store_dir: "${join(nodeDir, 'data')}", max_file_store: 1GB }`,
       `cluster { name: ${name}, listen: ${route}, routes: [${routes}] }`,
     ];
-    await writeFile(join(own, 'nats.conf'), `${lines.join('\n')}\n`);
+    await writeFile(join(nodeDir, 'nats.conf'), `${lines.join('\n')}\n`);
   }
 
-  const node = async (own: string, verb: 'start' | 'status'): Promise<string> =>
-    (await run(nodeScript, [own, verb])).stdout.trim();
+  const node = async (nodeDir: string, verb: 'start' | 'status'): Promise<string> =>
+    (await run(nodeScript, [nodeDir, verb])).stdout.trim();
   const sample: NatsCluster = {
     directory,
     cluster,
     async version(id) {
-      const at = places.find((p) => p.id === id)?.monitor ?? '';
-      const about = (await (await fetch(`http://${at}/varz`)).json()) as { version: string };
-      return about.version;
+      const address = layouts.find((p) => p.id === id)?.monitor ?? '';
+      const info = (await (await fetch(`http://${address}/varz`)).json()) as { version: string };
+      return info.version;
     },
-    ask: (subject, request) => ask(places[0]?.client ?? '', subject, request),
+    ask: (subject, request) => callApi(layouts[0]?.client ?? '', subject, request),
     async destroy() {
-      for (const { own } of places) {
-        const pid = await node(own, 'status');
+      for (const { nodeDir } of layouts) {
+        const pid = await node(nodeDir, 'status');
         if (pid !== '') process.kill(Number(pid), 'SIGKILL');
       }
       await rm(directory, { recursive: true, force: true, maxRetries: 5 });
     },
   };
   try {
-    await Promise.all(places.map(({ own }) => node(own, 'start')));
-    await until('the bucket is there', () => createBucket(places[0]?.client ?? ''));
-    await until('all nodes serve', async () => {
+    await Promise.all(layouts.map(({ nodeDir }) => node(nodeDir, 'start')));
+    await until('the bucket exists', () => createBucket(layouts[0]?.client ?? ''));
+    await until('all nodes are healthy', async () => {
       const healthy = await Promise.all(
-        places.map(async (p) => (await fetch(`http://${p.monitor}/healthz`)).ok),
+        layouts.map(async (p) => (await fetch(`http://${p.monitor}/healthz`)).ok),
       );
       return healthy.every(Boolean);
     });
@@ -152,7 +153,7 @@ export async function createNatsCluster({
   }
 }
 
-/** What `nats kv add config --replicas=3` asks for. */
+/** Sends the same request as `nats kv add config --replicas=3`. */
 async function createBucket(address: string): Promise<boolean> {
   const config = {
     name: `KV_${bucket}`,
@@ -165,11 +166,11 @@ async function createBucket(address: string): Promise<boolean> {
     allow_rollup_hdrs: true,
     deny_delete: true,
   };
-  return 'config' in (await ask(address, `STREAM.CREATE.KV_${bucket}`, config));
+  return 'config' in (await callApi(address, `STREAM.CREATE.KV_${bucket}`, config));
 }
 
-/** By the adapter's own client. */
-async function ask(address: string, subject: string, request?: object): Promise<Record<string, unknown>> {
+/** Sends a JetStream API request with the example adapter's NATS client. */
+async function callApi(address: string, subject: string, request?: object): Promise<Record<string, unknown>> {
   const script =
     'import adapter, json, sys; print(json.dumps(adapter.Nats(sys.argv[1]).request(sys.argv[2], sys.argv[3])))';
   const { stdout } = await run(

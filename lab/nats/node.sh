@@ -1,9 +1,10 @@
 #!/bin/sh
-# node.sh DIR start|stop|status: how a team runs a node of NATS by hand. DIR has its configuration, its data, and a link
-# to the release that it runs.
+# Usage: node.sh DIR start|stop|status
+# Controls a sample NATS node, as the service command that cluster.ts configures. DIR contains nats.conf, the
+# data and the `release` symlink. `status` prints the PID, or nothing if the node is stopped.
 dir=$1 verb=$2
 
-# A process that has ended has no program any more, even if nobody has waited for it yet.
+# Prints the PID if the node is running. A zombie has no /proc/PID/exe, so it counts as stopped.
 pid() {
   pid=$(cat "$dir/pid" 2>/dev/null) || return 1
   case $(readlink "/proc/$pid/exe") in */nats-server*) echo "$pid" ;; *) return 1 ;; esac
@@ -13,7 +14,7 @@ case $verb in
   status) pid || true ;;
   start)
     [ -z "$(pid)" ] || exit 0
-    # The shell becomes the node and keeps its process ID, so the node can say it itself.
+    # `exec` keeps the PID of the shell, so the server can report its own PID as a tag.
     setsid sh -c 'echo $$ >"$1/pid"; NODE_TAG=pid:$$ exec "$1/release/nats-server" -c "$1/nats.conf"' sh "$dir" \
       </dev/null >>"$dir/log" 2>&1 &
     ;;

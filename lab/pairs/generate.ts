@@ -1,24 +1,30 @@
 import { random } from '../random.js';
 
-/** What people have done to a cluster before somebody upgrades it. */
+/** A configuration variation that the pairwise test (`main.ts`) applies to a cluster before upgrading it. */
 export interface Change {
   readonly name: string;
-  /** `possible`: it is ordinary, and no obstacle. Otherwise what the words of a refusal or a warning have to say. */
+  /**
+   * `possible` if the change must not block the plan. Otherwise, a pattern for the expected blocker or
+   * warning.
+   */
   readonly expects: 'possible' | RegExp;
-  /** Two changes of the same thing do not meet. */
+  /** The aspects that the change affects. Changes that share an aspect are never paired. */
   readonly of?: readonly string[];
 }
 
 export interface Pair {
   readonly changes: readonly Change[];
-  /** Whether its user accepts by name what the plan offers. */
+  /** Whether the simulated operator acknowledges the risks that the plan reports. */
   readonly accepts: boolean;
 }
 
-const fits = (one: Change, other: Change): boolean =>
-  one !== other && !(one.of ?? []).some((thing) => other.of?.includes(thing) === true);
+const areCompatible = (a: Change, b: Change): boolean =>
+  a !== b && !(a.of ?? []).some((aspect) => b.of?.includes(aspect) === true);
 
-/** The same seed makes the same pairs. Each change has its turn before any comes again, unless no other one fits. */
+/**
+ * Generates pairs deterministically from `seed`. Every change is used once before any is repeated, unless no
+ * unused change is compatible.
+ */
 export function pairsOf(all: readonly Change[], seed: number, count: number): Pair[] {
   const next = random(seed);
   const shuffled = (): Change[] =>
@@ -26,14 +32,15 @@ export function pairsOf(all: readonly Change[], seed: number, count: number): Pa
       .map((change) => ({ change, at: next() }))
       .sort((a, b) => a.at - b.at)
       .map(({ change }) => change);
-  let left: Change[] = [];
+  let unused: Change[] = [];
   return Array.from({ length: count }, () => {
-    if (left.length === 0) left = shuffled();
-    const [first, ...others] = left;
+    if (unused.length === 0) unused = shuffled();
+    const [first, ...others] = unused;
     if (first === undefined) throw new Error('there are no changes');
-    const second = others.find((c) => fits(first, c)) ?? shuffled().find((c) => fits(first, c));
+    const second =
+      others.find((c) => areCompatible(first, c)) ?? shuffled().find((c) => areCompatible(first, c));
     const changes = second === undefined ? [first] : [first, second];
-    left = others.filter((c) => c !== second);
+    unused = others.filter((c) => c !== second);
     return { changes, accepts: next() < 0.7 };
   });
 }

@@ -7,21 +7,21 @@ import { postgresChanges } from './postgres/changes.js';
 import { makeServers } from './postgres/servers.js';
 import type { Ground } from './run.js';
 
-const ground = <C extends Change>(
+const testbed = <C extends Change>(
   changes: readonly C[],
   make: (changes: readonly C[], where: Parameters<Ground['make']>[1]) => ReturnType<Ground['make']>,
 ): Ground => ({
   changes,
-  make: (wanted, where) =>
+  make: (selected, where) =>
     make(
-      changes.filter((change) => wanted.includes(change)),
+      changes.filter((change) => selected.includes(change)),
       where,
     ),
 });
 
-/** What `--on` may name; `patroni` needs the machines of `lab/machines`. */
+/** The cluster types that `--on` selects in the pairwise test. `patroni` needs the test machines. */
 export const grounds: Readonly<Record<string, Ground>> = {
-  postgres: ground(postgresChanges, makeServers),
-  etcd: ground(etcdChanges, makeMembers),
-  patroni: ground(patroniChanges, makeManaged),
+  postgres: testbed(postgresChanges, makeServers),
+  etcd: testbed(etcdChanges, makeMembers),
+  patroni: testbed(patroniChanges, makeManaged),
 };

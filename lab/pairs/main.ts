@@ -8,10 +8,13 @@ import { grounds } from './grounds.js';
 import { runPair } from './run.js';
 
 /*
+ * The pairwise test applies two real-world configuration changes to a cluster and checks that rollgate either
+ * rejects the plan for an expected reason or upgrades the cluster safely. Usage:
+ *
  * npm run test:pairs -- --on postgres [--seed 7] [--pairs 40]
  * npm run test:pairs -- --on postgres --changes several-hosts,no-slots [--accept]
- * `--plan`: only the plans, in a third of the time.
- * What people do to clusters, two changes at a time, and whether a plan that is possible then keeps its word.
+ *
+ * `--plan` checks only the plans, which takes a third of the time.
  */
 const { values } = parseArgs({
   options: {
@@ -24,22 +27,22 @@ const { values } = parseArgs({
   },
 });
 
-const ground = grounds[values.on];
-if (!ground) throw new Error(`--on is one of ${Object.keys(grounds).join(', ')}`);
+const testbed = grounds[values.on];
+if (!testbed) throw new Error(`--on must be one of ${Object.keys(grounds).join(', ')}`);
 const seed = Number(values.seed ?? Math.floor(Math.random() * 1_000_000));
 const pairs =
   values.changes === undefined
-    ? pairsOf(ground.changes, seed, Number(values.pairs))
-    : [named(values.changes)];
+    ? pairsOf(testbed.changes, seed, Number(values.pairs))
+    : [parsePair(values.changes)];
 
-function named(names: string): Pair {
+function parsePair(names: string): Pair {
   const changes = names.split(',').map((name) => {
-    const found = ground?.changes.find((c) => c.name === name);
-    if (!found)
+    const change = testbed?.changes.find((c) => c.name === name);
+    if (!change)
       throw new Error(
-        `${values.on} has no change ${name}: ${ground?.changes.map((c) => c.name).join(', ') ?? ''}`,
+        `${values.on} has no change ${name}: ${testbed?.changes.map((c) => c.name).join(', ') ?? ''}`,
       );
-    return found;
+    return change;
   });
   return { changes, accepts: values.accept };
 }
@@ -47,9 +50,9 @@ function named(names: string): Pair {
 if (values.on === 'patroni' && process.env['LAB_SSH_CONFIG'] === undefined) {
   process.exit(await besideMachines('dist/lab/pairs/main.js', process.argv.slice(2)));
 }
-const swept = sweepAfterwards();
+const cleanUp = sweepAfterwards();
 const temporal = await startTemporal({ onProgress: (line) => console.error(line) });
-let faulty = 0;
+let failed = 0;
 try {
   process.env.TEMPORAL_ADDRESS = temporal.address;
   const { connection, namespace } = await connectTemporal();
@@ -58,17 +61,17 @@ try {
   console.log(`seed ${seed} on ${values.on}, ${pairs.length} pairs`);
   for (const pair of pairs) {
     const names = pair.changes.map((c) => c.name).join(',');
-    const { happened, codes, faults } = await runPair(ground, pair, values.plan);
-    if (faults.length > 0) faulty++;
-    const told = codes.length > 0 ? ` (${codes.join(', ')})` : '';
+    const { outcome, codes, faults } = await runPair(testbed, pair, values.plan);
+    if (faults.length > 0) failed++;
+    const codeList = codes.length > 0 ? ` (${codes.join(', ')})` : '';
     console.log(
-      `${faults.length > 0 ? '✗' : '✓'} ${names}${pair.accepts ? ' --accept' : ''}: ${happened}${told}`,
+      `${faults.length > 0 ? '✗' : '✓'} ${names}${pair.accepts ? ' --accept' : ''}: ${outcome}${codeList}`,
     );
     for (const fault of faults) console.log(`    ${fault}`);
   }
 } finally {
   await temporal.stop();
-  await swept();
+  await cleanUp();
 }
-console.log(`${pairs.length - faulty} as they should be, ${faulty} not`);
-process.exit(faulty > 0 ? 1 : 0);
+console.log(`${pairs.length - failed} passed, ${failed} failed`);
+process.exit(failed > 0 ? 1 : 0);

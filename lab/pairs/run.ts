@@ -20,47 +20,55 @@ import { statusOrNothing, superviseWorker } from '../worker-process.js';
 import type { Change, Pair } from './generate.js';
 import type { Writer } from './writer.js';
 
+/*
+ * Runs one case of the pairwise test (`main.ts`). It builds the cluster, starts a writer, plans and runs an
+ * upgrade, and reports unexpected blockers, lost writes, long write gaps and damage that rollgate did not
+ * warn about.
+ */
+
 /** A cluster to which a pair of changes has been made. */
 export interface Changed {
-  /** What its cluster file says. */
+  /** The contents of the cluster file. */
   readonly cluster: ClusterSpec;
   readonly to: string;
-  /** A client that writes all the time. */
+  /** Starts a client that writes continuously. */
   write(): Writer | Promise<Writer>;
-  /** Clients are promised that they see no error. */
+  /** Clients connect through a pooler, so any client error fails the test. */
   readonly isRouted?: boolean;
-  /** Who depended on the cluster and is left behind: the change, and what has become of it. */
-  left(): Promise<readonly (readonly [Change, string])[]>;
-  /** The truth, asked of the servers themselves. @returns what is not as it was, or should be */
-  look(version: string): Promise<readonly string[]>;
+  /** Returns each change whose dependent client the upgrade broke, with a description. */
+  checkDependents(): Promise<readonly (readonly [Change, string])[]>;
+  /** Queries the servers directly and returns all deviations from the expected state. */
+  verify(version: string): Promise<readonly string[]>;
   destroy(): Promise<void>;
 }
 
-/** A kind of cluster, and what people do to it. */
+/** A cluster type and the changes that can be applied to it. */
 export interface Ground {
   readonly changes: readonly Change[];
   make(changes: readonly Change[], where: { name: string; directory: string }): Promise<Changed>;
 }
 
 export interface Verdict {
-  /** What the plan said, and how the run has ended. */
-  readonly happened: string;
-  /** Codes of the refusals, those that were accepted too. */
+  /** The plan's verdict or the run's outcome. */
+  readonly outcome: string;
+  /** The codes of all failed checks, including acknowledged risks. */
   readonly codes: readonly string[];
   readonly faults: readonly string[];
 }
 
-/** Longer than any switchover or election on a busy machine, and shorter than what a person would have to end. */
+/**
+ * This limit exceeds any switchover or election on a busy host, but catches outages that need an operator.
+ */
 const longestGapMs = 20_000;
-const patienceMs = 6 * 60_000;
+const runTimeoutMs = 6 * 60_000;
 
-export async function runPair(ground: Ground, pair: Pair, planOnly: boolean): Promise<Verdict> {
+export async function runPair(testbed: Ground, pair: Pair, planOnly: boolean): Promise<Verdict> {
   const work = mkdtempSync(join(tmpdir(), 'rollgate-pair-'));
   chmodSync(work, 0o755);
   const cleanUp: (() => Promise<void>)[] = [];
   try {
     const name = `p-${Math.random().toString(36).slice(2, 10)}`;
-    const changed = await ground.make(pair.changes, { name, directory: join(work, 'cluster') });
+    const changed = await testbed.make(pair.changes, { name, directory: join(work, 'cluster') });
     cleanUp.push(() => changed.destroy());
     const env = { ROLLGATE_TASK_QUEUE: name, ROLLGATE_ARTIFACTS: join(work, 'artifacts') };
     const log = join(work, 'worker.log');
@@ -69,7 +77,7 @@ export async function runPair(ground: Ground, pair: Pair, planOnly: boolean): Pr
     const { connection, namespace } = await connectTemporal();
     cleanUp.push(() => connection.close());
     const client = createRollgateClient({ connection, namespace, taskQueue: name });
-    // As ever, they are there before anybody thinks of an upgrade.
+    // As in production, clients are connected before the upgrade is planned.
     const writer = await changed.write();
     cleanUp.push(() =>
       writer.finish().then(
@@ -81,8 +89,8 @@ export async function runPair(ground: Ground, pair: Pair, planOnly: boolean): Pr
       throw new Error(`${messageOf(error)}\n${readFileSync(log, 'utf8').slice(0, 1000)}`, { cause: error });
     });
   } catch (error) {
-    // A cluster file that is refused is a refusal as well.
-    return { happened: 'not made', codes: [], faults: [messageOf(error)] };
+    // This also reports a cluster file that fails validation.
+    return { outcome: 'error', codes: [], faults: [messageOf(error)] };
   } finally {
     for (const step of cleanUp.reverse()) await step();
     rmSync(work, { recursive: true, force: true });
@@ -108,7 +116,7 @@ async function upgrade(
       switch: { approval: false },
       timeouts: { gate: '60s', start: '60s' },
     });
-  const planned = async (accept: readonly string[]): Promise<Plan> => {
+  const requestPlan = async (accept: readonly string[]): Promise<Plan> => {
     for (let tries = 0; ; tries++) {
       try {
         return await client.plan(cluster, specOf(accept));
@@ -119,60 +127,61 @@ async function upgrade(
       }
     }
   };
-  let plan = await planned([]);
+  let plan = await requestPlan([]);
   const refused = [...plan.refusals];
-  const faults = refused.flatMap((refusal) => needless(refusal, pair.changes));
+  const faults = refused.flatMap((refusal) => unexpectedBlockers(refusal, pair.changes));
   const names = [...new Set(refused.map((r) => r.acceptAs))];
   const accept = names.filter((name) => name !== undefined);
   if (refused.length > 0 && pair.accepts && accept.length === names.length) {
-    plan = await planned(accept);
+    plan = await requestPlan(accept);
     refused.push(...plan.refusals);
   }
   const codes = [...new Set(refused.map((r) => r.code))];
-  if (plan.kind !== 'possible' || planOnly) return { happened: plan.kind, codes, faults };
+  if (plan.kind !== 'possible' || planOnly) return { outcome: plan.kind, codes, faults };
 
-  const began = performance.now();
+  const startedAt = performance.now();
   const handle = await client.start({ cluster, upgrade: specOf(accept), expectPlan: plan.hash });
-  const state = await followed(handle);
-  const seconds = Math.round((performance.now() - began) / 1000);
-  const account = await writer.finish();
+  const state = await waitForEnd(handle);
+  const seconds = Math.round((performance.now() - startedAt) / 1000);
+  const report = await writer.finish();
   const outcome = state ? outcomeOf(state) : 'running';
-  // Somebody who reads on has been told.
-  const isAsTold =
+  // A rollback is acceptable if a note in the plan warned about one of the changes.
+  const wasWarned =
     outcome === 'rolled-back' &&
     plan.notes.some((note) => pair.changes.some((c) => c.expects !== 'possible' && c.expects.test(note)));
-  if (outcome !== 'completed' && !isAsTold) faults.push(`the plan was possible, and the run ${endOf(state)}`);
-  if (account.gapMs > longestGapMs) faults.push(`nobody could write for ${account.gapMs} ms`);
-  if (account.lost > 0)
-    faults.push(`${account.lost} of ${account.acknowledged} acknowledged writes are lost`);
+  if (outcome !== 'completed' && !wasWarned)
+    faults.push(`the plan was possible, and the run ${describeEnd(state)}`);
+  if (report.gapMs > longestGapMs) faults.push(`writes were blocked for ${report.gapMs} ms`);
+  if (report.lost > 0) faults.push(`${report.lost} of ${report.acknowledged} acknowledged writes are lost`);
   if (changed.isRouted === true) {
-    for (const [error, times] of Object.entries(account.errors))
-      faults.push(`clients are told ${times} times: ${error}`);
+    for (const [error, times] of Object.entries(report.errors))
+      faults.push(`clients received this error ${times} times: ${error}`);
   }
   const [first] = plan.nodes;
-  faults.push(...(await changed.look(outcome === 'completed' ? to : (first?.from ?? to))));
-  const told = JSON.stringify([refused, plan.notes, plan.windows, state?.timeline]);
-  for (const [change, what] of await changed.left()) {
-    if (change.expects === 'possible' || !change.expects.test(told)) faults.push(`without a word: ${what}`);
+  faults.push(...(await changed.verify(outcome === 'completed' ? to : (first?.from ?? to))));
+  const warnings = JSON.stringify([refused, plan.notes, plan.windows, state?.timeline]);
+  for (const [change, problem] of await changed.checkDependents()) {
+    if (change.expects === 'possible' || !change.expects.test(warnings))
+      faults.push(`broken without a warning: ${problem}`);
   }
-  return { happened: `${outcome} in ${seconds} s, writes waited ${account.gapMs} ms`, codes, faults };
+  return { outcome: `${outcome} in ${seconds} s, writes waited ${report.gapMs} ms`, codes, faults };
 }
 
-const needless = ({ code, node = '', message }: Refusal, changes: readonly Change[]): string[] => {
-  const says = `${code} ${node}: ${message}`;
-  return changes.some(({ expects }) => expects !== 'possible' && expects.test(says))
+const unexpectedBlockers = ({ code, node = '', message }: Refusal, changes: readonly Change[]): string[] => {
+  const text = `${code} ${node}: ${message}`;
+  return changes.some(({ expects }) => expects !== 'possible' && expects.test(text))
     ? []
-    : [`refused without need: ${says}`];
+    : [`unexpected blocker: ${text}`];
 };
 
-/** Until the run is over; one that does not end is told to. */
-async function followed(handle: RunHandle): Promise<RunState | undefined> {
-  const deadline = performance.now() + patienceMs;
+/** Waits for the run to end. Aborts the run if it is blocked or times out. */
+async function waitForEnd(handle: RunHandle): Promise<RunState | undefined> {
+  const deadline = performance.now() + runTimeoutMs;
   let state: RunState | undefined;
   while (performance.now() < deadline) {
     state = (await statusOrNothing(handle)) ?? state;
     if (state && isOver(state)) return handle.result();
-    // Without a primary it goes on by itself as soon as there is one.
+    // A run that is blocked by NO_PRIMARY resumes automatically when a primary appears.
     if (state?.status.kind === 'blocked' && failedWith(state)?.code !== 'NO_PRIMARY') break;
     await delay(250);
   }
@@ -180,9 +189,9 @@ async function followed(handle: RunHandle): Promise<RunState | undefined> {
   return state;
 }
 
-function endOf(state: RunState | undefined): string {
-  if (!state) return 'has told nothing';
+function describeEnd(state: RunState | undefined): string {
+  if (!state) return 'reported no state';
   const { code = '', message = '' } = failedWith(state) ?? {};
-  const told = state.timeline.find((e) => e.kind === 'failure')?.text ?? 'nothing went wrong';
-  return `is ${state.status.kind === 'ended' ? state.status.outcome : state.status.kind} (${code} ${message}): ${told}`;
+  const failure = state.timeline.find((e) => e.kind === 'failure')?.text ?? 'no failure';
+  return `is ${state.status.kind === 'ended' ? state.status.outcome : state.status.kind} (${code} ${message}): ${failure}`;
 }

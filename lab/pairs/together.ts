@@ -1,20 +1,22 @@
 import { messageOf } from '../../core/index.js';
 import type { Change } from './generate.js';
 
-/** What several changes say of the same thing; the last word counts. */
+/* Combines the settings and checks of several changes in the pairwise test (`main.ts`). */
+
+/** Merges records. Later values override earlier ones. */
 export const together = <T>(
   parts: readonly (Readonly<Record<string, T>> | undefined)[],
 ): Readonly<Record<string, T>> => Object.fromEntries(parts.flatMap((part) => Object.entries(part ?? {})));
 
-/** Who depended on the cluster and is left behind, each with the change that brought them. */
+/** Returns each change whose dependent client the upgrade broke, with a description. */
 export async function leftBehind<S>(
-  changes: readonly (Change & { readonly left?: (cluster: S) => Promise<string | undefined> })[],
+  changes: readonly (Change & { readonly checkDependents?: (cluster: S) => Promise<string | undefined> })[],
   cluster: S,
 ): Promise<[Change, string][]> {
-  const found: [Change, string][] = [];
+  const broken: [Change, string][] = [];
   for (const change of changes) {
-    const what = await change.left?.(cluster).catch(messageOf);
-    if (what !== undefined) found.push([change, what]);
+    const problem = await change.checkDependents?.(cluster).catch(messageOf);
+    if (problem !== undefined) broken.push([change, problem]);
   }
-  return found;
+  return broken;
 }

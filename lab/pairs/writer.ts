@@ -1,41 +1,41 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../core/index.js';
 
-/** What somebody has seen who writes all the time. */
-interface Account {
+/** The results of a client that wrote continuously during a pairwise test. */
+interface WriterReport {
   readonly acknowledged: number;
   readonly lost: number;
-  /** The longest time without an answer. */
+  /** The longest time without an acknowledged write. */
   readonly gapMs: number;
-  /** How often each error was seen. */
+  /** The number of occurrences of each error message. */
   readonly errors: Readonly<Record<string, number>>;
 }
 
 export interface Writer {
-  /** The second call gives the same. */
-  finish(): Promise<Account>;
+  /** Stops writing and counts lost writes. Repeated calls return the same report. */
+  finish(): Promise<WriterReport>;
 }
 
 /**
- * One client that writes a number after the other, and goes on with the next one after an error.
- * @param readBack the numbers that are there at the end
+ * Starts a client that writes consecutive numbers. After an error, it continues with the next number.
+ * @param readBack returns the numbers that are stored at the end
  */
 export function keepWriting(
-  write: (no: number) => Promise<void>,
+  write: (sequence: number) => Promise<void>,
   readBack: () => Promise<readonly number[]>,
 ): Writer {
   const acknowledged: number[] = [];
   const errors: Record<string, number> = {};
-  let [last, gapMs, over] = [performance.now(), 0, false];
-  const seeGap = (): void => {
+  let [last, gapMs, stopped] = [performance.now(), 0, false];
+  const updateGap = (): void => {
     gapMs = Math.max(gapMs, performance.now() - last);
   };
   const writing = (async () => {
-    for (let no = 1; !over; no++) {
+    for (let sequence = 1; !stopped; sequence++) {
       try {
-        await write(no);
-        acknowledged.push(no);
-        seeGap();
+        await write(sequence);
+        acknowledged.push(sequence);
+        updateGap();
         last = performance.now();
       } catch (error) {
         const message = messageOf(error);
@@ -44,15 +44,15 @@ export function keepWriting(
       await delay(25);
     }
   })();
-  const end = async (): Promise<Account> => {
-    over = true;
-    // One that hangs has an end: what it waits for is in the gap.
+  const end = async (): Promise<WriterReport> => {
+    stopped = true;
+    // Do not wait indefinitely for a hung write. Its wait counts toward the gap.
     await Promise.race([writing, delay(5000, undefined, { ref: false })]);
-    seeGap();
-    const there = new Set(await readBack());
-    const lost = acknowledged.filter((no) => !there.has(no)).length;
+    updateGap();
+    const stored = new Set(await readBack());
+    const lost = acknowledged.filter((sequence) => !stored.has(sequence)).length;
     return { acknowledged: acknowledged.length, lost, gapMs: Math.round(gapMs), errors };
   };
-  let account: Promise<Account> | undefined;
-  return { finish: () => (account ??= end()) };
+  let report: Promise<WriterReport> | undefined;
+  return { finish: () => (report ??= end()) };
 }

@@ -24,13 +24,14 @@ interface PatroniMember {
 }
 
 /**
- * Three machines, each with etcd, Patroni and PostgreSQL 17.5 from packages (17.10 lies in their repository); a fourth has
- * HAProxy and PgBouncer before them. n1 is the primary.
+ * A sample cluster on three test machines, each with etcd, Patroni and PostgreSQL 17.5 from packages. 17.10
+ * is available in their apt repository. A fourth test machine runs HAProxy and PgBouncer. n1 is the initial
+ * primary.
  */
 export interface PatroniCluster extends Sample {
-  /** The etcd in which Patroni keeps its lock. */
+  /** The etcd cluster that serves as Patroni's DCS. */
   readonly store: ClusterSpec;
-  /** Straight to a node, past the routers. */
+  /** Connects directly to a node, bypassing the proxies. */
   connect(node: NodeId): Promise<Client>;
   members(): Promise<readonly PatroniMember[]>;
 }
@@ -40,11 +41,11 @@ export interface PatroniClusterOptions {
   readonly directory: string;
   /** Patroni's `synchronous_mode`; default true. */
   readonly synchronous?: boolean;
-  /** Only the Patroni of n1 is started. */
+  /** Starts Patroni only on n1. */
   readonly single?: boolean;
-  /** Of PostgreSQL; default 17. 14 has its data on the real disk. */
+  /** The PostgreSQL major version, 17 by default. Version 14 stores its data on disk instead of in memory. */
   readonly major?: 14 | 17;
-  /** SQL for the database `app`, before there are replicas: they are made sooner than they would replay it. */
+  /** SQL for the database `app`. It runs before the replicas exist, because cloning is faster than replay. */
   readonly content?: string;
 }
 
@@ -61,9 +62,9 @@ export async function createPatroniCluster({
   const cluster = specOf(name, major);
   await Promise.all(
     cluster.nodes.map(({ id, host }) => {
-      const rights =
+      const sudoRules =
         sudoers('rollgate', InstalledHostSettings.parse(host), cluster.artifacts) + routeRule('rollgate');
-      return onMachine(machineOf(id), `${pristine(id, name, synchronous, major)}\n${letIn(rights)}`);
+      return onMachine(machineOf(id), `${resetScript(id, name, synchronous, major)}\n${letIn(sudoRules)}`);
     }),
   );
   const sample: PatroniCluster = {
@@ -82,17 +83,17 @@ export async function createPatroniCluster({
         try {
           return ((await askPatroni(id, 'cluster')) as { members: PatroniMember[] }).members;
         } catch {
-          // Another one may answer.
+          // Try the next member.
         }
       }
-      throw new Error('no Patroni answers');
+      throw new Error('no Patroni member responds');
     },
     async destroy() {
       await Promise.all(
         ids.map((id) =>
           onMachine(
             machineOf(id),
-            // A machine that has lost its power keeps the files of its errand, which the next sample would be blamed for.
+            // A power failure leaves watchdog files behind, which the next test would report as leftovers.
             `rm -f /var/lib/postgresql/.rollgate-*/patroni-*
              systemctl disable -q --now ${unit}; ${major === 17 ? `rm -rf ${dataDir} ${dataDir}.*` : removeMajor(major)}`,
           ),
@@ -123,52 +124,52 @@ export async function createPatroniCluster({
   return sample;
 }
 
-/** As before a switchover: a leader, two that follow it, and, in synchronous mode, one of them that confirms each commit. */
+/** Waits for a leader and two streaming replicas, one of them synchronous if `synchronous` is set. */
 export async function untilWhole(sample: PatroniCluster, synchronous = true): Promise<void> {
-  await until('the cluster is whole', async () => {
+  await until('the cluster is healthy', async () => {
     const members = await sample.members();
     const roles = members.map((m) => m.role).sort();
-    const wanted = synchronous ? 'leader,replica,sync_standby' : 'leader,replica,replica';
-    const whole = roles.join() === wanted && (await streamingFrom(members)) === members.length - 1;
-    if (!whole) await wakeLeader(members);
-    return whole;
+    const expected = synchronous ? 'leader,replica,sync_standby' : 'leader,replica,replica';
+    const healthy = roles.join() === expected && (await countStreaming(members)) === members.length - 1;
+    if (!healthy) await wakeLeader(members);
+    return healthy;
   });
 }
 
-/** As it was before anybody came: whole, in the hands of Patroni alone, and its clients are served. */
+/** Waits until the cluster is healthy, no clients are paused, and rollgate has left nothing behind. */
 export async function untilAlone(sample: PatroniCluster, synchronous = true): Promise<void> {
   await untilWhole(sample, synchronous);
-  await until('nothing of ours is left', async () => {
-    const left = await leftOfOurs();
-    if (left.length > 0) throw new Error(`left: ${left.join(', ')}`);
+  await until('rollgate has cleaned up', async () => {
+    const leftovers = await leftOfOurs();
+    if (leftovers.length > 0) throw new Error(`left: ${leftovers.join(', ')}`);
     return true;
   });
 }
 
-/** What a run may have left in Patroni's settings, at PgBouncer and on the machines. */
+/** Lists what a run has left in Patroni's configuration, in PgBouncer and on the hosts. */
 export async function leftOfOurs(): Promise<string[]> {
   const settings = (await askPatroni('n1', 'config')) as object;
   return [
     ...['pause', 'rollgate'].filter((key) => key in settings),
     ...(await heldClients()),
-    ...(await Promise.all([...ids.map(machineOf), routerMachine].map(filesOfOurs))).flat(),
+    ...(await Promise.all([...ids.map(machineOf), routerMachine].map(findLeftoverFiles))).flat(),
   ];
 }
 
-/** What waits there to be done, says that a run works on the data, or keeps a primary from being one. */
-async function filesOfOurs(machine: number): Promise<string[]> {
-  const found = await onMachine(
+/** Lists rollgate's watchdog files, data directory locks and fencing markers on a test machine. */
+async function findLeftoverFiles(machine: number): Promise<string[]> {
+  const output = await onMachine(
     machine,
     `ls -d /var/lib/postgresql/.rollgate-*/* ${dataDir}.rollgate-run ${dataDir}.rollgate-timers 2>/dev/null || true
     grep -l '^{' ${dataDir}/standby.signal ${dataDir}/rollgate.resume 2>/dev/null || true`,
   );
-  return found
+  return output
     .split('\n')
     .filter(Boolean)
     .map((file) => `${file} on ${machineName(machine)}`);
 }
 
-/** What each server says that it is. */
+/** Returns the version that each running server reports. */
 export const versionsOf = (sample: PatroniCluster): Promise<string[]> =>
   Promise.all(
     ids.map(async (id) => {
@@ -182,8 +183,8 @@ export const versionsOf = (sample: PatroniCluster): Promise<string[]> =>
     }),
   );
 
-/** How many replicas the leader sees: Patroni before 3.0.4 does not say of a member whether it streams. */
-async function streamingFrom(members: readonly PatroniMember[]): Promise<number> {
+/** Counts streaming replicas on the leader, because Patroni before 3.0.4 has no `streaming` member state. */
+async function countStreaming(members: readonly PatroniMember[]): Promise<number> {
   const leader = members.find((m) => m.role === 'leader' && m.state === 'running');
   if (!leader) return 0;
   const { replication = [] } = (await askPatroni(leader.name, 'patroni')) as {
@@ -192,15 +193,15 @@ async function streamingFrom(members: readonly PatroniMember[]): Promise<number>
   return replication.filter((r) => r.state === 'streaming').length;
 }
 
-/** A change of its settings that changes nothing lets a Patroni look now, and not only after its `loop_wait` of 10 s. */
+/** Sends a no-op configuration change, which runs Patroni's HA loop without waiting for `loop_wait`. */
 async function wakeLeader(members: readonly PatroniMember[]): Promise<void> {
   const leader = members.find((m) => m.role === 'leader');
   if (leader) await askPatroni(leader.name, 'config', { loop_wait: 10 });
 }
 
 /**
- * @param patch changes what is there, instead of reading it
- * @returns its answer. @throws Error unless that is a 200
+ * Calls Patroni's REST API with GET, or with PATCH if `patch` is given, and returns the parsed response.
+ * @throws Error unless the status is 200
  */
 export async function askPatroni(node: NodeId, path: string, patch?: object): Promise<unknown> {
   const response = await fetch(`http://${machineAddress(machineOf(node))}:8008/${path}`, {
@@ -212,8 +213,10 @@ export async function askPatroni(node: NodeId, path: string, patch?: object): Pr
   return JSON.parse(text);
 }
 
-/** PostgreSQL in its older release and without data; what else would take the ports does not run. */
-const pristine = (id: NodeId, scope: string, synchronous: boolean, major: number): string => `
+/**
+ * Returns a script that resets a node to the old version without data, and stops services that use its ports.
+ */
+const resetScript = (id: NodeId, scope: string, synchronous: boolean, major: number): string => `
   systemctl stop pg-role.socket ${plainUnit} 2>/dev/null || true
   echo manual > ${plainEtc}/start.conf
   dpkg -s postgresql-17 | grep -q 'Version: 17.5' ||
@@ -232,7 +235,7 @@ interface Member {
   readonly binDir: string;
   readonly dataDir: string;
   readonly port: number;
-  /** Of its REST API. */
+  /** The port of the REST API. */
   readonly api: number;
 }
 
@@ -240,8 +243,8 @@ export const usualFor = (major: number) =>
   ({ binDir: `/usr/lib/postgresql/${major}/bin`, dataDir: dataDirOf(major), port: 5432, api: 8008 }) as const;
 
 /**
- * As Patroni's documentation has it, and with a log that a storage migration can read, all else by default:
- * https://patroni.readthedocs.io/en/latest/yaml_configuration.html
+ * Returns a member's `config.yml`. It follows Patroni's documentation and adds `wal_level: logical` for major
+ * upgrades: https://patroni.readthedocs.io/en/latest/yaml_configuration.html
  */
 export const configuration = (member: Member): string => `
 scope: ${member.scope}
@@ -250,7 +253,7 @@ restapi:
   listen: 0.0.0.0:${member.api}
   connect_address: ${machineAddress(member.machine)}:${member.api}
 etcd3:
-  hosts: ${ids.map((each) => `${machineAddress(machineOf(each))}:2379`).join(',')}
+  hosts: ${ids.map((id) => `${machineAddress(machineOf(id))}:2379`).join(',')}
 bootstrap:
   dcs:
     synchronous_mode: ${member.synchronous}

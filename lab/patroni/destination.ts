@@ -14,19 +14,19 @@ const dataDir = '/var/lib/postgresql/18';
 const unit = 'patroni-new';
 const config = '/etc/patroni/new.yml';
 
-async function copyPrograms(): Promise<void> {
+async function copyBinaries(): Promise<void> {
   const { directory } = await preparePostgres('18.4', home);
   const copy = 'tar -C "$0" -c . | ssh -F "$1" "$2" "mkdir -p $3 && tar -C $3 --no-same-owner -x"';
   await promisify(execFile)('sh', ['-c', copy, directory, sshConfig(), machineName(machine), home]);
 }
 
 /**
- * An empty PostgreSQL 18.4 of one node, `m1`, under a Patroni of its own: what a cluster of `createPatroniCluster` can be migrated
- * to. It runs beside that on its second machine.
+ * Creates a major upgrade target for `createPatroniCluster`: one empty PostgreSQL 18.4 node, `m1`, with a
+ * separate Patroni instance. It shares test machine 2 with the source cluster.
  */
 export async function createPatroniDestination(name: string): Promise<Omit<Sample, 'directory'>> {
   const stop = `systemctl stop ${unit} 2>/dev/null || true; rm -rf ${dataDir} ${dataDir}.*`;
-  await copyPrograms();
+  await copyBinaries();
   await onMachine(
     machine,
     `${stop}
@@ -45,7 +45,7 @@ ${configuration({ id: 'm1', machine, scope: name, synchronous: false, binDir: `$
     client.on('error', () => undefined);
     try {
       await client.connect();
-      // The last thing that Patroni makes in a new cluster.
+      // Creating this role is the last step of Patroni's bootstrap.
       const { rowCount } = await client.query("SELECT FROM pg_roles WHERE rolname = 'rewind'");
       if (rowCount === 1) await client.query('CREATE DATABASE app');
       return rowCount === 1;

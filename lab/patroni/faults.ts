@@ -5,19 +5,17 @@ import { machineOf } from '../machines/postgres-cluster.js';
 import { until } from '../postgres/sample-cluster.js';
 import { type PatroniCluster, unit } from './cluster.js';
 
-/*
- * What happens to such clusters while somebody upgrades them. What lasts returns how it ends.
- */
+/* Faults that tests inject into a Patroni cluster. A lasting fault returns a function that ends it. */
 
-/** Nothing of PostgreSQL passes between these two any more, and neither is told: packets are dropped. */
+/** Silently drops all PostgreSQL packets between two nodes. */
 export async function cutReplication(from: NodeId, to: NodeId): Promise<() => Promise<void>> {
-  const other = machineAddress(machineOf(from));
+  const peer = machineAddress(machineOf(from));
   await onMachine(
     machineOf(to),
     `nft -f - <<X
 table inet lab_cut {
-  chain in { type filter hook input priority 0; ip saddr ${other} tcp sport 5432 drop; ip saddr ${other} tcp dport 5432 drop; }
-  chain out { type filter hook output priority 0; ip daddr ${other} tcp sport 5432 drop; ip daddr ${other} tcp dport 5432 drop; }
+  chain in { type filter hook input priority 0; ip saddr ${peer} tcp sport 5432 drop; ip saddr ${peer} tcp dport 5432 drop; }
+  chain out { type filter hook output priority 0; ip daddr ${peer} tcp sport 5432 drop; ip daddr ${peer} tcp dport 5432 drop; }
 }
 X`,
   );
@@ -26,7 +24,7 @@ X`,
   };
 }
 
-/** It keeps its connections and answers nothing; the other two choose another one. */
+/** Freezes the etcd leader with its connections open. The other members elect a new leader. */
 export async function freezeEtcdLeader(): Promise<() => Promise<void>> {
   for (const number of [1, 2, 3]) {
     if (!(await statusOf(`${machineAddress(number)}:2379`)).isLeader) continue;
@@ -38,21 +36,21 @@ export async function freezeEtcdLeader(): Promise<() => Promise<void>> {
   throw new Error('etcd has no leader');
 }
 
-/** PostgreSQL is restarted with it, unless the cluster is in maintenance mode. */
+/** Restarts Patroni, which also restarts PostgreSQL unless the cluster is in maintenance mode. */
 export async function restartPatroni(node: NodeId): Promise<void> {
   await onMachine(machineOf(node), `systemctl restart ${unit}`);
 }
 
 /**
- * A colleague makes another node the primary, by hand.
- * @param wanted default: whoever has confirmed every commit; it is waited for until it does
+ * Simulates a manual failover to the synchronous standby by another operator.
+ * @param target if given, the failover waits until this node is the synchronous standby
  */
-export async function failOverByHand(sample: PatroniCluster, wanted?: NodeId): Promise<void> {
+export async function failOverByHand(sample: PatroniCluster, target?: NodeId): Promise<void> {
   let candidate = '';
-  await until(`${wanted ?? 'a standby'} confirms commits`, async () => {
-    const found = (await sample.members()).find((m) => m.role === 'sync_standby')?.name;
-    if (found === undefined || (wanted !== undefined && found !== wanted)) return false;
-    candidate = found;
+  await until(`${target ?? 'a standby'} is synchronous`, async () => {
+    const standby = (await sample.members()).find((m) => m.role === 'sync_standby')?.name;
+    if (standby === undefined || (target !== undefined && standby !== target)) return false;
+    candidate = standby;
     return true;
   });
   await onMachine(

@@ -8,10 +8,12 @@ import { apiVersion } from '../../core/index.js';
 import { createPatroniCluster } from './cluster.js';
 
 /*
- * A command beside a cluster under Patroni, for trying things out by hand:
+ * Starts a Patroni cluster for manual experiments and runs a command with the cluster file's path in
+ * `$CLUSTER`:
+ *
  * lab/machines/with-machines.sh 3 node dist/lab/patroni/main.js bash
  */
-const [program = 'bash', ...args] = process.argv.slice(2);
+const [command = 'bash', ...args] = process.argv.slice(2);
 const directory = mkdtempSync(join(tmpdir(), 'rollgate-patroni-'));
 try {
   const { cluster } = await createPatroniCluster({ name: 'orders', directory });
@@ -20,7 +22,7 @@ try {
   writeFileSync(file, stringify({ apiVersion, kind: 'Cluster', metadata: { name }, spec }));
   console.error(`the cluster is ready: ${file}`);
   const env = { ...process.env, CLUSTER: file };
-  const [code] = (await once(spawn(program, args, { stdio: 'inherit', env }), 'exit')) as [number | null];
+  const [code] = (await once(spawn(command, args, { stdio: 'inherit', env }), 'exit')) as [number | null];
   process.exitCode = code ?? 1;
 } finally {
   rmSync(directory, { recursive: true });

@@ -17,9 +17,10 @@ import { routeBoth } from './routers.js';
 export type PatroniPair = PatroniCluster & MajorPair;
 
 /**
- * Three nodes on 14 under Patroni, behind HAProxy and PgBouncer, and new machines from n5 on: their Patroni is configured for 18, in
- * the same store under a scope of its own, and has never run.
- * @param content SQL for the database `app`
+ * Sets up a major upgrade under Patroni. The source has three PostgreSQL 14 nodes behind HAProxy and
+ * PgBouncer. On the target hosts (n5 and up), Patroni is configured for 18 with a new scope in the same DCS,
+ * but has never run.
+ * @param content SQL that populates the database `app`
  */
 export async function createPatroniPair({
   name,

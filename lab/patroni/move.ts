@@ -9,53 +9,54 @@ import { killSelf } from '../faults.js';
 import type { MoveOrder } from './mover.js';
 
 /*
- * What `movePrimary` has ordered: the activities of a worker around a switchover, which end where the order says.
+ * The child process that `mover.ts` forks. It performs a Patroni switchover with the worker's activity code,
+ * without Temporal, and kills itself at the requested crash point (`dies`).
  */
 const { cluster, from, to, epoch, begun, dies } = JSON.parse(process.argv[2] ?? '') as MoveOrder;
-const dieWhen = (now: MoveOrder['dies']): void => {
-  if (now === dies) killSelf();
+const crashAt = (point: MoveOrder['dies']): void => {
+  if (point === dies) killSelf();
 };
 
 const hostOf = createHosts();
 const host = (node: NodeSpec): NodeHost => {
-  const own = hostOf(node);
+  const realHost = hostOf(node);
   return {
-    ...own,
+    ...realHost,
     lifecycle: {
-      ...own.lifecycle,
-      stop(launch, options, by) {
-        dieWhen('the old primary is guarded');
-        // Asked from the signal on.
+      ...realHost.lifecycle,
+      stop(launch, options, context) {
+        crashAt('the old primary is guarded');
+        // The host first calls this hook after it has sent the stop signal.
         const enough = (): Promise<boolean> => {
-          dieWhen('the old primary stops');
+          crashAt('the old primary stops');
           return options.enough?.() ?? Promise.resolve(false);
         };
-        return own.lifecycle.stop(launch, { ...options, enough }, by);
+        return realHost.lifecycle.stop(launch, { ...options, enough }, context);
       },
     },
   };
 };
 const system = createSystems({ host, secrets: createSecretResolver() })('postgres');
-if (system.switchover?.kind !== 'fence') throw new Error('it has no fence');
-const own: FencedSwitchover = system.switchover;
+if (system.switchover?.kind !== 'fence') throw new Error('the system does not support fenced switchovers');
+const realSwitchover: FencedSwitchover = system.switchover;
 const switchover: FencedSwitchover = {
-  ...own,
+  ...realSwitchover,
   async fence(...input) {
-    dieWhen('clients wait');
-    const fence = await own.fence(...input);
-    dieWhen('the old primary is fenced');
+    crashAt('clients wait');
+    const fence = await realSwitchover.fence(...input);
+    crashAt('the old primary is fenced');
     return fence;
   },
   async promote(...input) {
-    const promotion = await own.promote(...input);
-    dieWhen('the new primary takes writes, and clients wait still');
+    const promotion = await realSwitchover.promote(...input);
+    crashAt('the new primary takes writes, and clients wait still');
     return promotion;
   },
 };
 // https://github.com/nodejs/undici/blob/v6.x/docs/docs/api/DiagnosticsChannel.md
-const onFailover = (event: string, now: MoveOrder['dies']): void =>
+const onFailover = (event: string, point: MoveOrder['dies']): void =>
   subscribe(event, (message) => {
-    if ((message as { request: { path: string } }).request.path === '/failover') dieWhen(now);
+    if ((message as { request: { path: string } }).request.path === '/failover') crashAt(point);
   });
 onFailover('undici:request:create', 'nobody has the lock');
 onFailover('undici:request:bodySent', 'a promotion is asked for');
@@ -66,9 +67,9 @@ const ctx: EffectContext = {
   runId: 'move',
   token: Date.now(),
 };
-if (begun !== true) await own.prepare(cluster, from, [to], ctx);
-dieWhen('the maintenance mode has begun');
-const settled = await settlePrimary(
+if (begun !== true) await realSwitchover.prepare(cluster, from, [to], ctx);
+crashAt('the maintenance mode has begun');
+const result = await settlePrimary(
   { system: () => ({ ...system, switchover }), router: createRouters() },
   {
     cluster,
@@ -82,4 +83,4 @@ const settled = await settlePrimary(
   ctx,
   300_000,
 );
-process.send?.(settled, () => process.exit());
+process.send?.(result, () => process.exit());

@@ -2,7 +2,7 @@ import { fork } from 'node:child_process';
 import type { ClusterSpec, NodeId, SettledPrimary } from '../../core/index.js';
 import { inCheckout } from '../checkout.js';
 
-/** Where whoever moves the primary dies. */
+/** The points of a Patroni switchover at which a test can crash the simulated worker. */
 export const deaths = [
   'the maintenance mode has begun',
   'clients wait',
@@ -18,21 +18,21 @@ export interface MoveOrder {
   readonly cluster: ClusterSpec;
   readonly from: NodeId;
   readonly to: NodeId;
-  /** In which `from` is the primary. */
+  /** The timeline on which `from` is the primary. */
   readonly epoch: number;
-  /** Another one has died after the maintenance mode had begun. */
+  /** Skips preparation, because an earlier attempt crashed after enabling maintenance mode. */
   readonly begun?: boolean;
   readonly dies?: (typeof deaths)[number];
 }
 
-/** Move the primary as a worker does, in a process of its own. */
-export async function movePrimary(order: MoveOrder): Promise<SettledPrimary | 'died'> {
-  const child = fork(inCheckout('dist/lab/patroni/move.js'), [JSON.stringify(order)]);
+/** Performs a switchover in a child process (`move.ts`). Returns `died` if it crashed as requested. */
+export async function movePrimary(request: MoveOrder): Promise<SettledPrimary | 'died'> {
+  const child = fork(inCheckout('dist/lab/patroni/move.js'), [JSON.stringify(request)]);
   return new Promise((resolve, reject) => {
-    child.once('message', (settled) => resolve(settled as SettledPrimary));
+    child.once('message', (result) => resolve(result as SettledPrimary));
     child.once('exit', (code, signal) => {
-      if (signal === 'SIGKILL' && order.dies !== undefined) resolve('died');
-      else reject(new Error(`whoever moves the primary has ended: ${String(signal ?? code)}`));
+      if (signal === 'SIGKILL' && request.dies !== undefined) resolve('died');
+      else reject(new Error(`the switchover process exited: ${String(signal ?? code)}`));
     });
   });
 }

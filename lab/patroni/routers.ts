@@ -1,13 +1,17 @@
 import { boot, isUp, letIn, machineAddress, machineName, onMachine, sshConfig } from '../machines/machine.js';
 import { until } from '../postgres/sample-cluster.js';
 
-/** The machine of the routers, beside the three of the nodes. */
+/* Sets up HAProxy and PgBouncer (the routers) in front of a sample PostgreSQL cluster. */
+
+/** The test machine that runs the proxies. Numbers 1 to 3 are the database nodes. */
 export const routerMachine = 4;
 
-/** What the application connects to; `app` leads to the primary, `app_ro` to the replicas. */
+/**
+ * The application's connection settings. Database `app` routes to the primary, and `app_ro` to the replicas.
+ */
 export const pooler = { host: machineAddress(routerMachine), port: 6432, user: 'app' } as const;
 
-/** `routing` of a cluster file for them. */
+/** Returns the cluster file's `routing` entries for both proxies. */
 export function routing() {
   const machine = {
     kind: 'ssh',
@@ -25,16 +29,16 @@ export function routing() {
   return { pgbouncer, haproxy };
 }
 
-/** Whom PgBouncer lets wait; a process that has ended holds nobody. */
+/** Lists the paused databases (column 12 of SHOW DATABASES) of each running PgBouncer process. */
 export async function heldClients(): Promise<string[]> {
-  const said = await onMachine(
+  const output = await onMachine(
     routerMachine,
     `for i in 1 2; do
       psql -XAtq -h /run/pgbouncer-$i -p 6432 -U postgres pgbouncer -c 'SHOW DATABASES' 2>/dev/null |
         awk -F '|' -v process=$i '$12 != 0 { print $1 " of process " process }'
     done`,
   );
-  return said.split('\n').filter(Boolean);
+  return output.split('\n').filter(Boolean);
 }
 
 interface Server {
@@ -57,9 +61,10 @@ listen ${name}
 ${servers.map(({ id, address }) => `  server ${id} ${address}:5432 maxconn 100 check port 8008\n`).join('')}`;
 
 /**
- * PgBouncer before HAProxy, as many run them: HAProxy asks Patroni who is what, by the checks of its documentation
- * (https://patroni.readthedocs.io/en/latest/, "HAProxy"); two processes of PgBouncer share a port, for one uses one core only
- * (https://www.pgbouncer.org/config.html#so_reuseport). All of Debian's files that can stay stay.
+ * Starts PgBouncer in front of HAProxy, keeping Debian's defaults where possible. HAProxy uses the health
+ * checks from Patroni's documentation (https://patroni.readthedocs.io/en/latest/, "HAProxy"). Two PgBouncer
+ * processes share a port, which is common because each uses only one core
+ * (https://www.pgbouncer.org/config.html#so_reuseport).
  */
 export async function setUpRouters(nodes: readonly Server[]): Promise<void> {
   if (!isUp(routerMachine)) await boot(routerMachine);
@@ -118,9 +123,9 @@ X
 }
 
 /**
- * What a team does before a major upgrade: the new cluster gets a port of its own at HAProxy, and readers go to the primary until the
- * acceptance, since the replicas of a side that is closed let nobody in.
- * @returns `routing` of both cluster files
+ * Prepares the proxies for a major upgrade. The target cluster gets its own HAProxy port. Reads go to the
+ * primary until finalization, because the replicas of a fenced cluster reject logins.
+ * @returns the `routing` value for both cluster files
  */
 export async function routeBoth(source: readonly Server[], destination: readonly Server[]) {
   await onMachine(
@@ -130,12 +135,12 @@ ${listen('primary-new', 5002, '/primary', destination)}X
   sed -i s/port=5001/port=5000/ /etc/pgbouncer/databases.ini
   systemctl restart haproxy; systemctl reload pgbouncer@1 pgbouncer@2`,
   );
-  // At first it takes every server for right.
-  await until('HAProxy leads to one primary', async () => {
+  // After a restart, HAProxy considers every server up until it has been checked.
+  await until('HAProxy routes to one primary', async () => {
     const states = "echo 'show stat' | socat - /run/haproxy/admin.sock | cut -d , -f 1,2,18";
     return (await onMachine(routerMachine, states)).match(/^primary(-new)?,n\d,UP/gm)?.length === 1;
   });
-  const at =
+  const viaPort =
     (port: number) =>
     ({ id }: Server) =>
       [id, `127.0.0.1:${port}`] as const;
@@ -143,6 +148,6 @@ ${listen('primary-new', 5002, '/primary', destination)}X
     ...routing().pgbouncer,
     writes: ['app', 'app_ro'],
     reads: [],
-    nodes: Object.fromEntries([...source.map(at(5000)), ...destination.map(at(5002))]),
+    nodes: Object.fromEntries([...source.map(viaPort(5000)), ...destination.map(viaPort(5002))]),
   };
 }

@@ -11,44 +11,42 @@ export type SampleVersion = (typeof sampleVersions)[number];
 export const majorOfSample = (version: SampleVersion): number => Number.parseInt(version, 10);
 
 /**
- * PostgreSQL of a version as an artifact that any user can execute: taken once from conda-forge and kept in this user's
- * directory below the temporary one, digested again whenever it is used.
- *
- * @param home where its programs will be, for an artifact that is made for another machine: they look for their other
- * files there alone, wherever they have been copied to
+ * Downloads PostgreSQL from conda-forge unless it is cached. Any user can execute the resulting binaries.
+ * @param home the installation path, if the artifact is for another host. The binaries look for their support
+ * files only under this path.
  */
 export function preparePostgres(
   version: SampleVersion,
   home?: string,
-  say: (line: string) => void = (line) => console.error(line),
+  onProgress: (line: string) => void = (line) => console.error(line),
 ): Promise<KeptArtifact> {
   const name = `postgresql-${version}${home === undefined ? '' : home.replaceAll('/', '-')}`;
-  return keepArtifact(name, async (to, kept) => {
+  return keepArtifact(name, async (to, cached) => {
     const directory = join(dirname(to), 'package');
-    await withCondaPackage(`postgresql=${version}`, { directory, home: home ?? kept }, say, () =>
+    await withCondaPackage(`postgresql=${version}`, { directory, home: home ?? cached }, onProgress, () =>
       copyTree(directory, to, isNeeded),
     );
   });
 }
 
-/** Its programs, and what these load and read: not those of other packages, manuals, or what one compiles with. */
+/** Selects PostgreSQL's binaries and runtime files, and excludes other binaries, manuals and headers. */
 const isNeeded = (path: string): boolean =>
   /^(bin|lib|share)$/.test(path) ||
   /^bin\/(initdb|pg|postgres|psql|vacuumdb)/.test(path) ||
   /^lib\/[^/]+\.(so[.\d]*|dylib)$/.test(path) ||
   /^share\/(?!doc|gtk-doc|icu|info$|info\/|keyutils|licenses|locale|man|terminfo)/.test(path);
 
-/** Everybody may read and enter, only the owner may write. */
+/** Copies the selected files, making them readable by all users and writable only by the owner. */
 async function copyTree(
   from: string,
   to: string,
   isWanted: (path: string) => boolean,
-  inside = '',
+  subdirectory = '',
 ): Promise<void> {
-  await mkdir(join(to, inside));
-  await chmod(join(to, inside), 0o755);
-  for (const entry of await readdir(join(from, inside), { withFileTypes: true })) {
-    const path = join(inside, entry.name);
+  await mkdir(join(to, subdirectory));
+  await chmod(join(to, subdirectory), 0o755);
+  for (const entry of await readdir(join(from, subdirectory), { withFileTypes: true })) {
+    const path = join(subdirectory, entry.name);
     if (!isWanted(path)) continue;
     const [source, target] = [join(from, path), join(to, path)];
     if (entry.isDirectory()) {
@@ -62,36 +60,38 @@ async function copyTree(
   }
 }
 
-/** It says its version, and what settings it reads. */
-const speaks = `#!/bin/sh
+/** The start of a fake `postgres` that passes the preflight checks (`--version` and `-C`). */
+const preflightStub = `#!/bin/sh
 [ "$1" != --version ] || exec echo "postgres (PostgreSQL) 17.10"
 case "$*" in *" -C "*) exit ;; esac
 `;
 
-/** Ways in which a release can be bad although its digest is right, and every rehearsal goes well. */
+/** Fake `postgres` binaries that pass the digest and preflight checks but fail to start. */
 export const brokenPrograms = {
-  /** As a server that loads a library, once it serves, which the host does not have. */
-  dies: `${speaks}echo "postgres: error while loading shared libraries: libicuuc.so.60" >&2\nexit 127\n`,
-  /** It lives and never answers. */
-  hangs: `${speaks}exec sleep 600\n`,
+  /** Exits like a server that lacks a shared library. */
+  dies: `${preflightStub}echo "postgres: error while loading shared libraries: libicuuc.so.60" >&2\nexit 127\n`,
+  /** Keeps running but never accepts connections. */
+  hangs: `${preflightStub}exec sleep 600\n`,
 } as const;
 
-/** The same cluster with a 17.10 that is broken: declared with its true digest, so that only running it tells. */
+/**
+ * Returns the cluster spec with a broken 17.10 artifact. Its digest is valid, so it fails only at startup.
+ */
 export async function withBrokenTarget(
   cluster: ClusterSpec,
   directory: string,
-  how: keyof typeof brokenPrograms,
+  failure: keyof typeof brokenPrograms,
 ): Promise<ClusterSpec> {
-  const path = join(directory, `broken-17.10-${how}`);
+  const path = join(directory, `broken-17.10-${failure}`);
   await mkdir(join(path, 'bin'), { recursive: true });
-  const program = join(path, 'bin', 'postgres');
-  await writeFile(program, brokenPrograms[how]);
-  await chmod(program, 0o755);
+  const binary = join(path, 'bin', 'postgres');
+  await writeFile(binary, brokenPrograms[failure]);
+  await chmod(binary, 0o755);
   const artifact = { path, sha256: await digestDirectory(path) };
   return { ...cluster, artifacts: { ...cluster.artifacts, '17.10': artifact } };
 }
 
-/** @returns the path of `pg_dump` of 18, which reads the definitions of all versions here */
+/** Returns the path of `pg_dump` 18, which can dump the schema of every sample version. */
 export async function samplePgDump(): Promise<string> {
   return join((await preparePostgres('18.4')).directory, 'bin', 'pg_dump');
 }

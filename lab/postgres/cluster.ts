@@ -28,30 +28,35 @@ import {
 } from './sample-cluster.js';
 
 export interface SampleClusterOptions {
-  /** Must be absent or empty; default: a new one below the temporary directory. */
+  /** The directory must be absent or empty. Defaults to a new temporary directory. */
   readonly directory?: string;
-  /** Below which directory the data of a node is, e.g. on a disk of its own; default: in that of the node. */
+  /**
+   * Returns the parent of a node's data directory, such as a separate disk. Defaults to the node's directory.
+   */
   readonly dataOf?: (node: string) => string | undefined;
   readonly name?: string;
-  /** Default 3: pg-1 (the primary), pg-2, pg-3. */
+  /** Defaults to 3: pg-1 (the primary), pg-2 and pg-3. */
   readonly nodes?: number;
-  /** What the names of the nodes begin with; default `pg`. */
+  /** The prefix of the node names. Defaults to `pg`. */
   readonly prefix?: string;
-  /** What every node runs at first; default 17.5. */
+  /** The initial version of every node. Defaults to 17.5. */
   readonly version?: SampleVersion;
   /** `synchronous_standby_names`, `null` for asynchronous; default `ANY 1` of all nodes. */
   readonly synchronous?: string | null;
-  /** `wal_level = logical`, with room for logical replication in both directions; default false. */
+  /**
+   * Sets `wal_level = logical` and enough slots and workers to replicate in both directions. Defaults to
+   * false.
+   */
   readonly logical?: boolean;
-  /** Whether its pages have checksums; default true. */
+  /** Enables data checksums. Defaults to true. */
   readonly checksums?: boolean;
-  /** The versions that its document declares; default 17.5 and 17.10. That of `version` is always among them. */
+  /** The versions to declare in the cluster file in addition to `version`. Defaults to 17.5 and 17.10. */
   readonly artifacts?: readonly SampleVersion[];
 }
 
 /**
- * Make and start a real PostgreSQL cluster on this machine, with passwords, replication slots and synchronous
- * replication as operators have them. Returns when every replica streams. Nothing is left behind if it fails.
+ * Creates and starts a local PostgreSQL cluster with passwords, replication slots and synchronous
+ * replication. Returns when every replica is streaming. If startup fails, everything is removed.
  */
 export async function createSampleCluster(options: SampleClusterOptions = {}): Promise<SampleCluster> {
   const version = options.version ?? '17.5';
@@ -120,7 +125,7 @@ async function build(
   const primary = new Client(sample.connection(first.id));
   await primary.connect();
   try {
-    // No replica is there yet that could confirm a commit.
+    // No replica exists yet to acknowledge a synchronous commit.
     await primary.query('SET synchronous_commit = local');
     await primary.query(
       `CREATE ROLE ${replicationUser} LOGIN REPLICATION PASSWORD ${primary.escapeLiteral(replicationPassword)}`,
@@ -162,7 +167,7 @@ async function startNode(cluster: ClusterSpec, node: NodeSpec, version: SampleVe
 async function waitUntilReady(sample: SampleCluster, id: string): Promise<void> {
   await until(`${id} accepts connections as ${superuser}`, async () => {
     const client = new Client(sample.connection(id));
-    // A server that goes away at once raises this beside the rejection.
+    // If the server closes the connection immediately, the client emits an error in addition to rejecting.
     client.on('error', () => undefined);
     try {
       await client.connect();

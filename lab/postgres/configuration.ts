@@ -4,9 +4,11 @@ import { apiVersion, ClusterSpec, NodeSpec } from '../../core/index.js';
 import { type KeptArtifact, sampleUser } from '../kept-artifact.js';
 import { majorOfSample, type SampleVersion } from './binaries.js';
 
+/* Generates the configuration files and cluster specs of local sample PostgreSQL clusters. */
+
 /**
- * What a sample node is told. All nodes are told the same but for port and name, so that any of them can take any
- * role; what depends on the role (`primary_conninfo`, `primary_slot_name`) is in `postgresql.auto.conf` alone.
+ * Returns a node's `postgresql.conf`. Only the port and name differ between nodes, so any node can take any
+ * role. `primary_conninfo` and `primary_slot_name` are set in `postgresql.auto.conf`.
  */
 export function postgresqlConf(node: {
   id: string;
@@ -14,7 +16,7 @@ export function postgresqlConf(node: {
   synchronous: string | null;
   logical: boolean;
   version: SampleVersion;
-  /** How many its cluster has. */
+  /** The number of nodes in the cluster. */
   nodes?: number;
 }): string {
   const senders = String(Math.max(10, 2 * (node.nodes ?? 0)));
@@ -51,11 +53,13 @@ export function postgresqlConf(node: {
     .join('');
 }
 
-/** The default of 4096 is a third of what a session of a sample costs, and there is nobody to guess its password. */
+/** The default of 4096 accounts for a third of a connection's cost, and test passwords need no protection. */
 export const scramIterations = '1';
 export const hasScramIterations = (version: SampleVersion): boolean => majorOfSample(version) >= 16;
 
-/** Enough for a stream each way, for a session of every worker, and for the standbys. A standby must have no less. */
+/**
+ * These limits cover logical replication in both directions and the standbys, whose limits must not be lower.
+ */
 const logicalSettings: Readonly<Record<string, string>> = {
   wal_level: 'logical',
   max_wal_senders: '20',
@@ -63,7 +67,7 @@ const logicalSettings: Readonly<Record<string, string>> = {
   max_worker_processes: '24',
   max_logical_replication_workers: '12',
   max_sync_workers_per_subscription: '4',
-  // How long a worker of a subscription waits before it connects again; 5 s otherwise.
+  // Subscription workers reconnect after this interval, which defaults to 5 seconds.
   wal_retrieve_retry_interval: '500ms',
 };
 
@@ -77,7 +81,7 @@ export const pgHbaConf = [
   '',
 ].join('\n');
 
-/** Slots are named like the nodes that use them, in the characters that a slot may have. */
+/** Derives a slot name from a node name by replacing the characters that are not allowed. */
 export const slotOf = (node: string): string => node.replaceAll(/[^a-z0-9_]/g, '_');
 
 /** `postgresql.auto.conf` of a replica. The password stays in the passfile, outside of the data directory. */
@@ -130,7 +134,7 @@ export function sampleSpec(sample: {
   });
 }
 
-/** The `Cluster` document that a user would write. */
+/** Renders the spec as a cluster file. */
 export function clusterDocument({ name, ...spec }: ClusterSpec): string {
   return stringify({ apiVersion, kind: 'Cluster', metadata: { name }, spec });
 }

@@ -14,11 +14,14 @@ import { replicationOf } from './spare-nodes.js';
 interface EmptyDestinationOptions {
   readonly name: string;
   readonly nodes: number;
-  /** Default: a new one below the temporary directory. */
+  /** Defaults to a new temporary directory. */
   readonly directory?: string | undefined;
 }
 
-/** Nodes for 18.4 with a directory and nothing in it, `new-1`, …: what a start from a standby of `source` makes a cluster of. */
+/**
+ * Creates empty PostgreSQL 18.4 nodes (`new-1`, …) as the target of a major upgrade with `copy.from:
+ * standby`.
+ */
 export async function createEmptyDestination(
   source: SampleCluster,
   options: EmptyDestinationOptions,
@@ -41,29 +44,29 @@ export async function createEmptyDestination(
     ...sample,
     async destroy() {
       for (const node of nodes)
-        await until(`no copy works on ${node.id}`, async () => (await killCopy(node)) === 0);
+        await until(`no copy job is running on ${node.id}`, async () => (await killCopy(node)) === 0);
       await sample.destroy();
     },
   };
 }
 
-/** Where a start from a standby works on a node, beside its data. */
+/** Returns the directory, next to the data directory, in which rollgate copies and upgrades the standby. */
 export const workOf = (node: NodeSpec): string => `${layoutOf(node).dataDir}.rollgate-major`;
 
-/** As a loss of power does: SIGKILL to the job there, and to the servers on the copy. @returns how many of them ran */
+/** Simulates a power failure by killing the copy job and its servers. Returns how many were running. */
 export async function killCopy(node: NodeSpec): Promise<number> {
   let killed = 0;
   for (const file of ['job/pid', 'old/postmaster.pid', 'new/postmaster.pid']) {
     const pid = parseInt((await ifExists(readFile(join(workOf(node), file), 'utf8'))) ?? '', 10);
-    // Its number may be another one's by now.
+    // The PID may have been reused by another process.
     const command = await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '');
     if (!command.includes(workOf(node))) continue;
     const children = await readFile(`/proc/${pid}/task/${pid}/children`, 'utf8').catch(() => '');
-    for (const each of [-pid, pid, ...children.split(' ').filter(Boolean).map(Number)]) {
+    for (const target of [-pid, pid, ...children.split(' ').filter(Boolean).map(Number)]) {
       try {
-        process.kill(each, 'SIGKILL');
+        process.kill(target, 'SIGKILL');
       } catch {
-        // It has ended by itself, or leads no group.
+        // The process has already exited, or is not a process group leader.
       }
     }
     killed++;

@@ -10,11 +10,15 @@ import type { ProcessOwner } from '../../hosts/local/run-as.js';
 import { majorOfSample, type SampleVersion } from './binaries.js';
 import { hasScramIterations, pgHbaConf, scramIterations, superuser } from './configuration.js';
 
+/*
+ * Creates the data directories of a sample cluster: the primary's with initdb, and the replicas' as copies.
+ */
+
 const run = promisify(execFile);
 
 export const newPassword = (): string => randomBytes(18).toString('base64url');
 
-/** Make the data directory of the first node with `initdb`, as the user who will run it. */
+/** Runs `initdb` for the primary as the user that will run the server. */
 export async function initialise(
   layout: Layout,
   owner: ProcessOwner | undefined,
@@ -38,13 +42,13 @@ export async function initialise(
       '--locale',
       'C',
       '--data-checksums',
-      // Processes are killed here, not machines: what is written need not be on the disk yet.
+      // These tests kill processes, not hosts, so the data does not need to be flushed.
       '--no-sync',
       ...(hasScramIterations(options.version) ? ['--set', `scram_iterations=${scramIterations}`] : []),
     ];
     const env = { PATH: process.env['PATH'] ?? '', LC_ALL: 'C', TZ: 'UTC' };
     await run(join(options.artifact, 'bin', 'initdb'), args, { ...owner, cwd: layout.dataDir, env });
-    // Only from 18 on has initdb an option for none.
+    // initdb has `--no-data-checksums` only since PostgreSQL 18.
     if (!options.checksums)
       await run(join(options.artifact, 'bin', 'pg_checksums'), ['-dN', layout.dataDir], {
         ...owner,
@@ -54,13 +58,13 @@ export async function initialise(
   } finally {
     await rm(passwordFile, { force: true });
   }
-  // These exist already and keep their owner.
+  // Overwriting the existing files preserves their owner.
   await writeFile(join(layout.dataDir, 'postgresql.conf'), options.conf);
   await writeFile(join(layout.dataDir, 'pg_hba.conf'), pgHbaConf);
 }
 
 /** https://www.postgresql.org/docs/17/continuous-archiving.html#BACKUP-LOWLEVEL-BASE-BACKUP-DATA */
-const leaveOut = {
+const exclusions = {
   skip: new Set(['postmaster.pid', 'postmaster.opts', 'pg_internal.init']),
   empty: new Set([
     'pg_wal',
@@ -82,8 +86,8 @@ interface NewReplica {
 }
 
 /**
- * Make replicas of a running primary by the low-level backup API.
- * The WAL of the copy comes by streaming, from a slot that must exist already.
+ * Clones a running primary with the low-level backup API. Each replica streams the backup's WAL from a slot,
+ * which must already exist.
  */
 export async function makeReplicas(
   primary: Client,
@@ -96,7 +100,8 @@ export async function makeReplicas(
       ? ["pg_backup_start('rollgate sample', true)", 'pg_backup_stop(false)']
       : ["pg_start_backup('rollgate sample', true, false)", 'pg_stop_backup(false, false)'];
   await primary.query(`SELECT ${start}`);
-  for (const { layout, owner } of replicas) await copyOwned(source.dataDir, layout.dataDir, owner, leaveOut);
+  for (const { layout, owner } of replicas)
+    await copyOwned(source.dataDir, layout.dataDir, owner, exclusions);
   const stopped = await primary.query<{ labelfile: string }>(`SELECT labelfile FROM ${stop}`);
   const label = stopped.rows[0]?.labelfile;
   if (label === undefined) throw new Error(`${stop} returned no label`);
@@ -108,7 +113,7 @@ export async function makeReplicas(
   }
 }
 
-/** A directory that belongs to the user of the node's process; `undefined`: that is our own user. */
+/** Creates a private directory for `owner`, or for the current user if `owner` is `undefined`. */
 async function makeOwned(path: string, owner: ProcessOwner | undefined): Promise<void> {
   await mkdir(path, { mode: 0o700 });
   await chmod(path, 0o700);
@@ -126,25 +131,24 @@ export async function writeOwned(
 }
 
 /**
- * Copy a tree file by file while it may change.
- * @param skip paths relative to the tree of entries that are left out
- * @param empty paths of directories whose content is left out
+ * Copies a directory tree that may be changing.
+ * @param exclusions relative paths to omit (`skip`) or to create as empty directories (`empty`)
  */
 async function copyOwned(
   from: string,
   to: string,
   owner: ProcessOwner | undefined,
-  leaveOut: { skip: ReadonlySet<string>; empty: ReadonlySet<string> },
-  below = '',
+  exclusions: { skip: ReadonlySet<string>; empty: ReadonlySet<string> },
+  subdirectory = '',
 ): Promise<void> {
   await makeOwned(to, owner);
-  if (leaveOut.empty.has(below)) return;
+  if (exclusions.empty.has(subdirectory)) return;
   for (const entry of await readdir(from, { withFileTypes: true })) {
-    const path = join(below, entry.name);
+    const path = join(subdirectory, entry.name);
     const [source, target] = [join(from, entry.name), join(to, entry.name)];
-    if (leaveOut.skip.has(path)) continue;
+    if (exclusions.skip.has(path)) continue;
     if (entry.isDirectory()) {
-      await copyOwned(source, target, owner, leaveOut, path);
+      await copyOwned(source, target, owner, exclusions, path);
     } else if (entry.isFile()) {
       // For a thousand small files, synchronous calls take much less CPU time.
       copyFileSync(source, target);

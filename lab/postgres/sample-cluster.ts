@@ -17,6 +17,8 @@ import { processFacts } from '../../hosts/local/process-facts.js';
 import { ifExists } from '../../util/errors.js';
 import { superuser } from './configuration.js';
 
+/* Controls a local sample PostgreSQL cluster (created by `cluster.ts`) and simulates node failures. */
+
 /** How to connect to one node with `pg`. */
 interface SampleConnection {
   readonly host: string;
@@ -25,20 +27,20 @@ interface SampleConnection {
   readonly password: string;
   readonly database: string;
   readonly connectionTimeoutMillis: number;
-  /** Passes the login fence of a major upgrade. A client that stands for an application must omit it. */
+  /** Bypasses the login fence of a major upgrade. A client that simulates an application must omit it. */
   readonly options: string;
 }
 
 export interface SampleCluster {
-  /** Holds everything of the cluster, `cluster.yaml` among it. */
+  /** Contains all files of the cluster, including `cluster.yaml`. */
   readonly directory: string;
   readonly cluster: ClusterSpec;
   /** The `Cluster` document, as in `cluster.yaml`. */
   readonly yaml: string;
   connection(nodeId: string, database?: string): SampleConnection;
-  /** Stop every node cleanly, the first one first; the data stays. */
+  /** Stops the nodes cleanly in cluster file order and keeps their data. */
   stop(): Promise<void>;
-  /** Stop every node, by force if need be, and remove the directory. */
+  /** Stops all nodes, by force if necessary, and removes the directory. */
   destroy(): Promise<void>;
 }
 
@@ -61,7 +63,7 @@ const Document = z.object({
   spec: z.record(z.string(), z.unknown()),
 });
 
-/** Find a sample cluster again by its directory, e.g. one that another process has made. */
+/** Opens an existing sample cluster, which another process may have created. */
 export async function openSampleCluster(directory: string): Promise<SampleCluster> {
   const yaml = await readFile(join(directory, 'cluster.yaml'), 'utf8');
   const document = Document.parse(parse(yaml));
@@ -94,19 +96,19 @@ export async function openSampleCluster(directory: string): Promise<SampleCluste
     },
     stop,
     async destroy() {
-      for (const node of cluster.nodes) await end(node);
+      for (const node of cluster.nodes) await forceStop(node);
       await rm(directory, { recursive: true, force: true, maxRetries: 5 });
     },
   };
 }
 
-/** SIGQUIT ends PostgreSQL without waiting for anything; a server that does not even do that is killed. */
-async function end(node: NodeSpec): Promise<void> {
+/** Requests an immediate shutdown with SIGQUIT, and sends SIGKILL after 5 seconds. */
+async function forceStop(node: NodeSpec): Promise<void> {
   const host = createLocalHost();
   const launch = sampleLaunch(node);
   const started = performance.now();
   await until(
-    `node ${node.id} has ended`,
+    `node ${node.id} has exited`,
     async () => {
       const status = await host(node).lifecycle.status(launch, sampleContext);
       const force = performance.now() - started < 5000 ? 'SIGQUIT' : 'SIGKILL';
@@ -122,19 +124,19 @@ async function isAbsent(node: NodeSpec): Promise<boolean> {
 }
 
 /**
- * As a machine that loses its power: SIGKILL to the postmaster and to every process of its own at the same moment, so
- * that none of them writes or tells anything. Nothing starts it again.
+ * Simulates a power failure by killing the postmaster and all its children together, so that none can write
+ * data or notify a peer. The node is not restarted.
  */
 export async function loseNode(sample: SampleCluster, id: string): Promise<void> {
   const pids = await signalNode(sample, id, 'SIGKILL');
-  // Its shared memory is taken over only when nobody is left who could write to it.
+  // PostgreSQL cannot restart while any process is attached to the old shared memory.
   await until(`every process of ${id} is gone`, async () => {
     const facts = await Promise.all(pids.map(processFacts));
-    return facts.every((found) => found === undefined);
+    return facts.every((info) => info === undefined);
   });
 }
 
-/** Every process of a node stands still until it is called. @returns lets them go on */
+/** Suspends all processes of a node and returns a function that resumes them. */
 export async function freezeNode(sample: SampleCluster, id: string): Promise<() => void> {
   const pids = await signalNode(sample, id, 'SIGSTOP');
   return () => {
@@ -142,47 +144,55 @@ export async function freezeNode(sample: SampleCluster, id: string): Promise<() 
   };
 }
 
-/** @returns the processes of the node, the postmaster first */
-async function signalNode({ cluster }: SampleCluster, id: string, by: NodeJS.Signals): Promise<number[]> {
+/** Signals all processes of a node and returns their PIDs, starting with the postmaster. */
+async function signalNode(
+  { cluster }: SampleCluster,
+  id: string,
+  signalName: NodeJS.Signals,
+): Promise<number[]> {
   const node = nodeSpec(cluster, id);
   const status = await createLocalHost()(node).lifecycle.status(sampleLaunch(node), sampleContext);
-  if (status.kind !== 'running') throw new Error(`${id} does not run: it is ${status.kind}`);
+  if (status.kind !== 'running') throw new Error(`${id} is not running: it is ${status.kind}`);
   const listed = await readFile(`/proc/${status.pid}/task/${status.pid}/children`, 'utf8');
   const pids = [status.pid, ...listed.trim().split(/\s+/).filter(Boolean).map(Number)];
-  for (const pid of pids) signal(pid, by);
+  for (const pid of pids) signal(pid, signalName);
   return pids;
 }
 
-/** Start it as it was left: it recovers by itself, as after a power cut. */
+/** Starts a stopped node, which performs crash recovery if it was killed. */
 export async function startAgain({ cluster }: SampleCluster, id: string): Promise<void> {
   const node = nodeSpec(cluster, id);
   await createLocalHost()(node).lifecycle.start(sampleLaunch(node), sampleContext);
 }
 
-function signal(pid: number, by: NodeJS.Signals): void {
+function signal(pid: number, signalName: NodeJS.Signals): void {
   try {
-    process.kill(pid, by);
+    process.kill(pid, signalName);
   } catch (error) {
-    // Those of a postmaster that is gone may have noticed already.
+    // A child may already have exited after noticing the postmaster's death.
     if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
   }
 }
 
 /**
- * Ask until the answer is yes; an error counts as no and is told if it stays so.
- * @throws Error naming `what`, after `timeoutMs` (default 60 s)
+ * Polls until `condition` returns true. An error counts as false.
+ * @throws Error with `description` and the last error, after `timeoutMs`
  */
-export async function until(what: string, ask: () => Promise<boolean>, timeoutMs = 240_000): Promise<void> {
+export async function until(
+  description: string,
+  condition: () => Promise<boolean>,
+  timeoutMs = 240_000,
+): Promise<void> {
   const deadline = performance.now() + timeoutMs;
-  let last = 'the answer was no';
+  let lastResult = 'the condition was false';
   while (performance.now() < deadline) {
     try {
-      if (await ask()) return;
-      last = 'the answer was no';
+      if (await condition()) return;
+      lastResult = 'the condition was false';
     } catch (error) {
-      last = messageOf(error);
+      lastResult = messageOf(error);
     }
     await sleep(50);
   }
-  throw new Error(`not within ${timeoutMs} ms: ${what} (${last})`);
+  throw new Error(`timed out after ${timeoutMs} ms waiting until ${description} (${lastResult})`);
 }

@@ -8,21 +8,21 @@ import type { SampleCluster } from './sample-cluster.js';
 export type SourceVersion = Exclude<SampleVersion, '18.4'>;
 
 export interface SamplePairOptions {
-  /** Nodes of the source, `pg-1`, …; default 1. With more than one, commits are synchronous (`ANY 1`). */
+  /** The number of source nodes (`pg-1`, …), 1 by default. With more, commits are synchronous (`ANY 1`). */
   readonly nodes?: number;
-  /** Nodes of the destination, `new-1`, …; default 1. */
+  /** The number of target nodes (`new-1`, …), 1 by default. */
   readonly destinationNodes?: number;
-  /** `standby`: the nodes of the destination have no data, and do not run. */
+  /** With `standby`, the target nodes have no data and are not started. */
   readonly from?: 'rows' | 'standby';
-  /** Below it the data directories of the destination are made; default: in the directories of its nodes. */
+  /** The parent of the target's data directories. Defaults to each node's directory. */
   readonly destinationData?: string;
-  /** `null`: commits of the destination wait for none of its standbys; default: for `ANY 1`, where it has any. */
+  /** `null` makes the target's replication asynchronous. By default, a target with standbys uses `ANY 1`. */
   readonly destinationSynchronous?: null;
-  /** What the source runs; default 17.10. The destination runs 18.4. One on 17.5 has 17.10 at hand as well. */
+  /** The source version, 17.10 by default. A 17.5 source also declares 17.10. The target runs 18.4. */
   readonly version?: SourceVersion;
-  /** Of the source; the destination is `<name>-18`. Default: source and destination. */
+  /** The source's name. The target is named `<name>-18`. The defaults are `source` and `destination`. */
   readonly name?: string;
-  /** Below it both are made; default: new ones below the temporary directory. */
+  /** The parent directory of both clusters. By default, each gets a new temporary directory. */
   readonly directory?: string;
 }
 
@@ -30,13 +30,13 @@ export interface SamplePair {
   readonly source: SampleCluster;
   readonly destination: SampleCluster;
   readonly pair: Pair;
-  /** Both clusters, as `SampleCluster.destroy`. */
+  /** Destroys both clusters. */
   destroy(): Promise<void>;
 }
 
 /**
- * The two sides of a storage migration, both running and both empty, with `wal_level = logical`. Each has its own
- * password. A server of one side can subscribe to the other as the superuser (`settings.user`) of that other side.
+ * Creates empty source and target clusters for a major upgrade, with `wal_level = logical` and separate
+ * passwords. Each cluster can subscribe to the other as the other's superuser (`settings.user`).
  */
 export async function createSamplePair(options: SamplePairOptions = {}): Promise<SamplePair> {
   const { name, directory, destinationData } = options;
@@ -57,18 +57,18 @@ export async function createSamplePair(options: SamplePairOptions = {}): Promise
       nodes,
       logical: true,
       artifacts: version === '17.5' ? ['17.5', '17.10'] : [version],
-      // A single node has no standby that could confirm its commits.
+      // A single node has no standby to acknowledge its commits.
       ...((nodes === 1 || synchronous === null) && { synchronous: null }),
     });
-  const first = side('source', 'pg', options.version ?? '17.10', options.nodes);
+  const pendingSource = side('source', 'pg', options.version ?? '17.10', options.nodes);
   const empty = async () =>
-    createEmptyDestination(await first, {
+    createEmptyDestination(await pendingSource, {
       name: name === undefined ? 'destination' : `${name}-18`,
       nodes: options.destinationNodes ?? 1,
       directory: directory && join(directory, 'destination'),
     });
-  const made = await Promise.allSettled([
-    first,
+  const results = await Promise.allSettled([
+    pendingSource,
     options.from === 'standby'
       ? empty()
       : side(
@@ -80,7 +80,7 @@ export async function createSamplePair(options: SamplePairOptions = {}): Promise
           destinationData,
         ),
   ]);
-  const running = made.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
+  const running = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
   const destroy = async () => {
     const ended = await Promise.allSettled(running.map((sample) => sample.destroy()));
     throwFailures(ended);
@@ -89,8 +89,8 @@ export async function createSamplePair(options: SamplePairOptions = {}): Promise
   const [source, destination] = running;
   if (source === undefined || destination === undefined) {
     await destroy();
-    throwFailures(made);
-    throw new Error('a sample pair was made without a failure and without two clusters');
+    throwFailures(results);
+    throw new Error('a cluster of the sample pair is missing, but no error was reported');
   }
   return { source, destination, pair: { source: source.cluster, destination: destination.cluster }, destroy };
 }
@@ -100,5 +100,5 @@ function throwFailures(results: readonly PromiseSettledResult<unknown>[]): void 
     result.status === 'rejected' ? [result.reason as unknown] : [],
   );
   if (failures.length === 1) throw failures[0];
-  if (failures.length > 1) throw new AggregateError(failures, 'both sides of the sample pair failed');
+  if (failures.length > 1) throw new AggregateError(failures, 'both clusters of the sample pair failed');
 }

@@ -1,8 +1,9 @@
 /**
- * SQL of a shop as it is found in companies: roles of tenants behind row-level security that holds the owner too, an
- * extension that the owner has made, a domain over its type, nested partitions, a deferred foreign key, identity and
- * generated columns, a trigger that fills an outbox, a schema with quoted names, views, a table without a key.
- * @param rows of the largest table
+ * Returns SQL for a sample shop database with features that a major upgrade must preserve: forced row-level
+ * security, extensions created by a non-superuser, a domain over an extension type, nested partitions, a
+ * deferred foreign key, identity and generated columns, an outbox trigger, quoted names, views, and a table
+ * without a primary key.
+ * @param rows the row count of the largest table
  */
 export const shop = (rows: number): string => `
   CREATE ROLE shop_owner NOLOGIN;

@@ -3,26 +3,28 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { Client, type ClientConfig } from 'pg';
 import { messageOf } from '../../core/index.js';
 
-/** Clients of the {@link shop}, as an application has them: on whichever node takes the writes. */
+/**
+ * Simulated application clients of the {@link shop} database. They connect to any node that accepts writes.
+ */
 export interface Shoppers {
-  /** How many of their transactions have been confirmed so far. */
+  /** Returns the number of acknowledged transactions. */
   confirmed(): number;
-  /** What they were told instead of an answer, in a session that they had. */
+  /** Returns the errors on established sessions. Failed connection attempts are not included. */
   errors(): readonly string[];
-  /** Let them go. */
+  /** Stops the clients without verifying their writes. */
   leave(): Promise<void>;
-  /** Let them go, and see whether everything that was confirmed is there and whole. @returns what is not */
+  /** Stops the clients and returns the acknowledged orders and invoices that are missing or incomplete. */
   finish(): Promise<readonly string[]>;
 }
 
-/** One of them in so many is a tenant, who writes behind row-level security. */
-const tenants = 4;
+/** Every fourth client is a tenant, which writes invoices under row-level security. */
+const tenantEvery = 4;
 
 /**
- * Each orders, pays, and sends, again and again: lines before their order, a trigger that fills the outbox, all of it
- * in one transaction. What fails is begun anew with another number.
- * @param nodes of both clusters, without user and password
- * @param pauseMs between two transactions of one client
+ * Starts clients that place orders in a loop. Each transaction exercises the deferred foreign key and the
+ * outbox trigger. After a failure, the client reconnects and uses a new ID.
+ * @param nodes the nodes of both clusters, whose user and password are ignored
+ * @param pauseMs the pause between a client's transactions
  */
 export function sendShoppers(
   nodes: readonly ClientConfig[],
@@ -31,35 +33,35 @@ export function sendShoppers(
   const orders: string[] = [];
   const invoices: string[] = [];
   const errors: string[] = [];
-  let over = false;
-  const goOn = (): boolean => !over;
-  const one = async (number: number): Promise<void> => {
-    const isTenant = number % tenants === tenants - 1;
+  let stopped = false;
+  const isRunning = (): boolean => !stopped;
+  const runClient = async (number: number): Promise<void> => {
+    const isTenant = number % tenantEvery === tenantEvery - 1;
     const user = isTenant ? 'tenant_north' : 'shop_app';
-    while (goOn()) {
-      const client = await find(nodes, user);
+    while (isRunning()) {
+      const client = await connectToPrimary(nodes, user);
       if (client === undefined) {
         await delay(20);
         continue;
       }
       try {
-        while (goOn()) {
-          if (isTenant) invoices.push(await invoice(client));
-          else orders.push(await order(client));
+        while (isRunning()) {
+          if (isTenant) invoices.push(await writeInvoice(client));
+          else orders.push(await placeOrder(client));
           if (pauseMs > 0) await delay(pauseMs);
         }
       } catch (error) {
-        // Whatever it was, nothing of it was confirmed.
+        // The failed transaction was not acknowledged, so it is not verified later.
         errors.push(messageOf(error));
       } finally {
         await client.end().catch(() => undefined);
       }
     }
   };
-  const all = Array.from({ length: count }, (_, number) => one(number));
+  const clients = Array.from({ length: count }, (_, number) => runClient(number));
   const leave = async (): Promise<void> => {
-    over = true;
-    await Promise.all(all);
+    stopped = true;
+    await Promise.all(clients);
   };
   return {
     confirmed: () => orders.length + invoices.length,
@@ -68,8 +70,8 @@ export function sendShoppers(
     async finish() {
       await leave();
       return [
-        ...(await missing(nodes, 'shop_app', orders, wholeOrders)).map((id) => `order ${id}`),
-        ...(await missing(nodes, 'tenant_north', invoices, 'SELECT id::text FROM shop.invoice')).map(
+        ...(await findMissing(nodes, 'shop_app', orders, completeOrders)).map((id) => `order ${id}`),
+        ...(await findMissing(nodes, 'tenant_north', invoices, 'SELECT id::text FROM shop.invoice')).map(
           (id) => `invoice ${id}`,
         ),
       ];
@@ -77,24 +79,24 @@ export function sendShoppers(
   };
 }
 
-/** With both lines and everything that the trigger has written. */
-const wholeOrders = `
+/** Selects the orders that have both line items and both outbox entries. */
+const completeOrders = `
   SELECT o.id::text FROM shop.orders o
    WHERE o.state = 'sent' AND (SELECT count(*) FROM shop.line l WHERE l.orders = o.id) = 2
      AND (SELECT array_agg(x.what ->> 'state' ORDER BY x.id) FROM shop.outbox x WHERE x.orders = o.id) = '{new,sent}'`;
 
-async function missing(
+async function findMissing(
   nodes: readonly ClientConfig[],
   user: string,
-  confirmed: readonly string[],
-  there: string,
+  acknowledged: readonly string[],
+  storedSql: string,
 ): Promise<string[]> {
-  const client = await find(nodes, user);
-  if (client === undefined) throw new Error(`no node that takes writes lets ${user} in`);
+  const client = await connectToPrimary(nodes, user);
+  if (client === undefined) throw new Error(`no primary accepts logins from ${user}`);
   try {
     const { rows } = await client.query<{ id: string }>(
-      `SELECT id FROM unnest($1::text[]) AS c (id) EXCEPT (${there})`,
-      [confirmed],
+      `SELECT id FROM unnest($1::text[]) AS c (id) EXCEPT (${storedSql})`,
+      [acknowledged],
     );
     return rows.map((row) => row.id);
   } finally {
@@ -102,7 +104,7 @@ async function missing(
   }
 }
 
-async function order(client: Client): Promise<string> {
+async function placeOrder(client: Client): Promise<string> {
   const { rows } = await client.query<{ id: string }>("SELECT nextval('shop.orders_id_seq') AS id");
   const id = rows[0]?.id ?? '';
   await client.query('BEGIN');
@@ -115,14 +117,14 @@ async function order(client: Client): Promise<string> {
   return id;
 }
 
-async function invoice(client: Client): Promise<string> {
+async function writeInvoice(client: Client): Promise<string> {
   const id = randomUUID();
   await client.query('INSERT INTO shop.invoice (id, amount) VALUES ($1, 12.5)', [id]);
   return id;
 }
 
-/** A session on the node that takes writes; `undefined`: none lets this user in now. */
-async function find(nodes: readonly ClientConfig[], user: string): Promise<Client | undefined> {
+/** Connects to the node that accepts writes. Returns `undefined` if no primary accepts this user's login. */
+async function connectToPrimary(nodes: readonly ClientConfig[], user: string): Promise<Client | undefined> {
   for (const node of nodes) {
     const client = new Client({ ...node, user, password: 'app', connectionTimeoutMillis: 2000 });
     client.on('error', () => undefined);

@@ -6,7 +6,7 @@ import { freePort } from '../free-port.js';
 import { clusterDocument, replicationUser, sampleNode } from './configuration.js';
 import { openSampleCluster, type SampleCluster } from './sample-cluster.js';
 
-/** The same cluster with more nodes in its file, which have a directory and nothing in it. */
+/** Adds nodes with empty directories to a sample cluster's file, for tests of `rollgate grow`. */
 export async function withSpareNodes(
   { cluster, directory }: SampleCluster,
   ids: readonly string[],
@@ -15,7 +15,7 @@ export async function withSpareNodes(
   for (const id of ids) nodes.push(sampleNode(id, await freePort(), directory));
   for (const layout of nodes.map(layoutOf)) {
     await mkdir(layout.directory, { recursive: true, mode: 0o755 });
-    // A copy is made beside the data directory, by the user of the node.
+    // The node's user must be able to create the base backup next to the data directory.
     const owner = await ownerOf(layout);
     if (owner) await chown(layout.directory, owner.uid, owner.gid);
   }
@@ -24,7 +24,7 @@ export async function withSpareNodes(
   return openSampleCluster(directory);
 }
 
-/** `settings.replication` for the sample cluster in a directory. */
+/** Writes a sample cluster's replication password to a file and returns its `settings.replication`. */
 export async function replicationOf(directory: string): Promise<{ user: string; password: string }> {
   const file = join(directory, 'replication-password');
   const line = await readFile(join(directory, 'replication.pgpass'), 'utf8');

@@ -6,10 +6,12 @@ import { nodeSpec } from '../../core/index.js';
 import { layoutOf } from '../../hosts/local/layout.js';
 import type { SampleCluster } from './sample-cluster.js';
 
+/* Helpers for testing storage changes on a local sample PostgreSQL cluster. */
+
 export const dataOf = ({ cluster }: SampleCluster, node: string): string =>
   layoutOf(nodeSpec(cluster, node)).dataDir;
 
-/** A directory that stands for a new disk. The servers may write there, and beside their data. */
+/** Creates a directory that simulates a new disk. The servers can write to it and next to their data. */
 export async function newDisk(sample: SampleCluster): Promise<string> {
   const disk = join(sample.directory, 'disk');
   await mkdir(disk);
@@ -20,7 +22,7 @@ export async function newDisk(sample: SampleCluster): Promise<string> {
   return disk;
 }
 
-/** What a change of storage has left in the data directory and beside it. */
+/** Lists the files and slots that a storage change has left in or next to a node's data directory. */
 export async function leftOfChange(sample: SampleCluster, node: string): Promise<string[]> {
   const data = dataOf(sample, node);
   const names = [
@@ -31,7 +33,10 @@ export async function leftOfChange(sample: SampleCluster, node: string): Promise
   return names.filter((name) => /rollgate.(storage|other|old|new|trial|password)|PGSQL/.test(name));
 }
 
-/** What `pg_checksums --check` says of a stopped node. @throws Error where it has none, or a wrong one */
+/**
+ * Runs `pg_checksums --check` on a stopped node and returns its summary.
+ * @throws Error if checksums are disabled or invalid
+ */
 export async function checkPages({ cluster }: SampleCluster, node: string): Promise<string> {
   const { current, dataDir } = layoutOf(nodeSpec(cluster, node));
   const { stdout } = await promisify(execFile)(join(current, 'bin/pg_checksums'), ['--check', '-D', dataDir]);

@@ -3,6 +3,8 @@ import { createLinter, loadTextlintrc } from 'textlint';
 import ts from 'typescript';
 import { terms } from './terms.js';
 
+/* Configures textlint with the project's term list, for Markdown pages and for messages in source files. */
+
 /** Checks prose and `text` code blocks, which hold help and sample output. Identifiers and inline code are exempt. */
 const termRule: TextlintRuleModule = (context) => {
   const check = (node: Parameters<typeof context.report>[0]): void => {
@@ -36,7 +38,9 @@ function messagesIn(path: string, source: string): string {
     if (ts.isTemplateLiteralToken(node) || (ts.isStringLiteral(node) && /\w \S+ \S/.test(node.text))) {
       const start = node.getStart(file) + 1;
       const { line } = file.getLineAndCharacterOfPosition(start);
-      const isStored = [lines[line - 1], lines[line]].some((each) => each?.includes('// stored text'));
+      const isStored = [lines[line - 1], lines[line]].some((sourceLine) =>
+        sourceLine?.includes('// stored text'),
+      );
       if (!isStored) text += blank(source.slice(text.length, start)) + source.slice(start, node.end - 1);
     }
     node.forEachChild(visit);

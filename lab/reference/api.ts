@@ -27,8 +27,8 @@ export function apiSections(): string {
         });
       return [
         `## Package \`${name}\``,
-        exports.map((each) => `[${each.name}](#${each.name.toLowerCase()})`).join(' · '),
-        ...exports.flatMap((each) => describeExport(each.name, each.node, checker)),
+        exports.map((entry) => `[${entry.name}](#${entry.name.toLowerCase()})`).join(' · '),
+        ...exports.flatMap((entry) => describeExport(entry.name, entry.node, checker)),
       ];
     })
     .join('\n\n');

@@ -12,24 +12,26 @@ import { runOn, type ScenarioResult, type ScenarioSteps, type Stage } from './ru
 
 export interface EtcdScenario extends ScenarioSteps<EtcdSampleCluster> {
   readonly sample?: EtcdSampleClusterOptions;
-  /** Fields of the RollingUpgrade, as a user writes them; with `formation` unused. */
+  /** Overrides fields of the RollingUpgrade spec. Ignored if `formation` is set. */
   readonly upgrade?: Record<string, unknown>;
-  /** Fields of the ClusterFormation: then the run is one, from a standalone. */
+  /** If set, the scenario runs a ClusterFormation with these fields, starting from a standalone node. */
   readonly formation?: Record<string, unknown>;
-  /** Fields of the ClusterGrowth: then the run is one. */
+  /** If set, the scenario runs a ClusterGrowth with these fields. */
   readonly growth?: Record<string, unknown>;
-  /** Fields of the Pipeline: then the run is one, 3.5.35 → 3.6.16 → 3.7.3; `upgrade` is of every stage. */
+  /** If set, the scenario runs a Pipeline (3.5.35 → 3.6.16 → 3.7.3). `upgrade` applies to every stage. */
   readonly pipeline?: Record<string, unknown>;
 }
 
-/** What every run of the tests and the demo is told, beside what it is about. */
+/** Spec defaults for all etcd scenarios. */
 const common = {
   soak: '300ms',
   onFailure: 'rollback',
   probe: { writers: 4, interval: '100ms' },
 } as const;
 
-/** A real etcd cluster, 3.5.35 → 3.6.16 or a formation, with the linearizability of its history checked. */
+/**
+ * Runs a scenario on a local etcd cluster with linearizability checking. The default is an upgrade to 3.6.16.
+ */
 export async function runEtcdScenario(scenario: EtcdScenario): Promise<ScenarioResult> {
   const { program } = await prepareGoTool('linearizability');
   const env = { ROLLGATE_HISTORY_CHECKER: program };

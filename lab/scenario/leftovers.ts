@@ -7,13 +7,13 @@ export interface NodeFacts {
   readonly primary: boolean;
   readonly timeline: number;
   readonly synchronousStandbyNames: string;
-  /** Anything of ours that is still in the cluster, by name. */
+  /** The names of rollgate's schemas that remain on the node. */
   readonly ours: readonly string[];
-  /** Physical slots that no replica uses: they would keep WAL for ever. */
+  /** Inactive replication slots, which would retain WAL indefinitely. */
   readonly idleSlots: readonly string[];
 }
 
-/** What each node says about itself after a run, read directly and not through rollgate. */
+/** Queries each PostgreSQL node directly, so that tests can verify a run independently of rollgate. */
 export async function inspectNodes(sample: SampleCluster): Promise<NodeFacts[]> {
   return Promise.all(sample.cluster.nodes.map((node) => inspect(sample, node.id)));
 }
@@ -34,7 +34,7 @@ async function inspect(sample: SampleCluster, id: string): Promise<NodeFacts> {
              (SELECT coalesce(array_agg(slot_name::text), '{}') FROM pg_replication_slots WHERE NOT active) AS idle
     `);
     const [row] = rows;
-    if (!row) throw new Error(`${id} told nothing`);
+    if (!row) throw new Error(`${id} returned no row`);
     return {
       id,
       version: String(row.version),

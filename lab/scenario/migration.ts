@@ -14,32 +14,32 @@ export interface MigrationSample extends Sample {
 
 export interface MigrationScenario extends ScenarioSteps<MigrationSample> {
   readonly sample?: SamplePairOptions;
-  /** Fields of the StorageMigration, as a user writes them. */
+  /** Overrides fields of the major upgrade spec. */
   readonly migration?: Record<string, unknown>;
   /** Rows of the largest table of the sample's shop; default 2000. */
   readonly rows?: number;
-  /** What the run is given in place of each side, e.g. the same one behind other addresses. */
+  /** Transforms each cluster spec before the run, for example to route connections through a proxy. */
   readonly given?: (cluster: ClusterSpec) => Promise<ClusterSpec>;
 }
 
-/** A real PostgreSQL (17.10, or `sample.version`) with a shop in it, and an empty 18.4: the storage migration from one to the other. */
+/** Runs a major upgrade of the sample shop database from PostgreSQL 17.10 (or `sample.version`) to 18.4. */
 export const runMigrationScenario = (scenario: MigrationScenario): Promise<ScenarioResult> => {
-  let made: MigrationSample | undefined;
+  let created: MigrationSample | undefined;
   return runOn<MigrationSample>(
     {
       make: async (where) => {
         const sample = await makeMigrationSample({ ...where, ...scenario.sample }, scenario.rows ?? 2000);
-        const given = scenario.given ?? ((cluster) => Promise.resolve(cluster));
-        made = {
+        const transform = scenario.given ?? ((cluster) => Promise.resolve(cluster));
+        created = {
           ...sample,
-          cluster: await given(sample.cluster),
-          destination: await given(sample.destination),
+          cluster: await transform(sample.cluster),
+          destination: await transform(sample.destination),
         };
-        return made;
+        return created;
       },
       start: (client, cluster) => {
-        if (!made) throw new Error('the sample was not made');
-        const { destination } = made;
+        if (!created) throw new Error('the sample cluster was not created');
+        const { destination } = created;
         return client.startMigration({
           cluster,
           destination,
@@ -68,7 +68,7 @@ export async function makeMigrationSample(
   const pair = await createSamplePair(options);
   try {
     const pgDump = await samplePgDump();
-    const withTool = (cluster: ClusterSpec): ClusterSpec => ({
+    const withPgDump = (cluster: ClusterSpec): ClusterSpec => ({
       ...cluster,
       settings: { ...cluster.settings, pgDump },
     });
@@ -84,8 +84,8 @@ export async function makeMigrationSample(
     }
     return {
       directory: options.directory,
-      cluster: withTool(pair.source.cluster),
-      destination: withTool(pair.destination.cluster),
+      cluster: withPgDump(pair.source.cluster),
+      destination: withPgDump(pair.destination.cluster),
       pair,
       destroy: async () => {
         await pair.destroy();
@@ -99,24 +99,24 @@ export async function makeMigrationSample(
 }
 
 interface PipelineScenario extends ScenarioSteps<MigrationSample> {
-  /** Fields of the Pipeline, the RollingUpgrade and the StorageMigration, as a user writes them. */
+  /** These three properties override fields of the pipeline spec and of its two stages. */
   readonly pipeline?: Record<string, unknown>;
   readonly upgrade?: Record<string, unknown>;
   readonly migration?: Record<string, unknown>;
 }
 
-/** A real PostgreSQL 17.5 of three nodes, rolled to 17.10 and then migrated to an 18.4, as one run. */
+/** Runs a pipeline on three nodes: a rolling upgrade from 17.5 to 17.10, then a major upgrade to 18.4. */
 export const runPipelineScenario = (scenario: PipelineScenario): Promise<ScenarioResult> => {
-  let made: MigrationSample | undefined;
+  let created: MigrationSample | undefined;
   return runOn<MigrationSample>(
     {
       make: async (where) => {
-        made = await makeMigrationSample({ ...where, version: '17.5', nodes: 3 }, 2000);
-        return made;
+        created = await makeMigrationSample({ ...where, version: '17.5', nodes: 3 }, 2000);
+        return created;
       },
       start: (client, cluster) => {
-        if (!made) throw new Error('the sample was not made');
-        const { destination } = made;
+        if (!created) throw new Error('the sample cluster was not created');
+        const { destination } = created;
         const common = { onFailure: 'rollback', probe: { writers: 4, interval: '50ms' } };
         const upgrade = RollingUpgradeSpec.parse({
           name: 'to-17.10',

@@ -3,12 +3,12 @@ import { type Clients, sendClients } from '../patroni/clients.js';
 import { createPatroniCluster, type PatroniCluster } from '../patroni/cluster.js';
 import { runOn, type ScenarioResult, type ScenarioSteps } from './run.js';
 
-/** With an application behind its routers. */
+/** A Patroni cluster with application clients connected through its proxies. */
 export interface ServedCluster extends PatroniCluster {
   readonly clients: Clients;
 }
 
-/** A rolling upgrade of PostgreSQL 17.5 to 17.10 under Patroni, on the machines of `with-machines.sh`. */
+/** Runs a rolling upgrade from PostgreSQL 17.5 to 17.10 under Patroni on the test machines. */
 export const runPatroniScenario = (
   steps: ScenarioSteps<ServedCluster> = {},
   upgrade: object = {},
@@ -17,7 +17,7 @@ export const runPatroniScenario = (
     {
       async make(where): Promise<ServedCluster> {
         const sample = await createPatroniCluster(where);
-        // Minutes of it: fewer writes tell as much, and leave the time to others.
+        // The run takes minutes, so a light load is sufficient and saves CPU time.
         const clients = await sendClients({ writers: 3, readers: 3, pauseMs: 100 });
         return {
           ...sample,

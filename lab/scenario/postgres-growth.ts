@@ -1,6 +1,6 @@
 import { ClusterGrowthSpec, type ClusterSpec } from '../../core/spec.js';
 
-/** A growth under load. @param fields as a user writes them */
+/** Returns a ClusterGrowth spec for tests, with a light write load. `fields` overrides the defaults. */
 export const sampleGrowth = ({ name }: ClusterSpec, fields: object): ClusterGrowthSpec =>
   ClusterGrowthSpec.parse({
     name: 'g',
@@ -9,7 +9,7 @@ export const sampleGrowth = ({ name }: ClusterSpec, fields: object): ClusterGrow
     onFailure: 'rollback',
     restart: true,
     probe: { writers: 2, interval: '100ms' },
-    // A busy machine is to make it slow, and not to fail it.
+    // A busy test host must not cause a timeout.
     timeouts: { switchover: '2m' },
     ...fields,
   });

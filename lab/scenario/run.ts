@@ -22,7 +22,9 @@ import type { SampleCluster } from '../postgres/sample-cluster.js';
 import { failSetup } from '../tests/retry.js';
 import { statusOrNothing, superviseWorker, type WorkerProcess } from '../worker-process.js';
 
-/** What every sample cluster has. */
+/* The harness for end-to-end tests, benchmarks and the crash matrix. See `runOn`. */
+
+/** The properties that all sample clusters share. */
 export interface Sample {
   readonly directory: string;
   readonly cluster: ClusterSpec;
@@ -34,17 +36,19 @@ export interface ScenarioContext<S extends Sample = SampleCluster> {
   readonly cluster: ClusterSpec;
   readonly client: RollgateClient;
   readonly handle: RunHandle;
-  /** Start it once more, when it has ended or was terminated: `handle` is of the new run then. */
+  /**
+   * Starts a new run after the previous one has ended or was terminated. `handle` then refers to the new run.
+   */
   startAgain(): Promise<void>;
   readonly worker: WorkerProcess;
   readonly artifacts: string;
-  /** The calls of activities that have begun so far, in all runs. */
+  /** Returns the activity calls that have started, across all runs. */
   calls(): ReturnType<typeof startedCalls>;
-  /** Poll the status until it holds; a dead worker is waited for. */
-  until(what: string, holds: (state: RunState) => boolean): Promise<RunState>;
+  /** Polls the run state until the predicate is true, tolerating worker restarts. */
+  until(description: string, predicate: (state: RunState) => boolean): Promise<RunState>;
 }
 
-/** How a kind of run is set up: its sample cluster, and its start. */
+/** Defines how a scenario creates its cluster and starts its run. */
 export interface Stage<S extends Sample> {
   make(where: { readonly name: string; readonly directory: string }): Promise<S>;
   start(client: RollgateClient, cluster: ClusterSpec): Promise<RunHandle>;
@@ -54,24 +58,24 @@ export interface Stage<S extends Sample> {
 
 export interface ScenarioSteps<S extends Sample = SampleCluster> {
   readonly faults?: readonly PlannedFault[];
-  /** How many there are; default one, and two where one is frozen. */
+  /** The number of workers, 1 or 2. Defaults to 1, but a `frozen` fault always gets a second worker. */
   readonly workers?: number;
   /** Environment of the worker. */
   readonly env?: Record<string, string>;
-  /** Where the first worker was built; whoever takes its place is of this checkout. */
+  /** The build directory of the first worker. Restarted workers use this checkout. */
   readonly firstBuild?: string;
-  /** Change the cluster's spec or its nodes before the run. */
+  /** Modifies the nodes or the cluster spec before the run. */
   readonly before?: (sample: S) => Promise<ClusterSpec> | ClusterSpec;
-  /** What happens while the run goes on. */
+  /** Acts while the run is in progress. */
   readonly during?: (context: ScenarioContext<S>) => Promise<void>;
-  /** Look at what the run has left, while the cluster still runs. */
+  /** Inspects the result before the cluster is destroyed. */
   readonly after?: (context: ScenarioContext<S>, result: ScenarioResult) => Promise<void>;
 }
 
 /** A rolling upgrade of PostgreSQL 17.5 to 17.10. */
 export interface Scenario extends ScenarioSteps {
   readonly sample?: SampleClusterOptions;
-  /** Fields of the RollingUpgrade, as a user writes them. */
+  /** Overrides fields of the RollingUpgrade spec. */
   readonly upgrade?: Record<string, unknown>;
 }
 
@@ -80,12 +84,12 @@ export interface ScenarioResult {
   readonly fired: readonly FiredFault[];
   /** Names of the activities that were called. */
   readonly called: readonly string[];
-  /** What was changed on each node's host by this run, where that is this one. */
+  /** The host changes that this run made to each node. The list is empty unless the host kind is `local`. */
   readonly journals: Readonly<Record<NodeId, readonly JournalLine[]>>;
   readonly artifacts: string;
 }
 
-/** To 17.10 under load. @param fields as a user writes them */
+/** Returns a spec for an upgrade to 17.10 under write load. `fields` overrides the defaults. */
 export const sampleUpgrade = ({ name }: ClusterSpec, fields?: object): RollingUpgradeSpec =>
   RollingUpgradeSpec.parse({
     name: 'u',
@@ -97,7 +101,7 @@ export const sampleUpgrade = ({ name }: ClusterSpec, fields?: object): RollingUp
     ...fields,
   });
 
-/** A real PostgreSQL cluster and its rolling upgrade: for the tests and the crash matrix. */
+/** Runs a rolling upgrade on a local PostgreSQL cluster. */
 export const runScenario = (scenario: Scenario): Promise<ScenarioResult> =>
   runOn(
     {
@@ -108,9 +112,12 @@ export const runScenario = (scenario: Scenario): Promise<ScenarioResult> =>
     scenario,
   );
 
-/** A real cluster, a worker in a process of its own, one run. */
+/**
+ * Creates a cluster, starts a supervised worker with the planned faults, performs one run with the hooks in
+ * `steps`, and removes everything afterward.
+ */
 export async function runOn<S extends Sample>(
-  stage: Stage<S>,
+  setup: Stage<S>,
   steps: ScenarioSteps<S>,
 ): Promise<ScenarioResult> {
   const work = mkdtempSync(join(tmpdir(), 'rollgate-scenario-'));
@@ -122,7 +129,7 @@ export async function runOn<S extends Sample>(
   const cleanUp: (() => Promise<void>)[] = [];
   try {
     const name = `s-${Math.random().toString(36).slice(2, 10)}`;
-    const sample = await stage.make({ name, directory: join(work, 'cluster') }).catch(failSetup);
+    const sample = await setup.make({ name, directory: join(work, 'cluster') }).catch(failSetup);
     cleanUp.push(() => sample.destroy());
     const cluster = (await steps.before?.(sample)) ?? sample.cluster;
     const taskQueue = `scenario-${name}`;
@@ -139,21 +146,21 @@ export async function runOn<S extends Sample>(
           ROLLGATE_FAULTS: faults,
           ROLLGATE_TASK_QUEUE: taskQueue,
           ROLLGATE_ARTIFACTS: artifacts,
-          ...stage.env,
+          ...setup.env,
           ...steps.env,
         },
       });
     const worker = supervise('worker.log');
     cleanUp.push(() => worker.stop());
     if ((steps.workers ?? 1) > 1 || steps.faults?.some((f) => f.at === 'frozen') === true) {
-      const other = supervise('other-worker.log');
-      cleanUp.push(() => other.stop());
+      const backup = supervise('other-worker.log');
+      cleanUp.push(() => backup.stop());
     }
     const { connection, namespace } = await connectTemporal();
     cleanUp.push(() => connection.close());
-    const codec = { ...stage.env, ...steps.env }['ROLLGATE_CODEC'];
+    const codec = { ...setup.env, ...steps.env }['ROLLGATE_CODEC'];
     const client = createRollgateClient({ connection, namespace, taskQueue, codec });
-    let handle = await stage.start(client, cluster);
+    let handle = await setup.start(client, cluster);
     const context: ScenarioContext<S> = {
       sample,
       cluster,
@@ -162,16 +169,16 @@ export async function runOn<S extends Sample>(
         return handle;
       },
       async startAgain() {
-        handle = await stage.start(client, cluster);
+        handle = await setup.start(client, cluster);
       },
       worker,
       artifacts,
       calls: () => startedCalls(faults),
-      until: (what, holds) => until(handle, what, holds, () => failure),
+      until: (description, predicate) => until(handle, description, predicate, () => failure),
     };
     await steps.during?.(context);
     await until(handle, 'the run has ended', isOver, () => failure, endPollMs);
-    // The outcome stands before the last effect, the report, has been written.
+    // The outcome is set before the report is written, so also wait for the workflow to complete.
     const state = await handle.result();
     const result: ScenarioResult = {
       state,
@@ -190,7 +197,7 @@ export async function runOn<S extends Sample>(
     try {
       await steps.after?.(context, result);
     } catch (error) {
-      console.error(endOf(state));
+      console.error(describeEnd(state));
       throw error;
     }
     return result;
@@ -200,10 +207,10 @@ export async function runOn<S extends Sample>(
   }
 }
 
-/** One that went back has put its failure right, and still tells of it. */
-const endOf = (state: RunState): string => {
-  const told = state.timeline.findLast((e) => e.kind === 'failure')?.text;
-  return `the run is ${phaseOf(state)}: ${failedWith(state)?.message ?? told ?? 'no failure'}`;
+/** Describes how a run ended. After a rollback, the failure appears only in the timeline. */
+const describeEnd = (state: RunState): string => {
+  const lastFailure = state.timeline.findLast((e) => e.kind === 'failure')?.text;
+  return `the run is ${phaseOf(state)}: ${failedWith(state)?.message ?? lastFailure ?? 'no failure'}`;
 };
 
 /** A run whose timeline does not grow for this long is stuck. A run that is only slow must not fail a test. */
@@ -215,9 +222,9 @@ const endPollMs = 2000;
 
 async function until(
   handle: RunHandle,
-  what: string,
-  holds: (state: RunState) => boolean,
-  failed: () => string | undefined,
+  description: string,
+  predicate: (state: RunState) => boolean,
+  workerFailure: () => string | undefined,
   pollMs = 250,
 ): Promise<RunState> {
   let last: RunState | undefined;
@@ -227,17 +234,18 @@ async function until(
     const previous = last;
     last = (await statusOrNothing(handle)) ?? last;
     if (last?.timeline.at(-1)?.at !== previous?.timeline.at(-1)?.at) progressAt = Date.now();
-    if (last && holds(last)) return last;
-    const failure = failed();
+    if (last && predicate(last)) return last;
+    const failure = workerFailure();
     if (failure !== undefined) throw new Error(failure);
-    if (last && isOver(last)) throw new Error(`never: ${what}; ${endOf(last)}`);
+    if (last && isOver(last))
+      throw new Error(`expected state was not reached: ${description}; ${describeEnd(last)}`);
     if (last?.status.kind !== 'blocked') unblockedAt = Date.now();
     if (Date.now() > Math.min(progressAt + stuckMs, unblockedAt + blockedMs)) {
       throw new Error(
-        `never: ${what}; phase ${last ? phaseOf(last) : 'unknown'}, step ${last?.step ?? 'none'}, failure ${last?.status.failure?.message ?? 'none'}`,
+        `expected state was not reached: ${description}; phase ${last ? phaseOf(last) : 'unknown'}, step ${last?.step ?? 'none'}, failure ${last?.status.failure?.message ?? 'none'}`,
       );
     }
-    // Every question costs the worker a workflow task, in the middle of what is measured.
+    // Each query costs the worker a workflow task, so frequent polling would distort measurements.
     await delay(pollMs);
   }
 }

@@ -16,19 +16,24 @@ export interface ShelfScenario extends ScenarioSteps<ShelfCluster> {
     readonly shards?: number;
     readonly spares?: number;
   };
-  /** Fields of the RollingUpgrade, as a user writes them. */
+  /** Overrides fields of the RollingUpgrade spec. */
   readonly upgrade?: Record<string, unknown>;
-  /** Fields of the VersionSwitch: then the run is one. */
+  /** If set, the scenario runs a VersionSwitch with these fields. */
   readonly versionSwitch?: Record<string, unknown>;
-  /** Fields of the ClusterGrowth: then the run is one. */
+  /** If set, the scenario runs a ClusterGrowth with these fields. */
   readonly growth?: Record<string, unknown>;
-  /** Fields of the StorageChange: then the run is one; beside a growth, the one that `startAgain` begins. */
+  /**
+   * If set, the scenario runs a StorageChange. With `growth`, it is the second run, started by `startAgain`.
+   */
   readonly storageChange?: Record<string, unknown>;
-  /** The run takes this node out for its caller. */
+  /** If set, the scenario drains this node. */
   readonly drain?: NodeId;
 }
 
-/** A run on a service that a team has written itself, by its adapter program. */
+/**
+ * Runs a scenario on shelf, the sample custom service, through its adapter. The default is an upgrade to
+ * 2.0.0.
+ */
 export async function runShelfScenario(scenario: ShelfScenario): Promise<ScenarioResult> {
   const { program } = await prepareGoTool('linearizability');
   let starts = 0;

@@ -11,14 +11,14 @@ parameter() { sed -n "s/.*\"$1\":\"\([^\"]*\)\".*/\1/p"; } # Prints parameter $1
 storage() { "$shelf" storage --at "$ROLLGATE_ADDRESS" --data "$(parameter "$ROLLGATE_NODE-data")" "$@" 2>&1; }
 
 # shelf exits with 0 (applied), 1 (not applied) or 3 (outcome unknown). Report "refused" only if nothing was applied.
-answer() { # OUTPUT-ON-SUCCESS COMMAND...
-  local done=$1 said code=0
+respond() { # OUTPUT-ON-SUCCESS COMMAND...
+  local success=$1 output code=0
   shift
-  said=$("$@") || code=$?
+  output=$("$@") || code=$?
   case $code in
-    0) echo "$done" ;;
-    1) printf '{"refused":"%s"}\n' "$(tr -d '"\\' <<<"$said" | tr '\n\t' '  ')" ;;
-    *) echo "$said" >&2; exit "$code" ;;
+    0) echo "$success" ;;
+    1) printf '{"refused":"%s"}\n' "$(tr -d '"\\' <<<"$output" | tr '\n\t' '  ')" ;;
+    *) echo "$output" >&2; exit "$code" ;;
   esac
 }
 
@@ -54,19 +54,19 @@ case $verb in
 JSON
     ;;
   observe) observe ;;
-  write) answer '{"acknowledged":true}' admin put $ROLLGATE_ENTRIES ;; # Unquoted, so that each key and value is an argument.
+  write) respond '{"acknowledged":true}' admin put $ROLLGATE_ENTRIES ;; # Unquoted, so that each key and value is an argument.
   read)
     options=()
     [ "$ROLLGATE_STALE" = true ] && options=(--stale)
     lines=$(admin list "${options[@]}" "$ROLLGATE_PREFIX") || { echo "$lines" >&2; exit 3; }
     printf '{"entries":[%s]}\n' "$(paste -sd, <<<"$lines")"
     ;;
-  erase) answer '{}' admin delete "$ROLLGATE_PREFIX" ;;
-  transfer) answer '{}' admin transfer "$ROLLGATE_TO" ;;
+  erase) respond '{}' admin delete "$ROLLGATE_PREFIX" ;;
+  transfer) respond '{}' admin transfer "$ROLLGATE_TO" ;;
   add) # The new member's peer address comes from settings.parameters.
-    answer '{}' admin add "$ROLLGATE_MEMBER" "$(parameter "$ROLLGATE_MEMBER")"
+    respond '{}' admin add "$ROLLGATE_MEMBER" "$(parameter "$ROLLGATE_MEMBER")"
     ;;
-  promote | remove) answer '{}' admin "$verb" "$ROLLGATE_MEMBER" ;;
+  promote | remove) respond '{}' admin "$verb" "$ROLLGATE_MEMBER" ;;
   compare) # If the request has no log index, the leader chooses one.
     at=${ROLLGATE_AT:-$(admin cut)} || { echo "$at" >&2; exit 3; }
     digest=$(admin digest "$at") || { echo "$digest" >&2; exit 3; }
@@ -76,7 +76,7 @@ JSON
     admin export >"$ROLLGATE_PATH" || { cat "$ROLLGATE_PATH" >&2; exit 3; }
     printf '{"applied":%s,"content":"%s keys"}\n' "$(head -n 1 "$ROLLGATE_PATH")" "$(($(wc -l <"$ROLLGATE_PATH") - 1))"
     ;;
-  raise | lower) answer '{}' admin level "$ROLLGATE_LEVEL" ;;
+  raise | lower) respond '{}' admin level "$ROLLGATE_LEVEL" ;;
   storages) # Each output line contains a storage engine and its state.
     lines=$(storage list) || { echo "$lines" >&2; exit 3; }
     printf '{"storages":{%s}}\n' "$(printf '"%s":"%s"\n' $lines | paste -sd,)"
@@ -90,9 +90,9 @@ JSON
     printf '{"at":%s}\n' "$at"
     ;;
   digest) # Prints the log index and the digest. If the request has no index, the node chooses one.
-    said=$(storage digest "$ROLLGATE_ENGINE" ${ROLLGATE_AT:-}) || { echo "$said" >&2; exit 3; }
-    printf '{"at":%s,"digest":"%s"}\n' $said
+    output=$(storage digest "$ROLLGATE_ENGINE" ${ROLLGATE_AT:-}) || { echo "$output" >&2; exit 3; }
+    printf '{"at":%s,"digest":"%s"}\n' $output
     ;;
-  import | feed | cutover | drop) answer '{}' storage "$verb" "$ROLLGATE_ENGINE" ${ROLLGATE_AT:-} ;;
+  import | feed | cutover | drop) respond '{}' storage "$verb" "$ROLLGATE_ENGINE" ${ROLLGATE_AT:-} ;;
   *) echo "unknown verb: $verb" >&2; exit 2 ;;
 esac

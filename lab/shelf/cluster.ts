@@ -18,25 +18,27 @@ const run = promisify(execFile);
 const nodeScript = inCheckout('lab/shelf/node.sh');
 
 export interface ShelfCluster {
-  /** Holds everything of the cluster, `cluster.yaml` among it. */
+  /** Contains all files of the cluster, including `cluster.yaml`. */
   readonly directory: string;
   readonly cluster: ClusterSpec;
-  /** The program of a release. */
+  /** Returns the path of a release's binary. */
   program(version: ShelfVersion): string;
-  /** Its own admin command, asked of one node. */
+  /** Runs `shelf admin` against one node and returns the output. */
   admin(node: NodeId, ...args: readonly string[]): Promise<string>;
-  /** The engines of which the data directory of a node has anything, and whatever else lies there. */
+  /** Lists the storage engines that have files in a node's data directory, and any unrecognized files. */
   storages(node: NodeId): Promise<string[]>;
-  /** Start, stop or ask a node as its team does. */
+  /**
+   * Runs the service script `node.sh`. `status` returns the PID, or an empty string if the node is stopped.
+   */
   node(node: NodeId, verb: 'start' | 'stop' | 'status'): Promise<string>;
   signal(node: NodeId, signal: 'SIGKILL' | 'SIGSTOP' | 'SIGCONT'): Promise<void>;
-  /** End every process of the cluster and remove the directory. */
+  /** Kills all processes of the cluster and removes its directory. */
   destroy(): Promise<void>;
 }
 
 /**
- * A service that a team has written itself, which knows nothing of rollgate: nodes of `lab/programs/shelf` on this host,
- * run by their team's own script. Returns when one of each shard leads and the others follow it.
+ * Starts a local cluster of shelf (`lab/programs/shelf`), a sample Raft service that rollgate manages only
+ * through an adapter. Returns when the nodes of each shard agree on a leader.
  */
 export async function createShelfCluster({
   name = 'shelf',
@@ -48,45 +50,45 @@ export async function createShelfCluster({
   onProgress,
 }: {
   readonly name?: string;
-  /** Of each shard. */
+  /** The number of nodes per shard. */
   readonly nodes?: number;
-  /** Raft groups that know nothing of each other: of two, n1 to n3 are the group s1, and n4 to n6 are s2. */
+  /** The number of independent Raft groups. With two, n1 to n3 form group s1, and n4 to n6 form s2. */
   readonly shards?: number;
-  /** Nodes that are ready and in no cluster yet: n4, n5, ... of three. They are for the last shard. */
+  /** The number of additional nodes for the last shard that are installed but have not joined. */
   readonly spares?: number;
   readonly version?: ShelfVersion;
-  /** Must be absent; default: a new one below the temporary directory. */
+  /** The directory must not exist. Defaults to a new temporary directory. */
   readonly directory?: string;
   readonly onProgress?: (line: string) => void;
 } = {}): Promise<ShelfCluster> {
   const directory = given ?? (await newReachableDirectory('rollgate-shelf-'));
   const releases = join(directory, 'releases');
   await mkdir(releases, { recursive: true });
-  for (const each of versions) {
-    const kept = await prepareGoModule(
+  for (const release of versions) {
+    const cached = await prepareGoModule(
       {
-        name: `shelf-${each}`,
+        name: `shelf-${release}`,
         sources: inCheckout('lab/programs/shelf'),
         programs: { shelf: '.' },
-        tags: `release${each.charAt(0)}`,
-        label: `shelf ${each}`,
+        tags: `release${release.charAt(0)}`,
+        label: `shelf ${release}`,
         takes: 'a few seconds plus download time',
       },
       onProgress,
     );
-    await symlink(kept.directory, join(releases, each));
+    await symlink(cached.directory, join(releases, release));
   }
-  const all = Array.from({ length: count * shards + spares }, (_, i) => `n${i + 1}`);
-  const ids = all.slice(0, count * shards);
-  const places = await Promise.all(
-    all.map(async (id, i) => ({
+  const allIds = Array.from({ length: count * shards + spares }, (_, i) => `n${i + 1}`);
+  const ids = allIds.slice(0, count * shards);
+  const layouts = await Promise.all(
+    allIds.map(async (id, i) => ({
       id,
       group: shards === 1 ? 'default' : `s${Math.min(shards, Math.floor(i / count) + 1)}`,
       client: `127.0.0.1:${await freePort()}`,
       peer: `127.0.0.1:${await freePort()}`,
     })),
   );
-  const programOf = (of: ShelfVersion): string => join(releases, of, 'shelf');
+  const binaryPath = (release: ShelfVersion): string => join(releases, release, 'shelf');
   const host = (id: NodeId) => {
     const script = (verb: string) => [nodeScript, join(directory, id), verb];
     return {
@@ -107,12 +109,12 @@ export async function createShelfCluster({
     name,
     system: 'program',
     settings: {
-      adapter: [inCheckout('lab/shelf/adapter.sh'), programOf('2.0.0')],
+      adapter: [inCheckout('lab/shelf/adapter.sh'), binaryPath('2.0.0')],
       process: 'shelf',
       // The default of 2s is too short on a busy test host.
       answerWithin: '5s',
       parameters: Object.fromEntries(
-        places.flatMap(
+        layouts.flatMap(
           ({ id, peer }) =>
             [
               [id, peer],
@@ -121,40 +123,40 @@ export async function createShelfCluster({
         ),
       ),
     },
-    nodes: places.map(({ id, group, client }) => ({ id, group, address: client, host: host(id) })),
+    nodes: layouts.map(({ id, group, client }) => ({ id, group, address: client, host: host(id) })),
   });
   const { name: title, ...spec } = cluster;
   await writeFile(
     join(directory, 'cluster.yaml'),
     stringify({ apiVersion, kind: 'Cluster', metadata: { name: title }, spec }),
   );
-  const founders = (group: string) => places.filter((p) => p.group === group && ids.includes(p.id));
-  for (const { id, group, client, peer } of places) {
-    const bootstrap = founders(group)
+  const initialMembers = (group: string) => layouts.filter((p) => p.group === group && ids.includes(p.id));
+  for (const { id, group, client, peer } of layouts) {
+    const bootstrap = initialMembers(group)
       .map((p) => `${p.id}=${p.peer}`)
       .join(',');
-    const own = join(directory, id);
-    await mkdir(join(own, 'data'), { recursive: true });
-    await chmod(own, 0o755);
-    await symlink(join(releases, version), join(own, 'current'));
+    const nodeDir = join(directory, id);
+    await mkdir(join(nodeDir, 'data'), { recursive: true });
+    await chmod(nodeDir, 0o755);
+    await symlink(join(releases, version), join(nodeDir, 'current'));
     const settings = {
       ID: id,
-      DATA: join(own, 'data'),
+      DATA: join(nodeDir, 'data'),
       CLIENT: client,
       PEER: peer,
       BOOTSTRAP: ids.includes(id) ? bootstrap : '',
     };
     const lines = Object.entries({ ...settings, RELEASES: releases }).map(([k, v]) => `SHELF_${k}='${v}'\n`);
-    await writeFile(join(own, 'settings'), lines.join(''));
+    await writeFile(join(nodeDir, 'settings'), lines.join(''));
   }
 
   const sample: ShelfCluster = {
     directory,
     cluster,
-    program: programOf,
+    program: binaryPath,
     async admin(id, ...args) {
-      const at = places.find((p) => p.id === id)?.client ?? '';
-      const { stdout } = await run(programOf('2.0.0'), ['admin', '--at', at, ...args]);
+      const address = layouts.find((p) => p.id === id)?.client ?? '';
+      const { stdout } = await run(binaryPath('2.0.0'), ['admin', '--at', address, ...args]);
       return stdout;
     },
     async storages(id) {
@@ -169,7 +171,7 @@ export async function createShelfCluster({
       process.kill(Number(await this.node(id, 'status')), signal);
     },
     async destroy() {
-      for (const id of all) {
+      for (const id of allIds) {
         const pid = await this.node(id, 'status');
         if (pid !== '') process.kill(Number(pid), 'SIGKILL');
       }
@@ -179,9 +181,9 @@ export async function createShelfCluster({
   try {
     await Promise.all(ids.map((id) => sample.node(id, 'start')));
     for (const group of groupsIn(cluster)) {
-      await until(`one node of ${group} leads, and all follow it`, async () => {
+      await until(`all nodes of ${group} agree on a leader`, async () => {
         const leaders = await Promise.all(
-          founders(group).map(({ id }) => sample.admin(id, 'status').then(leaderIn)),
+          initialMembers(group).map(({ id }) => sample.admin(id, 'status').then(parseLeader)),
         );
         return leaders[0] !== '' && new Set(leaders).size === 1;
       });
@@ -201,4 +203,4 @@ const engineOf: Readonly<Record<string, string>> = {
   'storage.json': 'journal',
 };
 
-const leaderIn = (status: string): string => /^leader=(.*)$/m.exec(status)?.[1] ?? '';
+const parseLeader = (status: string): string => /^leader=(.*)$/m.exec(status)?.[1] ?? '';

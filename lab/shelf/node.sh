@@ -1,10 +1,12 @@
 #!/bin/sh
-# node.sh DIR start|stop|status|version|check|install [VERSION]: how the team of shelf runs a node by hand. DIR has its
-# settings, its data, and a link to the release that it runs.
+# Usage: node.sh DIR start|stop|status|version|check|install [VERSION]
+# Controls a shelf node, as the service and package commands that cluster.ts configures. DIR contains
+# `settings` (the SHELF_* variables), the data and the `current` release symlink. `status` prints the PID, or
+# nothing if the node is stopped. `check` fails if VERSION is not available.
 dir=$1 verb=$2 version=$3
 set -a; . "$dir/settings"; set +a
 
-# A process that has ended has no program any more, even if nobody has waited for it yet.
+# Prints the PID if the node is running. A zombie has no /proc/PID/exe, so it counts as stopped.
 pid() {
   pid=$(cat "$dir/pid" 2>/dev/null) || return 1
   case $(readlink "/proc/$pid/exe") in */shelf*) echo "$pid" ;; *) return 1 ;; esac
@@ -14,7 +16,8 @@ case $verb in
   status) pid || true ;;
   start)
     [ -z "$(pid)" ] || exit 0
-    # A node that rollgate lets join does not start before its turn, and founds no cluster on its empty directory.
+    # rollgate records the progress of a joining node in a mode file. Such a node must not start before it is
+    # ready, and must not bootstrap a new cluster from its empty directory.
     mode=$SHELF_DATA.rollgate-mode.json
     if [ -e "$mode" ]; then
       grep -Eq '"mode": *"(seeded|cluster)"' "$mode" || { echo "$SHELF_DATA is not ready: see $mode" >&2; exit 1; }

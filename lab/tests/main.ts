@@ -6,6 +6,11 @@ import { inCheckout } from '../checkout.js';
 import { filesOf, needsLinux, type Part, parts, type Tier, tiers } from './parts.js';
 import { type FileResult, latestResults, pendingFiles, printList, readResults } from './results.js';
 
+/*
+ * The test runner behind `npm test`, `test:ci` and `test:full`. It runs each part (see `parts.ts`) in its own
+ * Vitest process and stores results per file, so that `--resume` can skip files that have passed.
+ */
+
 interface Options {
   readonly resume?: true;
   readonly list?: true;
@@ -20,6 +25,7 @@ interface PartResult {
 }
 
 const withMachines = inCheckout('lab/machines/with-machines.sh');
+/** The exit code of `with-machines.sh` on a host that cannot run containers. */
 const unsupportedHost = 69;
 
 process.chdir(inCheckout());

@@ -17,17 +17,22 @@ const slots = 16_384;
 
 export interface ValkeyOptions {
   readonly name?: string;
-  /** `replication`: no cluster mode; one primary, whose replicas were told so at run time and forget it when they stop. */
+  /**
+   * `replication` disables cluster mode. Its replicas are attached with REPLICAOF, which a restart discards.
+   */
   readonly mode?: 'cluster' | 'replication';
-  /** Of a cluster: groups `a`, `b`, … with the nodes `a1`, `a2`, …; those of `replication` are `n1`, `n2`, …. The first one leads. */
+  /**
+   * The number of shards (`a`, `b`, …), whose nodes are `a1`, `a2`, …. In `replication` mode, the nodes are
+   * `n1`, `n2`, …. The first node of each group is its primary.
+   */
   readonly shards?: number;
   readonly nodesEach?: number;
   readonly version?: ValkeyVersion;
-  /** Default: the example for Valkey Cluster. */
+  /** The adapter command. Defaults to the example adapter for Valkey Cluster. */
   readonly adapter?: readonly string[];
-  /** More lines for the configuration of each node. */
+  /** Additional lines for each node's `valkey.conf`. */
   readonly config?: readonly string[];
-  /** Must be absent; default: a new one below the temporary directory. */
+  /** The directory must not exist. Defaults to a new temporary directory. */
   readonly directory?: string;
   readonly onProgress?: (line: string) => void;
 }
@@ -35,21 +40,29 @@ export interface ValkeyOptions {
 export interface ValkeyCluster {
   readonly directory: string;
   readonly cluster: ClusterSpec;
-  /** What `valkey-cli` prints for a command to one node. @throws Error when the node answers with an error */
+  /**
+   * Runs a command with `valkey-cli` and returns the output.
+   * @throws Error if the node returns an error
+   */
   call(node: NodeId, ...command: string[]): Promise<string>;
   /** A field of the node's INFO. */
   info(node: NodeId, field: string): Promise<string | undefined>;
-  /** The version that a node says itself. */
+  /** Returns the version that the running node reports. */
   version(node: NodeId): Promise<string>;
-  /** What its service does. `status` is the process ID, or nothing. */
+  /**
+   * Runs the service script `node.sh`. `status` returns the PID, or an empty string if the node is stopped.
+   */
   node(node: NodeId, verb: 'start' | 'stop' | 'status'): Promise<string>;
-  /** To the process of a node, if it runs. */
+  /** Signals the node's process if it is running. */
   signal(node: NodeId, signal: NodeJS.Signals): Promise<void>;
-  /** End every process of the cluster and remove the directory. */
+  /** Kills all processes of the cluster and removes its directory. */
   destroy(): Promise<void>;
 }
 
-/** An adapter of `docs/examples/valkey` as a command. It needs no site packages, and leaves no bytecode in the checkout. */
+/**
+ * Returns the command for an adapter in `docs/examples/valkey`. `-SB` disables site packages and bytecode
+ * files.
+ */
 export const valkeyExample = async (file: string): Promise<string[]> => [
   await findPython('Valkey'),
   '-SB',
@@ -57,26 +70,31 @@ export const valkeyExample = async (file: string): Promise<string[]> => [
 ];
 
 /**
- * Real servers of Valkey on this host, each with an append-only file. Returns when all replicas are in sync.
- *
- * @throws Error when there is no Python 3, or Valkey cannot be had from conda-forge
+ * Starts local Valkey servers with append-only files. Returns when all replicas are in sync.
+ * @throws Error if Python 3 is missing or Valkey cannot be downloaded
  */
 export async function createValkeyCluster(options: ValkeyOptions = {}): Promise<ValkeyCluster> {
   const { name = 'sessions', mode = 'cluster', shards = 3, nodesEach = 3, version = '9.0.3' } = options;
   const adapter = options.adapter ?? (await valkeyExample('adapter.py'));
   const directory = options.directory ?? (await newReachableDirectory('rollgate-valkey-'));
-  // The name of a release's directory says its version.
-  const releaseOf = (of: string): string => join(directory, `valkey-${of}`);
-  for (const each of valkeyVersions)
-    await cp((await prepareValkey(each, options.onProgress)).directory, releaseOf(each), { recursive: true });
-  const artifacts = Object.fromEntries(valkeyVersions.map((each) => [each, { path: releaseOf(each) }]));
+  // rollgate reads a release's version from its directory name.
+  const releaseOf = (v: string): string => join(directory, `valkey-${v}`);
+  for (const v of valkeyVersions)
+    await cp((await prepareValkey(v, options.onProgress)).directory, releaseOf(v), { recursive: true });
+  const artifacts = Object.fromEntries(valkeyVersions.map((v) => [v, { path: releaseOf(v) }]));
   const release = releaseOf(version);
   const groups = mode === 'cluster' ? 'abcdefghijklm'.split('').slice(0, shards) : ['n'];
-  const places: Place[] = [];
+  const layouts: NodeLayout[] = [];
   for (const group of groups) {
     for (let i = 1; i <= nodesEach; i++) {
       const id = `${group}${i}`;
-      places.push({ id, group, own: join(directory, id), port: await freePort(), bus: await freePort() });
+      layouts.push({
+        id,
+        group,
+        nodeDir: join(directory, id),
+        port: await freePort(),
+        bus: await freePort(),
+      });
     }
   }
   const cluster = ClusterSpec.parse({
@@ -84,7 +102,7 @@ export async function createValkeyCluster(options: ValkeyOptions = {}): Promise<
     system: 'program',
     artifacts,
     settings: { adapter, process: 'valkey-server', answerWithin: '5s' },
-    nodes: places.map(({ id, group, port, own }) => ({
+    nodes: layouts.map(({ id, group, port, nodeDir }) => ({
       id,
       address: `127.0.0.1:${port}`,
       ...(mode === 'cluster' && { group }),
@@ -94,22 +112,22 @@ export async function createValkeyCluster(options: ValkeyOptions = {}): Promise<
         user: userInfo().username,
         service: {
           kind: 'command',
-          start: [nodeScript, own, 'start'],
-          stop: [nodeScript, own, 'stop'],
-          status: [nodeScript, own, 'status'],
+          start: [nodeScript, nodeDir, 'start'],
+          stop: [nodeScript, nodeDir, 'stop'],
+          status: [nodeScript, nodeDir, 'status'],
         },
-        package: { kind: 'directory', link: join(own, 'release') },
-        dataDir: join(own, 'data'),
+        package: { kind: 'directory', link: join(nodeDir, 'release') },
+        dataDir: join(nodeDir, 'data'),
       },
     })),
   });
-  for (const { own, port, bus } of places) {
-    await mkdir(join(own, 'data'), { recursive: true });
-    await symlink(release, join(own, 'release'));
+  for (const { nodeDir, port, bus } of layouts) {
+    await mkdir(join(nodeDir, 'data'), { recursive: true });
+    await symlink(release, join(nodeDir, 'release'));
     const lines = [
       'bind 127.0.0.1',
       `port ${port}`,
-      `dir "${join(own, 'data')}"`,
+      `dir "${join(nodeDir, 'data')}"`,
       'appendonly yes',
       'repl-diskless-sync-delay 0',
       ...(mode === 'cluster'
@@ -117,16 +135,16 @@ export async function createValkeyCluster(options: ValkeyOptions = {}): Promise<
         : []),
       ...(options.config ?? []),
     ];
-    await writeFile(join(own, 'valkey.conf'), `${lines.join('\n')}\n`);
+    await writeFile(join(nodeDir, 'valkey.conf'), `${lines.join('\n')}\n`);
   }
 
-  const sample = handleOf(directory, cluster, places, join(release, 'bin', 'valkey-cli'));
+  const sample = createHandle(directory, cluster, layouts, join(release, 'bin', 'valkey-cli'));
   try {
-    await Promise.all(places.map(({ id }) => sample.node(id, 'start')));
-    for (const { id } of places)
-      await until(`${id} answers`, async () => (await sample.call(id, 'PING')) === 'PONG');
-    await (mode === 'cluster' ? formCluster : attachReplicas)(sample, places);
-    for (const { id } of places.filter((p) => p !== firstOf(p, places)))
+    await Promise.all(layouts.map(({ id }) => sample.node(id, 'start')));
+    for (const { id } of layouts)
+      await until(`${id} responds`, async () => (await sample.call(id, 'PING')) === 'PONG');
+    await (mode === 'cluster' ? formCluster : attachReplicas)(sample, layouts);
+    for (const { id } of layouts.filter((p) => p !== primaryOf(p, layouts)))
       await until(`${id} is in sync`, async () => (await sample.info(id, 'master_link_status')) === 'up');
     return sample;
   } catch (error) {
@@ -135,46 +153,45 @@ export async function createValkeyCluster(options: ValkeyOptions = {}): Promise<
   }
 }
 
-interface Place {
+interface NodeLayout {
   readonly id: NodeId;
   readonly group: string;
-  /** Its directory. */
-  readonly own: string;
+  readonly nodeDir: string;
   readonly port: number;
-  /** The port on which the nodes of a cluster talk to each other. */
+  /** The cluster bus port. */
   readonly bus: number;
 }
 
-const firstOf = (place: Place, places: readonly Place[]): Place =>
-  places.find((p) => p.group === place.group) ?? place;
+const primaryOf = (layout: NodeLayout, layouts: readonly NodeLayout[]): NodeLayout =>
+  layouts.find((p) => p.group === layout.group) ?? layout;
 
-function handleOf(
+function createHandle(
   directory: string,
   cluster: ClusterSpec,
-  places: readonly Place[],
+  layouts: readonly NodeLayout[],
   cli: string,
 ): ValkeyCluster {
-  const placeOf = (id: NodeId): Place => {
-    const found = places.find((p) => p.id === id);
-    if (!found) throw new RangeError(`${cluster.name} has no node ${id}`);
-    return found;
+  const layoutOf = (id: NodeId): NodeLayout => {
+    const layout = layouts.find((p) => p.id === id);
+    if (!layout) throw new RangeError(`${cluster.name} has no node ${id}`);
+    return layout;
   };
   const sample: ValkeyCluster = {
     directory,
     cluster,
     async call(id, ...command) {
-      const args = ['-e', '-h', '127.0.0.1', '-p', String(placeOf(id).port), ...command];
+      const args = ['-e', '-h', '127.0.0.1', '-p', String(layoutOf(id).port), ...command];
       return (await run(cli, args, { timeout: 30_000, maxBuffer: 2 ** 26 })).stdout.trim();
     },
     info: async (id, field) => new RegExp(`^${field}:(.*)$`, 'm').exec(await sample.call(id, 'INFO'))?.[1],
     version: async (id) => (await sample.info(id, 'valkey_version')) ?? '',
-    node: async (id, verb) => (await run(nodeScript, [placeOf(id).own, verb])).stdout.trim(),
+    node: async (id, verb) => (await run(nodeScript, [layoutOf(id).nodeDir, verb])).stdout.trim(),
     async signal(id, signal) {
       const pid = await sample.node(id, 'status');
       if (pid !== '') process.kill(Number(pid), signal);
     },
     async destroy() {
-      for (const { id } of places) await sample.signal(id, 'SIGKILL');
+      for (const { id } of layouts) await sample.signal(id, 'SIGKILL');
       await rm(directory, { recursive: true, force: true, maxRetries: 5 });
     },
   };
@@ -183,36 +200,36 @@ function handleOf(
 
 async function attachReplicas(
   sample: ValkeyCluster,
-  [primary, ...replicas]: readonly Place[],
+  [primary, ...replicas]: readonly NodeLayout[],
 ): Promise<void> {
   for (const { id } of replicas) await sample.call(id, 'REPLICAOF', '127.0.0.1', String(primary?.port));
 }
 
-async function formCluster(sample: ValkeyCluster, places: readonly Place[]): Promise<void> {
-  const primaries = places.filter((p) => p === firstOf(p, places));
-  const border = (i: number): number => Math.round((i * slots) / primaries.length);
+async function formCluster(sample: ValkeyCluster, layouts: readonly NodeLayout[]): Promise<void> {
+  const primaries = layouts.filter((p) => p === primaryOf(p, layouts));
+  const firstSlot = (i: number): number => Math.round((i * slots) / primaries.length);
   for (const [i, { id }] of primaries.entries()) {
-    await sample.call(id, 'CLUSTER', 'ADDSLOTSRANGE', String(border(i)), String(border(i + 1) - 1));
+    await sample.call(id, 'CLUSTER', 'ADDSLOTSRANGE', String(firstSlot(i)), String(firstSlot(i + 1) - 1));
     await sample.call(id, 'CLUSTER', 'SET-CONFIG-EPOCH', String(i + 1));
   }
-  // Each meets each: gossip would take seconds.
-  for (const [i, { id }] of places.entries()) {
-    for (const { port, bus } of places.slice(0, i))
+  // Introduce every pair of nodes directly, because gossip would take seconds.
+  for (const [i, { id }] of layouts.entries()) {
+    for (const { port, bus } of layouts.slice(0, i))
       await sample.call(id, 'CLUSTER', 'MEET', '127.0.0.1', String(port), String(bus));
   }
-  for (const place of places.filter((p) => !primaries.includes(p))) {
-    const primary = await sample.call(firstOf(place, places).id, 'CLUSTER', 'MYID');
+  for (const layout of layouts.filter((p) => !primaries.includes(p))) {
+    const primary = await sample.call(primaryOf(layout, layouts).id, 'CLUSTER', 'MYID');
     await until(
-      `${place.id} follows its primary`,
-      async () => (await sample.call(place.id, 'CLUSTER', 'REPLICATE', primary)) === 'OK',
+      `${layout.id} replicates from its primary`,
+      async () => (await sample.call(layout.id, 'CLUSTER', 'REPLICATE', primary)) === 'OK',
     );
   }
-  for (const { id } of places) {
+  for (const { id } of layouts) {
     await until(`${id} knows the whole cluster`, async () => {
       const lines = (await sample.call(id, 'CLUSTER', 'NODES')).split('\n');
       return (
-        lines.length === places.length &&
-        lines.filter((line) => line.includes('slave')).length === places.length - primaries.length &&
+        lines.length === layouts.length &&
+        lines.filter((line) => line.includes('slave')).length === layouts.length - primaries.length &&
         (await sample.call(id, 'CLUSTER', 'INFO')).includes('cluster_state:ok')
       );
     });

@@ -1,9 +1,10 @@
 #!/bin/sh
-# node.sh DIR start|stop|status: how a team runs a node of Valkey by hand. DIR has its configuration, its data, and a
-# link to the release that it runs.
+# Usage: node.sh DIR start|stop|status
+# Controls a sample Valkey node, as the service command that cluster.ts configures. DIR contains valkey.conf,
+# the data and the `release` symlink. `status` prints the PID, or nothing if the node is stopped.
 dir=$1 verb=$2
 
-# A process that has ended has no program any more, even if nobody has waited for it yet.
+# Prints the PID if the node is running. A zombie has no /proc/PID/exe, so it counts as stopped.
 pid() {
   read -r pid 2>/dev/null <"$dir/pid" || return 1
   case $(readlink "/proc/$pid/exe") in */valkey-server*) echo "$pid" ;; *) return 1 ;; esac

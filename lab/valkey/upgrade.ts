@@ -2,7 +2,7 @@ import type { ClusterSpec, NodeId } from '../../core/index.js';
 import { RollingUpgradeSpec } from '../../core/spec.js';
 import type { PlannedFault } from '../faults.js';
 
-/** To 9.1.0 under load. @param fields as a user writes them */
+/** Returns a spec for upgrading Valkey to 9.1.0 under write load. `fields` overrides the defaults. */
 export const valkeyUpgrade = ({ name }: ClusterSpec, fields?: object): RollingUpgradeSpec =>
   RollingUpgradeSpec.parse({
     name: 'up',
@@ -14,10 +14,10 @@ export const valkeyUpgrade = ({ name }: ClusterSpec, fields?: object): RollingUp
     ...fields,
   });
 
-/** The fields of the way back. */
+/** Overrides that turn `valkeyUpgrade` into a downgrade. */
 export const valkeyDowngrade = { name: 'back', to: '9.0.3', downgrade: true } as const;
 
-/** The worker is killed directly before and after each of these primaries is moved. */
+/** Returns faults that kill the worker immediately before and after the switchover of each given primary. */
 export const killsAroundMoves = (...primaries: NodeId[]): PlannedFault[] =>
   primaries.flatMap((node) =>
     (['before', 'after'] as const).map((at) => ({ activity: 'settlePrimary', at, nth: 1, node })),

@@ -5,14 +5,14 @@ import { describeLoad, type Spent, spentOn } from '../processors.js';
 import { startRun } from './pauses.js';
 import type { BenchPair, BenchStage } from './stage.js';
 
-/** How many customers buy at the same time, without a pause. */
-const customers = [1, 32] as const;
+/** The numbers of concurrent clients to measure. The clients do not pause between transactions. */
+const clientCounts = [1, 32] as const;
 const warmUpMs = 1000;
 const measuredMs = 2500;
 
-const alone = 'source only';
-/** How A is kept current. The last one is what logical replication costs by itself. */
-const ways = {
+const baseline = 'source only';
+/** Reverse replication modes. The asynchronous mode shows the cost of logical replication alone. */
+const modes = {
   'target, synchronous': {},
   'target, flushEachCommit': { settings: { flushEachCommit: true } },
   'target, asynchronous': {
@@ -21,55 +21,57 @@ const ways = {
 };
 
 interface Commits extends Spent {
-  readonly way: string;
+  readonly mode: string;
   readonly count: number;
   readonly perSecond: number;
 }
 
 /**
- * How many transactions A takes by itself, and B while A is kept current, in turns: the customers of a shop, who look afterwards
- * whether everything that was confirmed is there.
+ * Compares the commit rate of the source cluster alone with that of the target cluster while it replicates
+ * back to the source. Each measurement also verifies that no acknowledged write was lost.
  */
 export async function compareCommits(stage: BenchStage, pair: BenchPair, rounds: number): Promise<void> {
-  const all: Commits[] = [];
-  const measure = async (way: string): Promise<void> => {
-    for (const count of customers) all.push({ way, count, ...(await commitsOf(stage, pair, count)) });
+  const samples: Commits[] = [];
+  const measure = async (mode: string): Promise<void> => {
+    for (const count of clientCounts)
+      samples.push({ mode, count, ...(await measureCommits(stage, pair, count)) });
   };
   for (let round = 1; round <= rounds; round++) {
-    const before = all.length;
-    await measure(alone);
-    for (const [way, { settings, migration }] of Object.entries<{ settings?: object; migration?: object }>(
-      ways,
+    const before = samples.length;
+    await measure(baseline);
+    for (const [mode, { settings, migration }] of Object.entries<{ settings?: object; migration?: object }>(
+      modes,
     )) {
       const cluster = { ...pair.cluster, settings: { ...pair.cluster.settings, ...settings } };
       const probe = { writers: 1, interval: '100ms' };
       const run = await startRun(stage, { ...pair, cluster }, { probe, ...migration });
       await run.cutOver();
-      await measure(way);
+      await measure(mode);
       await run.cutBack();
       await run.discard();
     }
     stage.say(
-      `round ${round}: ${all
+      `round ${round}: ${samples
         .slice(before)
         .map((c) => Math.round(c.perSecond))
         .join(' ')} commits/s`,
     );
   }
-  for (const count of customers) {
-    const of = (way: string): Commits[] => all.filter((c) => c.way === way && c.count === count);
+  for (const count of clientCounts) {
+    const samplesFor = (mode: string): Commits[] =>
+      samples.filter((c) => c.mode === mode && c.count === count);
     console.log(`${count} clients, median of ${rounds}`);
-    for (const way of [alone, ...Object.keys(ways)]) {
-      const rates = of(way).map((c) => c.perSecond);
-      const ratio = median(rates.map((rate, i) => rate / (of(alone)[i]?.perSecond ?? Number.NaN)));
+    for (const mode of [baseline, ...Object.keys(modes)]) {
+      const rates = samplesFor(mode).map((c) => c.perSecond);
+      const ratio = median(rates.map((rate, i) => rate / (samplesFor(baseline)[i]?.perSecond ?? Number.NaN)));
       console.log(
-        `  ${way.padEnd(30)} ${Math.round(median(rates))} commits/s   ratio ${ratio.toFixed(2)}   ${describeLoad(of(way), 'the clients')}`,
+        `  ${mode.padEnd(30)} ${Math.round(median(rates))} commits/s   ratio ${ratio.toFixed(2)}   ${describeLoad(samplesFor(mode), 'the clients')}`,
       );
     }
   }
 }
 
-async function commitsOf(
+async function measureCommits(
   { signal }: BenchStage,
   { sides }: BenchPair,
   count: number,

@@ -11,20 +11,24 @@ import type { BenchPair, BenchStage } from './stage.js';
 export const writers = 8;
 export const intervalMs = 5;
 
-/** What writers have seen, ms each. */
+/**
+ * Write pauses of a major upgrade, in milliseconds. A cut is a consistent pair of snapshots for validation.
+ */
 export interface Pauses {
-  /** As the cut itself tells it: from the locks until writers may go on. */
+  /** The pause that each cut reports, from taking its locks until writers can continue. */
   readonly cuts: readonly number[];
-  /** The longest time without an acknowledged write of any writer, while the cut was made. */
+  /** The longest time without an acknowledged write during each cut. */
   readonly gapsAtCuts: readonly number[];
   readonly cutovers: readonly number[];
   readonly cutBacks: readonly number[];
-  /** As the run itself tells it, of both: until the other side was open, without the writers' way there. */
-  readonly told: readonly number[];
+  /**
+   * The cutover and rollback gaps that the run reports. They exclude the time that writers need to reconnect.
+   */
+  readonly reportedGaps: readonly number[];
   readonly acknowledged: number;
 }
 
-/** One run under writers: cuts, then the writes to B and back again, so many times. */
+/** Measures one run under write load with `cuts` validations, then `switches` cutovers and rollbacks. */
 export async function measurePauses(
   stage: BenchStage,
   pair: BenchPair,
@@ -33,14 +37,15 @@ export async function measurePauses(
   const { client, artifacts, signal, say } = stage;
   const run = await startRun(stage, pair, { probe: { writers, interval: `${intervalMs}ms` } });
   await run.untilWaiting();
-  const made: { from: number; to: number; pauseMs: number }[] = [];
+  const validations: { from: number; to: number; pauseMs: number }[] = [];
   for (let i = 0; i < cuts; i++) {
     const from = Date.now();
     const { startedAt, writePauseMs, mismatches } = await client.validate(pair.cluster.name);
     if (mismatches > 0) throw new Error(`${mismatches} rows differ in a validation under write load`);
-    made.push({ from, to: Date.parse(startedAt), pauseMs: writePauseMs });
+    validations.push({ from, to: Date.parse(startedAt), pauseMs: writePauseMs });
   }
-  if (cuts > 0) say(`${cuts} validation pauses: ${made.map((cut) => cut.pauseMs.toFixed(1)).join(' ')} ms`);
+  if (cuts > 0)
+    say(`${cuts} validation pauses: ${validations.map((cut) => cut.pauseMs.toFixed(1)).join(' ')} ms`);
   for (let i = 1; i <= switches; i++) {
     await run.cutOver();
     await delay(1000, undefined, { signal });
@@ -54,28 +59,30 @@ export async function measurePauses(
   const times = await acknowledgedAt(artifacts, run.handle.runId, writers);
   const gaps = (direction: 'forward' | 'back'): number[] => gapsOf(state, direction, times);
   return {
-    cuts: made.map((cut) => cut.pauseMs),
-    gapsAtCuts: made.map(({ from, to }) => longestGap(times, from, to)),
+    cuts: validations.map((cut) => cut.pauseMs),
+    gapsAtCuts: validations.map(({ from, to }) => longestGap(times, from, to)),
     cutovers: gaps('forward'),
     cutBacks: gaps('back'),
-    told: (migrationIn(state)?.switches ?? []).flatMap((s) =>
+    reportedGaps: (migrationIn(state)?.switches ?? []).flatMap((s) =>
       s.writeGapMs === undefined ? [] : [s.writeGapMs],
     ),
     acknowledged: times.length,
   };
 }
 
-/** A writer that finds its new side late is in it as well. */
+/** Extends the measured period to include writers that reconnect late. */
 const afterOpeningMs = 500;
 
 export function gapsOf(state: RunState, direction: 'forward' | 'back', times: readonly number[]): number[] {
-  const moved = migrationIn(state)?.switches.filter((s) => s.direction === direction && s.result === 'done');
-  return (moved ?? []).map(({ startedAt, openedAt }) =>
+  const completed = migrationIn(state)?.switches.filter(
+    (s) => s.direction === direction && s.result === 'done',
+  );
+  return (completed ?? []).map(({ startedAt, openedAt }) =>
     longestGap(times, Date.parse(startedAt), Date.parse(openedAt ?? startedAt) + afterOpeningMs),
   );
 }
 
-/** When writes of any client were acknowledged, in order, ms since 1970: from the journals of the probe of a run. */
+/** Reads the sorted times (epoch milliseconds) of all acknowledged writes from a run's probe journals. */
 export async function acknowledgedAt(
   artifacts: string,
   runId: string,
@@ -92,7 +99,7 @@ export async function acknowledgedAt(
   return times.sort((a, b) => a - b);
 }
 
-/** The longest time without an acknowledged write of any client, of those times that touch [from, to], ms. */
+/** Returns the longest interval between consecutive `times` that overlaps [from, to]. */
 function longestGap(times: readonly number[], from: number, to: number): number {
   let longest = 0;
   for (const [i, at] of times.entries()) {
@@ -104,23 +111,26 @@ function longestGap(times: readonly number[], from: number, to: number): number 
 
 const by = 'the bench';
 
-/** One real run of a migration, with what an operator does in it. */
+/** A running major upgrade and the operator actions that the benchmarks need. */
 export interface BenchRun {
   readonly handle: RunHandle;
-  /** Wait until the state is so. @throws Error when the run is blocked or over instead */
-  until(what: string, holds: (state: RunState) => boolean): Promise<RunState>;
-  /** Wait until a step waits for its approval, and leave it so. */
+  /**
+   * Waits until the predicate is true.
+   * @throws Error if the run blocks or ends first
+   */
+  until(description: string, predicate: (state: RunState) => boolean): Promise<RunState>;
+  /** Waits until the cutover needs approval, without approving it. */
   untilWaiting(): Promise<RunState>;
-  /** Approve whatever waits until B takes the writes. */
+  /** Approves each waiting step until the target cluster accepts writes. */
   cutOver(): Promise<void>;
-  /** Go back until A takes the writes, and the next cutover could begin. */
+  /** Rolls back a cutover and waits until the source accepts writes and the next cutover needs approval. */
   cutBack(): Promise<void>;
-  /** End it from before a cutover, so that both sides are as they were. */
+  /** Rolls back a run that is waiting for a cutover, which restores both clusters to their initial state. */
   discard(): Promise<RunState>;
 }
 
 export async function startRun(
-  { client, signal, begun }: BenchStage,
+  { client, signal, trackRun }: BenchStage,
   { cluster, destination }: Pick<BenchPair, 'cluster' | 'destination'>,
   fields: Record<string, unknown>,
 ): Promise<BenchRun> {
@@ -132,17 +142,20 @@ export async function startRun(
     observe: { for: '24h' },
     ...fields,
   });
-  const handle = await firstServed(() => client.startMigration({ cluster, destination, migration }), signal);
-  begun(handle.runId);
+  const handle = await retryUntilWorkerReady(
+    () => client.startMigration({ cluster, destination, migration }),
+    signal,
+  );
+  trackRun(handle.runId);
 
-  const until: BenchRun['until'] = async (what, holds) => {
+  const until: BenchRun['until'] = async (description, predicate) => {
     for (;;) {
       const state = await status(handle);
-      if (state && holds(state)) return state;
+      if (state && predicate(state)) return state;
       if (state && (state.status.kind === 'blocked' || state.status.kind === 'ended')) {
         const failure = failedWith(state);
         throw new Error(
-          `expected state was not reached: ${what}; ${failure?.code ?? outcomeOf(state)}: ${failure?.message ?? ''}`,
+          `expected state was not reached: ${description}; ${failure?.code ?? outcomeOf(state)}: ${failure?.message ?? ''}`,
         );
       }
       await delay(100, undefined, { signal });
@@ -191,8 +204,8 @@ export async function startRun(
   };
 }
 
-/** The worker has just been started: no worker yet is no failure here. */
-async function firstServed<T>(start: () => Promise<T>, signal: AbortSignal): Promise<T> {
+/** Retries while the newly started worker is not polling yet. */
+async function retryUntilWorkerReady<T>(start: () => Promise<T>, signal: AbortSignal): Promise<T> {
   for (let tries = 0; ; tries++) {
     try {
       return await start();
@@ -203,7 +216,7 @@ async function firstServed<T>(start: () => Promise<T>, signal: AbortSignal): Pro
   }
 }
 
-/** A worker that is busy answers later. */
+/** Returns `undefined` if the worker is too busy to respond. */
 async function status(handle: RunHandle): Promise<RunState | undefined> {
   try {
     return await handle.status();

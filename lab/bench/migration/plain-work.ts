@@ -9,10 +9,17 @@ import { messageOf } from '../../../core/index.js';
 import { columnsOf, rowHash } from '../../../systems/postgres/major/validation/row-hash.js';
 import { benchTables, createTables, keysOf, rowsOf, session, type Sides } from './stage.js';
 
+/*
+ * Baselines for the major upgrade benchmark: a copy and a hash scan without checks, bookkeeping or
+ * resumability, and the third-party tool data-diff.
+ */
+
 const schema = 'bench';
 
-/** Every table in as many equal parts as there are sessions, so that all of them end at the same time. */
-async function partsOf(config: ClientConfig, count: number, signal: AbortSignal): Promise<string[][]> {
+/**
+ * Splits every table into `count` equal page ranges. Returns, for each session, one WHERE clause per table.
+ */
+async function splitTables(config: ClientConfig, count: number, signal: AbortSignal): Promise<string[][]> {
   const pages = await session(config, signal, async (client) => {
     const { rows } = await client.query<{ pages: number }>(
       `SELECT (pg_relation_size(('${schema}.' || name)::regclass) / 8192)::int AS pages
@@ -30,15 +37,18 @@ async function partsOf(config: ClientConfig, count: number, signal: AbortSignal)
   );
 }
 
-/** A scan of both sides that hashes every row as a comparison does. @param sessions of each side */
+/**
+ * Hashes every row of both clusters as a validation does, and returns the elapsed milliseconds.
+ * @param sessions the number of sessions per cluster
+ */
 export async function plainHash(sides: Sides, sessions: number, signal: AbortSignal): Promise<number> {
   const work = await Promise.all(
     [sides.source, sides.destination].map(async (config) => ({
       config,
-      parts: await partsOf(config, sessions, signal),
+      parts: await splitTables(config, sessions, signal),
     })),
   );
-  const began = performance.now();
+  const startedAt = performance.now();
   await Promise.all(
     work.flatMap(({ config, parts }) =>
       parts.map((wheres) =>
@@ -54,10 +64,13 @@ export async function plainHash(sides: Sides, sessions: number, signal: AbortSig
       ),
     ),
   );
-  return performance.now() - began;
+  return performance.now() - startedAt;
 }
 
-/** `COPY … TO STDOUT` into `COPY … FROM STDIN`, into tables without keys. @param streams at once */
+/**
+ * Pipes `COPY TO` into `COPY FROM` on tables without keys, and returns the elapsed milliseconds.
+ * @param streams the number of concurrent streams
+ */
 export async function plainCopy(sides: Sides, streams: number, signal: AbortSignal): Promise<number> {
   const into = 'plain';
   await session(sides.destination, signal, (client) => client.query(createTables(into)));
@@ -65,8 +78,8 @@ export async function plainCopy(sides: Sides, streams: number, signal: AbortSign
     return await session(sides.source, signal, async (holder) => {
       await holder.query('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY');
       const { rows } = await holder.query<{ id: string }>('SELECT pg_export_snapshot() AS id');
-      const parts = await partsOf(sides.source, streams, signal);
-      const began = performance.now();
+      const parts = await splitTables(sides.source, streams, signal);
+      const startedAt = performance.now();
       await Promise.all(
         parts.map((wheres) =>
           session(sides.source, signal, (source) =>
@@ -85,7 +98,7 @@ export async function plainCopy(sides: Sides, streams: number, signal: AbortSign
           ),
         ),
       );
-      return performance.now() - began;
+      return performance.now() - startedAt;
     });
   } finally {
     if (!signal.aborted) {
@@ -94,41 +107,45 @@ export async function plainCopy(sides: Sides, streams: number, signal: AbortSign
   }
 }
 
-/** Its newest release takes versions of what it needs that it does not run with: these are older ones of the same. */
+/** data-diff does not run with the latest versions of its dependencies, so older ones are pinned. */
 const packages = ['data-diff==0.11.2', 'psycopg2-binary', 'dbt-core<1.9', 'pydantic<2'];
 
-/** It compares no table without a key. */
+/** data-diff cannot compare a table without a key. */
 const compared = benchTables.filter((table) => keysOf[table].length > 0);
 
 export interface DataDiff {
-  /** Both sides, table by table. @param threads for each database @returns ms, without the start of its process */
+  /**
+   * Compares the clusters table by table.
+   * @param threads the number of threads per database
+   * @returns the elapsed milliseconds, excluding process startup
+   */
   compare(sides: Sides, threads: number, signal: AbortSignal): Promise<number>;
-  /** How many rows of each side it compares, of so many in all. */
+  /** Returns how many rows data-diff compares, given the total row count. */
   rows(all: number): number;
 }
 
-/** In a virtual environment below `directory`, from PyPI; or why it cannot be had. */
+/** Installs data-diff from PyPI into a virtual environment. On failure, returns the reason as `skipReason`. */
 export async function installDataDiff(
   directory: string,
   say: (line: string) => void,
   signal: AbortSignal,
-): Promise<DataDiff | { readonly leftOut: string }> {
+): Promise<DataDiff | { readonly skipReason: string }> {
   const environment = join(directory, 'data-diff');
   say(`Installing ${packages.join(', ')} from PyPI into ${environment}`);
-  const program = (name: string): string => join(environment, 'bin', name);
+  const binary = (name: string): string => join(environment, 'bin', name);
   try {
-    await output('python3', ['-m', 'venv', environment], signal);
-    const quietly = ['install', '--quiet', '--disable-pip-version-check', '--no-input'];
-    await output(program('pip'), [...quietly, ...packages], signal);
-    await output(program('data-diff'), ['--version'], signal);
+    await captureOutput('python3', ['-m', 'venv', environment], signal);
+    const installArgs = ['install', '--quiet', '--disable-pip-version-check', '--no-input'];
+    await captureOutput(binary('pip'), [...installArgs, ...packages], signal);
+    await captureOutput(binary('data-diff'), ['--version'], signal);
   } catch (error) {
     signal.throwIfAborted();
-    return { leftOut: `data-diff could not be installed: ${messageOf(error)}` };
+    return { skipReason: `data-diff could not be installed: ${messageOf(error)}` };
   }
   const timed = async (args: readonly string[], signal: AbortSignal) => {
-    const began = performance.now();
-    const said = await output(program('data-diff'), args, signal);
-    return { said, ms: performance.now() - began };
+    const startedAt = performance.now();
+    const stdout = await captureOutput(binary('data-diff'), args, signal);
+    return { stdout, ms: performance.now() - startedAt };
   };
   return {
     rows: (all) => compared.reduce((sum, table) => sum + rowsOf(table, all), 0),
@@ -136,7 +153,7 @@ export async function installDataDiff(
       let ms = 0;
       for (const table of compared) {
         const start = await timed(['--version'], signal);
-        const found = await timed(
+        const result = await timed(
           [
             urlOf(sides.source),
             `bench.${table}`,
@@ -153,12 +170,12 @@ export async function installDataDiff(
           ],
           signal,
         );
-        // It tells rows as `+ …` and `- …`, and warnings beside them.
-        const rows = found.said.split('\n').filter((line) => /^[+-] /.test(line));
+        // data-diff prefixes mismatched rows with `+` or `-`. Other lines are warnings.
+        const rows = result.stdout.split('\n').filter((line) => /^[+-] /.test(line));
         if (rows.length > 0) {
           throw new Error(`data-diff reported ${rows.length} false mismatches in ${table}: ${rows[0] ?? ''}`);
         }
-        ms += found.ms - start.ms;
+        ms += result.ms - start.ms;
       }
       return ms;
     },
@@ -168,12 +185,15 @@ export async function installDataDiff(
 const urlOf = ({ user, password, host, port, database }: ClientConfig): string =>
   `postgresql://${user ?? ''}:${encodeURIComponent(String(password))}@${host ?? ''}:${port ?? ''}/${database ?? ''}`;
 
-/** What a program writes to stdout. @throws Error with the end of its stderr when it fails */
-async function output(program: string, args: readonly string[], signal: AbortSignal): Promise<string> {
-  const child = spawn(program, [...args], { stdio: ['ignore', 'pipe', 'pipe'], signal });
-  const [said, complained] = [text(child.stdout), text(child.stderr)];
+/**
+ * Runs a binary and returns its standard output.
+ * @throws Error with the last lines of its standard error if it fails
+ */
+async function captureOutput(binary: string, args: readonly string[], signal: AbortSignal): Promise<string> {
+  const child = spawn(binary, [...args], { stdio: ['ignore', 'pipe', 'pipe'], signal });
+  const [stdout, stderr] = [text(child.stdout), text(child.stderr)];
   const [code] = (await once(child, 'close')) as [number | null];
-  if (code === 0) return said;
-  const why = (await complained).trim().split('\n').slice(-3).join(' ');
-  throw new Error(`${program} exited with ${code ?? 'a signal'}: ${why}`);
+  if (code === 0) return stdout;
+  const reason = (await stderr).trim().split('\n').slice(-3).join(' ');
+  throw new Error(`${binary} exited with ${code ?? 'a signal'}: ${reason}`);
 }

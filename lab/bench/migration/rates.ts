@@ -8,65 +8,71 @@ import { type BenchRun, startRun } from './pauses.js';
 import { type DataDiff, plainCopy, plainHash } from './plain-work.js';
 import { type BenchPair, type BenchStage, session } from './stage.js';
 
-/** What the spec has where nothing is written. */
+/** These stream counts match the defaults of the spec. */
 const copyStreams = 3;
 const validationStreams = 2;
 
-/** Each figure of rows a second; those at the same place of a pair of lists were taken one after the other. */
+/** Rates in rows per second. Baseline and rollgate values with the same index were measured consecutively. */
 export interface Rates {
-  readonly copy: { readonly plain: number[]; readonly ours: number[] };
-  readonly validation: { readonly plain: number[]; readonly ours: number[] };
-  /** One row that differs is found, ms. */
+  readonly copy: { readonly plain: number[]; readonly rollgate: number[] };
+  readonly validation: { readonly plain: number[]; readonly rollgate: number[] };
+  /** The time to locate one mismatched row. */
   readonly locateMs: number[];
-  readonly dataDiff: { readonly rates: number[]; readonly leftOut?: string };
+  readonly dataDiff: { readonly rates: number[]; readonly skipReason?: string };
 }
 
-/** Rounds without writers: a real run up to its cutover, taken back, and plain code for the same work in between. */
+/**
+ * Measures copy and validation rates without write load. Each round runs a major upgrade up to the cutover
+ * and rolls it back. The baseline runs before or after it, in alternating order.
+ */
 export async function measureRates(
   stage: BenchStage,
   pair: BenchPair,
   rows: number,
   rounds: number,
-  rival: DataDiff | { readonly leftOut: string },
+  dataDiff: DataDiff | { readonly skipReason: string },
 ): Promise<Rates> {
   const { say, signal, client, workflows } = stage;
   const rates = {
-    copy: { plain: [] as number[], ours: [] as number[] },
-    validation: { plain: [] as number[], ours: [] as number[] },
+    copy: { plain: [] as number[], rollgate: [] as number[] },
+    validation: { plain: [] as number[], rollgate: [] as number[] },
     locateMs: [] as number[],
-    dataDiff: { rates: [] as number[], ...('leftOut' in rival ? { leftOut: rival.leftOut } : {}) },
+    dataDiff: {
+      rates: [] as number[],
+      ...('skipReason' in dataDiff ? { skipReason: dataDiff.skipReason } : {}),
+    },
   };
-  const plainly = async (): Promise<void> => {
-    await settle(pair, signal);
+  const measureBaselineCopy = async (): Promise<void> => {
+    await checkpoint(pair, signal);
     rates.copy.plain.push((1000 * rows) / (await plainCopy(pair.sides, copyStreams, signal)));
   };
-  const ours = async (): Promise<BenchRun> => {
-    await settle(pair, signal);
+  const measureRollgateCopy = async (): Promise<BenchRun> => {
+    await checkpoint(pair, signal);
     const run = await startRun(stage, pair, { probe: { enabled: false } });
     await run.untilWaiting();
     const ms = await activitySpan(workflows, run.handle.workflowId, 'copyRanges');
-    rates.copy.ours.push((1000 * rows) / ms);
+    rates.copy.rollgate.push((1000 * rows) / ms);
     return run;
   };
   for (let round = 1; round <= rounds; round++) {
-    if (round % 2 === 1) await plainly();
-    const run = await ours();
-    for (const order of [['plain', 'ours'] as const, ['ours', 'plain'] as const]) {
-      for (const which of order) {
+    if (round % 2 === 1) await measureBaselineCopy();
+    const run = await measureRollgateCopy();
+    for (const order of [['plain', 'rollgate'] as const, ['rollgate', 'plain'] as const]) {
+      for (const variant of order) {
         const ms =
-          which === 'plain'
+          variant === 'plain'
             ? await plainHash(pair.sides, validationStreams, signal)
-            : lasted(await client.validate(pair.cluster.name), rows);
-        rates.validation[which].push((1000 * rows) / ms);
+            : validationMs(await client.validate(pair.cluster.name), rows);
+        rates.validation[variant].push((1000 * rows) / ms);
       }
     }
-    if ('compare' in rival && round <= 3) {
-      const ms = await rival.compare(pair.sides, validationStreams, signal);
-      rates.dataDiff.rates.push((1000 * rival.rows(rows)) / ms);
+    if ('compare' in dataDiff && round <= 3) {
+      const ms = await dataDiff.compare(pair.sides, validationStreams, signal);
+      rates.dataDiff.rates.push((1000 * dataDiff.rows(rows)) / ms);
     }
     rates.locateMs.push(await locateOne(stage, pair));
     await run.discard();
-    if (round % 2 === 0) await plainly();
+    if (round % 2 === 0) await measureBaselineCopy();
     say(
       `round ${round}: ${JSON.stringify(rates, (_, v: unknown) => (typeof v === 'number' ? Math.round(v) : v))}`,
     );
@@ -74,24 +80,24 @@ export async function measureRates(
   return rates;
 }
 
-/** What was written before must not be flushed while the next thing is measured. */
-async function settle({ sides }: BenchPair, signal: AbortSignal): Promise<void> {
+/** Checkpoints both clusters, so that earlier writes are not flushed during the next measurement. */
+async function checkpoint({ sides }: BenchPair, signal: AbortSignal): Promise<void> {
   for (const side of [sides.source, sides.destination]) {
     await session(side, signal, (client) => client.query('CHECKPOINT'));
   }
 }
 
-function lasted(found: Validation, rows: number): number {
-  if (found.mismatches > 0) throw new Error(`${found.mismatches} rows differ`);
-  if (found.rows < rows) throw new Error(`only ${found.rows} rows were compared`);
-  return Date.parse(found.endedAt) - Date.parse(found.startedAt);
+function validationMs(validation: Validation, rows: number): number {
+  if (validation.mismatches > 0) throw new Error(`${validation.mismatches} rows differ`);
+  if (validation.rows < rows) throw new Error(`only ${validation.rows} rows were compared`);
+  return Date.parse(validation.endedAt) - Date.parse(validation.startedAt);
 }
 
 type Time = { readonly seconds?: { toNumber(): number } | number | null; readonly nanos?: number | null };
 
 /**
- * From the first of these activities of a run was scheduled until the last one was done, ms, by Temporal's own record:
- * everything that a run adds to the work itself is in it.
+ * Returns the milliseconds from the first scheduling of an activity to its last completion. The times come
+ * from the workflow history, so they include orchestration overhead.
  */
 async function activitySpan(
   workflows: WorkflowClient,
@@ -120,43 +126,43 @@ function msOf(time: Time | null | undefined): number {
 }
 
 /**
- * How long it takes to find one row that differs in the table with most rows, ms; it is mended afterwards.
- * @throws Error unless exactly that row is found
+ * Temporarily changes one row of the largest table and returns the milliseconds needed to locate it.
+ * @throws Error unless exactly that row is reported
  */
 async function locateOne({ signal }: BenchStage, pair: BenchPair): Promise<number> {
   const systems = createSystems({ host: createHosts(), secrets: createSecretResolver() });
   const facet = systems(pair.cluster.system).migration;
   if (!facet) throw new Error(`${pair.cluster.system} does not support major upgrades`);
-  const both = { source: pair.cluster, destination: pair.destination };
+  const clusters = { source: pair.cluster, destination: pair.destination };
   const ctx = { ...sampleContext, signal };
-  const add = (by: number) =>
+  const add = (delta: number) =>
     session(pair.sides.destination, signal, async (client) => {
       await client.query('SET session_replication_role = replica');
-      await client.query('UPDATE bench.orders SET amount = amount + $1 WHERE id = 7', [by]);
+      await client.query('UPDATE bench.orders SET amount = amount + $1 WHERE id = 7', [delta]);
     });
   await add(1);
   const name = 'bench';
   const cut = await facet.cut(
-    both,
+    clusters,
     { name, direction: 'forward', maxWritePauseMs: 1000, timeoutMs: 60_000 },
     ctx,
   );
   try {
-    const began = performance.now();
-    const [found, ...others] = await facet.locate(
-      both,
+    const startedAt = performance.now();
+    const [mismatch, ...others] = await facet.locate(
+      clusters,
       cut,
       '"bench"."orders"',
       { limit: 20, values: false },
       ctx,
     );
-    const ms = performance.now() - began;
-    if (found?.kind !== 'differs' || found.key['id'] !== '7' || others.length > 0) {
-      throw new Error(`one row was changed, ${others.length + (found ? 1 : 0)} were found`);
+    const ms = performance.now() - startedAt;
+    if (mismatch?.kind !== 'differs' || mismatch.key['id'] !== '7' || others.length > 0) {
+      throw new Error(`one row was changed, ${others.length + (mismatch ? 1 : 0)} were found`);
     }
     return ms;
   } finally {
-    await facet.releaseCut(both, { name }, ctx);
+    await facet.releaseCut(clusters, { name }, ctx);
     await add(-1);
   }
 }

@@ -13,34 +13,36 @@ import { createSamplePair } from '../../postgres/sample-pair.js';
 import { startTemporal } from '../../temporal.js';
 import { superviseWorker } from '../../worker-process.js';
 
-/** A pair of clusters with data in the source. */
+/* The shared environment of the major upgrade benchmarks: Temporal, a worker, clusters and sample data. */
+
+/** A populated source cluster and an empty target cluster. */
 export interface BenchPair {
   readonly cluster: ClusterSpec;
   readonly destination: ClusterSpec;
   readonly sides: Sides;
-  /** Of the tables, without their indexes. */
+  /** The total table size, excluding indexes. */
   readonly bytes: number;
 }
 
-/** Statements in their order; those of a list run side by side. */
+/** SQL statements that run in order. Statements in a nested list run concurrently. */
 export type Fill = readonly (string | readonly string[])[];
 
 export interface BenchStage {
   readonly client: RollgateClient;
   readonly workflows: WorkflowClient;
-  /** Below it everything of the bench is kept; removed at its end. */
+  /** The temporary directory of the benchmark, which is removed at the end. */
   readonly work: string;
   readonly artifacts: string;
   readonly signal: AbortSignal;
-  /** One line on stderr. */
+  /** Prints a progress line to standard error. */
   say(line: string): void;
-  /** Let `body` have a pair whose source these statements fill; it is removed afterwards. */
+  /** Creates a cluster pair, populates the source with `fill`, runs `body` and destroys the pair. */
   withPair<T>(name: string, fill: Fill, body: (pair: BenchPair) => Promise<T>): Promise<T>;
-  /** A run was begun: its probe is ended with the bench, also where the run is not. */
-  begun(runId: string): void;
+  /** Registers a run so that its probe (the test writers) is stopped even if the run does not finish. */
+  trackRun(runId: string): void;
 }
 
-/** A Temporal server and a worker; nothing of them is left afterwards. */
+/** Runs `body` with a Temporal server and a worker, and stops both afterward. */
 export async function onBenchStage<T>(
   signal: AbortSignal,
   body: (stage: BenchStage) => Promise<T>,
@@ -51,7 +53,7 @@ export async function onBenchStage<T>(
   const cleanUp: (() => Promise<void>)[] = [];
   const say = (line: string): void => console.error(line);
   try {
-    // An interrupt of the terminal must not take it away while the rest is cleared.
+    // Detach the server so that Ctrl-C does not stop it before cleanup has finished.
     const temporal = await startTemporal({ onProgress: say, outlive: true });
     cleanUp.push(() => temporal.stop());
     process.env.TEMPORAL_ADDRESS = temporal.address;
@@ -73,7 +75,7 @@ export async function onBenchStage<T>(
       client: createRollgateClient({ connection, namespace, taskQueue }),
       workflows: new WorkflowClient({ connection, namespace }),
       withPair: (name, fill, use) => withPair({ name, fill, directory: join(work, name), signal }, use),
-      begun: (runId) => void cleanUp.push(() => probe.stop(runId, sampleContext)),
+      trackRun: (runId) => void cleanUp.push(() => probe.stop(runId, sampleContext)),
     });
   } finally {
     for (const step of cleanUp.reverse()) await step();
@@ -89,7 +91,7 @@ async function withPair<T>(
   const pair = await createSamplePair({ name, directory });
   try {
     const pgDump = await samplePgDump();
-    const withTool = (cluster: ClusterSpec): ClusterSpec => ({
+    const withPgDump = (cluster: ClusterSpec): ClusterSpec => ({
       ...cluster,
       settings: { ...cluster.settings, pgDump },
     });
@@ -99,8 +101,8 @@ async function withPair<T>(
     };
     const bytes = await filled(sides.source, fill, signal);
     return await use({
-      cluster: withTool(pair.source.cluster),
-      destination: withTool(pair.destination.cluster),
+      cluster: withPgDump(pair.source.cluster),
+      destination: withPgDump(pair.destination.cluster),
       sides,
       bytes,
     });
@@ -110,11 +112,11 @@ async function withPair<T>(
   }
 }
 
-/** @returns the bytes of the tables */
+/** Populates the source cluster and returns the total table size in bytes. */
 export async function filled(source: ClientConfig, fill: Fill, signal: AbortSignal): Promise<number> {
   const run = (sql: string) => session(source, signal, (client) => client.query(sql));
   for (const step of fill) await Promise.all([step].flat().map(run));
-  // As a table is that has been there for a while: what is known of its rows is written down in them.
+  // Set hint bits and gather statistics, as a long-lived table would have them.
   await run('VACUUM (ANALYZE)');
   return session(source, signal, async (client) => {
     const { rows: sizes } = await client.query<{ bytes: string }>(
@@ -124,7 +126,7 @@ export async function filled(source: ClientConfig, fill: Fill, signal: AbortSign
   });
 }
 
-/** A session of a plain script; when it is interrupted its connection is closed and what it waits for fails. */
+/** Runs `body` on a new connection. Aborting `signal` closes the connection and fails pending queries. */
 export async function session<T>(
   config: ClientConfig,
   signal: AbortSignal,
@@ -132,7 +134,7 @@ export async function session<T>(
 ): Promise<T> {
   signal.throwIfAborted();
   const client = new Client({ ...config, application_name: 'bench' });
-  // What is in progress fails as well, and says so.
+  // Logging is enough, because the query in progress also fails.
   client.on('error', (error) => {
     if (!signal.aborted) console.error(`benchmark connection error: ${error.message}`);
   });
@@ -147,21 +149,24 @@ export async function session<T>(
   }
 }
 
-/** How much is measured; each can be made smaller for a short try. */
+/** The size of the benchmark. Reduce the values for a quick trial. */
 interface BenchSettings {
-  /** Of the smaller data set, about 0.2 GB; the larger one has ten times as many. */
+  /** Rows in the small data set (about 0.2 GB by default). The large data set has ten times as many. */
   readonly rows: number;
-  /** Whole copies, each against a plain one. */
+  /** The number of full copies, each compared with a baseline copy. */
   readonly rounds: number;
-  /** Cuts under write load. */
+  /** The number of validations under write load. */
   readonly cuts: number;
-  /** Cutovers, each with its cut-back. */
+  /** The number of cutovers, each followed by a rollback. */
   readonly switches: number;
 }
 
 const defaults: BenchSettings = { rows: 1_250_000, rounds: 5, cuts: 20, switches: 10 };
 
-/** `ROLLGATE_BENCH_ROWS`, `_ROUNDS`, `_CUTS` and `_SWITCHES`. @throws Error for what is no whole number above 0 */
+/**
+ * Reads `ROLLGATE_BENCH_ROWS`, `_ROUNDS`, `_CUTS` and `_SWITCHES`.
+ * @throws Error if a value is not a positive integer
+ */
 export function benchSettings(env: Readonly<Record<string, string | undefined>>): BenchSettings {
   const read = (name: keyof BenchSettings): number => {
     const variable = `ROLLGATE_BENCH_${name.toUpperCase()}`;
@@ -174,11 +179,13 @@ export function benchSettings(env: Readonly<Record<string, string | undefined>>)
   return { rows: read('rows'), rounds: read('rounds'), cuts: read('cuts'), switches: read('switches') };
 }
 
-/** Three tables with keys and one without: short and long rows, text, numerics, times, nulls. */
+/**
+ * Three tables with primary keys and one without. They mix row sizes, text, numerics, timestamps and nulls.
+ */
 export const benchTables = ['customer', 'orders', 'line', 'log'] as const;
 type BenchTable = (typeof benchTables)[number];
 
-/** What `data-diff` needs; it compares no table without a key. */
+/** The key columns of each table, which data-diff requires. */
 export const keysOf: Readonly<Record<BenchTable, readonly string[]>> = {
   customer: ['id'],
   orders: ['id'],
@@ -186,19 +193,19 @@ export const keysOf: Readonly<Record<BenchTable, readonly string[]>> = {
   log: [],
 };
 
-/** The part of all rows that is in a table. */
+/** Each table's fraction of the total row count. */
 const shareOf: Readonly<Record<BenchTable, number>> = { customer: 0.1, orders: 0.4, line: 0.4, log: 0.1 };
 
 export const rowsOf = (table: BenchTable, rows: number): number => Math.round(rows * shareOf[table]);
 
-/** The tables of the bench with so many rows. */
+/** Returns the statements that create and populate the benchmark tables with `rows` rows in total. */
 export const benchData = (rows: number): Fill => [
   createTables('bench'),
   benchTables.map((table) => fillTable('bench', table, rows)),
   finishTables('bench'),
 ];
 
-/** Without keys and indexes, as a copy finds them. */
+/** Returns SQL for the tables without keys or indexes, which is their state during a copy. */
 export const createTables = (schema: string): string => `
   CREATE SCHEMA ${schema};
   CREATE TABLE ${schema}.customer (
@@ -213,7 +220,7 @@ export const createTables = (schema: string): string => `
   CREATE TABLE ${schema}.log (at timestamptz NOT NULL, level smallint NOT NULL, message text NOT NULL);
 `;
 
-/** Rows of one table, always the same ones. */
+/** Returns an INSERT that generates deterministic rows. */
 function fillTable(schema: string, table: BenchTable, rows: number): string {
   const all = rowsOf(table, rows);
   const at = "'2024-01-01Z'::timestamptz + i * interval '1.234567 s'";
@@ -236,7 +243,7 @@ const finishTables = (schema: string): string => `
   ALTER TABLE ${schema}.log REPLICA IDENTITY FULL;
 `;
 
-/** Milliseconds of what plain code takes for the same work, without any check, record or resumption. */
+/** Connection settings for the source and target clusters. */
 
 export interface Sides {
   readonly source: ClientConfig;

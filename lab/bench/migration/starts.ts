@@ -14,8 +14,9 @@ import { benchData, type BenchStage, benchSettings, filled, onBenchStage, sessio
 const single = { nodes: 1, synchronous: null, logical: true, artifacts: [] } as const;
 
 /**
- * PostgreSQL 14 to 18 by a copy of rows and from a standby, one after the other on the same source and under the same writers: how long
- * each takes, and what it costs the source. The data is ten times `ROLLGATE_BENCH_ROWS`, by default 2 GB.
+ * Compares the two copy methods (`copy.from: rows` and `standby`) for an upgrade from PostgreSQL 14 to 18.
+ * Reports the duration of each and its cost to the same source under the same write load. The data set has
+ * ten times `ROLLGATE_BENCH_ROWS` rows, which is 2 GB by default.
  */
 export async function benchStarts(signal: AbortSignal): Promise<void> {
   const { rows, switches } = benchSettings(process.env);
@@ -41,8 +42,8 @@ export async function benchStarts(signal: AbortSignal): Promise<void> {
   });
 }
 
-/** How long the writers are watched alone, before anything is copied. */
-const aloneMs = 10_000;
+/** How long the write load is measured before the copy starts. */
+const baselineMs = 10_000;
 
 async function measure(
   stage: BenchStage,
@@ -59,21 +60,21 @@ async function measure(
       copy: { from },
       approvals: { before: ['export'] },
       timeouts: { gate: '2h' },
-      // Nobody changes a row of the table without a key.
+      // The workload never updates the table that has no primary key.
       accept: ['full-identity-scans'],
       probe: { writers, interval: `${intervalMs}ms` },
     },
   );
   const { plan } = await run.until('the export waits', (s) => waitsFor(s)?.step === 'export');
-  const look = async () => ({ at: Date.now(), cpuMs: await cpuOf(source) });
-  const before = await look();
-  await delay(aloneMs, undefined, { signal });
-  const began = await look();
-  const over = new AbortController();
-  const watching = watchSource(source, over.signal, signal);
+  const sampleCpu = async () => ({ at: Date.now(), cpuMs: await readCpuMs(source) });
+  const before = await sampleCpu();
+  await delay(baselineMs, undefined, { signal });
+  const start = await sampleCpu();
+  const finished = new AbortController();
+  const watching = watchSource(source, finished.signal, signal);
   await run.handle.approve({ by: 'the bench', step: 'export', planHash: plan?.hash });
-  const { steps } = await run.untilWaiting().finally(() => over.abort());
-  const [ready, held] = [await look(), await watching];
+  const { steps } = await run.untilWaiting().finally(() => finished.abort());
+  const [ready, peak] = [await sampleCpu(), await watching];
   for (let i = 1; i <= switches; i++) {
     await run.cutOver();
     await delay(1000, undefined, { signal });
@@ -85,52 +86,55 @@ async function measure(
 
   const times = await acknowledgedAt(stage.artifacts, run.handle.runId, writers);
   const count = (a: number, b: number): number => times.filter((at) => at >= a && at < b).length;
-  const [alone, meanwhile] = [count(before.at, began.at), count(began.at, ready.at)];
+  const [idleWrites, copyWrites] = [count(before.at, start.at), count(start.at, ready.at)];
   const seconds = (ms: number): string => `${(ms / 1000).toFixed(0)} s`;
   const endOf = (id: string): number => Date.parse(steps.findLast((s) => s.id === id)?.endedAt ?? '');
-  // Less what the writers would have cost it by themselves.
-  const cpuMs = ready.cpuMs - began.cpuMs - ((began.cpuMs - before.cpuMs) * meanwhile) / alone;
-  const rate = meanwhile / (ready.at - began.at) / (alone / (began.at - before.at));
+  // Subtract the CPU time that the writers alone would have used.
+  const cpuMs = ready.cpuMs - start.cpuMs - ((start.cpuMs - before.cpuMs) * copyWrites) / idleWrites;
+  const rate = copyWrites / (ready.at - start.at) / (idleWrites / (start.at - before.at));
   console.log(`from ${from}`);
-  console.log(`  time to create the target            ${seconds(endOf('bootstrap') - began.at)}`);
-  console.log(`  time until ready for cutover         ${seconds(ready.at - began.at)}`);
+  console.log(`  time to create the target            ${seconds(endOf('bootstrap') - start.at)}`);
+  console.log(`  time until ready for cutover         ${seconds(ready.at - start.at)}`);
   console.log(`  source CPU time                      ${seconds(cpuMs)}`);
-  console.log(`  oldest snapshot on the source        ${seconds(held.snapshotMs)}`);
-  console.log(`  peak WAL retained                    ${Math.round(held.keptBytes / 2 ** 20)} MiB`);
+  console.log(`  oldest snapshot on the source        ${seconds(peak.snapshotMs)}`);
+  console.log(`  peak WAL retained                    ${Math.round(peak.keptBytes / 2 ** 20)} MiB`);
   console.log(`  commit rate relative to baseline     ${rate.toFixed(2)}`);
   console.log(`  cutover write gap                    ${pauses(gapsOf(state, 'forward', times))}`);
   console.log(`  rollback write gap                   ${pauses(gapsOf(state, 'back', times))}`);
   console.log(`  ${times.length} writes acknowledged, 0 lost`);
 }
 
-/** The most that the source holds for us, until `over`. */
-const watchSource = (source: SampleCluster, over: AbortSignal, signal: AbortSignal) =>
+/** Polls the source until `finished` is aborted. Returns the peak snapshot age and retained WAL. */
+const watchSource = (source: SampleCluster, finished: AbortSignal, signal: AbortSignal) =>
   session(source.connection('pg-1'), signal, async (client) => {
-    const most = { snapshotMs: 0, keptBytes: 0 };
-    while (!over.aborted) {
-      const { rows } = await client.query<typeof most>(
+    const peak = { snapshotMs: 0, keptBytes: 0 };
+    while (!finished.aborted) {
+      const { rows } = await client.query<typeof peak>(
         `SELECT (SELECT coalesce(extract(epoch FROM max(now() - xact_start)) * 1000, 0)::float8 FROM pg_stat_activity
                   WHERE backend_xmin IS NOT NULL AND starts_with(application_name, 'rollgate')) AS "snapshotMs",
                 (SELECT coalesce(max(pg_current_wal_lsn() - restart_lsn), 0)::float8 FROM pg_replication_slots) AS "keptBytes"`,
       );
-      most.snapshotMs = Math.max(most.snapshotMs, rows[0]?.snapshotMs ?? 0);
-      most.keptBytes = Math.max(most.keptBytes, rows[0]?.keptBytes ?? 0);
+      peak.snapshotMs = Math.max(peak.snapshotMs, rows[0]?.snapshotMs ?? 0);
+      peak.keptBytes = Math.max(peak.keptBytes, rows[0]?.keptBytes ?? 0);
       await delay(500, undefined, { signal });
     }
-    return most;
+    return peak;
   });
 
-/** Of the server and all processes that it has and has had, ms: https://man7.org/linux/man-pages/man5/proc_pid_stat.5.html */
-async function cpuOf({ cluster }: SampleCluster): Promise<number> {
+/**
+ * Returns the CPU milliseconds of the postmaster and its current and past children. It sums utime, stime,
+ * cutime and cstime, which count 10 ms ticks: https://man7.org/linux/man-pages/man5/proc_pid_stat.5.html
+ */
+async function readCpuMs({ cluster }: SampleCluster): Promise<number> {
   const pid = parseInt(
     await readFile(join(layoutOf(nodeSpec(cluster, 'pg-1')).dataDir, 'postmaster.pid'), 'utf8'),
     10,
   );
   const children = (await readFile(`/proc/${pid}/task/${pid}/children`, 'utf8')).trim().split(' ');
   let ticks = 0;
-  for (const each of [pid, ...children]) {
-    // One that has ended meanwhile counts with the server the next time.
-    const stat = await readFile(`/proc/${each}/stat`, 'utf8').catch(() => '');
+  for (const processId of [pid, ...children]) {
+    // A child that has just exited is included in the postmaster's total at the next reading.
+    const stat = await readFile(`/proc/${processId}/stat`, 'utf8').catch(() => '');
     for (const field of stat
       .slice(stat.lastIndexOf(')') + 2)
       .split(' ')

@@ -17,29 +17,30 @@ import type { Span } from './spans.js';
 const now = (): number => performance.timeOrigin + performance.now();
 
 /**
- * Note each activity of this worker and, inside of those that change something, each request, process and wait. They are kept in
- * memory until their activity ends: a write for each would show in what is measured.
+ * Instruments this worker for the trace benchmark. Records every activity and, within mutating activities,
+ * every request, process and wait. Spans are buffered until the activity ends, because writing each one would
+ * distort the timings.
  */
 export async function recordTrace(file: string): Promise<WorkerInterceptors> {
   const spans: Span[] = [];
-  const begin: Begin = (kind, where, what) => {
+  const startSpan: StartSpan = (kind, where, label) => {
     const from = now();
     const isOfInterest = kind === 'activity' || kind === 'step' || effectInProgress() !== undefined;
     return () => {
-      if (isOfInterest) spans.push({ kind, where, what: what(), from, to: now() });
+      if (isOfInterest) spans.push({ kind, where, what: label(), from, to: now() });
     };
   };
-  watchSessions(begin);
-  watchHttp(begin);
-  watchPrograms(begin);
-  await watchWaits(begin);
+  watchSessions(startSpan);
+  watchHttp(startSpan);
+  watchProcesses(startSpan);
+  await watchWaits(startSpan);
   return {
     activity: [
       (context) => ({
         inbound: {
           execute(input, next) {
-            const end = begin('activity', '', () => context.info.activityType);
-            const endStep = watchSteps(begin, context);
+            const end = startSpan('activity', '', () => context.info.activityType);
+            const endStep = watchSteps(startSpan, context);
             return next(input).finally(() => {
               endStep();
               end();
@@ -53,18 +54,18 @@ export async function recordTrace(file: string): Promise<WorkerInterceptors> {
   };
 }
 
-/** @param what is asked at the end. @returns what ends it */
-type Begin = (kind: Span['kind'], where: string, what: () => string) => () => void;
+/** Starts a span and returns the function that ends it. The label is evaluated when the span ends. */
+type StartSpan = (kind: Span['kind'], where: string, label: () => string) => () => void;
 
-/** Wrap a method that answers with a promise, or calls its last argument. */
-function around<T extends object>(
-  of: T,
+/** Wraps a method in a span. The method must return a promise or take a callback as its last argument. */
+function traceMethod<T extends object>(
+  target: T,
   name: keyof T,
-  begin: (self: T, args: unknown[]) => () => void,
+  startSpan: (self: T, args: unknown[]) => () => void,
 ): void {
-  const original = of[name] as (...args: unknown[]) => unknown;
+  const original = target[name] as (...args: unknown[]) => unknown;
   function traced(this: T, ...args: unknown[]): unknown {
-    const end = begin(this, args);
+    const end = startSpan(this, args);
     const last = args.at(-1);
     if (typeof last === 'function') {
       args[args.length - 1] = (...result: unknown[]): void => {
@@ -76,21 +77,23 @@ function around<T extends object>(
     if (result instanceof Promise) result.then(end, end);
     return result;
   }
-  Object.assign(of, { [name]: traced });
+  Object.assign(target, { [name]: traced });
 }
 
-function watchSessions(begin: Begin): void {
-  const placeOf = ({ host, port }: Client): string => `${host}:${port}`;
-  around(Client.prototype, 'connect', (client) => begin('request', placeOf(client), () => 'log in'));
-  around(Client.prototype, 'query', (client, [query]) =>
-    begin('request', placeOf(client), () =>
+function watchSessions(startSpan: StartSpan): void {
+  const addressOf = ({ host, port }: Client): string => `${host}:${port}`;
+  traceMethod(Client.prototype, 'connect', (client) =>
+    startSpan('request', addressOf(client), () => 'log in'),
+  );
+  traceMethod(Client.prototype, 'query', (client, [query]) =>
+    startSpan('request', addressOf(client), () =>
       typeof query === 'string' ? query : (query as QueryConfig).text,
     ),
   );
 }
 
 /** https://github.com/nodejs/undici/blob/v6.21.3/docs/docs/api/DiagnosticsChannel.md */
-function watchHttp(begin: Begin): void {
+function watchHttp(startSpan: StartSpan): void {
   interface Message {
     readonly request: { readonly origin: string; readonly method: string; readonly path: string };
   }
@@ -99,32 +102,34 @@ function watchHttp(begin: Begin): void {
     const { request } = message as Message;
     ends.set(
       request,
-      begin('request', new URL(request.origin).host, () => `${request.method} ${request.path}`),
+      startSpan('request', new URL(request.origin).host, () => `${request.method} ${request.path}`),
     );
   });
   for (const name of ['trailers', 'error'])
     subscribe(`undici:request:${name}`, (message) => ends.get((message as Message).request)?.());
 }
 
-/** Processes of this machine, and scripts on others. */
-function watchPrograms(begin: Begin): void {
+/** Traces local child processes and remote scripts. */
+function watchProcesses(startSpan: StartSpan): void {
   const files = readdirSync(inCheckout('dist'), { recursive: true, encoding: 'utf8' })
     .filter((path) => path.endsWith('.sh'))
     .map((path) => ({ name: basename(path), text: program(import.meta.url, inCheckout(`dist/${path}`)) }))
     .sort((a, b) => b.text.length - a.text.length);
-  const called = (script: string, args: readonly string[]): string =>
+  const describeScript = (script: string, args: readonly string[]): string =>
     [
       files.find(({ text }) => script.endsWith(text))?.name ?? script.split('\n').at(-1),
-      // Tokens and numbers of processes differ from call to call.
+      // Omit fencing tokens and process IDs, which differ between calls.
       ...args.filter((word) => !/^(\d*|rollgate)$/.test(word)).map((word) => basename(word)),
     ].join(' ');
   subscribe('child_process', (message) => {
     const { process: child } = message as { process: ChildProcess };
-    const words = (): string => {
+    const describeCommand = (): string => {
       const [, option, script = '', ...args] = child.spawnargs;
-      return option === '-c' ? called(script, args) : child.spawnargs.map((word) => basename(word)).join(' ');
+      return option === '-c'
+        ? describeScript(script, args)
+        : child.spawnargs.map((word) => basename(word)).join(' ');
     };
-    child.once('exit', begin('process', 'worker', words));
+    child.once('exit', startSpan('process', 'worker', describeCommand));
   });
   const ends = new WeakMap<object, () => void>();
   subscribe(`tracing:${scriptChannel}:start`, (message) => {
@@ -132,31 +137,33 @@ function watchPrograms(begin: Begin): void {
     const where = run.at.kind === 'ssh' ? run.at.destination.replace(/.*@/, '') : 'worker';
     ends.set(
       run,
-      begin('process', where, () => called(run.script, run.args)),
+      startSpan('process', where, () => describeScript(run.script, run.args)),
     );
   });
   subscribe(`tracing:${scriptChannel}:asyncStart`, (run) => ends.get(run as ScriptRun)?.());
 }
 
-async function watchWaits(begin: Begin): Promise<void> {
-  around(timers, 'setTimeout', (_, [ms]) =>
-    begin('wait', 'worker', () => `sleep ${Math.round(Number(ms))} ms`),
+async function watchWaits(startSpan: StartSpan): Promise<void> {
+  traceMethod(timers, 'setTimeout', (_, [ms]) =>
+    startSpan('wait', 'worker', () => `sleep ${Math.round(Number(ms))} ms`),
   );
   syncBuiltinESMExports();
   const handle = await open(import.meta.filename);
-  around(Object.getPrototypeOf(handle) as FileHandle, 'sync', () => begin('wait', 'worker', () => 'fsync'));
+  traceMethod(Object.getPrototypeOf(handle) as FileHandle, 'sync', () =>
+    startSpan('wait', 'worker', () => 'fsync'),
+  );
   await handle.close();
 }
 
-/** An effect tells each of its steps as an alive sign. @returns what ends the last one */
-function watchSteps(begin: Begin, context: Context): () => void {
+/** Traces the steps that an activity reports in heartbeats. Returns a function that ends the last step. */
+function watchSteps(startSpan: StartSpan, context: Context): () => void {
   const heartbeat = context.heartbeat.bind(context);
-  let step = { told: '', end: (): void => undefined };
+  let step = { label: '', end: (): void => undefined };
   const watched = (details?: unknown): void => {
     const { kind, node = '' } = (details ?? {}) as { kind?: string; node?: string };
-    if (kind !== undefined && step.told !== `${kind} ${node}`) {
+    if (kind !== undefined && step.label !== `${kind} ${node}`) {
       step.end();
-      step = { told: `${kind} ${node}`, end: begin('step', node, () => kind) };
+      step = { label: `${kind} ${node}`, end: startSpan('step', node, () => kind) };
     }
     heartbeat(details);
   };

@@ -1,6 +1,8 @@
-/** Something that took time; `from` and `to` are ms since 1970. */
+/* Renders trace spans as a timeline, in text or SVG. */
+
+/** A timed operation. `where` is its node or host, `what` its label, and times are epoch milliseconds. */
 export interface Span {
-  /** `gap`: no write was acknowledged. */
+  /** A `gap` is a period in which no write was acknowledged. */
   readonly kind: 'gap' | 'activity' | 'step' | 'request' | 'process' | 'wait';
   readonly where: string;
   readonly what: string;
@@ -10,7 +12,7 @@ export interface Span {
 
 export type Stretch = Pick<Span, 'from' | 'to'>;
 
-/** All spans of the same thing at the same place, in ms from the beginning of what is shown. */
+/** All spans with the same label. Times are milliseconds from the start of the displayed range. */
 export interface Row {
   readonly kind: Span['kind'];
   readonly label: string;
@@ -19,7 +21,7 @@ export interface Row {
 
 const labelLength = 58;
 
-/** What lies in `shown`, cut to it; in the order in which it began. */
+/** Clips spans to the range `shown` and groups them into rows, ordered by start time. */
 export function rowsOf(spans: readonly Span[], shown: Stretch): Row[] {
   const inside = spans.filter((s) => s.to > shown.from && s.from < shown.to).sort((a, b) => a.from - b.from);
   const labelOf = ({ where, what }: Span): string =>
@@ -37,19 +39,19 @@ export function rowsOf(spans: readonly Span[], shown: Stretch): Row[] {
   });
 }
 
-const sumOf = ({ parts }: Row): string =>
+const formatTotal = ({ parts }: Row): string =>
   `${parts.length > 1 ? `${parts.length} × = ` : ''}${Math.round(parts.reduce((ms, p) => ms + p.to - p.from, 0))} ms`;
 
 const columns = 70;
 
-export function asText(rows: readonly Row[], wholeMs: number): string {
-  const column = (ms: number): number => Math.min(columns - 1, Math.floor((ms / wholeMs) * columns));
+export function asText(rows: readonly Row[], totalMs: number): string {
+  const column = (ms: number): number => Math.min(columns - 1, Math.floor((ms / totalMs) * columns));
   const lines = rows.map((row) => {
     const cells = Array.from({ length: columns }, () => ' ');
     for (const { from, to } of row.parts) cells.fill('█', column(from), column(to) + 1);
-    return `${row.label.padEnd(labelLength)} │${cells.join('')}│ ${sumOf(row)}`;
+    return `${row.label.padEnd(labelLength)} │${cells.join('')}│ ${formatTotal(row)}`;
   });
-  return [`${''.padEnd(labelLength)} 0${`${Math.round(wholeMs)} ms`.padStart(columns + 1)}`, ...lines].join(
+  return [`${''.padEnd(labelLength)} 0${`${Math.round(totalMs)} ms`.padStart(columns + 1)}`, ...lines].join(
     '\n',
   );
 }
@@ -57,22 +59,22 @@ export function asText(rows: readonly Row[], wholeMs: number): string {
 const [labels, scale, sums, line, top] = [400, 440, 110, 16, 52];
 const escaped = (text: string): string => text.replaceAll(/[&<>"]/g, (sign) => `&#${sign.charCodeAt(0)};`);
 
-/** For light and dark pages. */
-export function asPicture(title: string, rows: readonly Row[], wholeMs: number): string {
-  const x = (ms: number): number => Math.round((labels + (ms / wholeMs) * scale) * 10) / 10;
+/** Renders an SVG for light and dark themes. */
+export function asPicture(title: string, rows: readonly Row[], totalMs: number): string {
+  const x = (ms: number): number => Math.round((labels + (ms / totalMs) * scale) * 10) / 10;
   const [width, height] = [labels + scale + sums, top + rows.length * line + 6];
-  const every = 10 ** Math.floor(Math.log10(wholeMs / 2));
-  const ticks = Array.from({ length: Math.floor(wholeMs / every) + 1 }, (_, at) => at * every).map(
-    (ms, at, all) =>
-      `<path d="M${x(ms)} ${top - 4}V${height}"/>${all.length <= 10 || at % 2 === 0 ? `<text x="${x(ms)}" y="${top - 8}" text-anchor="middle">${ms}</text>` : ''}`,
+  const tickMs = 10 ** Math.floor(Math.log10(totalMs / 2));
+  const ticks = Array.from({ length: Math.floor(totalMs / tickMs) + 1 }, (_, index) => index * tickMs).map(
+    (ms, index, all) =>
+      `<path d="M${x(ms)} ${top - 4}V${height}"/>${all.length <= 10 || index % 2 === 0 ? `<text x="${x(ms)}" y="${top - 8}" text-anchor="middle">${ms}</text>` : ''}`,
   );
-  const drawn = rows.map((row, at) => {
-    const y = top + at * line;
+  const drawn = rows.map((row, index) => {
+    const y = top + index * line;
     const bars = row.parts.map(
       ({ from, to }) =>
         `<rect class="${row.kind}" x="${x(from)}" y="${y + 2}" width="${Math.max(1, x(to) - x(from)).toFixed(1)}" height="11"/>`,
     );
-    return `<text x="8" y="${y + 12}">${escaped(row.label)}</text>${bars.join('')}<text x="${width - 8}" y="${y + 12}" text-anchor="end">${sumOf(row)}</text>`;
+    return `<text x="8" y="${y + 12}">${escaped(row.label)}</text>${bars.join('')}<text x="${width - 8}" y="${y + 12}" text-anchor="end">${formatTotal(row)}</text>`;
   });
   return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}" height="${height}" role="img" aria-label="${escaped(title)}">
 <style>

@@ -5,22 +5,22 @@ import { freePort } from '../../free-port.js';
 import { until } from '../../postgres/sample-cluster.js';
 import { encode, type EtcdChange, type Member, type Members } from './members.js';
 
-const peersBy = (host: string, all: Members): object => ({
-  peers: Object.fromEntries(all.members.map((m) => [m.name, `${host}:${m.peer}`])),
+const peersBy = (host: string, cluster: Members): object => ({
+  peers: Object.fromEntries(cluster.members.map((m) => [m.name, `${host}:${m.peer}`])),
 });
 
-/** A user that logs in for rollgate, with a role of its own. */
-async function addUser(all: Members, name: string, role: string): Promise<void> {
-  await all.call('/v3/auth/user/add', { name, password: all.password });
-  await all.call('/v3/auth/user/grant', { user: name, role });
+/** Creates an etcd user and grants it a role. */
+async function addUser(cluster: Members, name: string, role: string): Promise<void> {
+  await cluster.call('/v3/auth/user/add', { name, password: cluster.password });
+  await cluster.call('/v3/auth/user/grant', { user: name, role });
 }
 
 const quota = 32 * 1024 ** 2;
 const lease = { ID: '4711', TTL: '15' };
 
-/** What teams do to an etcd that they run themselves. */
+/** Real-world variations of an etcd cluster, which the pairwise test (`../main.ts`) combines. */
 export const etcdChanges: readonly EtcdChange[] = [
-  // Where its settings stand, and its data.
+  // Configuration and data locations.
   { name: 'settings-in-environment', expects: 'possible', of: ['place'], flagsIn: 'environment' },
   { name: 'settings-in-file', expects: 'possible', of: ['place'], flagsIn: 'file' },
   {
@@ -34,8 +34,8 @@ export const etcdChanges: readonly EtcdChange[] = [
     expects: /v2/i,
     of: ['v2'],
     flags: () => ({ 'enable-v2': 'true' }),
-    // That somebody has asked for its health was enough.
-    then: (all) => all.restart({ 'enable-v2': undefined }),
+    // A health check while the v2 API was enabled is enough to leave v2 data behind.
+    afterStart: (cluster) => cluster.restart({ 'enable-v2': undefined }),
   },
   {
     name: 'corruption-checks',
@@ -43,7 +43,7 @@ export const etcdChanges: readonly EtcdChange[] = [
     flags: () => ({ 'experimental-initial-corrupt-check': 'true', 'experimental-corrupt-check-time': '10s' }),
   },
 
-  // How members are reached.
+  // Addresses and TLS.
   {
     name: 'advertised-by-name',
     expects: 'possible',
@@ -55,7 +55,7 @@ export const etcdChanges: readonly EtcdChange[] = [
     expects: /FOREIGN_MEMBER|not in the member list/,
     of: ['host'],
     host: 'localhost',
-    settings: (all) => peersBy('127.0.0.1', all),
+    settings: (cluster) => peersBy('127.0.0.1', cluster),
   },
   {
     name: 'two-client-urls',
@@ -73,71 +73,77 @@ export const etcdChanges: readonly EtcdChange[] = [
   },
   { name: 'capitals-and-underscores', expects: 'possible', names: 'Etcd_' },
 
-  // Logins.
+  // Authentication.
   { name: 'token-for-seconds', expects: 'possible', of: ['token'], flags: () => ({ 'auth-token-ttl': '3' }) },
   {
     name: 'signed-tokens',
     expects: 'possible',
     of: ['token'],
-    flags: (_, all) => ({
-      'auth-token': `jwt,pub-key=${all.directory}/token.pub,priv-key=${all.directory}/token.key,sign-method=ES256,ttl=10s`,
+    flags: (_, cluster) => ({
+      'auth-token': `jwt,pub-key=${cluster.directory}/token.pub,priv-key=${cluster.directory}/token.key,sign-method=ES256,ttl=10s`,
     }),
-    async first(all) {
+    async prepare(cluster) {
       const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-      await writeFile(join(all.directory, 'token.pub'), publicKey.export({ type: 'spki', format: 'pem' }));
-      await writeFile(join(all.directory, 'token.key'), privateKey.export({ type: 'sec1', format: 'pem' }));
+      await writeFile(
+        join(cluster.directory, 'token.pub'),
+        publicKey.export({ type: 'spki', format: 'pem' }),
+      );
+      await writeFile(
+        join(cluster.directory, 'token.key'),
+        privateKey.export({ type: 'sec1', format: 'pem' }),
+      );
     },
   },
   {
     name: 'user-of-its-own',
     expects: 'possible',
     of: ['user'],
-    then: (all) => addUser(all, 'rollgate', 'root'),
+    afterStart: (cluster) => addUser(cluster, 'rollgate', 'root'),
     settings: () => ({ user: 'rollgate' }),
   },
   {
     name: 'user-with-few-rights',
     expects: /RIGHTS_MISSING|permission denied/,
     of: ['user'],
-    async then(all) {
-      await all.call('/v3/auth/role/add', { name: 'some' });
+    async afterStart(cluster) {
+      await cluster.call('/v3/auth/role/add', { name: 'some' });
       const perm = { permType: 'READWRITE', key: encode('rollgate/'), range_end: encode('rollgate0') };
-      await all.call('/v3/auth/role/grant', { name: 'some', perm });
-      await addUser(all, 'rollgate', 'some');
+      await cluster.call('/v3/auth/role/grant', { name: 'some', perm });
+      await addUser(cluster, 'rollgate', 'some');
     },
     settings: () => ({ user: 'rollgate' }),
   },
 
-  // What is in the cluster.
+  // Cluster state and data.
   {
     name: 'learner-left-over',
     expects: /LEARNER_LEFT_OVER|UNSTARTED_MEMBER|FOREIGN_MEMBER/,
-    async then(all) {
+    async afterStart(cluster) {
       const peerURLs = [`http://127.0.0.1:${await freePort()}`];
-      const add = () => all.call('/v3/cluster/member/add', { peerURLs, isLearner: true });
-      // Refused for some seconds after a member has started.
+      const add = () => cluster.call('/v3/cluster/member/add', { peerURLs, isLearner: true });
+      // etcd rejects membership changes for a few seconds after a member starts.
       await until('a learner is added', () => add().then(() => true));
     },
   },
   {
     name: 'alarm-left-over',
     expects: /ALARM_NOSPACE/,
-    async then(all) {
-      const { header } = await all.call('/v3/maintenance/status');
+    async afterStart(cluster) {
+      const { header } = await cluster.call('/v3/maintenance/status');
       const memberID = (header as { member_id: string }).member_id;
-      await all.call('/v3/maintenance/alarm', { action: 'ACTIVATE', memberID, alarm: 'NOSPACE' });
+      await cluster.call('/v3/maintenance/alarm', { action: 'ACTIVATE', memberID, alarm: 'NOSPACE' });
     },
   },
   {
     name: 'quota-nearly-full',
     expects: /quota|space/i,
     flags: () => ({ 'quota-backend-bytes': `${quota}` }),
-    async then(all) {
+    async afterStart(cluster) {
       const value = encode('x'.repeat(256 * 1024));
       for (let i = 0; ; i++) {
-        const { dbSize } = await all.call('/v3/maintenance/status');
+        const { dbSize } = await cluster.call('/v3/maintenance/status');
         if (Number(dbSize) > quota * 0.8) return;
-        await all.call('/v3/kv/put', { key: encode(`big/${i}`), value });
+        await cluster.call('/v3/kv/put', { key: encode(`big/${i}`), value });
       }
     },
   },
@@ -149,13 +155,13 @@ export const etcdChanges: readonly EtcdChange[] = [
   {
     name: 'lock-with-a-lease',
     expects: 'possible',
-    async then(all) {
-      await all.call('/v3/lease/grant', lease);
-      await all.call('/v3/kv/put', { key: encode('lock'), value: '', lease: lease.ID });
-      all.every(1000, () => all.call('/v3/lease/keepalive', { ID: lease.ID }));
+    async afterStart(cluster) {
+      await cluster.call('/v3/lease/grant', lease);
+      await cluster.call('/v3/kv/put', { key: encode('lock'), value: '', lease: lease.ID });
+      cluster.every(1000, () => cluster.call('/v3/lease/keepalive', { ID: lease.ID }));
     },
-    async left(all) {
-      const { count } = await all.call('/v3/kv/range', { key: encode('lock') });
+    async checkDependents(cluster) {
+      const { count } = await cluster.call('/v3/kv/range', { key: encode('lock') });
       return count === '1' ? undefined : 'a lock whose lease was kept alive is gone';
     },
   },
@@ -179,10 +185,10 @@ export const etcdChanges: readonly EtcdChange[] = [
     flags: () => ({ 'strict-reconfig-check': 'false', 'pre-vote': 'false' }),
   },
 
-  // The last one: nobody can be asked for anything else afterwards.
+  // This change must be last, because the setup of the others needs the gateway.
   {
     name: 'no-gateway',
     expects: /gateway|404/,
-    then: (all) => all.restart({ 'enable-grpc-gateway': 'false' }),
+    afterStart: (cluster) => cluster.restart({ 'enable-grpc-gateway': 'false' }),
   },
 ];

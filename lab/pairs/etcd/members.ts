@@ -16,25 +16,28 @@ import type { Changed } from '../run.js';
 import { leftBehind, together } from '../together.js';
 import { keepWriting } from '../writer.js';
 
+/* Builds and verifies the etcd clusters of the pairwise test (`../main.ts`). */
+
 type Flags = Readonly<Record<string, string | undefined>>;
 
 export interface EtcdChange extends Change {
-  /** Of every member, beside the usual ones; without a value one is left out. */
-  readonly flags?: (member: Member, all: Members) => Flags;
-  /** Where they stand; default: in the command. */
+  /** Additional flags for each member. An `undefined` value removes a flag. */
+  readonly flags?: (member: Member, etcd: Members) => Flags;
+  /** How the flags are passed. Defaults to the command line. */
   readonly flagsIn?: 'environment' | 'file';
   readonly peerTls?: boolean;
-  /** By which name a machine is known to others; default its address. */
+  /** The host name that members advertise. Defaults to 127.0.0.1. */
   readonly host?: string;
+  /** The prefix of the member names. */
   readonly names?: string;
-  /** Before there is a member. */
-  readonly first?: (all: Members) => Promise<unknown>;
-  /** On the running cluster. */
-  readonly then?: (all: Members) => Promise<unknown>;
-  /** What its owner writes into `settings` of the cluster file. */
-  readonly settings?: (all: Members) => object;
-  /** Who depended on the cluster and is left behind, in words. */
-  readonly left?: (all: Members) => Promise<string | undefined>;
+  /** Runs before the members start. */
+  readonly prepare?: (etcd: Members) => Promise<unknown>;
+  /** Runs after the cluster has started. */
+  readonly afterStart?: (etcd: Members) => Promise<unknown>;
+  /** Returns additional `settings` for the cluster file. */
+  readonly settings?: (etcd: Members) => object;
+  /** Describes a dependent client that the upgrade broke, or returns `undefined` if there is none. */
+  readonly checkDependents?: (etcd: Members) => Promise<string | undefined>;
 }
 
 export interface Member {
@@ -44,17 +47,17 @@ export interface Member {
   readonly peer: number;
 }
 
-/** Three members on this machine, with TLS and a login, run by a script of their team. */
+/** Three local members with TLS and authentication, controlled by `node.sh`. */
 export interface Members {
   readonly directory: string;
   readonly members: readonly Member[];
-  /** Of root. */
+  /** The password of etcd's root user. */
   readonly password: string;
-  /** A call of the gateway as root; of whichever member answers, unless one is named. */
+  /** Calls the JSON gateway as root, on the given member or on the first one that responds. */
   call(path: string, body?: object, member?: Member): Promise<Record<string, unknown>>;
-  /** Ends with the cluster. */
-  every(ms: number, what: () => Promise<unknown>): void;
-  /** Once more, with these flags as well. */
+  /** Repeats an action until the cluster is destroyed. */
+  every(ms: number, action: () => Promise<unknown>): void;
+  /** Restarts the members one at a time with additional flags. */
   restart(flags: Flags): Promise<void>;
 }
 
@@ -63,8 +66,8 @@ const script = inCheckout('lab/pairs/etcd/node.sh');
 const versions = ['3.5.35', '3.6.16'] as const;
 
 export const encode = (text: string): string => Buffer.from(text).toString('base64');
-/** All keys that begin with it; a prefix here ends with a slash, and `0` comes after that. */
-const below = (prefix: string): object => ({
+/** Returns the key range of a prefix. The prefix must end with `/`, whose successor in ASCII is `0`. */
+const prefixRange = (prefix: string): object => ({
   key: encode(prefix),
   range_end: encode(prefix.replace(/\/$/, '0')),
 });
@@ -85,10 +88,15 @@ export async function makeMembers(
   const prefix = changes.find((c) => c.names)?.names ?? 'etcd-';
   const members: Member[] = [];
   for (const n of [1, 2, 3]) {
-    const own = join(directory, `${n}`);
-    await mkdir(join(own, 'data'), { recursive: true, mode: 0o700 });
-    await symlink(releases['3.5.35'] ?? '', join(own, 'release'));
-    members.push({ name: `${prefix}${n}`, directory: own, client: await freePort(), peer: await freePort() });
+    const nodeDir = join(directory, `${n}`);
+    await mkdir(join(nodeDir, 'data'), { recursive: true, mode: 0o700 });
+    await symlink(releases['3.5.35'] ?? '', join(nodeDir, 'release'));
+    members.push({
+      name: `${prefix}${n}`,
+      directory: nodeDir,
+      client: await freePort(),
+      peer: await freePort(),
+    });
   }
   const [ca, cert, key] = await Promise.all(
     ['ca.pem', 'client.pem', 'client.key'].map((file) => readFile(join(tls, file))),
@@ -97,8 +105,8 @@ export async function makeMembers(
   const timers: NodeJS.Timeout[] = [];
   const password = `p:ss "w'rd`;
   let token: string | undefined;
-  const ask = async (member: Member, path: string, body?: object): Promise<Record<string, unknown>> => {
-    const answer = await request(`https://127.0.0.1:${member.client}${path}`, {
+  const send = async (member: Member, path: string, body?: object): Promise<Record<string, unknown>> => {
+    const response = await request(`https://127.0.0.1:${member.client}${path}`, {
       dispatcher,
       headersTimeout: 5000,
       bodyTimeout: 5000,
@@ -106,48 +114,48 @@ export async function makeMembers(
       ...(body && { body: JSON.stringify(body) }),
       headers: token === undefined ? {} : { authorization: token },
     });
-    const said = await answer.body.text();
-    if (answer.statusCode !== 200) throw new Error(`${path}: ${answer.statusCode} ${said.slice(0, 200)}`);
-    return z.record(z.string(), z.unknown()).parse(JSON.parse(said));
+    const text = await response.body.text();
+    if (response.statusCode !== 200) throw new Error(`${path}: ${response.statusCode} ${text.slice(0, 200)}`);
+    return z.record(z.string(), z.unknown()).parse(JSON.parse(text));
   };
   const withLogin = async (member: Member, path: string, body?: object) => {
     try {
-      return await ask(member, path, body);
+      return await send(member, path, body);
     } catch (error) {
       if (token === undefined || !/invalid auth token|user name is empty/.test(messageOf(error))) throw error;
       token = undefined;
-      token = String((await ask(member, '/v3/auth/authenticate', { name: 'root', password })).token);
-      return ask(member, path, body);
+      token = String((await send(member, '/v3/auth/authenticate', { name: 'root', password })).token);
+      return send(member, path, body);
     }
   };
-  const all: Members = {
+  const etcd: Members = {
     directory,
     members,
     password,
     async call(path, body = {}, member) {
       const errors: string[] = [];
-      for (const each of member ? [member] : members) {
+      for (const target of member ? [member] : members) {
         try {
-          return await withLogin(each, path, body);
+          return await withLogin(target, path, body);
         } catch (error) {
           errors.push(messageOf(error));
         }
       }
       throw new Error(errors.join('; '));
     },
-    every: (ms, what) => void timers.push(setInterval(() => void what().catch(() => undefined), ms)),
-    async restart(more) {
+    every: (ms, action) => void timers.push(setInterval(() => void action().catch(() => undefined), ms)),
+    async restart(extraFlags) {
       for (const member of members) {
         await run(script, [member.directory, 'stop']);
-        await start(member, { ...flagsOf(member), ...more });
+        await start(member, { ...flagsOf(member), ...extraFlags });
         await until(`${member.name} is healthy`, () => isHealthy(member));
       }
     },
   };
   const isHealthy = async (member: Member): Promise<boolean> =>
-    (await ask(member, '/health')).health === 'true';
+    (await send(member, '/health')).health === 'true';
 
-  const flagsOf = (m: Member): Flags => together(changes.map((c) => c.flags?.(m, all)));
+  const flagsOf = (m: Member): Flags => together(changes.map((c) => c.flags?.(m, etcd)));
   const host = changes.find((c) => c.host)?.host ?? '127.0.0.1';
   const scheme = changes.some((c) => c.peerTls) ? 'https' : 'http';
   const peerOf = (m: Member): string => `${scheme}://${host}:${m.peer}`;
@@ -156,7 +164,7 @@ export async function makeMembers(
     [flag]: join(tls, file),
     ...(scheme === 'https' && { [`peer-${flag}`]: join(tls, file) }),
   }));
-  const start = async (member: Member, more: Flags): Promise<void> => {
+  const start = async (member: Member, extraFlags: Flags): Promise<void> => {
     const flags: Flags = {
       name: member.name,
       'data-dir': join(member.directory, 'data'),
@@ -167,7 +175,7 @@ export async function makeMembers(
       'initial-cluster': members.map((m) => `${m.name}=${peerOf(m)}`).join(),
       'initial-cluster-token': name,
       ...together(certificates),
-      ...more,
+      ...extraFlags,
     };
     const set = Object.entries(flags).flatMap(([flag, value]) =>
       value === undefined ? [] : [[flag, value] as const],
@@ -188,15 +196,15 @@ export async function makeMembers(
     await rm(directory, { recursive: true, force: true, maxRetries: 5 });
   };
   try {
-    for (const { first } of changes) await first?.(all);
+    for (const { prepare } of changes) await prepare?.(etcd);
     await Promise.all(members.map((m) => start(m, flagsOf(m))));
     for (const m of members) await until(`${m.name} is healthy`, () => isHealthy(m));
-    await all.call('/v3/auth/user/add', { name: 'root', password });
-    await all.call('/v3/auth/role/add', { name: 'root' });
-    await all.call('/v3/auth/user/grant', { user: 'root', role: 'root' });
-    await all.call('/v3/auth/enable');
+    await etcd.call('/v3/auth/user/add', { name: 'root', password });
+    await etcd.call('/v3/auth/role/add', { name: 'root' });
+    await etcd.call('/v3/auth/user/grant', { user: 'root', role: 'root' });
+    await etcd.call('/v3/auth/enable');
     token = 'none yet';
-    for (const { then } of changes) await then?.(all);
+    for (const { afterStart } of changes) await afterStart?.(etcd);
     await writeFile(join(directory, 'password'), password, { mode: 0o600 });
     const cluster = ClusterSpec.parse({
       name,
@@ -210,7 +218,7 @@ export async function makeMembers(
           password: `file:${join(directory, 'password')}`,
           requestTimeout: '10s',
         },
-        ...changes.map((c) => c.settings?.(all)),
+        ...changes.map((c) => c.settings?.(etcd)),
       ) as object,
       nodes: members.map((m) => ({
         id: m.name,
@@ -237,19 +245,22 @@ export async function makeMembers(
       destroy,
       write: () =>
         keepWriting(
-          (no) => all.call('/v3/kv/put', { key: encode(`app/${no}`), value: '' }).then(() => undefined),
+          (no) => etcd.call('/v3/kv/put', { key: encode(`app/${no}`), value: '' }).then(() => undefined),
           async () => {
-            const { kvs } = Keys.parse(await all.call('/v3/kv/range', { ...below('app/'), keys_only: true }));
+            const { kvs } = Keys.parse(
+              await etcd.call('/v3/kv/range', { ...prefixRange('app/'), keys_only: true }),
+            );
             return kvs.map((kv) => Number(Buffer.from(kv.key, 'base64').toString().split('/')[1]));
           },
         ),
-      async look(version) {
-        let faults: string[] = [];
-        const isWell = async (): Promise<boolean> => (faults = await faultsOf(all, version)).length === 0;
-        await until('all is well', isWell, 20_000).catch(() => undefined);
-        return faults;
+      async verify(version) {
+        let problems: string[] = [];
+        const hasNoProblems = async (): Promise<boolean> =>
+          (problems = await findProblems(etcd, version)).length === 0;
+        await until('the cluster is healthy', hasNoProblems, 20_000).catch(() => undefined);
+        return problems;
       },
-      left: () => leftBehind(changes, all),
+      checkDependents: () => leftBehind(changes, etcd),
     };
   } catch (error) {
     await destroy();
@@ -268,61 +279,63 @@ const Status = z.object({
   errors: z.array(z.string()).default([]),
 });
 
-/** A shell reads it, and becomes the member. */
+/** Returns the shell code that `node.sh` sources to execute the member. */
 async function commandOf(
   { directory }: Member,
   flags: readonly (readonly [string, string])[],
   flagsIn: EtcdChange['flagsIn'],
 ): Promise<string> {
   const quoted = (value: string): string => `'${value.replaceAll("'", `'\\''`)}'`;
-  const program = quoted(join(directory, 'release/etcd'));
+  const binary = quoted(join(directory, 'release/etcd'));
   if (flagsIn === 'environment') {
     const set = flags.map(
       ([flag, value]) => `export ETCD_${flag.replaceAll('-', '_').toUpperCase()}=${quoted(value)}\n`,
     );
-    return `${set.join('')}exec ${program}\n`;
+    return `${set.join('')}exec ${binary}\n`;
   }
   if (flagsIn === 'file') {
     // https://github.com/etcd-io/etcd/blob/v3.5.35/etcd.conf.yml.sample
     const secure = /^(peer-)?((?:cert|key|trusted-ca)-file|client-cert-auth)$/;
     const document: Record<string, unknown> = {};
     for (const [flag, value] of flags) {
-      const [, peer, own] = secure.exec(flag) ?? [];
+      const [, peer, tlsKey] = secure.exec(flag) ?? [];
       const section = `${peer ?? 'client-'}transport-security`;
       const parsed = /^(\d+|true|false)$/.test(value) ? (JSON.parse(value) as unknown) : value;
-      if (own === undefined) document[flag] = parsed;
-      else document[section] = { ...(document[section] as object | undefined), [own]: parsed };
+      if (tlsKey === undefined) document[flag] = parsed;
+      else document[section] = { ...(document[section] as object | undefined), [tlsKey]: parsed };
     }
     const file = join(directory, 'etcd.yml');
     await writeFile(file, stringify(document));
-    return `exec ${program} --config-file=${quoted(file)}\n`;
+    return `exec ${binary} --config-file=${quoted(file)}\n`;
   }
-  return `exec ${program} ${flags.map(([flag, value]) => quoted(`--${flag}=${value}`)).join(' ')}\n`;
+  return `exec ${binary} ${flags.map(([flag, value]) => quoted(`--${flag}=${value}`)).join(' ')}\n`;
 }
 
-async function faultsOf(all: Members, version: string): Promise<string[]> {
-  const faults: string[] = [];
+async function findProblems(etcd: Members, version: string): Promise<string[]> {
+  const problems: string[] = [];
   const leaders = new Set<string>();
-  for (const member of all.members) {
+  for (const member of etcd.members) {
     try {
       const pid = (await run(script, [member.directory, 'status'])).stdout.trim();
-      if (pid === '') faults.push(`${member.name} does not run in the hands of its team`);
-      const status = Status.parse(await all.call('/v3/maintenance/status', {}, member));
-      if (status.version !== version) faults.push(`${member.name} has ${status.version}`);
-      if (status.leader === '0') faults.push(`${member.name} follows nobody`);
+      if (pid === '') problems.push(`${member.name} is not running under its service script`);
+      const status = Status.parse(await etcd.call('/v3/maintenance/status', {}, member));
+      if (status.version !== version) problems.push(`${member.name} has ${status.version}`);
+      if (status.leader === '0') problems.push(`${member.name} has no leader`);
       leaders.add(status.leader);
-      if (status.errors.length > 0) faults.push(`${member.name} says ${status.errors.join(', ')}`);
+      if (status.errors.length > 0) problems.push(`${member.name} reports ${status.errors.join(', ')}`);
     } catch (error) {
-      faults.push(`${member.name} does not answer: ${messageOf(error)}`);
+      problems.push(`${member.name} is unreachable: ${messageOf(error)}`);
     }
   }
-  if (leaders.size !== 1) faults.push(`leaders: ${[...leaders].join(', ') || 'none'}`);
+  if (leaders.size !== 1) problems.push(`leaders: ${[...leaders].join(', ') || 'none'}`);
   try {
-    await all.call('/v3/kv/put', { key: encode('look'), value: '' });
-    const { count } = Keys.parse(await all.call('/v3/kv/range', { ...below('rollgate/'), count_only: true }));
-    if (count !== '0') faults.push(`${count} keys of rollgate are still there`);
+    await etcd.call('/v3/kv/put', { key: encode('look'), value: '' });
+    const { count } = Keys.parse(
+      await etcd.call('/v3/kv/range', { ...prefixRange('rollgate/'), count_only: true }),
+    );
+    if (count !== '0') problems.push(`${count} rollgate keys remain`);
   } catch (error) {
-    faults.push(`no member takes writes: ${messageOf(error)}`);
+    problems.push(`no member accepts writes: ${messageOf(error)}`);
   }
-  return faults;
+  return problems;
 }

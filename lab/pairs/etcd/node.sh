@@ -1,9 +1,11 @@
 #!/bin/sh
-# node.sh DIR start|stop|status: how a team runs a member by hand. DIR has `command`, which becomes the member, its data,
-# and a link to the release that it runs.
+# Usage: node.sh DIR start|stop|status
+# Controls a sample etcd member, as the service command that members.ts configures. DIR contains `command`
+# (shell code that executes etcd), the data and the `release` symlink. `status` prints the PID, or nothing if
+# the member is stopped.
 dir=$1 verb=$2
 
-# A process that has ended has no program any more, even if nobody has waited for it yet.
+# Prints the PID if the member is running. A zombie has no /proc/PID/exe, so it counts as stopped.
 pid() {
   pid=$(cat "$dir/pid" 2>/dev/null) || return 1
   case $(readlink "/proc/$pid/exe") in */etcd) echo "$pid" ;; *) return 1 ;; esac

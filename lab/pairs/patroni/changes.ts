@@ -8,8 +8,8 @@ import type { PatroniChange } from './managed.js';
 const haproxy = '/etc/haproxy/haproxy.cfg';
 const databases = '/etc/pgbouncer/databases.ini';
 const authentication = { username: 'operator', password: 'secret' };
-/** How many permanent slots a node has. */
-async function slotsOn(sample: PatroniCluster, node: string): Promise<number> {
+/** Counts the permanent replication slots on a node. */
+async function countSlots(sample: PatroniCluster, node: string): Promise<number> {
   const client = await sample.connect(node);
   try {
     const sql = "SELECT FROM pg_replication_slots WHERE slot_name IN ('archive', 'cdc')";
@@ -18,9 +18,12 @@ async function slotsOn(sample: PatroniCluster, node: string): Promise<number> {
     await client.end();
   }
 }
-const called = '/var/lib/postgresql/called';
+const callbackLog = '/var/lib/postgresql/called';
 
-/** What teams do to a PostgreSQL under Patroni, and to the routers before it. */
+/**
+ * Real-world variations of a Patroni cluster and its proxies, which the pairwise test (`../main.ts`)
+ * combines.
+ */
 export const patroniChanges: readonly PatroniChange[] = [
   // Patroni's REST API.
   {
@@ -54,7 +57,7 @@ export const patroniChanges: readonly PatroniChange[] = [
     member: () => ({ restapi: { allowlist_include_members: true } }),
   },
 
-  // What Patroni is told for all members.
+  // Patroni's dynamic configuration.
   {
     name: 'asynchronous',
     expects: /PATRONI_ASYNCHRONOUS/,
@@ -76,16 +79,16 @@ export const patroniChanges: readonly PatroniChange[] = [
         cdc: { type: 'logical', database: 'app', plugin: 'pgoutput' },
       },
     },
-    // Patroni copies them to the replicas in its own time.
-    then: (sample) =>
+    // Patroni copies the slots to the replicas asynchronously.
+    afterStart: (sample) =>
       until('every node has the slots', async () => {
-        const found = await Promise.all(sample.cluster.nodes.map((n) => slotsOn(sample, n.id)));
-        return found.every((n) => n === 2);
+        const counts = await Promise.all(sample.cluster.nodes.map((n) => countSlots(sample, n.id)));
+        return counts.every((n) => n === 2);
       }),
-    async left(sample) {
+    async checkDependents(sample) {
       const leader = (await sample.members()).find((m) => m.role === 'leader')?.name ?? '';
-      const found = await slotsOn(sample, leader);
-      return found === 2 ? undefined : `${found} of 2 permanent slots are on the new primary`;
+      const count = await countSlots(sample, leader);
+      return count === 2 ? undefined : `${count} of 2 permanent slots are on the new primary`;
     },
   },
   {
@@ -115,7 +118,7 @@ export const patroniChanges: readonly PatroniChange[] = [
   },
   {
     name: 'follows-another',
-    // Where commits wait for a replica, one alone is left that could confirm them.
+    // With a cascading replica, only one replica remains that can acknowledge synchronous commits.
     expects: /NO_QUORUM/,
     of: ['tags'],
     member: (n) => (n === 3 ? { tags: { replicatefrom: 'n2' } } : {}),
@@ -124,12 +127,12 @@ export const patroniChanges: readonly PatroniChange[] = [
     name: 'callback',
     expects: 'possible',
     member: () => ({
-      postgresql: { callbacks: { on_role_change: `/bin/sh -c 'echo "$1" >> ${called}' --` } },
+      postgresql: { callbacks: { on_role_change: `/bin/sh -c 'echo "$1" >> ${callbackLog}' --` } },
     }),
-    async left(sample) {
+    async checkDependents(sample) {
       const leader = (await sample.members()).find((m) => m.role === 'leader');
-      const said = await onMachine(Number(leader?.name.slice(1)), `cat ${called} || true`);
-      return said === '' ? 'the callback of the new primary was not called' : undefined;
+      const output = await onMachine(Number(leader?.name.slice(1)), `cat ${callbackLog} || true`);
+      return output === '' ? 'the callback of the new primary was not called' : undefined;
     },
   },
 

@@ -19,20 +19,22 @@ import { leftBehind } from '../together.js';
 import type { Writer } from '../writer.js';
 
 export interface PatroniChange extends Change {
-  /** In the `config.yml` of a member, by its number. */
+  /** Returns settings to merge into the `config.yml` of the member with this number. */
   readonly member?: (number: number) => object;
-  /** In the settings that Patroni keeps for all members. */
+  /** A patch for Patroni's dynamic configuration. */
   readonly dynamic?: object;
-  /** A script for the machine of the routers, which start again after it. */
+  /** A script for the proxy host. HAProxy and PgBouncer are restarted afterward. */
   readonly routers?: string;
-  readonly then?: (cluster: PatroniCluster) => Promise<unknown>;
-  /** What its owner writes into the cluster file. */
+  readonly afterStart?: (cluster: PatroniCluster) => Promise<unknown>;
+  /** Adjusts the cluster file. */
   readonly file?: (cluster: ClusterSpec, directory: string) => Promise<ClusterSpec> | ClusterSpec;
-  /** Who depended on the cluster and is left behind, in words. */
-  readonly left?: (cluster: PatroniCluster) => Promise<string | undefined>;
+  /** Describes a dependent client that the upgrade broke, or returns `undefined` if there is none. */
+  readonly checkDependents?: (cluster: PatroniCluster) => Promise<string | undefined>;
 }
 
-/** The lab's PostgreSQL under Patroni, behind HAProxy and PgBouncer. */
+/**
+ * Builds a Patroni cluster behind HAProxy and PgBouncer with the changes of a pairwise test (`../main.ts`).
+ */
 export async function makeManaged(
   changes: readonly PatroniChange[],
   where: { name: string; directory: string },
@@ -42,51 +44,51 @@ export async function makeManaged(
     const number = machineOf(id);
     const file = '/etc/patroni/config.yml';
     const before = parse(await onMachine(number, `cat ${file}`)) as object;
-    const after = changes.reduce((all, { member }) => merged(all, member?.(number) ?? {}), before);
+    const after = changes.reduce((all, { member }) => deepMerge(all, member?.(number) ?? {}), before);
     await onMachine(number, `cat > ${file} <<'X'\n${stringify(after)}X\nsystemctl reload ${unit}`);
   }
   for (const { dynamic } of changes) if (dynamic) await askPatroni('n1', 'config', dynamic);
   const changedAt = Date.now() / 1000;
-  // A member tells the others of its tags, and chooses who confirms commits, in its next turn.
-  await until('every member has had its turn', async () => {
-    const seen = await Promise.all(sample.cluster.nodes.map(({ id }) => askPatroni(id, 'patroni')));
-    return seen.every((said) => (said as { dcs_last_seen: number }).dcs_last_seen > changedAt + 1);
+  // Patroni publishes tags and selects synchronous standbys in the next iteration of its HA loop.
+  await until('every member has run its HA loop', async () => {
+    const statuses = await Promise.all(sample.cluster.nodes.map(({ id }) => askPatroni(id, 'patroni')));
+    return statuses.every((status) => (status as { dcs_last_seen: number }).dcs_last_seen > changedAt + 1);
   });
-  const isChosen = async (): Promise<boolean> =>
+  const hasSyncStandby = async (): Promise<boolean> =>
     (await sample.members()).some((member) => member.role === 'sync_standby');
-  // Some changes leave nobody who could.
-  await until('somebody confirms commits', isChosen, 15_000).catch(() => undefined);
+  // A timeout is acceptable, because some changes leave no eligible synchronous standby.
+  await until('a synchronous standby exists', hasSyncStandby, 15_000).catch(() => undefined);
   for (const { routers } of changes) if (routers !== undefined) await onMachine(routerMachine, routers);
   await onMachine(routerMachine, 'systemctl restart haproxy pgbouncer@1 pgbouncer@2');
-  for (const { then } of changes) await then?.(sample);
-  await until('the members go on', async () => (await faultsOf(sample)).length === 0);
+  for (const { afterStart } of changes) await afterStart?.(sample);
+  await until('all members are healthy', async () => (await findProblems(sample)).length === 0);
   let { cluster } = sample;
   for (const { file } of changes) cluster = (await file?.(cluster, where.directory)) ?? cluster;
   return {
     cluster,
     to: '17.10',
     isRouted: true,
-    write,
-    async look(version) {
-      let faults: string[] = [];
-      const isWell = async (): Promise<boolean> => {
-        faults = await faultsOf(sample);
+    write: startWriter,
+    async verify(version) {
+      let problems: string[] = [];
+      const hasNoProblems = async (): Promise<boolean> => {
+        problems = await findProblems(sample);
         const versions = await versionsOf(sample);
-        if (versions.some((v) => v !== version)) faults.push(`the servers have ${versions.join(', ')}`);
-        faults.push(...(await leftOfOurs()).map((what) => `left: ${what}`));
-        return faults.length === 0;
+        if (versions.some((v) => v !== version)) problems.push(`the servers have ${versions.join(', ')}`);
+        problems.push(...(await leftOfOurs()).map((item) => `left: ${item}`));
+        return problems.length === 0;
       };
-      await until('all is well', isWell, 40_000).catch((error: unknown) => {
-        if (faults.length === 0) faults.push(messageOf(error));
+      await until('the cluster is healthy', hasNoProblems, 40_000).catch((error: unknown) => {
+        if (problems.length === 0) problems.push(messageOf(error));
       });
-      return faults;
+      return problems;
     },
-    left: () => leftBehind(changes, sample),
+    checkDependents: () => leftBehind(changes, sample),
     destroy: () => sample.destroy(),
   };
 }
 
-async function write(): Promise<Writer> {
+async function startWriter(): Promise<Writer> {
   const clients = await sendClients({ writers: 3, readers: 3, pauseMs: 100 });
   return {
     async finish() {
@@ -102,25 +104,25 @@ async function write(): Promise<Writer> {
   };
 }
 
-async function faultsOf(sample: PatroniCluster): Promise<string[]> {
+async function findProblems(sample: PatroniCluster): Promise<string[]> {
   const members = await sample.members();
   const leaders = members.filter((m) => m.role === 'leader');
   const wrong = members.filter((m) => m.state !== (m.role === 'leader' ? 'running' : 'streaming'));
   return [
     ...(members.length === 3 && leaders.length === 1
       ? []
-      : [`${members.length} members, ${leaders.length} lead`]),
+      : [`${members.length} members, ${leaders.length} leaders`]),
     ...wrong.map((m) => `${m.name} is ${m.state} as ${m.role}`),
   ];
 }
 
-function merged(one: object, other: object): object {
-  const all: Record<string, unknown> = { ...one };
-  for (const [key, value] of Object.entries(other) as [string, unknown][]) {
-    const was = all[key];
-    const isMap = (what: unknown): what is object =>
-      typeof what === 'object' && what !== null && !Array.isArray(what);
-    all[key] = isMap(was) && isMap(value) ? merged(was, value) : value;
+function deepMerge(base: object, patch: object): object {
+  const all: Record<string, unknown> = { ...base };
+  for (const [key, value] of Object.entries(patch) as [string, unknown][]) {
+    const previous = all[key];
+    const isMap = (item: unknown): item is object =>
+      typeof item === 'object' && item !== null && !Array.isArray(item);
+    all[key] = isMap(previous) && isMap(value) ? deepMerge(previous, value) : value;
   }
   return all;
 }

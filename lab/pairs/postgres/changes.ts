@@ -11,47 +11,58 @@ import type { PostgresChange, Servers } from './servers.js';
 
 const run = promisify(execFile);
 
-/** As a virtual IP or several hosts in a connection string lead: to whoever takes writes. */
-const everyServer = (s: Servers) => ({
+/** Returns multi-host connection options that always reach the primary, as a virtual IP would. */
+const multiHostOptions = (s: Servers) => ({
   host: s.all.nodes.map((n) => n.address.split(':')[0]).join(),
   port: s.ids.map(s.port).join(),
   target_session_attrs: 'read-write',
 });
 
-const ofRollgate = (settings: Readonly<Record<string, string>>) => async (s: Servers) =>
-  s.ask(
+const setRoleOptions = (settings: Readonly<Record<string, string>>) => async (s: Servers) =>
+  s.query(
     s.node(1),
     Object.entries(settings)
       .map(([name, value]) => `ALTER ROLE rollgate SET ${name} = '${value}'`)
       .join(';'),
   );
 
-const isThere = (s: Servers, sql: string): Promise<boolean> =>
-  until('it is there', async () => (await s.ask(await s.primary(), sql)).length > 0, 30_000).then(
+const waitForRow = (s: Servers, sql: string): Promise<boolean> =>
+  until(
+    'the query returns a row',
+    async () => (await s.query(await s.primary(), sql)).length > 0,
+    30_000,
+  ).then(
     () => true,
     () => false,
   );
 
-/** An archive that reads the log all the time, and finds the primary itself. */
+/** Returns a setup step that runs pg_receivewal in a loop, so that it reconnects to the current primary. */
 const archive =
-  (...more: string[]) =>
+  (...extraArgs: string[]) =>
   async (s: Servers) => {
     const directory = join(s.sample.directory, 'archive');
     await mkdir(directory);
-    const to = Object.entries({
-      ...everyServer(s),
+    const conninfo = Object.entries({
+      ...multiHostOptions(s),
       user: replicationUser,
       passfile: join(s.sample.directory, 'replication.pgpass'),
     });
-    const program = join(s.sample.cluster.artifacts['17.5']?.path ?? '', 'bin/pg_receivewal');
-    const args = ['-n', '-D', directory, '-d', to.map((pair) => pair.join('=')).join(' '), ...more];
-    s.run('sh', ['-c', 'while :; do "$@"; sleep 1; done', 'sh', program, ...args]);
-    await until('the archive streams', async () => (await s.ask(s.node(1), archiving)).length > 0);
+    const binary = join(s.sample.cluster.artifacts['17.5']?.path ?? '', 'bin/pg_receivewal');
+    const args = [
+      '-n',
+      '-D',
+      directory,
+      '-d',
+      conninfo.map((pair) => pair.join('=')).join(' '),
+      ...extraArgs,
+    ];
+    s.run('sh', ['-c', 'while :; do "$@"; sleep 1; done', 'sh', binary, ...args]);
+    await until('the archive streams', async () => (await s.query(s.node(1), archiving)).length > 0);
   };
 const archiving = "SELECT FROM pg_stat_replication WHERE application_name = 'pg_receivewal'";
 
-const archiveLeft = async (s: Servers): Promise<string | undefined> =>
-  (await isThere(s, archiving)) ? undefined : 'the archive gets nothing from the new primary';
+const checkArchiver = async (s: Servers): Promise<string | undefined> =>
+  (await waitForRow(s, archiving)) ? undefined : 'pg_receivewal does not stream from the new primary';
 
 const makeDirectory = async (s: Servers, path: string): Promise<string> => {
   const directory = join(s.sample.directory, path);
@@ -62,18 +73,18 @@ const makeDirectory = async (s: Servers, path: string): Promise<string> => {
 
 const replicas = (s: Servers): readonly NodeId[] => s.ids.slice(1);
 
-/** What teams do to a PostgreSQL that they run themselves. */
+/** Real-world variations of a PostgreSQL cluster, which the pairwise test (`../main.ts`) combines. */
 export const postgresChanges: readonly PostgresChange[] = [
   // How replicas find their primary.
   {
     name: 'several-hosts',
     expects: 'possible',
     of: ['host'],
-    conninfo: everyServer,
-    async left(s) {
+    conninfo: multiHostOptions,
+    async checkDependents(s) {
       for (const id of replicas(s)) {
-        const [row] = await s.ask(id, "SELECT current_setting('primary_conninfo') AS now");
-        if (!s.ids.every((each) => String(row?.now).includes(s.port(each))))
+        const [row] = await s.query(id, "SELECT current_setting('primary_conninfo') AS now");
+        if (!s.ids.every((node) => String(row?.now).includes(s.port(node))))
           return `${id} has lost its list of hosts: ${String(row?.now)}`;
       }
       return undefined;
@@ -114,7 +125,7 @@ export const postgresChanges: readonly PostgresChange[] = [
     expects: 'possible',
     of: ['password'],
     conninfo: () => ({ password: `it's \\ "here"`, passfile: undefined }),
-    first: (s) => s.ask(s.node(1), `ALTER ROLE ${replicationUser} PASSWORD 'it''s \\ "here"'`),
+    prepare: (s) => s.query(s.node(1), `ALTER ROLE ${replicationUser} PASSWORD 'it''s \\ "here"'`),
   },
   {
     name: 'password-file-knows-one-server',
@@ -179,17 +190,17 @@ export const postgresChanges: readonly PostgresChange[] = [
     settings: { wal_receiver_create_temp_slot: 'on' },
   },
 
-  // Who else is there.
+  // Other replicas, WAL consumers and sessions.
   {
     name: 'fourth-replica-not-in-file',
     expects: /pg-4/,
     of: ['nodes'],
     sample: { nodes: 4 },
     file: (cluster) => ({ ...cluster, nodes: cluster.nodes.filter((n) => n.id !== 'pg-4') }),
-    left: async (s) =>
-      (await isThere(s, "SELECT FROM pg_stat_replication WHERE application_name = 'pg-4'"))
+    checkDependents: async (s) =>
+      (await waitForRow(s, "SELECT FROM pg_stat_replication WHERE application_name = 'pg-4'"))
         ? undefined
-        : 'pg-4 does not follow the new primary',
+        : 'pg-4 does not stream from the new primary',
   },
   {
     name: 'delayed-replica',
@@ -205,43 +216,49 @@ export const postgresChanges: readonly PostgresChange[] = [
     expects: /pg-4/,
     of: ['nodes', 'host'],
     sample: { nodes: 4 },
-    async then(s) {
-      const [row] = await s.ask(s.node(4), "SELECT current_setting('primary_conninfo') AS now");
-      const now = String(row?.now)
+    async afterStart(s) {
+      const [row] = await s.query(s.node(4), "SELECT current_setting('primary_conninfo') AS now");
+      const conninfo = String(row?.now)
         .replaceAll(s.port(s.node(1)), s.port(s.node(2)))
         .replaceAll("'", "''");
-      await s.ask(s.node(2), "SELECT pg_create_physical_replication_slot('pg_4', true)");
+      await s.query(s.node(2), "SELECT pg_create_physical_replication_slot('pg_4', true)");
       await writeFile(
         s.data(s.node(4), 'postgresql.auto.conf'),
-        `primary_conninfo = '${now}'\nprimary_slot_name = 'pg_4'\n`,
+        `primary_conninfo = '${conninfo}'\nprimary_slot_name = 'pg_4'\n`,
       );
-      await s.ask(s.node(4), 'SELECT pg_reload_conf()');
-      await until('pg-4 follows pg-2', async () => {
-        const rows = await s.ask(s.node(2), 'SELECT FROM pg_stat_replication');
+      await s.query(s.node(4), 'SELECT pg_reload_conf()');
+      await until('pg-4 streams from pg-2', async () => {
+        const rows = await s.query(s.node(2), 'SELECT FROM pg_stat_replication');
         return rows.length === 1;
       });
-      await s.ask(s.node(1), "SELECT pg_drop_replication_slot('pg_4')");
+      await s.query(s.node(1), "SELECT pg_drop_replication_slot('pg_4')");
     },
   },
   {
     name: 'archive-by-slot',
     expects: /archive_log|PG_ARCHIVE_SLOT/,
     of: ['archive'],
-    async then(s) {
-      await s.ask(s.node(1), "SELECT pg_create_physical_replication_slot('archive_log', true)");
+    async afterStart(s) {
+      await s.query(s.node(1), "SELECT pg_create_physical_replication_slot('archive_log', true)");
       await archive('-S', 'archive_log')(s);
     },
-    left: archiveLeft,
+    checkDependents: checkArchiver,
   },
-  { name: 'archive-without-slot', expects: 'possible', of: ['archive'], then: archive(), left: archiveLeft },
+  {
+    name: 'archive-without-slot',
+    expects: 'possible',
+    of: ['archive'],
+    afterStart: archive(),
+    checkDependents: checkArchiver,
+  },
   {
     name: 'logical-slot',
     expects: /PG_LOGICAL_SLOTS/,
     stays: { slot: 'cdc' },
     sample: { logical: true },
-    then: (s) => s.ask(s.node(1), "SELECT pg_create_logical_replication_slot('cdc', 'pgoutput')"),
-    left: async (s) =>
-      (await isThere(s, "SELECT FROM pg_replication_slots WHERE slot_name = 'cdc'"))
+    afterStart: (s) => s.query(s.node(1), "SELECT pg_create_logical_replication_slot('cdc', 'pgoutput')"),
+    checkDependents: async (s) =>
+      (await waitForRow(s, "SELECT FROM pg_replication_slots WHERE slot_name = 'cdc'"))
         ? undefined
         : 'the logical slot cdc is not on the new primary',
   },
@@ -249,30 +266,31 @@ export const postgresChanges: readonly PostgresChange[] = [
     name: 'everything-published',
     expects: 'possible',
     sample: { logical: true },
-    then: (s) => s.ask(s.node(1), 'CREATE PUBLICATION everything FOR ALL TABLES'),
+    afterStart: (s) => s.query(s.node(1), 'CREATE PUBLICATION everything FOR ALL TABLES'),
   },
   {
     name: 'backup-in-progress',
     expects: /PG_BACKUP_IN_PROGRESS/,
-    then: async (s) => (await s.open(s.node(1))).query("SELECT pg_backup_start('nightly', true)"),
+    afterStart: async (s) => (await s.open(s.node(1))).query("SELECT pg_backup_start('nightly', true)"),
   },
   {
     name: 'forgotten-transaction',
     expects: /transaction/,
-    then: async (s) => (await s.open(s.node(2), 'app')).query('BEGIN; SELECT count(*) FROM entry'),
+    afterStart: async (s) => (await s.open(s.node(2), 'app')).query('BEGIN; SELECT count(*) FROM entry'),
   },
   {
     name: 'prepared-transaction',
     expects: 'possible',
     settings: { max_prepared_transactions: '10' },
-    then: (s) => s.ask(s.node(1), "BEGIN; INSERT INTO entry VALUES (-1); PREPARE TRANSACTION 'payment-7'"),
-    left: async (s) =>
-      (await isThere(s, "SELECT FROM pg_prepared_xacts WHERE gid = 'payment-7'"))
+    afterStart: (s) =>
+      s.query(s.node(1), "BEGIN; INSERT INTO entry VALUES (-1); PREPARE TRANSACTION 'payment-7'"),
+    checkDependents: async (s) =>
+      (await waitForRow(s, "SELECT FROM pg_prepared_xacts WHERE gid = 'payment-7'"))
         ? undefined
         : 'the prepared transaction is gone',
   },
 
-  // For whom commits wait.
+  // Synchronous replication.
   {
     name: 'first-of-names',
     expects: 'possible',
@@ -308,9 +326,9 @@ export const postgresChanges: readonly PostgresChange[] = [
     expects: /PG_ARCHIVE_BACKLOG/,
     of: ['archive-command'],
     settings: { archive_mode: 'on', archive_command: 'false' },
-    async then(s) {
-      await s.ask(s.node(1), "SELECT pg_create_restore_point('lab'); SELECT pg_switch_wal()");
-      await isThere(s, 'SELECT FROM pg_stat_archiver WHERE failed_count > 0');
+    async afterStart(s) {
+      await s.query(s.node(1), "SELECT pg_create_restore_point('lab'); SELECT pg_switch_wal()");
+      await waitForRow(s, 'SELECT FROM pg_stat_archiver WHERE failed_count > 0');
     },
   },
   {
@@ -332,7 +350,7 @@ export const postgresChanges: readonly PostgresChange[] = [
     expects: 'possible',
     settings: { shared_preload_libraries: 'pg_stat_statements' },
     of: ['preload'],
-    then: (s) => s.ask(s.node(1), 'CREATE EXTENSION pg_stat_statements'),
+    afterStart: (s) => s.query(s.node(1), 'CREATE EXTENSION pg_stat_statements'),
   },
   {
     name: 'log-on-another-disk',
@@ -346,22 +364,26 @@ export const postgresChanges: readonly PostgresChange[] = [
     },
   },
 
-  // What is set for rollgate's role, or in its way.
-  { name: 'role-only-reads', expects: 'possible', then: ofRollgate({ default_transaction_read_only: 'on' }) },
+  // Settings and restrictions that affect rollgate's role.
+  {
+    name: 'role-only-reads',
+    expects: 'possible',
+    afterStart: setRoleOptions({ default_transaction_read_only: 'on' }),
+  },
   {
     name: 'role-in-a-hurry',
     expects: 'possible',
-    then: ofRollgate({ statement_timeout: '2s', lock_timeout: '500ms' }),
+    afterStart: setRoleOptions({ statement_timeout: '2s', lock_timeout: '500ms' }),
   },
   {
     name: 'role-never-idle',
     expects: 'possible',
-    then: ofRollgate({ idle_session_timeout: '1s', idle_in_transaction_session_timeout: '1s' }),
+    afterStart: setRoleOptions({ idle_session_timeout: '1s', idle_in_transaction_session_timeout: '1s' }),
   },
   {
     name: 'role-with-other-formats',
     expects: 'possible',
-    then: ofRollgate({
+    afterStart: setRoleOptions({
       datestyle: 'SQL, DMY',
       intervalstyle: 'sql_standard',
       bytea_output: 'escape',
@@ -373,8 +395,8 @@ export const postgresChanges: readonly PostgresChange[] = [
   {
     name: 'no-ddl-without-migration',
     expects: /ddl|event trigger/i,
-    then: (s) =>
-      s.ask(
+    afterStart: (s) =>
+      s.query(
         s.node(1),
         `CREATE FUNCTION no_ddl() RETURNS event_trigger LANGUAGE plpgsql AS
            $$ BEGIN RAISE EXCEPTION 'DDL comes by migrations only'; END $$;
@@ -382,7 +404,7 @@ export const postgresChanges: readonly PostgresChange[] = [
       ),
   },
 
-  // How the file is written.
+  // Cluster file variations.
   {
     name: 'capitals-and-underscores',
     expects: 'possible',

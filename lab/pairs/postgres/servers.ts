@@ -20,63 +20,68 @@ import type { Changed } from '../run.js';
 import { leftBehind, together } from '../together.js';
 import { keepWriting, type Writer } from '../writer.js';
 
+/*
+ * Builds and verifies the PostgreSQL clusters of the pairwise test (`../main.ts`). A sample cluster is
+ * created, stopped, reconfigured with the changes and started again.
+ */
+
 export interface PostgresChange extends Change {
-  /** How the servers are made. */
+  /** Options for creating the sample cluster. */
   readonly sample?: Omit<SampleClusterOptions, 'name' | 'directory'>;
-  /** In the `postgresql.conf` of every server. */
+  /** Settings to append to each server's `postgresql.conf`. */
   readonly settings?: Settings | ((servers: Servers, node: NodeId) => Settings);
-  /** Options of the replicas' connection to their primary; without a value one is left out. */
+  /** Options for the replicas' `primary_conninfo`. An `undefined` value removes an option. */
   readonly conninfo?: (servers: Servers) => Readonly<Record<string, string | undefined>>;
-  /** The file of the data directory in which that connection stands; default `postgresql.auto.conf`. */
+  /** The file in the data directory that sets `primary_conninfo`. Defaults to `postgresql.auto.conf`. */
   readonly conninfoIn?: string;
   /** Replicas use no slots. */
   readonly slotless?: boolean;
-  /** Where a server listens instead, by its number. */
+  /** Overrides the listen address of the server with this number. */
   readonly address?: (number: number) => string;
-  /** On the running servers, before they are stopped for what comes next. */
-  readonly first?: (servers: Servers) => Promise<unknown>;
-  /** With files, while the servers are down. */
+  /** Runs before the servers are stopped for reconfiguration. */
+  readonly prepare?: (servers: Servers) => Promise<unknown>;
+  /** Edits files while the servers are stopped. */
   readonly files?: (servers: Servers) => Promise<unknown>;
-  /** On the running cluster. */
-  readonly then?: (servers: Servers) => Promise<unknown>;
-  /** What its owner writes into the cluster file. */
+  /** Runs after the servers have restarted. */
+  readonly afterStart?: (servers: Servers) => Promise<unknown>;
+  /** Adjusts the cluster file. */
   readonly file?: (cluster: ClusterSpec, servers: Servers) => Promise<ClusterSpec> | ClusterSpec;
-  /** What stays as it is, whoever the primary is: a slot, and the replica that uses it. */
+  /** A slot, and optionally its replica, that is not expected to move to the new primary. */
   readonly stays?: { readonly slot: string; readonly node?: NodeId };
-  /** Who depended on the cluster and is left behind, in words. */
-  readonly left?: (servers: Servers) => Promise<string | undefined>;
+  /** Describes a dependent client that the upgrade broke, or returns `undefined` if there is none. */
+  readonly checkDependents?: (servers: Servers) => Promise<string | undefined>;
 }
 
 type Row = Partial<Record<string, string | number | boolean | null>>;
 type Settings = Readonly<Record<string, string>>;
 
-/** Three servers on this machine, with pg-1 as the primary, and what changes need to reach them. */
+/** Gives changes access to the local servers. */
 export interface Servers {
   readonly sample: SampleCluster;
-  /** All of them, in the file or not. */
+  /** All servers, including those that a change omits from the cluster file. */
   readonly all: ClusterSpec;
   readonly ids: readonly NodeId[];
-  /** By its number, from 1; the first one is the primary. */
+  /** Returns a node's ID by its 1-based number. Node 1 is the initial primary. */
   node(number: number): NodeId;
   readonly owner: ProcessOwner | undefined;
   data(node: NodeId, ...path: string[]): string;
   port(node: NodeId): string;
-  /** As rollgate's role, unless another one is named; the session stays until the cluster goes. */
+  /** Opens a session, by default as rollgate's role, that lasts until the cluster is destroyed. */
   open(node: NodeId, user?: string): Promise<Client>;
-  ask(node: NodeId, sql: string): Promise<Row[]>;
-  /** The one that takes writes now. */
+  query(node: NodeId, sql: string): Promise<Row[]>;
+  /** Returns the current primary. */
   primary(): Promise<NodeId>;
-  /** A program that runs until the cluster goes. */
-  run(program: string, args: readonly string[]): ChildProcess;
+  /** Starts a process that runs until the cluster is destroyed. */
+  run(binary: string, args: readonly string[]): ChildProcess;
 }
 
-/** Settings of a role are no matter of whoever looks here. */
+/** These options keep the role settings and event triggers of a change from affecting the test's sessions. */
 const options =
   '-c default_transaction_read_only=off -c statement_timeout=0 -c search_path=public -c event_triggers=off';
 
 /** https://www.postgresql.org/docs/17/config-setting.html */
 const quoted = (value: string): string => `'${value.replaceAll(/['\\]/g, '$&$&')}'`;
-const lines = (settings: Settings): string =>
+const formatSettings = (settings: Settings): string =>
   Object.entries(settings)
     .map(([name, value]) => `${name} = ${quoted(value)}\n`)
     .join('');
@@ -86,7 +91,7 @@ export async function makeServers(
   where: { name: string; directory: string },
 ): Promise<Changed> {
   const sample = await createSampleCluster({
-    ...changes.reduce((all, { sample: own }) => ({ ...all, ...own }), {}),
+    ...changes.reduce((all, { sample: overrides }) => ({ ...all, ...overrides }), {}),
     ...where,
   });
   const processes: ChildProcess[] = [];
@@ -105,10 +110,10 @@ export async function makeServers(
     const [first] = all.nodes;
     if (!first) throw new Error('there is no server');
     const portOf = (id: NodeId): string => nodeSpec(all, id).address.split(':')[1] ?? '';
-    // Where they listen now.
-    let places = sample.cluster;
+    // Tracks the current listen addresses, which can change at the restart.
+    let current = sample.cluster;
     const connect = async (id: NodeId, user?: string): Promise<Client> => {
-      const [host, port] = nodeSpec(places, id).address.split(':');
+      const [host, port] = nodeSpec(current, id).address.split(':');
       const to: ClientConfig = {
         ...sample.connection(id),
         host,
@@ -116,13 +121,13 @@ export async function makeServers(
         options,
         query_timeout: 15_000,
       };
-      const as = user === undefined ? {} : { user, password: user, options: undefined };
-      const client = new Client({ ...to, ...as });
+      const login = user === undefined ? {} : { user, password: user, options: undefined };
+      const client = new Client({ ...to, ...login });
       client.on('error', () => undefined);
       await client.connect();
       return client;
     };
-    const ask = async (id: NodeId, sql: string): Promise<Row[]> => {
+    const query = async (id: NodeId, sql: string): Promise<Row[]> => {
       const client = await connect(id);
       try {
         return (await client.query<Row>(sql)).rows;
@@ -133,7 +138,7 @@ export async function makeServers(
     const servers: Servers = {
       sample,
       all,
-      ask,
+      query,
       port: portOf,
       ids: all.nodes.map((n) => n.id),
       node: (number) => all.nodes[number - 1]?.id ?? '',
@@ -146,30 +151,30 @@ export async function makeServers(
       },
       async primary() {
         for (const { id } of all.nodes) {
-          const said = await ask(id, 'SELECT pg_is_in_recovery() AS standby').catch(() => []);
-          if (said[0]?.standby === false) return id;
+          const result = await query(id, 'SELECT pg_is_in_recovery() AS standby').catch(() => []);
+          if (result[0]?.standby === false) return id;
         }
-        throw new Error('nobody takes writes');
+        throw new Error('no server accepts writes');
       },
-      run(program, args) {
-        const child = spawn(program, args, { stdio: 'ignore' });
+      run(binary, args) {
+        const child = spawn(binary, args, { stdio: 'ignore' });
         processes.push(child);
         return child;
       },
     };
     await apply(servers, changes, () => {
-      places = all;
+      current = all;
     });
     let cluster = all;
     for (const { file } of changes) cluster = (await file?.(cluster, servers)) ?? cluster;
-    const before = await settingsOf(servers);
+    const before = await readSettings(servers);
     return {
       cluster,
       to: '17.10',
       destroy,
-      write: () => write(servers),
-      look: (version) => look(servers, cluster, version, { before, changes }),
-      left: () => leftBehind(changes, servers),
+      write: () => startWriter(servers),
+      verify: (version) => verifyCluster(servers, cluster, version, { before, changes }),
+      checkDependents: () => leftBehind(changes, servers),
     };
   } catch (error) {
     await destroy();
@@ -184,11 +189,11 @@ async function apply(
 ): Promise<void> {
   const { sample, ids, all } = servers;
   const [first = '', ...others] = ids;
-  await servers.ask(
+  await servers.query(
     first,
     "CREATE ROLE app LOGIN PASSWORD 'app'; CREATE TABLE entry (no int PRIMARY KEY); GRANT ALL ON entry TO app",
   );
-  for (const change of changes) await change.first?.(servers);
+  for (const change of changes) await change.prepare?.(servers);
   await sample.stop();
   const conninfo = together<string | undefined>([
     { host: all.nodes[0]?.address.split(':')[0], port: servers.port(first), user: replicationUser },
@@ -199,9 +204,11 @@ async function apply(
   const slotless = changes.some((c) => c.slotless);
   for (const id of ids) {
     const [host = '', port = ''] = nodeSpec(all, id).address.split(':');
-    const settings = changes.map(({ settings: of }) => (typeof of === 'function' ? of(servers, id) : of));
-    const own = together([{ listen_addresses: host, port }, ...settings]);
-    await appendFile(servers.data(id, 'postgresql.conf'), lines(own));
+    const settings = changes.map(({ settings: value }) =>
+      typeof value === 'function' ? value(servers, id) : value,
+    );
+    const overrides = together([{ listen_addresses: host, port }, ...settings]);
+    await appendFile(servers.data(id, 'postgresql.conf'), formatSettings(overrides));
     const hba = await readFile(servers.data(id, 'pg_hba.conf'), 'utf8');
     await writeFile(servers.data(id, 'pg_hba.conf'), hba.replaceAll('127.0.0.1/32', '127.0.0.0/8'));
     if (id === first) continue;
@@ -213,27 +220,27 @@ async function apply(
       primary_conninfo: pairs.join(' '),
       ...(!slotless && { primary_slot_name: slotOf(id) }),
     };
-    await appendFile(servers.data(id, file), lines(upstream));
+    await appendFile(servers.data(id, file), formatSettings(upstream));
   }
   for (const { files } of changes) await files?.(servers);
   onStart();
   for (const id of ids) await startAgain({ ...sample, cluster: all }, id);
   await until('every replica streams again', async () => {
-    const said = await Promise.all(
-      others.map((id) => servers.ask(id, "SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'")),
+    const result = await Promise.all(
+      others.map((id) => servers.query(id, "SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'")),
     );
-    return said.every((rows) => rows.length === 1);
+    return result.every((rows) => rows.length === 1);
   });
   if (slotless) {
-    await servers.ask(
+    await servers.query(
       first,
       'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active',
     );
   }
-  for (const { then } of changes) await then?.(servers);
+  for (const { afterStart } of changes) await afterStart?.(servers);
 }
 
-function write(servers: Servers): Writer {
+function startWriter(servers: Servers): Writer {
   let session: Client | undefined;
   return keepWriting(
     async (no) => {
@@ -247,17 +254,17 @@ function write(servers: Servers): Writer {
       }
     },
     async () => {
-      const rows = await servers.ask(await servers.primary(), 'SELECT no FROM entry');
+      const rows = await servers.query(await servers.primary(), 'SELECT no FROM entry');
       return rows.map((row) => Number(row.no));
     },
   );
 }
 
-/** What is set on each server, but for what a switchover changes. */
-async function settingsOf(servers: Servers): Promise<Map<NodeId, Map<string, string>>> {
+/** Reads each server's configured settings, except those that a switchover changes. */
+async function readSettings(servers: Servers): Promise<Map<NodeId, Map<string, string>>> {
   const all = new Map<NodeId, Map<string, string>>();
   for (const id of servers.ids) {
-    const rows = await servers.ask(
+    const rows = await servers.query(
       id,
       `SELECT name, setting FROM pg_settings WHERE source IN ('configuration file', 'command line')
        AND name NOT IN ('primary_conninfo', 'primary_slot_name')`,
@@ -267,7 +274,7 @@ async function settingsOf(servers: Servers): Promise<Map<NodeId, Map<string, str
   return all;
 }
 
-async function look(
+async function verifyCluster(
   servers: Servers,
   cluster: ClusterSpec,
   version: string,
@@ -275,52 +282,52 @@ async function look(
     before,
     changes,
   }: {
-    readonly before: Awaited<ReturnType<typeof settingsOf>>;
+    readonly before: Awaited<ReturnType<typeof readSettings>>;
     readonly changes: readonly PostgresChange[];
   },
 ): Promise<string[]> {
   const staying = changes.flatMap((c) => c.stays ?? []);
-  let faults: string[] = [];
+  let problems: string[] = [];
   await until(
-    'all is well',
+    'the cluster is healthy',
     async () => {
-      faults = await faultsOf(servers, cluster, version, staying);
-      return faults.length === 0;
+      problems = await findProblems(servers, cluster, version, staying);
+      return problems.length === 0;
     },
     20_000,
   ).catch(() => undefined);
-  const after = await settingsOf(servers).catch(() => undefined);
+  const after = await readSettings(servers).catch(() => undefined);
   for (const [id, settings] of after ?? []) {
-    const was = before.get(id) ?? new Map<string, string>();
-    for (const name of new Set([...was.keys(), ...settings.keys()])) {
-      const [now = 'not set', then = 'not set'] = [settings.get(name), was.get(name)];
-      if (now !== then) faults.push(`${name} of ${id} is ${now}, and was ${then}`);
+    const original = before.get(id) ?? new Map<string, string>();
+    for (const name of new Set([...original.keys(), ...settings.keys()])) {
+      const [now = 'not set', previous = 'not set'] = [settings.get(name), original.get(name)];
+      if (now !== previous) problems.push(`${name} of ${id} is ${now}, and was ${previous}`);
     }
   }
-  return faults;
+  return problems;
 }
 
-async function faultsOf(
+async function findProblems(
   servers: Servers,
   cluster: ClusterSpec,
   version: string,
   staying: readonly NonNullable<PostgresChange['stays']>[],
 ): Promise<string[]> {
-  const faults: string[] = [];
+  const problems: string[] = [];
   const primary = await servers.primary().catch(() => undefined);
-  if (primary === undefined) faults.push('no server takes writes');
-  // A commit that waits for a replica has no other end.
+  if (primary === undefined) problems.push('no server accepts writes');
+  // Only the query timeout ends a commit that waits for a missing synchronous replica.
   else
     await servers
-      .ask(primary, 'INSERT INTO entry VALUES (0) ON CONFLICT (no) DO UPDATE SET no = 0')
-      .catch((error: unknown) => faults.push(`commits on ${primary} fail: ${messageOf(error)}`));
+      .query(primary, 'INSERT INTO entry VALUES (0) ON CONFLICT (no) DO UPDATE SET no = 0')
+      .catch((error: unknown) => problems.push(`commits on ${primary} fail: ${messageOf(error)}`));
   const ids = cluster.nodes.map((n) => n.id);
   for (const id of ids) {
     try {
       const node = nodeSpec(servers.all, id);
       const { kind } = await createLocalHost()(node).lifecycle.status(sampleLaunch(node), sampleContext);
-      if (kind !== 'running') faults.push(`${id} is ${kind} for its host`);
-      const [row = {}] = await servers.ask(
+      if (kind !== 'running') problems.push(`${id} is ${kind} for its host`);
+      const [row = {}] = await servers.query(
         id,
         `SELECT split_part(current_setting('server_version'), ' ', 1) AS version, pg_is_in_recovery() AS standby,
            (SELECT sender_port::text FROM pg_stat_wal_receiver WHERE status = 'streaming') AS upstream,
@@ -330,21 +337,22 @@ async function faultsOf(
              WHERE NOT active AND restart_lsn IS NOT NULL
                AND slot_name <> ALL('{${staying.map((s) => s.slot).join()}}')) AS idle`,
       );
-      if (row.version !== version) faults.push(`${id} has ${String(row.version)}`);
+      if (row.version !== version) problems.push(`${id} has ${String(row.version)}`);
       if (id !== primary && row.standby === false)
-        faults.push(`${id} takes writes as well as ${primary ?? 'nobody'}`);
+        problems.push(`${id} is a second primary in addition to ${primary ?? 'none'}`);
       if (row.standby === true && primary !== undefined && !staying.some((s) => s.node === id)) {
         const { address } = nodeSpec(servers.all, primary);
         const follows = address.startsWith('127.0.0.1:')
           ? row.upstream === servers.port(primary)
           : row.host === address.split(':')[0];
-        if (!follows) faults.push(`${id} follows ${String(row.upstream ?? 'nobody')}, and not ${primary}`);
+        if (!follows)
+          problems.push(`${id} streams from ${String(row.upstream ?? 'no server')} instead of ${primary}`);
       }
-      if (row.ours !== 0) faults.push(`${id} has a schema of rollgate still`);
-      if (row.idle !== null) faults.push(`${id} has slots that nobody uses: ${String(row.idle)}`);
+      if (row.ours !== 0) problems.push(`${id} still has the rollgate schema`);
+      if (row.idle !== null) problems.push(`${id} has inactive slots: ${String(row.idle)}`);
     } catch (error) {
-      faults.push(`${id} does not answer: ${messageOf(error)}`);
+      problems.push(`${id} is unreachable: ${messageOf(error)}`);
     }
   }
-  return faults;
+  return problems;
 }

@@ -11,7 +11,7 @@ const add = ['etcd-2', 'etcd-3'];
 
 const crashes: Readonly<Record<string, EtcdCrash>> = {
   'etcd-growth': {
-    title: 'a single member of etcd becomes three',
+    title: 'a single etcd member grows to three',
     activities: [...joining, 'installArtifact', 'noteProven'],
     scenario: { sample: single, growth: { add, probe }, before: withData, after: hasData('etcd-3') },
     outcome: 'completed',
@@ -22,7 +22,7 @@ const crashes: Readonly<Record<string, EtcdCrash>> = {
     starts: { 'etcd-1': 1, 'etcd-2': 2, 'etcd-3': 2 },
   },
   'etcd-rebuild': {
-    title: 'a member of etcd that has lost its data is made anew, and three become five',
+    title: 'an etcd member that lost its data is rebuilt, and the cluster grows to five',
     activities: joining,
     scenario: {
       sample: { spares: ['etcd-4', 'etcd-5'] },
@@ -44,7 +44,7 @@ const crashes: Readonly<Record<string, EtcdCrash>> = {
     starts: { 'etcd-1': 1, 'etcd-2': 1, 'etcd-3': 2, 'etcd-4': 2, 'etcd-5': 2 },
   },
   'etcd-growth-back': {
-    title: 'three members of etcd become the single one again that they were grown from',
+    title: 'etcd growth is rolled back to the original member',
     activities: ['withdrawNode'],
     scenario: {
       sample: single,
@@ -66,5 +66,5 @@ const crashes: Readonly<Record<string, EtcdCrash>> = {
   },
 };
 
-/** Growth of a real etcd on this machine. */
+/** Returns the crash scenarios that add, rebuild and withdraw members of a local etcd cluster. */
 export const etcdGrowthCrashes = (): Record<string, CrashScenario> => onEtcd(crashes);

@@ -11,21 +11,22 @@ import { type CrashEnd, crashScenario, type CrashScenario, type Expect } from '.
 
 type Activity = keyof ChangingActivities;
 
+/** An etcd crash scenario (see `scenario.ts`) and its expected final state. */
 export interface EtcdCrash extends CrashEnd {
   readonly scenario: EtcdScenario;
-  /** What every member runs at the end, and the feature level. */
+  /** The final server version of every member. `level` is the final cluster version. */
   readonly version: string;
   readonly level: string;
   readonly members: number;
-  /** Nodes that are no members at the end. */
+  /** Nodes that must not be members at the end. */
   readonly out?: readonly string[];
-  /** How often the leader was moved by the run. */
+  /** The expected number of leadership transfers. */
   readonly switchovers: number;
-  /** Node → how often it may have been started by the run. */
+  /** How many times the run must have started each node. */
   readonly starts: Readonly<Record<string, number>>;
 }
 
-const ordinary: readonly Activity[] = [
+const upgradeActivities: readonly Activity[] = [
   'holdData',
   'saveBackup',
   'createScratch',
@@ -44,7 +45,7 @@ const ordinary: readonly Activity[] = [
   'writeReport',
 ];
 
-const three = (times: number): Record<string, number> => ({
+const onEachNode = (times: number): Record<string, number> => ({
   'etcd-1': times,
   'etcd-2': times,
   'etcd-3': times,
@@ -53,25 +54,25 @@ const three = (times: number): Record<string, number> => ({
 const crashes: Readonly<Record<string, EtcdCrash>> = {
   'etcd-up': {
     title: 'etcd 3.5.35 → 3.6.16 with the version switch',
-    activities: ordinary,
+    activities: upgradeActivities,
     scenario: {},
     outcome: 'completed',
     version: '3.6.16',
     level: '3.6',
     members: 3,
     switchovers: 1,
-    starts: three(1),
+    starts: onEachNode(1),
   },
   'etcd-down': {
     title: 'etcd 3.6.16 → 3.5.35 by the downgrade',
-    activities: [...ordinary, 'startDowngrade'],
+    activities: [...upgradeActivities, 'startDowngrade'],
     scenario: { sample: { version: '3.6.16' }, upgrade: { to: '3.5.35' } },
     outcome: 'completed',
     version: '3.5.35',
     level: '3.5',
     members: 3,
     switchovers: 1,
-    starts: three(1),
+    starts: onEachNode(1),
   },
   'etcd-cancelled': {
     title: 'a downgrade that is aborted before any member has changed',
@@ -95,7 +96,7 @@ const crashes: Readonly<Record<string, EtcdCrash>> = {
     level: '3.6',
     members: 3,
     switchovers: 0,
-    starts: three(0),
+    starts: onEachNode(0),
   },
   formation: {
     title: 'a standalone becomes three members, another one leads, and the seed leaves',
@@ -134,7 +135,7 @@ const crashes: Readonly<Record<string, EtcdCrash>> = {
     starts: { 'etcd-1': 1, 'etcd-2': 1, 'etcd-3': 1 },
   },
   'by-membership': {
-    title: 'etcd 3.5.35 → 3.6.16 by three new members in the place of three old ones',
+    title: 'etcd 3.5.35 → 3.6.16 by replacing all three members',
     activities: [
       'saveBackup',
       'createScratch',
@@ -163,10 +164,10 @@ const crashes: Readonly<Record<string, EtcdCrash>> = {
     members: 3,
     out: ['etcd-1', 'etcd-2', 'etcd-3'],
     switchovers: 1,
-    starts: { ...three(0), 'etcd-4': 1, 'etcd-5': 1, 'etcd-6': 1 },
+    starts: { ...onEachNode(0), 'etcd-4': 1, 'etcd-5': 1, 'etcd-6': 1 },
   },
   'formation-back': {
-    title: 'a seed that cannot be restored, and the standalone is one again',
+    title: 'a formation rolls back to the standalone after the seed restore fails',
     activities: ['writeMode', 'stopStandalone', 'restoreStandalone'],
     scenario: {
       formation: { onFailure: 'rollback', probe: { enabled: false } },
@@ -183,7 +184,7 @@ const crashes: Readonly<Record<string, EtcdCrash>> = {
   },
 };
 
-/** Runs on a real etcd cluster, and from a real standalone. */
+/** Returns the crash scenarios for etcd upgrades, downgrades and cluster formation. */
 export const etcdCrashes = (): Record<string, CrashScenario> => onEtcd(crashes);
 
 export const onEtcd = (all: Readonly<Record<string, EtcdCrash>>): Record<string, CrashScenario> =>
@@ -194,18 +195,19 @@ export const onEtcd = (all: Readonly<Record<string, EtcdCrash>>): Record<string,
         run: (steps) =>
           runEtcdScenario({
             ...crash.scenario,
-            // Minutes of mostly waiting for the next worker: fewer writes tell as much, and leave the time to others.
+            // These runs spend minutes waiting for worker restarts. A light load is sufficient and saves CPU
+            // time.
             upgrade: { probe: { writers: 4, interval: '100ms' }, ...crash.scenario.upgrade },
             ...steps,
           }),
         judge: (expect, context, result) => judge(crash, expect, context, result),
-        proven: isProven(crash),
+        proven: hasProbe(crash),
       }),
     ]),
   );
 
-/** A formation that goes back has no cluster that could be written to. */
-const isProven = ({ scenario, outcome }: EtcdCrash): boolean =>
+/** A formation that rolls back never has a cluster for the probe to write to. */
+const hasProbe = ({ scenario, outcome }: EtcdCrash): boolean =>
   scenario.formation === undefined || outcome === 'completed';
 
 async function judge(
@@ -215,24 +217,24 @@ async function judge(
   result: ScenarioResult,
 ): Promise<void> {
   const { state, journals } = result;
-  if (isProven(crash)) expect('history', state.writes?.linearizability?.verdict, 'linearizable');
+  if (hasProbe(crash)) expect('history', state.writes?.linearizability?.verdict, 'linearizable');
   expect('switchovers', state.switchovers.filter((h) => h.result === 'done').length, crash.switchovers);
   for (const [node, times] of Object.entries(crash.starts)) {
     const starts = (journals[node] ?? []).filter((l) => l.action === 'start');
     expect(`${node} was started`, starts.length, times);
   }
-  const look = async () =>
+  const readMembers = async () =>
     (await inspectMembers(context.sample)).filter((f) => crash.out?.includes(f.node) !== true);
   const level = `${crash.level}.0`;
-  let facts = await look();
-  // After a downgrade was cancelled the leader raises the level by itself, some seconds later.
+  let facts = await readMembers();
+  // After a canceled downgrade, the leader takes a few seconds to raise the cluster version again.
   for (let i = 0; i < 40 && facts.some((f) => f.kind === 'answering' && f.clusterVersion !== level); i++) {
     await delay(500);
-    facts = await look();
+    facts = await readMembers();
   }
   for (const fact of facts) {
     if (fact.kind === 'silent') {
-      expect(`an answer of ${fact.node}`, fact.reason, '');
+      expect(`connection error of ${fact.node}`, fact.reason, '');
       continue;
     }
     expect(`version of ${fact.node}`, fact.version, crash.version);
@@ -240,7 +242,7 @@ async function judge(
     expect(`members that ${fact.node} knows`, fact.members, crash.members);
     expect(`learners and unstarted members on ${fact.node}`, [fact.learners, fact.unstarted], [0, 0]);
     expect(`downgrade on ${fact.node}`, valueOf(fact.downgrade), false);
-    expect(`keys of ours on ${fact.node}`, fact.scratchKeys, 0);
+    expect(`rollgate keys on ${fact.node}`, fact.scratchKeys, 0);
   }
   expect('leaders', facts.filter((f) => f.kind === 'answering' && f.isLeader).length, 1);
   await crash.scenario.after?.(context, result);
@@ -248,7 +250,7 @@ async function judge(
 
 const keys = 50;
 
-/** Some data that the standalone has before anything begins. */
+/** Writes the sample keys that `hasData` verifies after the run. */
 export async function withData(sample: EtcdSampleCluster): Promise<ClusterSpec> {
   for (let i = 0; i < keys; i++) await sample.put('etcd-1', `before/${i}`, `value ${i}`);
   return sample.cluster;
@@ -257,21 +259,21 @@ export async function withData(sample: EtcdSampleCluster): Promise<ClusterSpec> 
 export function hasData(node: string): NonNullable<EtcdScenario['after']> {
   return async ({ sample }) => {
     for (let i = 0; i < keys; i++) {
-      const seen = await sample.get(node, `before/${i}`, { local: true });
-      if (seen !== `value ${i}`) throw new Error(`before/${i} is ${seen ?? 'not there'} on ${node}`);
+      const value = await sample.get(node, `before/${i}`, { local: true });
+      if (value !== `value ${i}`) throw new Error(`before/${i} is ${value ?? 'not there'} on ${node}`);
     }
   };
 }
 
-/** An artifact whose server is right and whose `etcdutl` restores nothing: declared with its true digest. */
+/** Returns the spec with an artifact whose digest and server are valid, but whose `etcdutl` always fails. */
 async function withBrokenRestore(sample: EtcdSampleCluster, cluster: ClusterSpec): Promise<ClusterSpec> {
-  const good = cluster.artifacts['3.6.16'];
-  if (!good?.path) throw new Error('the sample has no artifact of 3.6.16');
+  const original = cluster.artifacts['3.6.16'];
+  if (!original?.path) throw new Error('the sample has no artifact of 3.6.16');
   const path = join(sample.directory, 'broken-3.6.16');
-  await cp(good.path, path, { recursive: true });
-  const program = join(path, 'etcdutl');
-  await writeFile(program, '#!/bin/sh\necho "snapshot restore: input/output error" >&2\nexit 1\n');
-  await chmod(program, 0o755);
+  await cp(original.path, path, { recursive: true });
+  const binary = join(path, 'etcdutl');
+  await writeFile(binary, '#!/bin/sh\necho "snapshot restore: input/output error" >&2\nexit 1\n');
+  await chmod(binary, 0o755);
   const artifact = { path, sha256: await digestDirectory(path) };
   return { ...cluster, artifacts: { ...cluster.artifacts, '3.6.16': artifact } };
 }

@@ -9,6 +9,7 @@ import { shelfCrashes } from './shelf.js';
 import { shelfNodeCrashes } from './shelf-nodes.js';
 import type { CrashScenario } from './scenario.js';
 
+/** All crash scenarios (see `scenario.ts`) that run on local processes, by name. */
 export const crashScenarios: Readonly<Record<string, CrashScenario>> = {
   ...postgresCrashes(),
   ...postgresStorageCrashes(),
@@ -20,5 +21,5 @@ export const crashScenarios: Readonly<Record<string, CrashScenario>> = {
   ...shelfNodeCrashes(),
 };
 
-/** Those that need the machines of `with-machines.sh`. */
+/** The crash scenarios that need the test machines (`with-machines.sh`). */
 export const machineCrashScenarios: Readonly<Record<string, CrashScenario>> = patroniCrashes();

@@ -6,38 +6,38 @@ import { type MigrationSample, type MigrationScenario, runMigrationScenario } fr
 import type { ScenarioContext, ScenarioResult } from '../run.js';
 import { type CrashEnd, crashScenario, type CrashScenario, type Expect } from './scenario.js';
 
-/** Storage migrations of a real PostgreSQL. */
+/** Returns the crash scenarios (see `scenario.ts`) for PostgreSQL major upgrades. */
 export const migrationCrashes = (): Record<string, CrashScenario> =>
   Object.fromEntries(
     Object.entries(crashes).map(([name, { scenario, ...end }]) => [name, judgedMigration(end, scenario)]),
   );
 
-/** How a migration has to end, whatever has happened on its way. */
+/** The expected final state of a major upgrade, regardless of injected faults. */
 export interface MigrationEnd extends Partial<CrashEnd> {
   readonly outcome: Outcome;
-  /** How often the writes have moved. */
+  /** The number of completed cutovers and rollbacks. */
   readonly switches: number;
-  /** Who lets the shop's own role in at the end. */
+  /** The cluster that accepts the application's logins at the end. */
   readonly open: Side;
-  /** B is gone at the end. */
+  /** The scenario destroys the target cluster. */
   readonly lost?: true;
 }
 
-/** A migration whose end is judged. */
+/** Returns a crash scenario that runs a major upgrade and verifies its final state. */
 export const judgedMigration = (end: MigrationEnd, scenario: MigrationScenario): CrashScenario =>
   crashScenario<MigrationSample>(
     { title: 'a migration', activities: [], ...end },
     {
       run: (steps) => runMigrationScenario({ ...scenario, ...steps }),
       judge: (expect, context, result) => judge(end, expect, context, result),
-      // A sequence without a column is not known to A alone.
+      // Without the target, the value of a sequence that belongs to no column cannot be recovered.
       leftUndone: end.lost ? ['shop.receipt'] : [],
     },
   );
 
 const crashes: Readonly<Record<string, MigrationEnd & { readonly scenario: MigrationScenario }>> = {
   migration: {
-    title: 'a migration that is cut over, cut back, cut over again and accepted',
+    title: 'a major upgrade that is cut over, rolled back, cut over again and finalized',
     activities: [
       'holdData',
       'releaseData',
@@ -79,13 +79,13 @@ const crashes: Readonly<Record<string, MigrationEnd & { readonly scenario: Migra
     open: 'destination',
   },
   'migration-discarded': {
-    title: 'a migration whose fence comes too late for a writer, and that is discarded then',
+    title: 'a major upgrade that is discarded after a long transaction delays fencing',
     activities: ['unfenceSide', 'discardMigration'],
     scenario: {
       migration: { cutover: { approval: true, maxWritePause: '10s' }, timeouts: { switchover: '2s' } },
       during: async ({ until, handle, sample }) => {
         const { plan } = await until('the cutover waits', (s) => waitsFor(s)?.step === 'cutover');
-        const release = await writeForLong(sample.pair.source);
+        const release = await holdWriteTransaction(sample.pair.source);
         try {
           await handle.approve({ by: 'the test', planHash: plan?.hash });
           const { failure } = (await until('the run is blocked', (s) => s.status.kind === 'blocked')).status;
@@ -102,7 +102,7 @@ const crashes: Readonly<Record<string, MigrationEnd & { readonly scenario: Migra
     open: 'source',
   },
   'migration-from-standby': {
-    title: 'a migration from 14 that makes its destination of a standby',
+    title: 'a major upgrade from 14 that creates its target from a standby',
     activities: [
       ...(['prepareMigration', 'followSource', 'promoteStandby', 'upgradeStandby'] as const),
       ...([
@@ -119,17 +119,17 @@ const crashes: Readonly<Record<string, MigrationEnd & { readonly scenario: Migra
     open: 'destination',
   },
   'migration-survivor': {
-    title: 'a migration whose destination is lost for good while it takes the writes',
+    title: 'a major upgrade whose target is permanently lost after the cutover',
     activities: ['openSurvivor'],
     scenario: {
       migration: { observe: { for: '1s', acceptance: true } },
       during: async ({ until, handle, sample }) => {
         await until('the acceptance waits', (s) => waitsFor(s)?.step === 'accept');
-        // Values that A's own sequence has not given.
+        // Use IDs that the source's sequence has not issued.
         await insertCustomers(sample.pair.destination, 5);
         await loseDestination(sample);
         await handle.rollback({ by: 'the test', reason: 'it is gone' });
-        await until('it cannot be reached', (s) => s.status.kind === 'blocked');
+        await until('the run is blocked by the lost target', (s) => s.status.kind === 'blocked');
         await handle.skip({ by: 'the test', reason: 'its disks are gone' });
       },
     },
@@ -140,7 +140,7 @@ const crashes: Readonly<Record<string, MigrationEnd & { readonly scenario: Migra
   },
 };
 
-/** Their ids come from the sequence of the side; one that is there already is refused by the key. */
+/** Inserts rows with generated IDs. If the sequence is behind, the insert violates the primary key. */
 async function insertCustomers(sample: SampleCluster, count: number): Promise<void> {
   const client = await connect(sample);
   try {
@@ -152,7 +152,7 @@ async function insertCustomers(sample: SampleCluster, count: number): Promise<vo
   }
 }
 
-/** The process of the only node of B is killed, and nothing starts it again. */
+/** Kills the target cluster's only node, which is not restarted. */
 async function loseDestination({ pair }: MigrationSample): Promise<void> {
   const [node] = pair.destination.cluster.nodes;
   if (!node) return;
@@ -165,7 +165,7 @@ async function loseDestination({ pair }: MigrationSample): Promise<void> {
  * Keep a write transaction open until the returned function is called. The session uses the application's role, because a
  * session of `settings.user` would block the cutover before the fence is attempted.
  */
-async function writeForLong(sample: SampleCluster): Promise<() => Promise<void>> {
+async function holdWriteTransaction(sample: SampleCluster): Promise<() => Promise<void>> {
   const client = await connect(sample, { user: 'shop_app', password: 'app' });
   await client.query("BEGIN; UPDATE shop.customer SET name = name || ' of old'");
   return async () => {
@@ -187,8 +187,8 @@ async function judge(
   { sample }: ScenarioContext<MigrationSample>,
   { state }: ScenarioResult,
 ): Promise<void> {
-  const moved = migrationIn(state)?.switches.filter((s) => s.result === 'done') ?? [];
-  expect('switches', moved.length, crash.switches);
+  const completed = migrationIn(state)?.switches.filter((s) => s.result === 'done') ?? [];
+  expect('switches', completed.length, crash.switches);
   expect(
     'mismatches',
     migrationIn(state)
@@ -196,23 +196,23 @@ async function judge(
       .filter((n) => n > 0),
     [],
   );
-  const source = await look(sample.pair.source);
-  expect('of ours on the source', source.ours, []);
-  expect('the source lets clients in', source.open, crash.open === 'source');
+  const source = await inspectCluster(sample.pair.source);
+  expect('rollgate objects on the source', source.leftovers, []);
+  expect('the source accepts logins', source.open, crash.open === 'source');
   expect('the source holds its data', source.rows, rows);
   if (crash.lost) {
     await insertCustomers(sample.pair.source, 40);
     return;
   }
-  const destination = await look(sample.pair.destination);
-  expect('of ours on the destination', destination.ours, []);
+  const destination = await inspectCluster(sample.pair.destination);
+  expect('rollgate objects on the destination', destination.leftovers, []);
   if (crash.open === 'destination') {
-    expect('the destination lets clients in', destination.open, true);
-    expect('both hold the same', destination, { ...source, open: true });
+    expect('the destination accepts logins', destination.open, true);
+    expect('both clusters have the same data', destination, { ...source, open: true });
   } else {
     expect('the destination is empty', destination, {
       open: undefined,
-      ours: [],
+      leftovers: [],
       rows: 0,
       digest: undefined,
     });
@@ -221,21 +221,21 @@ async function judge(
 
 const rows = 2000;
 
-interface Look {
-  /** Whether the shop's role may log in; `undefined`: there is none. */
+interface ClusterFacts {
+  /** Whether the application's role can log in, or `undefined` if the role does not exist. */
   readonly open: boolean | undefined;
-  readonly ours: readonly string[];
+  readonly leftovers: readonly string[];
   readonly rows: number;
   readonly digest: string | undefined;
 }
 
-async function look(sample: SampleCluster): Promise<Look> {
+async function inspectCluster(sample: SampleCluster): Promise<ClusterFacts> {
   const client = await connect(sample);
   try {
     const role = await client.query<{ open: boolean }>(
       "SELECT rolcanlogin AS open FROM pg_roles WHERE rolname = 'shop_app'",
     );
-    const ours = await client.query<{ name: string }>(
+    const leftovers = await client.query<{ name: string }>(
       `SELECT 'publication ' || pubname AS name FROM pg_publication
        UNION ALL SELECT 'slot ' || slot_name FROM pg_replication_slots WHERE slot_name <> 'new_2'
        UNION ALL SELECT 'subscription ' || subname FROM pg_subscription
@@ -246,11 +246,16 @@ async function look(sample: SampleCluster): Promise<Look> {
        UNION ALL SELECT 'setting ' || name FROM pg_settings WHERE name = 'synchronous_standby_names' AND setting <> ''
        ORDER BY 1`,
     );
-    const there = await client.query<{ there: boolean }>(
+    const table = await client.query<{ there: boolean }>(
       "SELECT to_regclass('shop.orders') IS NOT NULL AS there",
     );
-    if (there.rows[0]?.there !== true) {
-      return { open: role.rows[0]?.open, ours: ours.rows.map((r) => r.name), rows: 0, digest: undefined };
+    if (table.rows[0]?.there !== true) {
+      return {
+        open: role.rows[0]?.open,
+        leftovers: leftovers.rows.map((r) => r.name),
+        rows: 0,
+        digest: undefined,
+      };
     }
     const data = await client.query<{ rows: number; digest: string }>(
       `SELECT (SELECT count(*) FROM shop.orders)::int AS rows, md5(string_agg(line, chr(10) ORDER BY line)) AS digest
@@ -259,7 +264,7 @@ async function look(sample: SampleCluster): Promise<Look> {
     );
     return {
       open: role.rows[0]?.open,
-      ours: ours.rows.map((r) => r.name),
+      leftovers: leftovers.rows.map((r) => r.name),
       rows: data.rows[0]?.rows ?? 0,
       digest: data.rows[0]?.digest,
     };

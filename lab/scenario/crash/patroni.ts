@@ -4,25 +4,25 @@ import { runPatroniScenario, type ServedCluster } from '../patroni.js';
 import { upgradeActivities } from './postgres.js';
 import { crashScenario, type CrashScenario } from './scenario.js';
 
-/** A run on machines, which `with-machines.sh` has. */
+/** Returns the crash scenario (see `scenario.ts`) for an upgrade under Patroni on the test machines. */
 export const patroniCrashes = (): Record<string, CrashScenario> => ({
   patroni: crashScenario<ServedCluster>(
     {
-      title: 'a full roll 17.5 → 17.10 under Patroni, behind PgBouncer and HAProxy',
+      title: 'a rolling upgrade 17.5 → 17.10 under Patroni, behind PgBouncer and HAProxy',
       activities: upgradeActivities,
       switchover: { from: 'n1', steps: ['fence', 'promote', 'rejoin'] },
       outcome: 'completed',
     },
     {
-      // As it should be run: the other one goes on while the first is started again.
-      // Every kill within the switchover counts against its time limit, and a busy host restarts workers slowly.
+      // As recommended for production, a second worker continues while the first restarts. Every kill within
+      // the switchover counts against its time limit, and a busy host restarts workers slowly.
       run: (steps) => runPatroniScenario({ ...steps, workers: 2 }, { timeouts: { switchover: '2m' } }),
       async judge(expect, { sample }) {
         await untilAlone(sample);
         expect('versions', await versionsOf(sample), ['17.10', '17.10', '17.10']);
-        const account = await sample.clients.finish();
-        expect('writes that clients have lost', account.lost, 0);
-        expect('errors of clients', errorsBesideReads(account), []);
+        const report = await sample.clients.finish();
+        expect('writes that clients have lost', report.lost, 0);
+        expect('errors of clients', errorsBesideReads(report), []);
       },
     },
   ),

@@ -29,7 +29,7 @@ const crashes: Readonly<Record<string, GrowthCrash>> = {
     outcome: 'completed',
   },
   'postgres-rebuilt': {
-    title: 'a replica of PostgreSQL is made anew',
+    title: 'a PostgreSQL replica is rebuilt',
     activities: ['clearNode', 'fillNode'],
     growth: { add: [], rebuild: ['pg-3'] },
     outcome: 'completed',
@@ -46,14 +46,14 @@ const crashes: Readonly<Record<string, GrowthCrash>> = {
   },
 };
 
-/** Growths of a real PostgreSQL. */
+/** Returns the crash scenarios (see `scenario.ts`) that add, rebuild and withdraw PostgreSQL replicas. */
 export const postgresGrowthCrashes = (): Record<string, CrashScenario> =>
   Object.fromEntries(Object.entries(crashes).map(([name, crash]) => [name, scenarioOf(crash)]));
 
 function scenarioOf(crash: GrowthCrash): CrashScenario {
   const { growth, during, outcome } = crash;
   const shape = growth.add.length > 0 ? { nodes: 1, synchronous: null } : {};
-  const isBack = outcome === 'rolled-back';
+  const rolledBack = outcome === 'rolled-back';
   return crashScenario<SampleCluster>(crash, {
     run: (steps) =>
       runOn(
@@ -66,28 +66,32 @@ function scenarioOf(crash: GrowthCrash): CrashScenario {
       ),
     async judge(expect, { sample, cluster }) {
       for (const fact of await inspectNodes(
-        isBack ? { ...sample, cluster: withOnly(cluster, ['pg-1']) } : sample,
+        rolledBack ? { ...sample, cluster: withOnly(cluster, ['pg-1']) } : sample,
       )) {
         expect(`${fact.id} is the primary`, fact.primary, fact.id === 'pg-1');
-        expect(`timeline of ${fact.id}`, fact.timeline, isBack ? 1 : 3);
+        expect(`timeline of ${fact.id}`, fact.timeline, rolledBack ? 1 : 3);
         expect(
-          `rule of ${fact.id}`,
+          `synchronous_standby_names of ${fact.id}`,
           fact.synchronousStandbyNames,
-          isBack ? '' : 'ANY 1 ("pg-1", "pg-2", "pg-3")',
+          rolledBack ? '' : 'ANY 1 ("pg-1", "pg-2", "pg-3")',
         );
         expect(`left on ${fact.id}`, [...fact.ours, ...fact.idleSlots], []);
       }
       for (const layout of withOnly(cluster, [...growth.add, ...growth.rebuild]).nodes.map(layoutOf)) {
         const { node, directory, dataDir } = layout;
-        expect(`checkpoint of ${node}`, (await readMode(layout))?.checkpoint, isBack ? undefined : 'proven');
-        expect(`${node} has data`, (await readdir(dataDir)).length > 0, !isBack);
-        const beside = (await readdir(directory)).flatMap(
+        expect(
+          `checkpoint of ${node}`,
+          (await readMode(layout))?.checkpoint,
+          rolledBack ? undefined : 'proven',
+        );
+        expect(`${node} has data`, (await readdir(dataDir)).length > 0, !rolledBack);
+        const siblings = (await readdir(directory)).flatMap(
           (name) => /growth|replaced|withdrawn/.exec(name) ?? [],
         );
         expect(
-          `beside the data of ${node}`,
-          beside,
-          isBack ? ['withdrawn'] : growth.rebuild.map(() => 'replaced'),
+          `directories next to the data of ${node}`,
+          siblings,
+          rolledBack ? ['withdrawn'] : growth.rebuild.map(() => 'replaced'),
         );
       }
     },

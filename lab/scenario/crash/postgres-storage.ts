@@ -15,7 +15,10 @@ import {
   storageActivities as activities,
 } from './scenario.js';
 
-/** Three nodes of PostgreSQL under load. @param nodes those that change; default: all */
+/**
+ * Returns the crash scenarios (see `scenario.ts`) for a storage change on three PostgreSQL nodes under load.
+ * @param nodes the nodes to change, by default all
+ */
 export const postgresStorageCrashes = (
   nodes?: readonly string[],
 ): Record<'storage-back' | 'storage', CrashScenario> => ({
@@ -38,31 +41,32 @@ export const postgresStorageCrashes = (
 });
 
 function scenario(end: CrashEnd, nodes: readonly string[] | undefined): CrashScenario {
-  const isKept = end.outcome === 'completed';
+  const completes = end.outcome === 'completed';
   return crashScenario<SampleCluster>(end, {
     run: (steps) =>
       runChange(nodes, {
         ...steps,
         async during(context) {
           const { until } = context;
-          // Each wait is bounded, and kills take their time.
+          // Wait for one node at a time, because each wait has a time limit and worker kills slow the run
+          // down.
           for (let count = 1; count <= (nodes?.length ?? 3); count++)
             await until(`${count} have changed`, (s) => 'changed' in s && s.changed.length >= count);
           const { plan } = await until('the change waits to be accepted', (s) => waitsFor(s) !== undefined);
-          if (isKept) {
+          if (completes) {
             await context.handle.approve({ by: 'the test', planHash: plan?.hash });
             return;
           }
-          // The way back outlasts the run that has made it.
+          // A later run must be able to roll back the changes of an aborted run.
           await context.handle.abort({ by: 'the test' });
           await context.handle.result();
           await context.startAgain();
-          await until('another run waits for that', (s) => waitsFor(s) !== undefined);
+          await until('the second run waits for approval', (s) => waitsFor(s) !== undefined);
           await context.handle.rollback({ by: 'the test', reason: 'to go back from the last step' });
         },
       }),
     judge: (expect, { sample }) =>
-      judge(expect, sample, isKept ? (nodes ?? sample.cluster.nodes.map((n) => n.id)) : []),
+      judge(expect, sample, completes ? (nodes ?? sample.cluster.nodes.map((n) => n.id)) : []),
   });
 }
 

@@ -7,7 +7,7 @@ import { type CrashEnd, crashScenario, type CrashScenario, type Expect } from '.
 
 type Activity = keyof ChangingActivities;
 
-/** Runs on a real PostgreSQL cluster. */
+/** Returns the crash scenarios (see `scenario.ts`) for rolling upgrades of a local PostgreSQL cluster. */
 export const postgresCrashes = (): Record<string, CrashScenario> =>
   Object.fromEntries(
     Object.entries(crashes).map(([name, crash]) => [
@@ -22,17 +22,19 @@ export const postgresCrashes = (): Record<string, CrashScenario> =>
 interface PostgresCrash extends CrashEnd {
   readonly scenario: Scenario;
   readonly version: string;
-  /** How often the primary may have changed. */
+  /** The expected number of promotions. */
   readonly switchovers: number;
-  /** Node → how often it may have been stopped, installed and started. */
+  /** How many times each node must have been stopped, installed and started. */
   readonly swaps: Readonly<Record<NodeId, number>>;
   /** A node that a switchover has stopped, and started again as a replica. */
   readonly fenced?: NodeId;
-  /** Whoever goes on after a crash may have to stop it once, because it may have been asked to take over. */
-  readonly heir?: NodeId;
+  /**
+   * The promotion candidate. Crash recovery may restart it once, because a promotion may have been requested.
+   */
+  readonly candidate?: NodeId;
 }
 
-/** What a rolling upgrade does that changes something. */
+/** The mutating activities of a rolling upgrade. */
 export const upgradeActivities: readonly Activity[] = [
   'holdData',
   'createScratch',
@@ -56,7 +58,7 @@ const switchover = { from: 'pg-1', steps: ['fence', 'promote', 'rejoin'] } as co
 
 const crashes: Readonly<Record<string, PostgresCrash>> = {
   forward: {
-    title: 'a full roll 17.5 → 17.10',
+    title: 'a rolling upgrade 17.5 → 17.10',
     activities: upgradeActivities,
     switchover,
     scenario: {},
@@ -66,13 +68,13 @@ const crashes: Readonly<Record<string, PostgresCrash>> = {
     swaps: { 'pg-1': 1, 'pg-2': 1, 'pg-3': 1 },
   },
   back: {
-    title: 'a full roll that the operator rolls back at its last step',
+    title: 'a rolling upgrade that the operator rolls back at its last step',
     activities: upgradeActivities,
     switchover,
     scenario: {
       upgrade: { approvals: { before: ['replace/pg-1'] } },
       during: async ({ until, handle }) => {
-        await until('the roll is nearly done', (s) => s.switchovers.some((h) => h.result === 'done'));
+        await until('the switchover is complete', (s) => s.switchovers.some((h) => h.result === 'done'));
         await handle.rollback({ by: 'the test', reason: 'to roll back from the last step' });
       },
     },
@@ -83,7 +85,7 @@ const crashes: Readonly<Record<string, PostgresCrash>> = {
     fenced: 'pg-2',
   },
   restored: {
-    title: 'a switchover that cannot find a candidate and is put back',
+    title: 'a switchover that cannot find a candidate and is undone',
     activities: ['settlePrimary'],
     switchover: { from: 'pg-1', steps: ['fence', 'resume'] },
     scenario: {
@@ -95,7 +97,7 @@ const crashes: Readonly<Record<string, PostgresCrash>> = {
         await handle.approve({ by: 'the test', planHash: waiting.plan?.hash });
         await until('no candidate is found', (s) => failedWith(s)?.code === 'CANDIDATE_BEHIND');
         await resume();
-        await until('the switchover is put back', (s) => s.status.kind === 'blocked');
+        await until('the switchover is undone', (s) => s.status.kind === 'blocked');
         await handle.abort({ by: 'the test' });
       },
     },
@@ -103,10 +105,10 @@ const crashes: Readonly<Record<string, PostgresCrash>> = {
     version: '',
     switchovers: 0,
     swaps: { 'pg-1': 0, 'pg-2': 1, 'pg-3': 1 },
-    heir: 'pg-2',
+    candidate: 'pg-2',
   },
   borrowed: {
-    title: 'two nodes: the only synchronous replica goes down in an accepted window',
+    title: 'two nodes: the only synchronous replica restarts, with the risk acknowledged',
     activities: ['borrowSetting', 'giveBackSetting'],
     scenario: {
       sample: { nodes: 2 },
@@ -130,7 +132,7 @@ async function judge(
       (journals[node] ?? []).filter((l) => l.action === action).length;
     expect(`${node} was installed`, count('install'), times);
     const starts = node === crash.fenced ? times + 1 : times;
-    const restarts = node === crash.heir && count('start') === starts + 1 ? 1 : 0;
+    const restarts = node === crash.candidate && count('start') === starts + 1 ? 1 : 0;
     if (node !== 'pg-1') expect(`${node} was started`, count('start') - restarts, starts);
   }
   const facts = await inspectNodes(context.sample);
@@ -140,14 +142,14 @@ async function judge(
   for (const fact of facts) {
     if (crash.version !== '') expect(`version of ${fact.id}`, fact.version, crash.version);
     expect(`timeline of ${fact.id}`, fact.timeline, 1 + crash.switchovers);
-    expect(`objects of ours on ${fact.id}`, fact.ours, []);
+    expect(`rollgate objects on ${fact.id}`, fact.ours, []);
     expect(`idle slots on ${fact.id}`, fact.idleSlots, []);
   }
 }
 
 /**
- * Let the candidates stop applying just before the fence: everything up to there is proven, and then nothing
- * more arrives. Returns what lets them go on.
+ * Pauses WAL replay on the candidates just before the primary is fenced, so that they pass all checks but
+ * cannot catch up. Returns a function that resumes replay.
  */
 async function pauseReplayAtFence(
   sample: SampleCluster,
@@ -158,7 +160,7 @@ async function pauseReplayAtFence(
     const client = new Client(sample.connection(id));
     await client.connect();
     try {
-      // The canary before the fence is the last thing that the run must see applied.
+      // The canary row written before fencing is the last write that the candidates must replay.
       while (!stop.signal.aborted) {
         const { rows } = await client.query<{ seen: boolean }>(
           "SELECT EXISTS (SELECT FROM rollgate.canary WHERE token LIKE 'switchover/%') AS seen",

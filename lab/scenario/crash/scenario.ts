@@ -11,12 +11,17 @@ import {
 import type { PlannedFault } from '../../faults.js';
 import type { Sample, ScenarioContext, ScenarioResult, ScenarioSteps } from '../run.js';
 
-/** Where a run is disturbed. */
+/*
+ * A crash scenario runs rollgate on a real cluster while worker faults are injected, and verifies that the
+ * final state is the same as without faults. The tests and `lab/crash-matrix.ts` use these scenarios.
+ */
+
+/** The points of a run at which faults are injected. */
 export interface Disturbed {
   readonly activities: readonly (keyof ChangingActivities | keyof MigrationChangingActivities)[];
-  /** Of the first switchover: from which node, and the steps that the one activity takes on its way. */
+  /** The original primary of the first switchover, and the steps that its `settlePrimary` activity takes. */
   readonly switchover?: { readonly from: NodeId; readonly steps: readonly SwitchoverStep['kind'][] };
-  /** Those of the activities that are disturbed once more, at their first call in a later group. */
+  /** Activities that get another fault at their first call in a later replication group. */
   readonly again?: { readonly group: GroupId; readonly activities: Disturbed['activities'] };
 }
 
@@ -29,34 +34,35 @@ export const storageActivities = [
   'dropStorage',
 ] as const;
 
-/** A run that is disturbed around each of its activities, and how it must end whatever happens. */
+/** A runnable scenario and its fault points. */
 export interface CrashScenario extends Disturbed {
   readonly title: string;
-  /** `objections`: what is not as it must be after the run; none when all is well. */
+  /** Runs the scenario. `objections` lists the violated expectations and is empty on success. */
   run(faults: readonly PlannedFault[]): Promise<{ result: ScenarioResult; objections: readonly string[] }>;
 }
 
-/** Adds an objection where what was seen is not what was wanted. */
-export type Expect = (what: string, seen: unknown, wanted: unknown) => void;
+/** Records a violation if the actual value differs from the expected one. */
+export type Expect = (label: string, actual: unknown, expected: unknown) => void;
 
-/** What the scenarios of all kinds of run have in common. */
+/** The title, fault points and expected outcome that every scenario declares. */
 export interface CrashEnd extends Disturbed {
   readonly title: string;
   readonly outcome: Outcome;
 }
 
 /**
- * A scenario from the run that it makes and from what only its kind of run can judge. What holds for every run is
- * judged here: its outcome, that no acknowledged write is lost, that nothing stays borrowed or undone.
+ * Builds a scenario from a function that performs the run and a `judge` with scenario-specific checks. Every
+ * scenario also checks the outcome, that no acknowledged write was lost, and that no temporary override or
+ * cleanup remains.
  */
 export const crashScenario = <S extends Sample>(
   { title, activities, switchover, again, outcome }: CrashEnd,
   options: {
     run(steps: Pick<ScenarioSteps<S>, 'faults' | 'after'>): Promise<ScenarioResult>;
     judge(expect: Expect, context: ScenarioContext<S>, result: ScenarioResult): Promise<void>;
-    /** `false`: the run has no probe, or ends before it has one. */
+    /** `false` skips the lost-write checks, for a run that never starts the probe (the test writers). */
     readonly proven?: boolean;
-    /** What nobody but an operator can finish; default nothing. */
+    /** The manual cleanup items that the run is expected to report. Defaults to none. */
     readonly leftUndone?: readonly string[];
   },
 ): CrashScenario => ({
@@ -66,18 +72,18 @@ export const crashScenario = <S extends Sample>(
   ...(again && { again }),
   run: async (faults) => {
     const objections: string[] = [];
-    const expect: Expect = (what, seen, wanted) => {
-      if (JSON.stringify(seen) === JSON.stringify(wanted)) return;
-      objections.push(`${what}: ${JSON.stringify(seen)} instead of ${JSON.stringify(wanted)}`);
+    const expect: Expect = (label, actual, expected) => {
+      if (JSON.stringify(actual) === JSON.stringify(expected)) return;
+      objections.push(`${label}: ${JSON.stringify(actual)} instead of ${JSON.stringify(expected)}`);
     };
     const result = await options.run({
       faults,
       after: async (context, ended) => {
         const { state } = ended;
-        // The cluster is gone when somebody reads this.
-        const why = state.cause ?? failedWith(state);
+        // Include the cause, because the cluster is destroyed before the failure can be investigated.
+        const cause = state.cause ?? failedWith(state);
         expect(
-          `outcome${why ? ` (${why.step ?? ''} ${why.code}: ${why.message})` : ''}`,
+          `outcome${cause ? ` (${cause.step ?? ''} ${cause.code}: ${cause.message})` : ''}`,
           outcomeOf(state),
           outcome,
         );
@@ -86,9 +92,9 @@ export const crashScenario = <S extends Sample>(
           expect('writes were acknowledged', (state.writes?.acknowledged ?? 0) > 0, true);
         }
         const borrowed = state.borrowed.map((b) => b.id);
-        expect('borrowed at the end', borrowed, []);
+        expect('remaining temporary overrides', borrowed, []);
         const undone = state.leftUndone.map(
-          ({ what }) => options.leftUndone?.find((name) => what.includes(name)) ?? what,
+          ({ what: label }) => options.leftUndone?.find((name) => label.includes(name)) ?? label,
         );
         expect('left undone', undone, options.leftUndone ?? []);
         await options.judge(expect, context, ended);
@@ -98,11 +104,14 @@ export const crashScenario = <S extends Sample>(
   },
 });
 
-/** The worker is killed directly before and directly after the first call of each activity, and in a switchover at each step. */
-export const everyBoundary = (where: Disturbed): PlannedFault[] =>
-  firstCalls(where).flatMap((call) => [
+/**
+ * Returns faults that kill the worker before and after each activity's first call, and at each switchover
+ * step.
+ */
+export const everyBoundary = (points: Disturbed): PlannedFault[] =>
+  firstCalls(points).flatMap((call) => [
     { ...call, at: 'before' as const },
-    ...(call.activity === 'settlePrimary' ? (where.switchover?.steps ?? []) : []).map((step) => ({
+    ...(call.activity === 'settlePrimary' ? (points.switchover?.steps ?? []) : []).map((step) => ({
       ...call,
       step,
       at: 'during' as const,
@@ -110,19 +119,19 @@ export const everyBoundary = (where: Disturbed): PlannedFault[] =>
     { ...call, at: 'after' as const },
   ]);
 
-/** The first call of each activity takes effect, and Temporal does not learn of it. */
-export const everyReply = (where: Disturbed): PlannedFault[] =>
-  firstCalls(where).map((call) => ({ ...call, at: 'reply' as const }));
+/** Returns faults that lose the reply of each activity's first call after it has taken effect. */
+export const everyReply = (points: Disturbed): PlannedFault[] =>
+  firstCalls(points).map((call) => ({ ...call, at: 'reply' as const }));
 
-/** The worker is frozen in the first call of each activity, and in a switchover before each step. */
-export const everyFreeze = (where: Disturbed): PlannedFault[] =>
-  firstCalls(where).flatMap((call) =>
-    call.activity === 'settlePrimary' && where.switchover
-      ? where.switchover.steps.map((step) => ({ ...call, step, at: 'frozen' as const }))
+/** Returns faults that freeze the worker in each activity's first call, and before each switchover step. */
+export const everyFreeze = (points: Disturbed): PlannedFault[] =>
+  firstCalls(points).flatMap((call) =>
+    call.activity === 'settlePrimary' && points.switchover
+      ? points.switchover.steps.map((step) => ({ ...call, step, at: 'frozen' as const }))
       : [{ ...call, at: 'frozen' as const }],
   );
 
-/** That of a switchover is not the first one that only sees that all is well. */
+/** For `settlePrimary`, selects the call that performs the switchover, because earlier calls only observe. */
 const firstCalls = ({ activities, switchover, again }: Disturbed) => [
   ...activities.map((activity) => ({
     activity,

@@ -5,11 +5,11 @@ import { type CrashEnd, crashScenario, type CrashScenario } from './scenario.js'
 
 interface NodeCrash extends CrashEnd {
   readonly scenario: ShelfScenario;
-  /** Calls of an activity that come before those which are disturbed. */
+  /** The number of calls of each activity to skip before injecting faults. */
   readonly passed?: Readonly<Record<string, number>>;
-  /** Who votes at the end; default: all. The others run nothing. */
+  /** The voting members at the end, by default all nodes. Other nodes must be stopped. */
   readonly members?: readonly NodeId[];
-  /** The one storage that each of them has then. */
+  /** The only storage engine that each member may have at the end. */
   readonly engine: string;
 }
 
@@ -24,14 +24,14 @@ const rollBackAt =
 
 const crashes: Readonly<Record<string, NodeCrash>> = {
   'own-growth': {
-    title: 'a service of a team grows from one node to three',
+    title: 'a custom service grows from one node to three',
     activities: [...joining, 'stopNode', 'startNode', 'noteProven'],
     scenario: { sample: { nodes: 1, spares: 2 }, growth: { add: ['n2', 'n3'] } },
     outcome: 'completed',
     engine: 'bolt',
   },
   'own-growth-back': {
-    title: 'an operator has it go back to one node',
+    title: 'growth of a custom service is rolled back to one node',
     activities: ['withdrawNode'],
     scenario: {
       sample: { nodes: 1, spares: 2 },
@@ -43,7 +43,7 @@ const crashes: Readonly<Record<string, NodeCrash>> = {
     engine: 'bolt',
   },
   'own-rebuild': {
-    title: 'a node that has founded its cluster is made anew',
+    title: 'an initial member of a custom service is rebuilt',
     activities: joining,
     scenario: {
       growth: { rebuild: ['n1'] },
@@ -56,7 +56,7 @@ const crashes: Readonly<Record<string, NodeCrash>> = {
     engine: 'bolt',
   },
   'own-storage': {
-    title: 'its nodes change their storage engine',
+    title: 'a custom service changes its storage engine',
     activities: [
       ...(['exportStorage', 'makeStorage', 'compareStorage', 'feedStorage'] as const),
       ...(['stopNode', 'cutOverStorage', 'startNode', 'dropStorage'] as const),
@@ -66,17 +66,20 @@ const crashes: Readonly<Record<string, NodeCrash>> = {
     engine: 'journal',
   },
   'own-storage-back': {
-    title: 'an operator has them go back to the old engine',
+    title: 'a storage engine change is rolled back',
     activities: ['feedStorage', 'cutOverStorage', 'dropStorage'],
     scenario: { storageChange: {}, during: rollBackAt('accept') },
-    // Each of three nodes was fed twice and cut over once on the way there.
+    // Before the rollback, each of the three nodes has two `feedStorage` calls and one cutover.
     passed: { feedStorage: 6, cutOverStorage: 3 },
     outcome: 'rolled-back',
     engine: 'bolt',
   },
 };
 
-/** Growth and change of storage of a service that a team has written itself. */
+/**
+ * Returns the crash scenarios (see `scenario.ts`) for growth and storage changes of shelf, the sample
+ * service.
+ */
 export const shelfNodeCrashes = (): Record<string, CrashScenario> =>
   Object.fromEntries(
     Object.entries(crashes).map(([name, crash]) => [
@@ -95,8 +98,8 @@ export const shelfNodeCrashes = (): Record<string, CrashScenario> =>
           for (const id of members) {
             const status = await sample.admin(id, 'status');
             for (const list of ['voters', 'members']) {
-              const said = new RegExp(`^${list}=(.*)$`, 'm').exec(status)?.[1];
-              expect(`${list} by ${id}`, said?.split(',').sort(), members);
+              const reported = new RegExp(`^${list}=(.*)$`, 'm').exec(status)?.[1];
+              expect(`${list} by ${id}`, reported?.split(',').sort(), members);
             }
             expect(`storages of ${id}`, await sample.storages(id), [crash.engine]);
           }

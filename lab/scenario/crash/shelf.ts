@@ -9,49 +9,54 @@ import type { ShelfCluster } from '../../shelf/cluster.js';
 import { runShelfScenario, type ShelfScenario } from '../shelf.js';
 import { type CrashEnd, crashScenario, type CrashScenario, type Expect } from './scenario.js';
 
+/*
+ * Crash scenarios (see `scenario.ts`) for upgrades, version switches and drains of shelf, the sample custom
+ * service.
+ */
+
 interface ShelfCrash extends CrashEnd {
   readonly scenario: ShelfScenario;
-  /** What every node runs at the end, and the feature level. */
+  /** The final version of every node. `level` is the final cluster-wide feature level. */
   readonly version: string;
   readonly level: string;
-  /** Who is a member then; default: all. The others run nothing. */
+  /** The members at the end, by default all nodes. Other nodes must be stopped. */
   readonly members?: readonly NodeId[];
 }
 
 type Activity = keyof ChangingActivities;
 
-/** What every run does, whatever it changes. */
-const unchanged: readonly Activity[] = [
+/** The setup and cleanup activities that upgrades and version switches share. */
+const commonActivities: readonly Activity[] = [
   ...(['holdData', 'createScratch', 'startProbe', 'stopProbe', 'dropScratch', 'releaseData'] as const),
   ...(['saveBackup', 'writeReport'] as const),
 ];
-/** What an upgrade does in each group. */
-const inGroup: readonly Activity[] = [
+/** The activities that an upgrade runs in each replication group. */
+const groupActivities: readonly Activity[] = [
   ...(['drainNode', 'stopNode', 'installArtifact', 'startNode', 'proveReplication'] as const),
   ...(['restoreNode', 'settlePrimary'] as const),
 ];
-const ordinary = [...unchanged, ...inGroup];
+const upgradeActivities = [...commonActivities, ...groupActivities];
 
 const crashes: Readonly<Record<string, ShelfCrash>> = {
   'own-service': {
-    title: 'a service of a team, by its adapter program',
-    activities: ordinary,
+    title: 'a custom service is upgraded through its adapter',
+    activities: upgradeActivities,
     scenario: {},
     outcome: 'completed',
     version: '2.0.0',
     level: '1',
   },
   'own-shards': {
-    title: 'two shards of it, one after the other',
-    activities: ordinary,
-    again: { group: 's2', activities: inGroup },
+    title: 'two shards of a custom service are upgraded in sequence',
+    activities: upgradeActivities,
+    again: { group: 's2', activities: groupActivities },
     scenario: { sample: { shards: 2 } },
     outcome: 'completed',
     version: '2.0.0',
     level: '1',
   },
   'own-members': {
-    title: 'three new nodes of it take the place of three old ones',
+    title: 'a custom service is upgraded by replacing its members',
     activities: [
       ...(['saveBackup', 'installArtifact', 'addLearner', 'startMember', 'promoteLearner'] as const),
       ...(['proveReplication', 'settlePrimary', 'removeMember'] as const),
@@ -66,21 +71,21 @@ const crashes: Readonly<Record<string, ShelfCrash>> = {
     members: ['n4', 'n5', 'n6'],
   },
   'own-switch': {
-    title: 'all nodes of it change their behaviour at one entry',
-    activities: [...unchanged, 'changeLevel'],
+    title: 'all nodes switch the feature level at the same log entry',
+    activities: [...commonActivities, 'changeLevel'],
     scenario: { sample: { version: '2.0.0' }, versionSwitch: {} },
     outcome: 'completed',
     version: '2.0.0',
     level: '2',
   },
   'own-switch-back': {
-    title: 'an operator has them change back',
+    title: 'a feature level switch is rolled back',
     activities: ['changeLevel'],
     scenario: {
       sample: { version: '2.0.0' },
       versionSwitch: { approvals: { before: ['finish'] } },
       during: async ({ until, handle }) => {
-        await until('they have changed', (s) => waitsFor(s)?.step === 'finish');
+        await until('the feature level has changed', (s) => waitsFor(s)?.step === 'finish');
         await handle.rollback({ by: 'the test' });
       },
     },
@@ -89,7 +94,7 @@ const crashes: Readonly<Record<string, ShelfCrash>> = {
     level: '1',
   },
   'own-drain': {
-    title: 'its team takes one node out and brings it back',
+    title: 'a node of a custom service is drained and rejoins',
     activities: [
       ...(['holdData', 'createScratch', 'drainNode', 'proveReplication'] as const),
       ...(['dropScratch', 'releaseData', 'writeReport'] as const),
@@ -108,15 +113,15 @@ const crashes: Readonly<Record<string, ShelfCrash>> = {
   },
 };
 
-/** Each has a switchover and a proof of its own. */
+/** Checks that each shard had one switchover and has its own probe results without lost writes. */
 function judgeShards(expect: Expect, groups: readonly string[], { switchovers, writes }: RunState): void {
-  const moved = switchovers.filter((s) => s.result === 'done').map((s) => s.group);
-  expect('switchovers', moved, groups);
+  const switched = switchovers.filter((s) => s.result === 'done').map((s) => s.group);
+  expect('switchovers', switched, groups);
   for (const group of groups) {
-    const own = writes?.groups?.find((g) => g.id === group);
-    expect(`lost writes of ${group}`, own?.lost, 0);
-    expect(`${group} has acknowledged writes`, (own?.acknowledged ?? 0) > 0, true);
-    expect(`${group} has a write gap`, own?.writeGaps[0] !== undefined, true);
+    const shard = writes?.groups?.find((g) => g.id === group);
+    expect(`lost writes of ${group}`, shard?.lost, 0);
+    expect(`${group} has acknowledged writes`, (shard?.acknowledged ?? 0) > 0, true);
+    expect(`${group} has a write gap`, shard?.writeGaps[0] !== undefined, true);
   }
 }
 
@@ -126,32 +131,33 @@ export const shelfCrashes = (): Record<string, CrashScenario> =>
       name,
       crashScenario<ShelfCluster>(crash, {
         run: (steps) => runShelfScenario({ ...crash.scenario, ...steps }),
-        // Whoever takes out a node watches the clients.
+        // A drain has no probe, because its caller monitors the clients.
         proven: crash.scenario.drain === undefined,
         judge: async (expect, { sample, cluster }, { state }) => {
           const ids = crash.members ?? cluster.nodes.map((n) => n.id);
-          const seen = await Promise.all(ids.map((id) => sample.admin(id, 'status')));
-          const fact = (name: string) => seen.map((s) => new RegExp(`^${name}=(.*)$`, 'm').exec(s)?.[1]);
-          const all = (value: string) => seen.map(() => value);
+          const statuses = await Promise.all(ids.map((id) => sample.admin(id, 'status')));
+          const fact = (name: string) => statuses.map((s) => new RegExp(`^${name}=(.*)$`, 'm').exec(s)?.[1]);
+          const all = (value: string) => statuses.map(() => value);
           expect('versions', fact('version'), all(crash.version));
           expect('feature levels', fact('level'), all(crash.level));
           const groups = groupsIn(cluster);
           for (const group of groups) {
-            const own = cluster.nodes.filter((n) => n.group === group && ids.includes(n.id));
-            // An index and a digest: the last entry may not have reached all of them yet.
-            const digests = await Promise.all(own.map(({ id }) => sample.admin(id, 'digest')));
+            const groupNodes = cluster.nodes.filter((n) => n.group === group && ids.includes(n.id));
+            // The output is an index and a digest. Ignore the index, because the last entry may not be on all
+            // nodes yet.
+            const digests = await Promise.all(groupNodes.map(({ id }) => sample.admin(id, 'digest')));
             const contents = new Set(digests.map((text) => text.trim().split(' ')[1]));
             expect(`different copies in ${group}`, contents.size, 1);
           }
           if (groups.length > 1) judgeShards(expect, groups, state);
           if (!crash.members) return;
           for (const list of ['voters', 'members']) {
-            const said = fact(list).map((text) => text?.split(',').sort().join(','));
-            expect(list, said, all(ids.join(',')));
+            const reported = fact(list).map((text) => text?.split(',').sort().join(','));
+            expect(list, reported, all(ids.join(',')));
           }
           const others = cluster.nodes.filter((n) => !ids.includes(n.id));
-          const left = await Promise.all(others.map((n) => sample.node(n.id, 'status')));
-          expect('running without being a member', left.join(''), '');
+          const pids = await Promise.all(others.map((n) => sample.node(n.id, 'status')));
+          expect('running without being a member', pids.join(''), '');
         },
       }),
     ]),
