@@ -36,8 +36,7 @@ async function findFloatingAddress(
   const floating = assigned.filter(({ device, family, ip, line }) => {
     if (isListed('virtual', ip) || device.startsWith('vrrp')) return true;
     if (isListed('static', ip) || line.includes(' dynamic ')) return false;
-    // Returns true if a name such as `primary.db.service.consul` suggests a role and is not one of the host's
-    // names. This is a heuristic, because DNS does not show whether a name moves between hosts.
+    // Interfaces commonly have several IPv6 addresses. keepalived adds addresses with the `nodad` flag.
     if (family === 'inet6') return line.includes(' nodad ');
     return assigned.find((a) => a.device === device && a.family === family)?.ip !== ip;
   });
@@ -57,7 +56,10 @@ async function findFloatingAddress(
   };
 }
 
-/** DNS does not show whether a name moves. A name such as `primary.db.service.consul` probably does, unless it is the host's own. */
+/**
+ * Returns true if a name such as `primary.db.service.consul` suggests a role and is not one of the host's
+ * names. This is a heuristic, because DNS does not show whether a name moves between hosts.
+ */
 function isRoleAlias(name: string, hostnames: readonly string[]): boolean {
   const firstLabel = (hostname: string): string | undefined => hostname.toLowerCase().split('.')[0];
   return (

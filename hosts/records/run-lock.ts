@@ -43,7 +43,7 @@ export const holderOf = async (file: LockFile): Promise<Holder | undefined> =>
   parseHolder(file, await file.read());
 
 /**
- * Locks the node for a run. {@link isAnothers} decides whether an existing lock conflicts or is taken over.
+ * Locks the node for a run. {@link isLockConflict} decides whether an existing lock conflicts or is taken over.
  * This function is idempotent.
  * @throws DATA_HELD if the existing lock conflicts.
  */
